@@ -6,6 +6,7 @@ NODE runs the examples and the tests; the tools run with the node on the PATH.
 """
 
 import concurrent.futures
+import graphlib
 import json
 import os
 import pathlib
@@ -32,6 +33,8 @@ NPM = ["--no-audit", "--no-fund", "--no-update-notifier"]
 # npm, tsc and eslint end before V8's optimizer pays, and make much garbage. The client itself runs without these.
 QUICK = ["--no-opt", "--min-semi-space-size=64", "--max-semi-space-size=64", "--single-threaded-gc"]
 PATIENCE = 280
+# A file may import only from its own directory and from those before it. The entry points are in ".".
+LAYERS = ["common", "compat", "transport", "session", "services", "stores", "fixture", "."]
 TOKEN = "cot_tests_" + secrets.token_hex(32)
 printing = threading.Lock()
 
@@ -102,6 +105,22 @@ class served(cluster):
         else:
             self.signal(name, signal.Signals[what])
         return ""
+
+
+def check_imports() -> None:
+    """Imports of types count too."""
+    root = SOURCE / "src"
+    imports = {path: [(path.parent / f"{name}.ts").resolve() for name in re.findall(r'(?:from |import ?\(?)"(\.[^"]+)\.js"', path.read_text())]
+               for path in root.rglob("*.ts")}
+    layer = {path: LAYERS.index(str(path.parent.relative_to(root))) for path in imports}
+    upward = [f"{path.name} imports {other.name}" for path, others in imports.items() for other in others if layer[other] > layer[path]]
+    say("no file imports from a higher layer", not upward, upward)
+    cycle = []
+    try:
+        graphlib.TopologicalSorter(imports).prepare()
+    except graphlib.CycleError as error:
+        cycle = [path.name for path in error.args[1]]
+    say("the imports have no cycle", not cycle, cycle)
 
 
 def install(build: pathlib.Path, user: pathlib.Path) -> bool:
@@ -214,6 +233,7 @@ def main() -> None:
         skip(f"Node.js {version} is older than 18.18")
     for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA", "COTERIE_APP", "COTERIE_INSTANCE", "COTERIE_SESSIONS", "FORCE_COLOR"):
         os.environ.pop(name, None)
+    check_imports()
     with tempfile.TemporaryDirectory(prefix="coterie-test-") as name:
         top = pathlib.Path(name).resolve()
         os.environ["TMPDIR"] = str(top)

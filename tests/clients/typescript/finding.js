@@ -8,7 +8,7 @@ import { inspect } from "node:util";
 import { connect } from "coterie";
 
 // The tests name the directories, for those of the machine have the nodes of others.
-import { controlDirectories, discover } from "../node_modules/coterie/dist/discovery.js";
+import { controlDirectories, discover } from "../node_modules/coterie/dist/transport/discovery.js";
 import { aborted, finish, open, order, test, world } from "./harness.js";
 
 const { one, three, token, caFile } = world;

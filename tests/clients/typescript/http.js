@@ -4,8 +4,8 @@ import dns from "node:dns";
 import { once } from "node:events";
 import net from "node:net";
 
-import { Door } from "../node_modules/coterie/dist/door.js";
-import { ResponseParser } from "../node_modules/coterie/dist/response-parser.js";
+import { Door } from "../node_modules/coterie/dist/transport/door.js";
+import { ResponseParser } from "../node_modules/coterie/dist/transport/response-parser.js";
 import { eventually, finish, open, test } from "./harness.js";
 
 const OK = "HTTP/1.1 200 OK\r\nETag: 1\r\n";

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 
-import { Validity } from "../node_modules/coterie/dist/validity.js";
+import { Validity } from "../node_modules/coterie/dist/services/validity.js";
 import { aborted, eventually, finish, gate, open, take, test } from "./harness.js";
 
 /** Each request but those for the status gets the next of `replies`; the last one stays. */

@@ -2,10 +2,10 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { Store, type SessionData } from "express-session";
 
-import { messageOf } from "./errors.js";
-import { KeySpace } from "./key-space.js";
-import { checkInteger, rejectUnknown } from "./options.js";
-import { StoreConnection, type StoreOptions } from "./store-connection.js";
+import { messageOf } from "./common/errors.js";
+import { checkInteger, rejectUnknown } from "./common/options.js";
+import { KeySpace } from "./stores/key-space.js";
+import { StoreConnection, type StoreOptions } from "./stores/store-connection.js";
 
 export interface SessionStoreOptions extends StoreOptions {
   /** The TTL of a session whose cookie has no `maxAge`. Defaults to one day. */

@@ -2,10 +2,10 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { EventEmitter } from "node:events";
 
-import { CoterieError } from "./errors.js";
-import { KeySpace } from "./key-space.js";
-import { rejectUnknown } from "./options.js";
-import { StoreConnection, type StoreOptions } from "./store-connection.js";
+import { CoterieError } from "./common/errors.js";
+import { rejectUnknown } from "./common/options.js";
+import { KeySpace } from "./stores/key-space.js";
+import { StoreConnection, type StoreOptions } from "./stores/store-connection.js";
 
 export type { StoreOptions };
 

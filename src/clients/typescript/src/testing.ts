@@ -4,14 +4,14 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { connectWith, type Cluster, type ConnectOptions } from "./cluster.js";
-import { CoterieError, ignore } from "./errors.js";
-import { GuardedDirectory } from "./guarded-process.js";
-import { LocalNode } from "./local-node.js";
-import { checkInteger, rejectUnknown } from "./options.js";
-import { reservePort, type ReservedPort } from "./reserved-port.js";
-import type { Status } from "./types.js";
-import { now } from "./waiting.js";
+import { CoterieError, ignore } from "./common/errors.js";
+import { checkInteger, rejectUnknown } from "./common/options.js";
+import type { Status } from "./common/types.js";
+import { now } from "./common/waiting.js";
+import { connectWith, type Cluster, type ConnectOptions } from "./services/cluster.js";
+import { GuardedDirectory } from "./fixture/guarded-process.js";
+import { LocalNode } from "./fixture/local-node.js";
+import { reservePort, type ReservedPort } from "./fixture/reserved-port.js";
 
 export type { LocalNode };
 

@@ -1,0 +1,78 @@
+// Adapts requests to older nodes, and explains the errors with which they refuse newer features.
+import { CoterieError, hasCode } from "../common/errors.js";
+import { toJson, type Request } from "../common/wire.js";
+import type { Fallbacks } from "./fallbacks.js";
+
+/** Nodes before 0.4.0 refuse these fields of a queue entry. */
+const NEW_FIELDS = ["binary", "handlerTimeoutMs", "traceparent"] as const;
+/** The default of the queue setting `longestPauseMs`. */
+const MAX_BACKOFF_MS = 3_600_000;
+
+interface TimedEntry {
+  notBefore?: string;
+  delayMs?: number;
+}
+
+/** Returns whether a node before `since` has refused a route, method or field that it lacks. */
+function isUnsupported({ code, message }: CoterieError, since: Request["since"]): boolean {
+  // The second wording is that of 0.4.0 and later, which have all features of that version.
+  const lacksField = /^'\w+' is not known here/.test(message) ||
+    (since !== undefined && message.startsWith("unknown parameter or field"));
+  return code === "other_method" ||
+    (code === "not_found" && message.startsWith("there is no such route")) ||
+    (code === "bad_argument" && lacksField);
+}
+
+/** Returns an error that asks for an upgrade, if the node has refused the request's `feature`. */
+export function explainUnsupported(
+  error: CoterieError,
+  { feature, since }: Request,
+): CoterieError | undefined {
+  if (!feature || !isUnsupported(error, since)) return undefined;
+  const message = `the node does not support ${feature}: upgrade all nodes to ${since ?? "0.4.0"}`;
+  return new CoterieError("bad_argument", message, { status: error.status, cause: error });
+}
+
+/** Returns whether the cluster has refused a request until its feature level rises. */
+export function awaitsUpgrade(error: unknown): boolean {
+  return hasCode(error, "unavailable") && error.message.includes("until all nodes run a version");
+}
+
+/** Returns `feature` for a request that adds these queue entries. */
+export function featureOf(
+  entries: Partial<Record<(typeof NEW_FIELDS)[number], unknown>>[],
+): string | undefined {
+  const newField = NEW_FIELDS.find((field) => entries.some((entry) => entry[field] !== undefined));
+  return newField && `'${newField}' on a queue entry`;
+}
+
+/** Returns the maximum that keeps nodes before 0.5.0 from shortening a long backoff. */
+export function maxBackoffFor(pauseMs = 0): number | undefined {
+  return pauseMs > MAX_BACKOFF_MS ? pauseMs : undefined;
+}
+
+function toDelay({ notBefore, ...entry }: TimedEntry): TimedEntry {
+  if (notBefore === undefined) return entry;
+  return { ...entry, delayMs: Math.max(Date.parse(notBefore) - Date.now(), 0) };
+}
+
+/** Returns `withDelays` for a request whose body `bodyOf` builds from these entries. */
+export function delayedBody(
+  entries: TimedEntry[],
+  bodyOf: (entries: TimedEntry[]) => object,
+): Request["withDelays"] {
+  if (entries.every((entry) => entry.notBefore === undefined)) return undefined;
+  return () => toJson(bodyOf(entries.map(toDelay)));
+}
+
+/** Sends the request, and sends it again with delays if the cluster is older than 0.5.0. */
+export function withDueTimes<T>(
+  fallbacks: Fallbacks,
+  request: Request,
+  send: (request: Request) => Promise<T>,
+): Promise<T> {
+  const { withDelays } = request;
+  if (!withDelays) return send(request);
+  return fallbacks.negotiate("not_before", ["bad_argument", "not_found"],
+    () => send(request), () => send({ ...request, body: withDelays() }));
+}

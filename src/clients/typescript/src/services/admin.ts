@@ -1,0 +1,136 @@
+// The operator's routes: instances, sessions, nodes, tokens and events.
+import { CALL, rejectUnknown } from "../common/options.js";
+import type { CallOptions, Guard, Status } from "../common/types.js";
+import { fromJson, toJson, type Request } from "../common/wire.js";
+import type { Answer, Door } from "../transport/door.js";
+import type { Transport } from "../transport/transport.js";
+
+export interface NodeChange {
+  active?: boolean;
+  /** How long running jobs have to finish when the node is passivated. Defaults to 30 seconds. */
+  drainMs?: number;
+  /** The tags to set. A null value removes a tag. */
+  tags?: Record<string, string | null>;
+}
+
+export interface ClusterChange {
+  /** The name of the node to which the Raft leadership is transferred. */
+  leader?: string;
+  /** Whether the first node prevents the cluster's feature level from rising. */
+  holdLevel?: boolean;
+}
+
+export interface NewToken {
+  role: "read" | "write" | "operate";
+  /** Limits the token to names that have one of these prefixes. */
+  names?: string[];
+  /** The time at which the token expires. */
+  ends?: Date | string;
+}
+
+export interface TokenInfo {
+  id: string;
+  role: NewToken["role"];
+  names: string[];
+  ends: string | null;
+}
+
+/** A change that a node has observed. The other fields depend on `kind`. */
+export interface NodeEvent extends Record<string, string | number> {
+  index: number;
+  time: string;
+  kind: string;
+}
+
+/**
+ * Administers the cluster. All calls except `events` require the role `operate`. Calls that concern
+ * one node use the first node in the client's address list, and do not fail over.
+ */
+export class Admin {
+  readonly #transport: Transport;
+
+  /** @internal */
+  constructor(transport: Transport) {
+    this.#transport = transport;
+  }
+
+  /** Passivates an instance, without waiting for it to drain. */
+  passivateInstance(application: string, name: string, options: CallOptions = {}): Promise<void> {
+    return this.#setPassive(`${application}/${name}`, true, options);
+  }
+
+  /** Activates a passive instance. */
+  activateInstance(application: string, name: string, options: CallOptions = {}): Promise<void> {
+    return this.#setPassive(`${application}/${name}`, false, options);
+  }
+
+  /** Revokes a session. Its locks and work are freed when its TTL has run out at the latest. */
+  async revokeSession(id: number, options: CallOptions = {}): Promise<void> {
+    await this.#send({ method: "DELETE", path: "sessions", name: String(id) }, options);
+  }
+
+  /** Takes a lock from the holder with this fencing token, which may still be working. */
+  async breakLock({ name, fence }: Guard, options: CallOptions = {}): Promise<void> {
+    await this.#send({ method: "DELETE", path: "locks", name, query: { fence } }, options);
+  }
+
+  /** Activates or passivates the first node, or changes its tags. Returns its new status. */
+  async updateNode(change: NodeChange, options: CallOptions = {}): Promise<Status> {
+    const drainMs = change.active === false ? (change.drainMs ?? 30_000) : 0;
+    const timeoutMs = options.timeoutMs ?? this.#transport.timeoutMs + drainMs;
+    const request = { method: "PATCH", path: "node", body: toJson(change) } as const;
+    return this.#json(request, { ...options, timeoutMs }, this.#transport.first);
+  }
+
+  /** Transfers the Raft leadership or holds the feature level. Returns the first node's status. */
+  async updateCluster(change: ClusterChange, options: CallOptions = {}): Promise<Status> {
+    const request = { method: "PATCH", path: "cluster", body: toJson(change) } as const;
+    return this.#json(request, options, this.#transport.first);
+  }
+
+  /** Removes a member that is permanently down. */
+  async removeMember(name: string, options: CallOptions = {}): Promise<void> {
+    await this.#send({ method: "DELETE", path: "members", name }, options);
+  }
+
+  /** Returns the API tokens, without their secrets. */
+  async tokens(options: CallOptions = {}): Promise<TokenInfo[]> {
+    const request = { method: "GET", path: "tokens" } as const;
+    return (await this.#json<{ items: TokenInfo[] }>(request, options)).items;
+  }
+
+  /** Creates an API token. Only this result contains the secret, in `token`. */
+  async addToken(
+    name: string,
+    token: NewToken,
+    options: CallOptions = {},
+  ): Promise<TokenInfo & { token: string }> {
+    return this.#json({ method: "POST", path: "tokens", name, body: toJson(token) }, options);
+  }
+
+  /** Revokes an API token and its sessions. */
+  async removeToken(name: string, options: CallOptions = {}): Promise<void> {
+    await this.#send({ method: "DELETE", path: "tokens", name }, options);
+  }
+
+  /** Returns the first node's recent events that have an index greater than `after`. */
+  async events(after = 0, options: CallOptions = {}): Promise<NodeEvent[]> {
+    const request = { method: "GET", path: "events", query: { after } } as const;
+    const { first } = this.#transport;
+    return (await this.#json<{ items: NodeEvent[] }>(request, options, first)).items;
+  }
+
+  async #setPassive(name: string, passive: boolean, options: CallOptions): Promise<void> {
+    const body = toJson({ passive });
+    await this.#send({ method: "PATCH", path: "instances", name, body }, options);
+  }
+
+  #send(request: Request, options: CallOptions, door?: Door): Promise<Answer> {
+    rejectUnknown("an administrative call", options, CALL);
+    return this.#transport.send(request, { ...options, door });
+  }
+
+  async #json<T>(request: Request, options: CallOptions, door?: Door): Promise<T> {
+    return fromJson((await this.#send(request, options, door)).body) as T;
+  }
+}

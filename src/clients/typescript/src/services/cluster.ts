@@ -1,0 +1,309 @@
+// The way in: `connect`, and the object that leads to each service.
+import { readFile } from "node:fs/promises";
+
+import { CoterieError, messageOf, unless } from "../common/errors.js";
+import { CALL, FEED, rejectUnknown, WAIT, warnUnknown } from "../common/options.js";
+import type { CallOptions, FeedOptions, Status } from "../common/types.js";
+import { Fallbacks } from "../compat/fallbacks.js";
+import { controlDirectories, discover } from "../transport/discovery.js";
+import { Door, type Credentials } from "../transport/door.js";
+import { Feed, type Cut } from "../transport/feed.js";
+import { Transport } from "../transport/transport.js";
+import { identityOf, type Environment, type SessionOptions } from "../session/identity.js";
+import { Sessions } from "../session/sessions.js";
+import { Admin } from "./admin.js";
+import { Cache } from "./caches.js";
+import { directoryOf, type DataFolder, type SharedFolder } from "./directories.js";
+import type { Hold } from "./hold.js";
+import { Instance, type InstanceInfo } from "./instance.js";
+import { Jobs } from "./jobs.js";
+import { Journal } from "./journals.js";
+import {
+  CachedReference, EXPIRY, LoadingCache, type ExpiryOptions, type LoadingCacheOptions,
+} from "./loading-cache.js";
+import type { LockOptions } from "./lock-types.js";
+import { acquire, Election, Locks } from "./locks.js";
+import { memberSource, type Member, type MemberEvent } from "./members.js";
+import { Channel } from "./messages.js";
+import { QueueAdds } from "./queue-adds.js";
+import type { QueueInfo } from "./queue-types.js";
+import { Queue } from "./queues.js";
+import { Acquisition } from "./session-hold.js";
+import { Values } from "./values.js";
+
+export interface ConnectOptions extends SessionOptions {
+  /**
+   * The addresses of the nodes to connect to, all in the same cluster, as an array or a
+   * comma-separated string. Each is `http://host:port`, `https://host:port`, or the path of a Unix
+   * socket or data directory. Defaults to the environment variable `COTERIE_API`. If that is not
+   * set, the client discovers the nodes running on this machine.
+   */
+  addresses?: string | readonly string[] | undefined;
+  /**
+   * The API token for TCP connections; Unix sockets need none. Defaults to the environment variable
+   * `COTERIE_TOKEN`.
+   */
+  token?: string | undefined;
+  /**
+   * The path of a PEM file of trusted CA certificates. Defaults to the environment variable
+   * `COTERIE_CA`. If that is not set, the client uses the CAs that Node.js trusts.
+   */
+  caFile?: string | undefined;
+  /** The time limit for each call, including retries. Defaults to 30 seconds. */
+  timeoutMs?: number | undefined;
+  /** Abort this signal to cancel `connect`. Aborting has no effect once the client is connected. */
+  signal?: AbortSignal | undefined;
+}
+
+async function credentialsOf(options: ConnectOptions, env: Environment): Promise<Credentials> {
+  const token = (options.token ?? env.COTERIE_TOKEN)?.trim();
+  if (token && /[^!-~]/.test(token)) {
+    throw new CoterieError("bad_argument",
+      "the token contains invalid characters: expected cot_NAME_SECRET");
+  }
+  const caFile = options.caFile ?? env.COTERIE_CA;
+  if (!caFile) return { token };
+  try {
+    const ca = await readFile(caFile, "utf8");
+    if (!ca.includes("CERTIFICATE-----")) throw new Error(`${caFile} contains no PEM certificate`);
+    return { token, ca };
+  } catch (cause) {
+    const message = `cannot read the CA certificates: ${messageOf(cause)}`;
+    throw new CoterieError("bad_argument", message, { cause });
+  }
+}
+
+async function addressesOf(
+  { addresses, signal }: ConnectOptions,
+  env: Environment,
+): Promise<readonly string[]> {
+  const given = addresses ?? (env.COTERIE_API?.trim() || undefined);
+  if (given === undefined) return discover(controlDirectories(), signal);
+  if (typeof given !== "string") return given;
+  return given.split(",").map((one) => one.trim()).filter(Boolean);
+}
+
+/**
+ * Connects to a cluster, and resolves to a client once a node has responded.
+ *
+ * Throws a `CoterieError` with the code `unavailable` if no node responds, and with `bad_argument`
+ * if an option is invalid or the nodes discovered on this machine belong to different clusters. It
+ * also throws if the token is invalid or the node's certificate is not trusted.
+ */
+export function connect(options: ConnectOptions = {}): Promise<Cluster> {
+  return connectWith(options, process.env);
+}
+
+/** @internal Like `connect`, but reads the COTERIE_* variables from `env`. */
+export async function connectWith(options: ConnectOptions, env: Environment): Promise<Cluster> {
+  warnUnknown("connect", options, [
+    ...CALL, "addresses", "token", "caFile", "application", "instance", "tags", "advertise",
+    "sessionTtlMs", "sessions", "jobConcurrency", "followNode",
+  ]);
+  const identity = identityOf(options, env);
+  const credentials = await credentialsOf(options, env);
+  const fallbacks = new Fallbacks();
+  const addresses = await addressesOf(options, env);
+  const doors = addresses.map((address) => new Door(address, credentials, fallbacks));
+  const ttlMs = identity.usesSessions ? identity.fields.ttlMs : undefined;
+  const transport = new Transport(doors, fallbacks, options.timeoutMs ?? 30_000, ttlMs);
+  const sessions = new Sessions(transport, identity);
+  const cluster = new Cluster(sessions);
+  try {
+    await cluster.status({ signal: options.signal });
+    if (identity.followsNode) {
+      await sessions.pausing.readFirstNode(options.signal);
+      if (sessions.pausing.startsPaused) sessions.lifecycle.state = "passive";
+      cluster.instance.keepOpen();
+    }
+    return cluster;
+  } catch (error) {
+    await cluster.close();
+    throw error;
+  }
+}
+
+/**
+ * A client of one cluster. Calls may run concurrently, but each Node.js worker thread needs its own
+ * client.
+ *
+ * Failed calls throw a `CoterieError`. Its `repeat` field says whether a retry is safe.
+ */
+export class Cluster implements AsyncDisposable {
+  readonly values: Values;
+  readonly locks: Locks;
+  readonly jobs: Jobs;
+  readonly instance: Instance;
+  readonly admin: Admin;
+  readonly #adds: QueueAdds;
+  readonly #sessions: Sessions;
+  readonly #transport: Transport;
+
+  /** @internal */
+  constructor(sessions: Sessions) {
+    const { transport } = sessions;
+    this.#adds = new QueueAdds(sessions);
+    this.#sessions = sessions;
+    this.#transport = transport;
+    this.values = new Values(sessions);
+    this.locks = new Locks(transport);
+    this.instance = new Instance(sessions);
+    this.jobs = new Jobs(sessions, this.instance);
+    this.admin = new Admin(transport);
+  }
+
+  /**
+   * Acquires a distributed lock, waiting if necessary, and resolves to a `Hold` that you use to
+   * release it. The lock is not reentrant. Throws a `CoterieError` with the code `held` if the lock
+   * is not acquired within `waitMs`, and with `passive` if this instance is passive.
+   */
+  lock(name: string, options: LockOptions = {}): Promise<Hold> {
+    warnUnknown("lock", options, [...WAIT, "shared", "permits", "delayMs"]);
+    const { shared, permits, label, delayMs } = options;
+    const query = { shared, permits, label, delayMs };
+    return new Acquisition(this.#sessions, name, options).run((remaining) =>
+      acquire(this.#sessions, { method: "POST", path: "locks", name, query }, remaining));
+  }
+
+  /**
+   * Acquires a lock if it is available within `waitMs` (default: 0). Resolves to its `Hold`, or to
+   * `undefined` if someone else holds it.
+   */
+  tryLock(name: string, options: LockOptions = {}): Promise<Hold | undefined> {
+    return unless("held", this.lock(name, { ...options, waitMs: options.waitMs ?? 0 }));
+  }
+
+  /** Returns a handle for the named leader election, without contacting a node. */
+  election(name: string): Election {
+    return new Election(this.#sessions, name);
+  }
+
+  /** Returns a handle for the named work queue, without contacting a node. */
+  queue(name: string): Queue {
+    return new Queue(this.#sessions, this.#adds, name);
+  }
+
+  /** Returns a handle for the named journal, without contacting a node. */
+  journal(name: string): Journal {
+    return new Journal(this.#sessions, name);
+  }
+
+  /** Returns a handle for the named publish/subscribe channel, without contacting a node. */
+  channel(name: string): Channel {
+    return new Channel(this.#sessions, name);
+  }
+
+  /** Returns a handle for invalidating the named cache, without contacting a node. */
+  cache(name: string): Cache {
+    return new Cache(this.#transport, name);
+  }
+
+  /**
+   * Creates an in-process cache that calls `loader` for missing values. Create it once and share
+   * it: each call returns a separate cache.
+   */
+  loadingCache<K, V>(
+    name: string,
+    loader: (key: K) => V | Promise<V>,
+    options: LoadingCacheOptions<K, V> = {},
+  ): Promise<LoadingCache<K, V>> {
+    return LoadingCache.open(this.#sessions, name, loader, options);
+  }
+
+  /** Creates a loading cache for a single value, such as an application's settings. */
+  async cachedReference<V>(
+    name: string,
+    loader: () => V | Promise<V>,
+    options: ExpiryOptions = {},
+  ): Promise<CachedReference<V>> {
+    rejectUnknown("cachedReference", options, EXPIRY);
+    return new CachedReference(await this.loadingCache<string, V>(name, () => loader(), options));
+  }
+
+  /**
+   * Returns the first node's data directory, or creates and returns a folder in it. Throws a
+   * `CoterieError` with the code `unavailable` if this process cannot access the directory.
+   */
+  dataDirectory(folder?: DataFolder, options: CallOptions = {}): Promise<string> {
+    return directoryOf(this.#transport, "data", folder, options);
+  }
+
+  /**
+   * Returns the directory that all nodes share, or creates and returns a folder in it. Throws a
+   * `CoterieError` with the code `no_shared_home` if the first node has none, and with
+   * `unavailable` if it is not mounted.
+   */
+  sharedDirectory(folder?: SharedFolder, options: CallOptions = {}): Promise<string> {
+    return directoryOf(this.#transport, "shared", folder, options);
+  }
+
+  /** Returns the statistics and settings of all queues. */
+  async queues(options: CallOptions = {}): Promise<QueueInfo[]> {
+    rejectUnknown("queues", options, CALL);
+    return (await this.#transport.read<{ items: QueueInfo[] }>({ path: "queues" }, options)).items;
+  }
+
+  /** Returns one item for each open session of an application, or of all applications. */
+  async instances(application?: string, options: CallOptions = {}): Promise<InstanceInfo[]> {
+    rejectUnknown("instances", options, CALL);
+    const request = { path: "instances", query: { application } };
+    const items: InstanceInfo[] = [];
+    for await (const item of this.#transport.list<InstanceInfo>(request, options)) items.push(item);
+    return items;
+  }
+
+  /** Returns a feed that yields the whole list of `instances`, first and after each change. */
+  watchInstances(application?: string, options: FeedOptions = {}): Feed<InstanceInfo[]> {
+    rejectUnknown("watchInstances", options, FEED);
+    let previous: string | undefined;
+    return Feed.open(this.#transport, options, {
+      isReplicated: true,
+      request: () => ({ path: "instances", query: { application, watch: true } }),
+      *hear(line: { type: "instances"; items: InstanceInfo[] } | Cut) {
+        if (line.type !== "instances") return;
+        // Each stream starts with the whole list, which is no change after a reconnection.
+        const list = JSON.stringify(line.items);
+        if (list === previous) return;
+        previous = list;
+        yield line.items;
+      },
+    });
+  }
+
+  /** Returns the status of the node that the client is currently using. */
+  status(options: CallOptions = {}): Promise<Status> {
+    warnUnknown("status", options, CALL);
+    return this.#transport.json({ method: "GET", path: "status" }, options);
+  }
+
+  /** Returns the cluster's members, as seen by the node that handles the call. */
+  async members(options: CallOptions = {}): Promise<Member[]> {
+    warnUnknown("members", options, CALL);
+    const request = { method: "GET", path: "members" } as const;
+    return (await this.#transport.json<{ items: Member[] }>(request, options)).items;
+  }
+
+  /**
+   * Yields a snapshot of the members and then every change. The feed prefers a node with a quorum
+   * but needs none, and yields a new snapshot whenever it reconnects. It fails with the error code
+   * `bad_argument` at a node before 0.5.0.
+   */
+  watchMembers(options: FeedOptions = {}): Feed<MemberEvent> {
+    rejectUnknown("watchMembers", options, FEED);
+    return Feed.open(this.#transport, options, memberSource);
+  }
+
+  /**
+   * Shuts down all workers gracefully, cancels feeds and pending calls, and closes all sockets and
+   * timers. If you still hold a lock, its `lost` signal is aborted. The lock is released
+   * automatically if you do not release it within one second. The session then ends, which deletes
+   * its ephemeral keys.
+   */
+  close(): Promise<void> {
+    return this.#transport.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

@@ -1,0 +1,219 @@
+// The replicated journal cursor of a named instance, and the loop that processes entries with it.
+import { CoterieError, hasCode, ignore, messageOf, unless } from "../common/errors.js";
+import { backoffMs, pause, Scope, Silence, within, type CallLimits } from "../common/waiting.js";
+import { fromJson, type Request } from "../common/wire.js";
+import type { Report, WorkLoop } from "../common/work-loop.js";
+import type { NodeProgress } from "../compat/node-progress.js";
+import type { Feed } from "../transport/feed.js";
+import type { Session } from "../session/session.js";
+import type { JournalEntry, JournalEvent, JournalPage } from "./journal-types.js";
+import { lostWork } from "./session-worker.js";
+import { Fatal, perform, type Trade } from "./shift.js";
+
+const RETRY_PAUSE_MS = 1_000;
+/** An idle consumer takes its cursor this often, so that the cursor does not expire as unused. */
+const IDLE_MS = 600_000;
+
+interface Journal {
+  readonly name: string;
+  follow(options: { after: number; signal: AbortSignal }): Feed<JournalEvent>;
+}
+
+interface CursorState {
+  position: number;
+  trimmed: number;
+}
+
+/** The cluster excludes only other sessions, so the callers within one session take turns here. */
+const taken = new WeakMap<Session, Set<string>>();
+
+export class Cursor {
+  readonly session: Session;
+  readonly journal: Journal;
+  readonly #consumer: string;
+
+  constructor(session: Session, journal: Journal, consumer: string) {
+    this.session = session;
+    this.journal = journal;
+    this.#consumer = consumer;
+  }
+
+  read(options: CallLimits): Promise<CursorState> {
+    return this.session.call(this.#request("GET"), options);
+  }
+
+  /** Returns the entries after a position. `behind` counts the entries after the page. */
+  page(
+    after: number,
+    limit: number | undefined,
+    options: CallLimits,
+  ): Promise<JournalPage & { behind: number }> {
+    const request = { path: "journals", name: this.journal.name, query: { after, limit } };
+    return this.session.transport.read(request, options);
+  }
+
+  /**
+   * Waits for the cursor, calls `action`, and releases the cursor at the position that `action`
+   * returns. The cursor does not move if `action` throws or `signal` aborts first.
+   */
+  async advance(
+    signal: AbortSignal,
+    action: (state: CursorState) => Promise<number | "now">,
+  ): Promise<number> {
+    const key = `${this.journal.name}/${this.#consumer}`;
+    const keys = taken.get(this.session) ?? new Set();
+    taken.set(this.session, keys);
+    for (let tries = 0; keys.has(key); ++tries) await pause(backoffMs(tries), signal);
+    keys.add(key);
+    try {
+      let state = await this.#take(signal);
+      let position: number | "now" = state.position;
+      try {
+        signal.throwIfAborted();
+        position = await action(state);
+      } finally {
+        const answer = await this.session.settle(this.#request("PUT", { position, release: true }));
+        state = fromJson(answer.body) as CursorState;
+      }
+      return state.position;
+    } finally {
+      keys.delete(key);
+    }
+  }
+
+  /** Moves the cursor to the end of the journal. Throws `held` if it stays in use. */
+  async reset({ signal, timeoutMs = Infinity }: CallLimits): Promise<void> {
+    const scope = new Scope();
+    const message = `timed out while resetting the cursor of consumer ${this.#consumer}`;
+    let onTimeout = new CoterieError("held", `${message}, which is in use`);
+    const advanced = this.advance(scope.signal, () => {
+      onTimeout = new CoterieError("indeterminate", message, { repeat: "same_key" });
+      return Promise.resolve("now");
+    });
+    try {
+      await within(advanced, timeoutMs, signal);
+    } catch (error) {
+      scope.abort();
+      throw error instanceof Silence ? onTimeout : error;
+    }
+  }
+
+  /** The write is never abandoned, because the session might then hold the cursor unknowingly. */
+  async #take(signal: AbortSignal): Promise<CursorState> {
+    for (let tries = 0; ; ++tries) {
+      const write = this.session.write(this.#request("POST"), { timeoutMs: Infinity });
+      const answer = await unless("held", write);
+      if (answer) return fromJson(answer.body) as CursorState;
+      await pause(backoffMs(tries), signal);
+    }
+  }
+
+  #request(method: Request["method"], more?: Request["query"]): Request {
+    const query = { consumer: this.#consumer, ...more };
+    return { method, path: "session/cursors", name: this.journal.name, query };
+  }
+}
+
+type BatchTrade = Trade<{ entries: JournalEntry[] }>;
+
+/** Holds the cursor for one batch at a time, so processes that share a name can take turns. */
+export class CursorWorker implements WorkLoop {
+  readonly #cursor: Cursor;
+  readonly #trade: BatchTrade;
+  readonly #limit: number | undefined;
+  readonly #report: Report;
+  readonly #atNode: NodeProgress | undefined;
+  readonly #finished: Scope;
+  #stop: Scope | undefined;
+  /** The pause before the next batch, or `undefined` if the consumer has caught up. */
+  #pauseMs: number | undefined;
+
+  /** `atNode` is set if the consumer has used its node's cursor before. */
+  constructor(
+    cursor: Cursor,
+    trade: BatchTrade,
+    limit: number | undefined,
+    report: Report,
+    atNode: NodeProgress | undefined,
+  ) {
+    this.#cursor = cursor;
+    this.#trade = trade;
+    this.#limit = limit;
+    this.#report = report;
+    this.#atNode = atNode;
+    this.#finished = new Scope(cursor.session.ended);
+  }
+
+  async run(): Promise<void> {
+    const { session } = this.#cursor;
+    const { signal } = this.#finished;
+    const onLapse = (): void => { this.stopAll(lostWork(session)); };
+    session.ended.addEventListener("abort", onLapse);
+    try {
+      for (;;) {
+        signal.throwIfAborted();
+        const position = await this.#cursor.advance(signal, (state) => this.#process(state));
+        if (this.#pauseMs === undefined) await this.#awaitEntries(position);
+        else await pause(this.#pauseMs, signal);
+      }
+    } catch (error) {
+      if (session.ended.aborted && !(error instanceof Fatal)) throw lostWork(session);
+      if (error !== signal.reason) throw error;
+    } finally {
+      session.ended.removeEventListener("abort", onLapse);
+      this.#finished.leave();
+    }
+  }
+
+  finish(): void {
+    this.#finished.abort();
+  }
+
+  stopAll(why: Error): void {
+    this.#stop?.abort(why);
+  }
+
+  /** Handles one gap or batch, and returns the cursor's new position. */
+  async #process({ position, trimmed }: CursorState): Promise<number> {
+    const { signal } = this.#finished;
+    const options = { signal, timeoutMs: Infinity };
+    const page = await this.#cursor.page(position, this.#limit, options);
+    if (page.gap) ({ trimmed } = await this.#cursor.read(options));
+    this.#pauseMs = 0;
+    if (trimmed > position) {
+      // Nodes of 0.4.0 start a new cursor at 0, but the node's cursor has already reported any gap.
+      if (position === 0 && this.#atNode) return trimmed;
+      try {
+        await this.#trade.onGap?.({ first: position + 1, last: trimmed });
+      } catch (cause) {
+        throw new Fatal(messageOf(cause), { cause });
+      }
+      return trimmed;
+    }
+    const skipped = this.#atNode?.skip(page.items);
+    if (skipped !== undefined) return skipped;
+    if (page.next === null) this.#pauseMs = undefined;
+    const last = page.items.at(-1)?.id;
+    if (last === undefined || !this.#cursor.session.isValid() || signal.aborted) return position;
+    this.#stop = new Scope();
+    const result = await perform(this.#trade, { entries: page.items }, this.#stop, this.#report);
+    this.#stop = undefined;
+    if (result.what === "done") return last;
+    this.#pauseMs = result.pauseMs ?? RETRY_PAUSE_MS;
+    return result.upto ?? position;
+  }
+
+  async #awaitEntries(after: number): Promise<void> {
+    const feed = this.#cursor.journal.follow({ after, signal: this.#finished.signal });
+    const firstEntry = async (): Promise<void> => {
+      for await (const event of feed) if (event.type === "entry") return;
+    };
+    try {
+      await within(firstEntry(), IDLE_MS);
+    } catch (error) {
+      if (!(error instanceof Silence) && !hasCode(error, "unavailable", "no_quorum")) throw error;
+    } finally {
+      await feed.close().catch(ignore);
+    }
+  }
+}

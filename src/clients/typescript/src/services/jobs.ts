@@ -1,0 +1,182 @@
+// Jobs, their history, and the runners that do them.
+import { ignore, unless } from "../common/errors.js";
+import { CALL, READ, rejectUnknown, warnUnknown, WORKER } from "../common/options.js";
+import type { CallOptions, Content, ReadOptions } from "../common/types.js";
+import { contentOf, toJson, type Request } from "../common/wire.js";
+import type { Transport } from "../transport/transport.js";
+import type { Sessions } from "../session/sessions.js";
+import type { Instance } from "./instance.js";
+import type { DueRun, Job, JobAdded, JobOrder, Run } from "./job-types.js";
+import { LocalJob, timesOf, type Schedule } from "./local-job.js";
+import { runnerConnector } from "./local-runs.js";
+import { Worker, type WorkContext, type WorkerOptions } from "./worker.js";
+
+/**
+ * The cluster's job scheduler. Jobs are stored in the cluster. Your application executes them by
+ * registering a named handler, called a runner, with `Jobs.runner`.
+ */
+export class Jobs {
+  readonly #instance: Instance;
+  readonly #localJobs = new Map<string, LocalJob>();
+  readonly #sessions: Sessions;
+  readonly #transport: Transport;
+
+  /** @internal */
+  constructor(sessions: Sessions, instance: Instance) {
+    this.#instance = instance;
+    this.#sessions = sessions;
+    this.#transport = sessions.transport;
+  }
+
+  /**
+   * Creates or replaces a job, and returns the version number of its definition and its next run
+   * time. With `replace: false`, an existing job is left unchanged. Throws a `CoterieError` with
+   * the code `bad_cron` for an invalid cron expression.
+   */
+  async put(
+    id: string,
+    order: JobOrder,
+    options: CallOptions & { replace?: boolean } = {},
+  ): Promise<JobAdded> {
+    warnUnknown("jobs.put", options, [...CALL, "replace"]);
+    const headers: Request["headers"] = options.replace === false ? { "If-None-Match": "*" } : {};
+    const body = toJson(order);
+    return this.#sessions.json({ method: "PUT", path: "jobs", name: id, headers, body }, options);
+  }
+
+  /** Returns the job with its parameters, or `undefined` if it does not exist. */
+  get(id: string, options: ReadOptions = {}): Promise<Job | undefined> {
+    warnUnknown("jobs.get", options, READ);
+    return unless("not_found", this.#transport.read<Job>({ path: "jobs", name: id }, options));
+  }
+
+  /** Iterates over all jobs, or only those with the given `runner` name. */
+  list(options: ReadOptions & { runner?: string } = {}): AsyncIterableIterator<Job> {
+    warnUnknown("jobs.list", options, [...READ, "runner"]);
+    return this.#transport.list({ path: "jobs", query: { runner: options.runner } }, options);
+  }
+
+  /**
+   * Pauses the job, so that its scheduled runs are skipped until you call `resume`. Throws a
+   * `CoterieError` with the code `not_found` for an unknown job.
+   */
+  pause(id: string, options: CallOptions = {}): Promise<void> {
+    warnUnknown("jobs.pause", options, CALL);
+    const body = toJson({ paused: true });
+    return this.#order({ method: "PATCH", path: "jobs", name: id, body }, options);
+  }
+
+  /** Resumes a paused job. Throws a `CoterieError` with the code `not_found` for an unknown job. */
+  resume(id: string, options: CallOptions = {}): Promise<void> {
+    warnUnknown("jobs.resume", options, CALL);
+    const body = toJson({ paused: false });
+    return this.#order({ method: "PATCH", path: "jobs", name: id, body }, options);
+  }
+
+  /**
+   * Triggers one extra run of the job, without waiting for the run to finish. Throws a
+   * `CoterieError` with the code `not_found` for an unknown job.
+   */
+  run(id: string, options: CallOptions = {}): Promise<void> {
+    warnUnknown("jobs.run", options, CALL);
+    return this.#order({ method: "POST", path: "runs", name: id }, options);
+  }
+
+  /**
+   * Asks the job's current runs to stop. Throws a `CoterieError` with the code `not_found` for an
+   * unknown job.
+   */
+  cancel(id: string, options: CallOptions = {}): Promise<void> {
+    warnUnknown("jobs.cancel", options, CALL);
+    return this.#order({ method: "DELETE", path: "runs", name: id }, options);
+  }
+
+  /**
+   * Removes the job and its run history. Throws a `CoterieError` with the code `not_found` for an
+   * unknown job.
+   */
+  remove(id: string, options: CallOptions = {}): Promise<void> {
+    warnUnknown("jobs.remove", options, CALL);
+    return this.#order({ method: "DELETE", path: "jobs", name: id }, options);
+  }
+
+  /** Returns up to `limit` (default: 100) of the job's runs, newest first. */
+  async history(id: string, options: ReadOptions & { limit?: number } = {}): Promise<Run[]> {
+    warnUnknown("jobs.history", options, [...READ, "limit"]);
+    const request = { path: "runs", name: id, query: { limit: options.limit } };
+    return (await this.#transport.read<{ items: Run[] }>(request, options)).items;
+  }
+
+  /**
+   * Returns the job's latest finished run and its output, or the run with the fencing token
+   * `fence`. Returns `undefined` if there is no such run.
+   */
+  async output(
+    id: string,
+    options: CallOptions & { fence?: string } = {},
+  ): Promise<(Content & { run: Run }) | undefined> {
+    rejectUnknown("jobs.output", options, [...CALL, "fence"]);
+    interface Output { run: Run; output?: string; outputHex?: string }
+    const request = { path: "output", name: id, query: { fence: options.fence } };
+    const found = await unless("not_found", this.#transport.read<Output>(request, options));
+    return found && { run: found.run, ...contentOf(found.output, found.outputHex) };
+  }
+
+  /**
+   * Registers `handler` as a runner, which executes the jobs that name it in their `runner` field.
+   * Resolves to a `Worker` that you can close to unregister the handler. A run succeeds if the
+   * handler returns and fails if it throws. A returned string is stored in the job's history.
+   *
+   * Any number of clients can register the same name. Without a session, each node accepts only
+   * one, and the call throws a `CoterieError` with the code `exists` if every node has one.
+   */
+  runner(
+    name: string,
+    handler: (run: DueRun, context: WorkContext) => unknown,
+    options: WorkerOptions = {},
+  ): Promise<Worker> {
+    warnUnknown("jobs.runner", options, WORKER);
+    const connect = runnerConnector<{ run: DueRun }>(this.#sessions, name, {
+      request: { path: "work/jobs", name },
+      startsOnce: true,
+      async perform({ run }, { signal }, result) {
+        const said = await handler(run, { signal });
+        if (typeof said === "string") result.message = said.slice(0, 10_000);
+      },
+    });
+    return Worker.start(this.#transport, options, connect);
+  }
+
+  /**
+   * Calls `handler` on a schedule, in this process only. The job replaces this client's local job
+   * with the same id, and registers the instance. Runs are skipped while the previous run is in
+   * progress or the instance is passive. They have no history and no retries, and their `fence` is
+   * "0". A named instance runs nothing until its first session has reported its state. Throws a
+   * `CoterieError` with the code `not_found` if the node is older than 0.4.0.
+   */
+  async scheduleLocal(
+    id: string,
+    schedule: Schedule,
+    handler: (run: DueRun, context: WorkContext) => unknown,
+    options: WorkerOptions = {},
+  ): Promise<LocalJob> {
+    rejectUnknown("jobs.scheduleLocal", options, WORKER);
+    // A single run whose time has passed starts immediately.
+    const times = await timesOf(this.#sessions, schedule, schedule.at ? 0 : Date.now(), options);
+    // The session registers the instance, but this call must also succeed without a quorum.
+    await this.#sessions.get({ signal: options.signal, timeoutMs: 2_000 }).catch(ignore);
+    options.signal?.throwIfAborted();
+    this.#transport.closing.throwIfAborted();
+    this.#instance.keepOpen();
+    const all = this.#localJobs;
+    const definition = { id, schedule, handler, options };
+    const job = new LocalJob(this.#sessions, definition, times, all.get(id));
+    all.set(id, job);
+    void job.done.catch(ignore).then(() => all.get(id) === job && all.delete(id));
+    return job;
+  }
+
+  async #order(request: Request, options: CallOptions): Promise<void> {
+    await this.#sessions.write(request, options);
+  }
+}

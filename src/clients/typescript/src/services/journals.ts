@@ -1,0 +1,239 @@
+// A journal: entries in one order, which every reader gets.
+import { randomUUID } from "node:crypto";
+
+import { CoterieError, namingKey } from "../common/errors.js";
+import {
+  CALL, checkInteger, FEED, GUARDED, numberOf, rejectUnknown, warnUnknown, WORKER,
+} from "../common/options.js";
+import type { CallOptions, FeedOptions } from "../common/types.js";
+import type { CallLimits } from "../common/waiting.js";
+import { guardQuery, headerOf, toJson, type Request } from "../common/wire.js";
+import { NodeProgress } from "../compat/node-progress.js";
+import { Feed, type Cut } from "../transport/feed.js";
+import type { Transport } from "../transport/transport.js";
+import type { Sessions } from "../session/sessions.js";
+import { Cursor, CursorWorker } from "./cursor.js";
+import type {
+  AppendOptions, BatchContext, ConsumerInfo, Gap, JournalEntry, JournalEvent, JournalPage,
+  NewJournalEntry, Position, ProcessOptions,
+} from "./journal-types.js";
+import type { Trade } from "./shift.js";
+import { streamConnector, Worker } from "./worker.js";
+
+type JournalLine =
+  | { type: "entry"; after: number; entry: JournalEntry }
+  | { type: "beat"; after?: number }
+  | ({ type: "gap" } & Gap);
+
+function refuseGap({ first, last }: Gap): never {
+  throw new CoterieError("retention_gap",
+    `journal entries ${first} to ${last} may have been deleted unprocessed: handle this in onGap`);
+}
+
+/** A durable, append-only log. Every reader receives every entry in the same order. */
+export class Journal {
+  readonly name: string;
+  readonly #sessions: Sessions;
+  readonly #transport: Transport;
+
+  /** @internal */
+  constructor(sessions: Sessions, name: string) {
+    this.name = name;
+    this.#sessions = sessions;
+    this.#transport = sessions.transport;
+  }
+
+  /** Appends an entry and resolves to its id once it is durable. */
+  async append(entry: string | NewJournalEntry, options: AppendOptions = {}): Promise<number> {
+    const [id] = await this.appendAll([entry], options);
+    if (id === undefined) throw new CoterieError("bad_answer", "the response has no entry id");
+    return id;
+  }
+
+  /** Appends the entries atomically and resolves to their ids once they are durable. */
+  async appendAll(
+    all: (string | NewJournalEntry)[],
+    options: AppendOptions = {},
+  ): Promise<number[]> {
+    warnUnknown("journal.append", options, [...GUARDED, "key"]);
+    const entries = all.map((one) => (typeof one === "string" ? { message: one } : one));
+    const key = options.key ?? randomUUID();
+    const { ids } = await namingKey(key, this.#sessions.json<{ ids: number[] }>({
+      method: "POST",
+      path: "journals",
+      name: this.name,
+      query: { batch: true, ...guardQuery(options.guard) },
+      headers: { "Idempotency-Key": headerOf(key) },
+      body: toJson({ entries }),
+    }, options));
+    return ids;
+  }
+
+  /** Returns a page of up to `limit` (default: 100) entries with ids greater than `after`. */
+  read(options: CallOptions & Position & { limit?: number } = {}): Promise<JournalPage> {
+    warnUnknown("journal.read", options, [...CALL, "after", "limit"]);
+    const { name } = this;
+    const query = { after: options.after, limit: options.limit };
+    return this.#transport.json({ method: "GET", path: "journals", name, query }, options);
+  }
+
+  /**
+   * Returns a feed that yields each entry once, in order. A `gap` event reports entries that were
+   * deleted before they could be read.
+   */
+  follow(options: FeedOptions & Position = {}): Feed<JournalEvent> {
+    warnUnknown("journal.follow", options, [...FEED, "after"]);
+    let { after } = options;
+    return Feed.open(this.#transport, options, {
+      isReplicated: true,
+      request: () => ({ path: "journals", name: this.name, query: { watch: true, after } }),
+      *hear(line: JournalLine | Cut): Iterable<JournalEvent> {
+        if (line.type === "entry" || line.type === "beat") after = line.after ?? after;
+        if (line.type === "entry") yield { type: "entry", entry: line.entry };
+        if (line.type === "gap") yield { type: "gap", first: line.first, last: line.last };
+      },
+    });
+  }
+
+  /**
+   * Starts a worker that passes batches of entries to `handler`. When the handler returns, the read
+   * position is saved under the consumer's name. If the handler throws, the batch is redelivered.
+   *
+   * A named instance has its own replicated position, and processes every entry through any node.
+   * Other clients share a position on the first node in their address list, and do not fail over.
+   */
+  async process(
+    consumer: string,
+    handler: (entries: JournalEntry[], context: BatchContext) => unknown,
+    options: ProcessOptions = {},
+  ): Promise<Worker> {
+    warnUnknown("journal.process", options, [...WORKER, "limit", "onGap"]);
+    const limit = numberOf(options.limit);
+    checkInteger("limit", limit, 1, 10_000);
+    const newQuery = { client: this.#sessions.identity.clientId };
+    let atNode: NodeProgress | undefined;
+    const trade: Trade<{ entries: JournalEntry[] }> = {
+      request: { path: "work/journals", name: this.name, query: { consumer, limit }, newQuery },
+      stays: true,
+      onGap: options.onGap ?? refuseGap,
+      async perform({ entries }, { signal }, result) {
+        const ids = new Set(entries.map((entry) => entry.id));
+        const doneUpTo = (id: number): void => {
+          if (!ids.has(id)) throw new CoterieError("bad_argument", `the batch has no id ${id}`);
+          result.upto = id;
+        };
+        await handler(entries, { signal, doneUpTo });
+        delete result.upto;
+      },
+    };
+    const { identity, fallback } = this.#sessions;
+    const connectToNode = streamConnector<{ entries: JournalEntry[] }>(this.#transport, {
+      ...trade,
+      async perform(batch, stop, result) {
+        try {
+          await trade.perform(batch, stop, result);
+          atNode?.add(batch.entries, batch.entries.at(-1)?.id);
+        } finally {
+          atNode?.add(batch.entries, result.upto);
+        }
+      },
+    });
+    return Worker.start(this.#transport, options, (course, report) =>
+      this.#withCursor(consumer, course, async (cursor, left) => {
+        if (!cursor) {
+          if (identity.fields.named) atNode ??= new NodeProgress();
+          return connectToNode({ ...course, ...left }, report, atNode && fallback);
+        }
+        // The read reports an invalid name or a missing permission to the caller.
+        await cursor.read(left);
+        return new CursorWorker(cursor, trade, limit, report, atNode);
+      }));
+  }
+
+  /** Returns the consumer's next `limit` (default: 100) entries, without moving its cursor. */
+  async peek(
+    consumer: string,
+    options: CallOptions & { limit?: number } = {},
+  ): Promise<JournalEntry[]> {
+    rejectUnknown("journal.peek", options, [...CALL, "limit"]);
+    const { limit } = options;
+    const { items } = await this.#withCursor(consumer, options, async (cursor, left) => cursor
+      ? cursor.page((await cursor.read(left)).position, limit, left)
+      : this.#readAtNode<{ items: JournalEntry[] }>("pending", { consumer, limit }, left));
+    return items;
+  }
+
+  /** Returns the number of entries that the consumer has not processed yet. */
+  async count(consumer: string, options: CallOptions = {}): Promise<number> {
+    rejectUnknown("journal.count", options, CALL);
+    return this.#withCursor(consumer, options, async (cursor, left) => {
+      if (!cursor) {
+        return (await this.#readAtNode<{ count: number }>("cursors", { consumer }, left)).count;
+      }
+      const { items, behind } = await cursor.page((await cursor.read(left)).position, 1, left);
+      return items.length + behind;
+    });
+  }
+
+  /** Moves the consumer's cursor past all existing entries. A running batch finishes first. */
+  async reset(consumer: string, options: CallOptions = {}): Promise<void> {
+    rejectUnknown("journal.reset", options, CALL);
+    await this.#withCursor(consumer, options, (cursor, left) =>
+      cursor ? cursor.reset(left) : this.#writeAtNode("POST", "cursors", consumer, left));
+  }
+
+  /** Returns the consumers on the first node. The cursors of named instances are not included. */
+  async consumers(options: CallOptions = {}): Promise<ConsumerInfo[]> {
+    rejectUnknown("journal.consumers", options, CALL);
+    return (await this.#readAtNode<{ items: ConsumerInfo[] }>("consumers", {}, options)).items;
+  }
+
+  /** Deletes a consumer's cursor on the first node. The consumer must not be running. */
+  async removeConsumer(consumer: string, options: CallOptions = {}): Promise<void> {
+    rejectUnknown("journal.removeConsumer", options, CALL);
+    await this.#writeAtNode("DELETE", "consumers", consumer, options);
+  }
+
+  /** Sets how long the journal keeps its entries. The minimum is one second. */
+  async setRetention(retentionMs: number, options: CallOptions = {}): Promise<void> {
+    rejectUnknown("journal.setRetention", options, CALL);
+    await this.#patch({ retentionMs }, options);
+  }
+
+  /** Sets the maximum length of a message, from 2,047 to 1,048,576 characters. */
+  async setMaxMessageLength(maxMessageLength: number, options: CallOptions = {}): Promise<void> {
+    rejectUnknown("journal.setMaxMessageLength", options, CALL);
+    await this.#patch({ maxMessageLength }, options);
+  }
+
+  #patch(change: object, options: CallOptions): Promise<unknown> {
+    const [name, body] = [this.name, toJson(change)];
+    return this.#sessions.write({ method: "PATCH", path: "journals", name, body }, options);
+  }
+
+  /** Calls `action` with the instance's cursor, or without one if the node's cursor applies. */
+  #withCursor<T>(
+    consumer: string,
+    options: CallLimits,
+    action: (cursor: Cursor | undefined, remaining: CallLimits) => Promise<T>,
+  ): Promise<T> {
+    if (!this.#sessions.identity.fields.named) return action(undefined, options);
+    return this.#sessions.use(options, (session, remaining) =>
+      action(session && new Cursor(session, this, consumer), remaining));
+  }
+
+  #readAtNode<T>(path: string, query: Request["query"], options: CallLimits): Promise<T> {
+    const request = { method: "GET", path, name: this.name, query } as const;
+    return this.#transport.json(request, { ...options, door: this.#transport.first });
+  }
+
+  async #writeAtNode(
+    method: Request["method"],
+    path: string,
+    consumer: string,
+    options: CallLimits,
+  ): Promise<void> {
+    const request = { method, path, name: this.name, query: { consumer } };
+    await this.#transport.send(request, { ...options, door: this.#transport.first });
+  }
+}

@@ -1,0 +1,126 @@
+// Locks and elections: waiting for a hold, and looking at those of others.
+import { CoterieError, hasCode, ignore } from "../common/errors.js";
+import { FEED, READ, WAIT, warnUnknown } from "../common/options.js";
+import type { FeedOptions, ReadOptions } from "../common/types.js";
+import { now } from "../common/waiting.js";
+import type { Request } from "../common/wire.js";
+import { Feed, type Cut } from "../transport/feed.js";
+import type { Transport } from "../transport/transport.js";
+import type { Sessions } from "../session/sessions.js";
+import type { Hold } from "./hold.js";
+import type { Leader, LockInfo, WaitLimits, WaitOptions } from "./lock-types.js";
+import { Acquisition } from "./session-hold.js";
+import { StreamHold, type HoldLine } from "./stream-hold.js";
+
+/** @internal A request that has ended holds nothing, so waiting goes on at another node. */
+export function acquire(
+  sessions: Sessions,
+  request: Request & { name: string },
+  { signal, timeoutMs, waitMs = Infinity }: WaitLimits,
+): Promise<Hold> {
+  const until = now() + waitMs;
+  return sessions.transport.persist({ kind: "free", signal, timeoutMs }, async (turn) => {
+    const leftMs = until === Infinity ? undefined : Math.max(until - now(), 0);
+    const query = { ...request.query, beats: true, waitMs: leftMs };
+    const stream = await turn.door.open<HoldLine>({ ...request, query }, turn);
+    let hasWaited = false;
+    let hold: Hold | undefined;
+    try {
+      for (let line; (line = await stream.next(turn.signal)); hasWaited = true) {
+        if (line.type !== "held" && line.type !== "leading") continue;
+        turn.signal.throwIfAborted();
+        const opened = { door: turn.door, stream, first: line };
+        hold = new StreamHold(sessions, opened, { name: request.name, fence: line.fence });
+        if (hold.valid) return hold;
+        await hold.release().catch(ignore);
+        break;
+      }
+    } catch (error) {
+      if (turn.signal.aborted || !hasCode(error, "lock_lost")) throw error;
+    } finally {
+      if (!hold) stream.close();
+      if (hasWaited && now() < until) turn.renew();
+    }
+    // The caller has never had this hold.
+    throw new CoterieError("timeout",
+      `the lease of lock ${request.name} expired before the grant arrived`, { repeat: "safe" });
+  });
+}
+
+/** Inspects the cluster's locks. To acquire one, use `Cluster.lock`. */
+export class Locks {
+  readonly #transport: Transport;
+
+  /** @internal */
+  constructor(transport: Transport) {
+    this.#transport = transport;
+  }
+
+  /** Returns the lock's current holders and the number of callers waiting for it. */
+  info(name: string, options: ReadOptions = {}): Promise<LockInfo> {
+    warnUnknown("locks.info", options, READ);
+    return this.#transport.read({ path: "locks", name }, options);
+  }
+
+  /** Iterates over the locks that are currently held in the cluster. */
+  list(options: ReadOptions = {}): AsyncIterableIterator<LockInfo> {
+    warnUnknown("locks.list", options, READ);
+    return this.#transport.list({ path: "locks" }, options);
+  }
+}
+
+/** A leader election, in which at most one candidate is the leader at a time. */
+export class Election {
+  readonly name: string;
+  readonly #sessions: Sessions;
+  readonly #transport: Transport;
+
+  /** @internal */
+  constructor(sessions: Sessions, name: string) {
+    this.name = name;
+    this.#sessions = sessions;
+    this.#transport = sessions.transport;
+  }
+
+  /**
+   * Joins the election and resolves to a `Hold` once the caller is elected. Release the `Hold` to
+   * resign. Throws a `CoterieError` with the code `held` if the caller is not elected within
+   * `waitMs`.
+   */
+  campaign(options: WaitOptions = {}): Promise<Hold> {
+    warnUnknown("election.campaign", options, WAIT);
+    const { name } = this;
+    const request = { method: "POST", path: "elections", name, body: options.label } as const;
+    const { signal, timeoutMs, waitMs, label } = options;
+    return new Acquisition(this.#sessions, name, { signal, timeoutMs, waitMs, label, permits: 1 })
+      .run((remaining) => acquire(this.#sessions, request, remaining));
+  }
+
+  /** Alias of `campaign`. */
+  lead(options: WaitOptions = {}): Promise<Hold> {
+    return this.campaign(options);
+  }
+
+  /** Returns the current leader. Its `node` is null if there is no leader. */
+  leader(options: ReadOptions = {}): Promise<Leader> {
+    warnUnknown("election.leader", options, READ);
+    return this.#transport.read({ path: "elections", name: this.name }, options);
+  }
+
+  /**
+   * Returns a feed that yields the current leader and then each change of leader. A leader that is
+   * replaced very quickly may not be reported.
+   */
+  watch(options: FeedOptions = {}): Feed<Leader> {
+    warnUnknown("election.watch", options, FEED);
+    let told: Leader | undefined;
+    return Feed.open(this.#transport, options, {
+      isReplicated: true,
+      request: () => ({ path: "elections", name: this.name, query: { watch: true } }),
+      *hear(line: { type: "leader"; leader: Leader } | Cut) {
+        if (line.type !== "leader" || (told && told.fence === line.leader.fence)) return;
+        yield (told = line.leader);
+      },
+    });
+  }
+}

@@ -1,0 +1,182 @@
+// Messages and questions: from node to node, at most once, and never stored.
+import { CoterieError } from "../common/errors.js";
+import { CALL, FEED, rejectUnknown, warnUnknown, WORKER } from "../common/options.js";
+import type { CallOptions, Content, Data, FeedOptions } from "../common/types.js";
+import { later } from "../common/waiting.js";
+import { contentOf } from "../common/wire.js";
+import { Feed, type Cut } from "../transport/feed.js";
+import type { Transport } from "../transport/transport.js";
+import type { Sessions } from "../session/sessions.js";
+import { streamConnector, Worker, type WorkContext, type WorkerOptions } from "./worker.js";
+
+/** A listener remembers the last number of so many senders. */
+const MOST_SENDERS = 10_000;
+
+export interface Message extends Content {
+  readonly type: "message";
+  readonly channel: string;
+  /** The name of the node on which the message was published. */
+  readonly sender: string;
+  /** An identifier that changes whenever the sending node restarts. */
+  readonly boot: string;
+  /** The sending node's sequence number for this message. */
+  readonly seq: number;
+}
+
+/** A received message, or a `gap` event if messages may have been lost. */
+export type MessageEvent = Message | { type: "gap" };
+
+export interface ListenOptions extends FeedOptions {
+  /**
+   * If true, excludes the messages that this client publishes. With `sessions: false` or a node
+   * before 0.4.0, it excludes all messages published on the subscriber's node instead.
+   */
+  remote?: boolean | undefined;
+}
+
+/**
+ * An incoming request for your code to reply to. `sender` is the name of the node that sent the
+ * request. That node waits up to `patienceMs` for the reply.
+ */
+export interface Question extends Content {
+  readonly channel: string;
+  readonly sender: string;
+  readonly patienceMs: number;
+}
+
+/** One node's reply to `Channel.ask`. */
+export interface Answer extends Content {
+  readonly node: string;
+  /** The responder as "APPLICATION/INSTANCE". Only `askInstances` sets it, if it is known. */
+  readonly instance?: string;
+  /**
+   * The outcome: `answered` (`text` is the reply), `failed` (`text` is the handler's error),
+   * `nobody` (the node has no handler), `late` (timed out), `gone` (the node or handler went away),
+   * `outdated` (the node's version does not support requests) or `busy` (too many pending
+   * requests).
+   */
+  readonly result: "answered" | "failed" | "nobody" | "late" | "gone" | "outdated" | "busy";
+}
+
+export interface AskOptions extends CallOptions {
+  /** Sends the request only to the node with this name, instead of to all nodes. */
+  node?: string | undefined;
+  /**
+   * How long to wait for replies. If a node does not reply in time, the `result` of its answer is
+   * "late". Defaults to 5 seconds.
+   */
+  patienceMs?: number | undefined;
+}
+
+type Sent<T> = Omit<T, keyof Content> & { body?: string; bodyHex?: string };
+
+/** Stands in for one of this client's own messages, whose number is therefore not a gap. */
+type Omitted = { type: "omitted" } & Pick<Message, "sender" | "boot" | "seq">;
+
+function received<T>({ body, bodyHex, ...rest }: Sent<T>): T {
+  return { ...rest, ...contentOf(body, bodyHex) } as T;
+}
+
+/** A named channel for publish/subscribe and request/reply. Messages are not stored. */
+export class Channel {
+  readonly name: string;
+  readonly #sessions: Sessions;
+  readonly #transport: Transport;
+
+  /** @internal */
+  constructor(sessions: Sessions, name: string) {
+    this.name = name;
+    this.#sessions = sessions;
+    this.#transport = sessions.transport;
+  }
+
+  /** Sends a message to the channel's current subscribers, with at-most-once delivery. */
+  async publish(body: Data, options: CallOptions = {}): Promise<void> {
+    warnUnknown("channel.publish", options, CALL);
+    const { name } = this;
+    const newQuery = { client: this.#sessions.identity.clientId };
+    await this.#transport.send({ method: "POST", path: "messages", name, body, newQuery }, options);
+  }
+
+  /**
+   * Subscribes to the channel. The returned feed yields the messages that are published after its
+   * `ready` promise resolves.
+   */
+  listen(options: ListenOptions = {}): Feed<MessageEvent> {
+    warnUnknown("channel.listen", options, [...FEED, "remote"]);
+    const newQuery = { client: this.#sessions.identity.clientId };
+    const query = { remote: options.remote };
+    const last = new Map<string, { boot: string; seq: number }>();
+    return Feed.open(this.#transport, options, {
+      request: () => ({ path: "messages", name: this.name, query, newQuery }),
+      *hear(line: Sent<Message> | Omitted | Cut): Iterable<MessageEvent> {
+        if (line.type === "cut here" || last.size > MOST_SENDERS) last.clear();
+        if (line.type === "cut here") yield { type: "gap" };
+        if (line.type !== "message" && line.type !== "omitted") return;
+        const { sender, boot, seq } = line;
+        const before = last.get(sender);
+        last.set(sender, { boot, seq });
+        if (before?.boot === boot && seq > before.seq + 1) yield { type: "gap" };
+        if (line.type === "message") yield received<Message>(line);
+      },
+    });
+  }
+
+  /** Sends a request to all nodes, or only to `node`, and returns one `Answer` per node. */
+  async ask(body: Data = "", options: AskOptions = {}): Promise<Answer[]> {
+    warnUnknown("channel.ask", options, [...CALL, "node", "patienceMs"]);
+    return this.#ask(body, options);
+  }
+
+  /**
+   * Sends a request to every instance that has a handler, and returns one `Answer` for each. An
+   * answer without `instance` comes from an older client or an embedded node, or describes a node
+   * whose instances could not be asked.
+   */
+  async askInstances(body: Data = "", options: Omit<AskOptions, "node"> = {}): Promise<Answer[]> {
+    rejectUnknown("channel.askInstances", options, [...CALL, "patienceMs"]);
+    return (await this.#ask(body, options, true)).filter((answer) => answer.result !== "nobody");
+  }
+
+  async #ask(body: Data, options: AskOptions, instances?: true): Promise<Answer[]> {
+    const { node, signal, patienceMs = 5_000, timeoutMs = this.#transport.timeoutMs } = options;
+    const query = { node, timeoutMs: patienceMs };
+    const { items } = await this.#transport.json<{ items: Sent<Answer>[] }>(
+      { method: "POST", path: "questions", name: this.name, query, newQuery: { instances }, body },
+      { signal, timeoutMs: timeoutMs + patienceMs },
+    );
+    return items.map(received<Answer>);
+  }
+
+  /**
+   * Registers a handler with one node, to reply to the `ask` requests that the node receives on
+   * this channel. The handler's return value is the reply, and up to 100 requests are handled
+   * concurrently. Close the returned worker to unregister the handler.
+   *
+   * Each node accepts one handler per client and channel, or one per channel without sessions.
+   * Throws a `CoterieError` with the code `exists` if no node known to the client accepts this one.
+   */
+  answer(
+    handler: (question: Question, context: WorkContext) => Data | Promise<Data>,
+    options: WorkerOptions = {},
+  ): Promise<Worker> {
+    warnUnknown("channel.answer", options, WORKER);
+    const { clientId: client, fields } = this.#sessions.identity;
+    const newQuery = client ? { client, instance: `${fields.application}/${fields.instance}` } : {};
+    const connect = streamConnector<{ question: Sent<Question> }>(this.#transport, {
+      request: { path: "work/questions", name: this.name, newQuery },
+      most: 100,
+      async perform({ question }, stop, result) {
+        const late = later(question.patienceMs, () => {
+          stop.abort(new CoterieError("timeout", "the requester timed out waiting for this reply"));
+        });
+        try {
+          result.message = await handler(received<Question>(question), { signal: stop.signal });
+        } finally {
+          clearTimeout(late);
+        }
+      },
+    });
+    return Worker.start(this.#transport, options, connect);
+  }
+}

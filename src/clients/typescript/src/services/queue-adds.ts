@@ -1,0 +1,265 @@
+// Sends queue adds, and combines concurrent calls of `add` into batches.
+import { randomUUID } from "node:crypto";
+
+import { CoterieError, hasCode, namingKey } from "../common/errors.js";
+import type { CallOptions } from "../common/types.js";
+import { nextTurn, now, Scope, Silence, watchdog } from "../common/waiting.js";
+import { fromJson, headerOf, MAX_BATCH_BYTES, toJson, type Request } from "../common/wire.js";
+import { delayedBody, featureOf, withDueTimes } from "../compat/requests.js";
+import type { Answer } from "../transport/door.js";
+import type { Session } from "../session/session.js";
+import { resent, type Sessions } from "../session/sessions.js";
+import type { EncodedEntry } from "./queue-codec.js";
+
+const MAX_BATCH = 1_000;
+
+/** Returns an atomic add. The node gives the key `KEY/POSITION` to each entry that has none. */
+export function addRequest(
+  name: string,
+  entries: EncodedEntry[],
+  options: { key: string; isGenerated: boolean; traceparent?: string | undefined },
+  body = toJson({ entries }),
+): Request {
+  const { key, isGenerated, traceparent } = options;
+  return {
+    method: "POST",
+    path: "queues",
+    name,
+    query: { batch: true },
+    headers: { "Idempotency-Key": headerOf(key), ...(traceparent && { Traceparent: traceparent }) },
+    feature: featureOf(entries),
+    hasAutomaticKey: isGenerated && entries.every((entry) => !entry.key),
+    body,
+    withDelays: delayedBody(entries, (delayed) => ({ entries: delayed })),
+  };
+}
+
+function idsOf({ body }: Answer, count: number): [number, ...number[]] {
+  const { ids } = fromJson(body) as { ids?: [number, ...number[]] };
+  if (ids?.length === count) return ids;
+  throw new CoterieError("bad_answer", "the response does not have one id for each entry");
+}
+
+/** One call of `add` that has no outcome yet. */
+interface Call {
+  entry: EncodedEntry;
+  json: string;
+  started: number;
+  deadline: number;
+  signal: AbortSignal | undefined;
+  /** The entry's idempotency key, while a batch may have added the entry. */
+  uncertainKey: string | undefined;
+  /** The highest log index seen before the first batch whose outcome stayed unknown. */
+  resentAfter?: number;
+  /** Stops watching the deadline and the signal. */
+  unwatch(): void;
+  resolve(id: number): void;
+  reject(error: unknown): void;
+}
+
+/** The batch in flight, with the calls that still wait for it. */
+interface Flight {
+  calls: Set<Call>;
+  scope: Scope;
+}
+
+function indeterminate(key: string | undefined, cause: unknown): CoterieError {
+  const message = "the add was not confirmed, so the entry may have been added";
+  return new CoterieError("indeterminate", message, { repeat: "same_key", key, cause });
+}
+
+/**
+ * The pending adds to one queue that have the same kind of key. One request is in flight at a time,
+ * which keeps the entries in call order. A failed batch fails no call: it is split until each error
+ * belongs to one entry.
+ */
+class Batcher {
+  readonly #sessions: Sessions;
+  readonly #name: string;
+  /** The calls that wait or are in the current batch, in call order. */
+  readonly #calls = new Set<Call>();
+  #current: Flight | undefined;
+  #maxSize = MAX_BATCH;
+  /** The latest temporary limit, such as a full queue, and when it was reported. */
+  #limit: { error: CoterieError; seen: number } | undefined;
+
+  constructor(sessions: Sessions, name: string) {
+    this.#sessions = sessions;
+    this.#name = name;
+  }
+
+  add(entry: EncodedEntry, options: CallOptions): Promise<number> {
+    return new Promise((resolve, reject) => {
+      const { signal } = options;
+      const timeoutMs = this.#sessions.transport.timeoutOf(options);
+      const started = now();
+      const deadline = started + timeoutMs;
+      const json = toJson(entry);
+      signal?.throwIfAborted();
+      const unwatch = watchdog(timeoutMs, signal, (error) => { this.#abandon(call, error); });
+      const call: Call = {
+        entry, json, started, deadline, signal, uncertainKey: undefined, unwatch, resolve, reject,
+      };
+      this.#calls.add(call);
+    });
+  }
+
+  /** Sends requests until no call is pending, and then calls `onIdle`. */
+  async run(onIdle: () => void): Promise<void> {
+    for (;;) {
+      await nextTurn();
+      const batch = this.#nextBatch();
+      const [first] = batch;
+      if (!first) break;
+      const session = this.#sessions.current;
+      if (session && batch.length > 1) {
+        await this.#sendBatch(session, batch);
+      } else if (this.#sessions.fallsBack) {
+        for (const call of this.#calls) void this.#sendAlone(call);
+      } else {
+        // An entry that waits for room in the queue must not block entries that fit.
+        await new Promise<void>((proceed) => void this.#sendAlone(first, proceed).then(proceed));
+      }
+    }
+    onIdle();
+  }
+
+  #nextBatch(): Call[] {
+    const batch: Call[] = [];
+    let bytes = 0;
+    for (const call of this.#calls) {
+      bytes += Buffer.byteLength(call.json);
+      // The entries of an ambiguous batch are resent apart from the others, with their own index.
+      if (batch[0] && (bytes > MAX_BATCH_BYTES || call.resentAfter !== batch[0].resentAfter)) break;
+      if (batch.push(call) >= this.#maxSize) break;
+    }
+    return batch;
+  }
+
+  /** Sends an ordinary write, which opens a session and retries until the call's deadline. */
+  async #sendAlone(call: Call, proceed?: () => void): Promise<void> {
+    this.#remove(call);
+    const { entry: { traceparent, ...entry }, signal, uncertainKey, resentAfter } = call;
+    const key = randomUUID();
+    const onLimit = (error: unknown): void => {
+      this.#noteLimit(error);
+      proceed?.();
+    };
+    try {
+      const request = addRequest(this.#name, [entry], { key, isGenerated: true, traceparent });
+      const timeoutMs = Math.max(call.deadline - now(), 1);
+      const written = this.#sessions.write(request, { signal, timeoutMs, onLimit }, resentAfter);
+      call.resolve(idsOf(await namingKey(entry.key ?? `${key}/0`, written), 1)[0]);
+      this.#grow();
+    } catch (error) {
+      this.#noteLimit(error);
+      call.reject(uncertainKey && !signal?.aborted ? indeterminate(uncertainKey, error) : error);
+    }
+  }
+
+  async #sendBatch(session: Session, batch: Call[]): Promise<void> {
+    const key = randomUUID();
+    const earlierKeys = batch.map((call) => call.uncertainKey);
+    batch.forEach((call, i) => (call.uncertainKey = call.entry.key ?? `${key}/${i}`));
+    const { seenIndex } = session;
+    const current = { calls: new Set(batch), scope: new Scope(session.transport.closed) };
+    this.#current = current;
+    let answer: Answer | undefined;
+    try {
+      answer = await this.#write(session, batch, key, current);
+      idsOf(answer, batch.length).forEach((id, i) => batch[i]?.resolve(id));
+      this.#grow();
+    } catch (error) {
+      this.#noteLimit(error);
+      // Halving finds an invalid entry. If the cluster is unavailable, one call waits for it.
+      const isRefused = error instanceof CoterieError && (error.status ?? 500) < 500;
+      this.#maxSize = isRefused ? Math.ceil(batch.length / 2) : 1;
+      const mayResend = await session.allowsResend(error, Infinity, current.scope);
+      // Older nodes and clusters refuse every resent write.
+      const isUnknown = hasCode(error, "indeterminate") ||
+        (batch[0]?.resentAfter !== undefined && hasCode(error, "bad_argument", "not_found"));
+      batch.forEach((call, i) => {
+        if (answer) {
+          call.reject(error);
+        } else if (mayResend) {
+          call.resentAfter ??= seenIndex;
+          call.entry.key = call.uncertainKey;
+          call.json = toJson(call.entry);
+        } else if (isUnknown) {
+          this.#remove(call);
+          call.reject(indeterminate(call.uncertainKey, error));
+        } else {
+          call.uncertainKey = earlierKeys[i];
+        }
+      });
+    }
+    this.#current = undefined;
+    current.scope.leave();
+    if (answer) for (const call of batch) this.#remove(call);
+  }
+
+  /** Retries an ambiguous batch for as long as a caller waits, and a refused one only once. */
+  #write(session: Session, batch: Call[], key: string, { calls, scope }: Flight): Promise<Answer> {
+    const entries = batch.map((call) => call.entry);
+    const body = `{"entries":[${batch.map((call) => call.json).join()}]}`;
+    const request = addRequest(this.#name, entries, { key, isGenerated: true }, body);
+    return withDueTimes(session.transport.fallbacks, request, (accepted) => {
+      let refusals = 0;
+      return session.write(resent(accepted, batch[0]?.resentAfter), {
+        signal: scope,
+        timeoutMs: Infinity,
+        givesUp: () => ++refusals > 1,
+        isAbandoned: () => calls.size < batch.length,
+      });
+    });
+  }
+
+  /** Fails a call that has timed out or was cancelled. Its batch continues for the others. */
+  #abandon(call: Call, error: Error): void {
+    this.#remove(call);
+    const current = this.#current;
+    if (current?.calls.delete(call) && current.calls.size === 0) current.scope.abort();
+    const message = "the add timed out because no node confirmed the earlier adds to this queue";
+    if (!(error instanceof Silence)) call.reject(error);
+    else if (call.uncertainKey) call.reject(indeterminate(call.uncertainKey, error));
+    else if (this.#limit && this.#limit.seen >= call.started) call.reject(this.#limit.error);
+    else call.reject(new CoterieError("unavailable", message, { repeat: "safe" }));
+  }
+
+  #noteLimit(error: unknown): void {
+    if (hasCode(error, "limit") && error.retryAfterMs !== undefined) {
+      this.#limit = { error, seen: now() };
+    }
+  }
+
+  #remove(call: Call): void {
+    call.unwatch();
+    this.#calls.delete(call);
+  }
+
+  #grow(): void {
+    this.#maxSize = Math.min(2 * this.#maxSize, MAX_BATCH);
+  }
+}
+
+/** The pending adds of one client, which all its handles for a queue share. */
+export class QueueAdds {
+  readonly #sessions: Sessions;
+  readonly #batchers = new Map<string, Batcher>();
+
+  constructor(sessions: Sessions) {
+    this.#sessions = sessions;
+  }
+
+  /** Adds one entry, and returns its id. */
+  add(name: string, entry: EncodedEntry, options: CallOptions): Promise<number> {
+    // The cluster forgets generated keys early only if the request has no other keys.
+    const lane = `${entry.key ? "own" : "generated"}/${name}`;
+    let batcher = this.#batchers.get(lane);
+    if (!batcher) {
+      this.#batchers.set(lane, (batcher = new Batcher(this.#sessions, name)));
+      void batcher.run(() => this.#batchers.delete(lane));
+    }
+    return batcher.add(entry, options);
+  }
+}

@@ -1,0 +1,61 @@
+// Calls a queue handler with its context, and collects its result.
+import { types } from "node:util";
+
+import { CoterieError, messageOf } from "../common/errors.js";
+import type { Report } from "../common/work-loop.js";
+import type { Transport } from "../transport/transport.js";
+import { decodeEntry } from "./queue-codec.js";
+import { Progress } from "./queue-progress.js";
+import type { QueueEntry, QueueHandler } from "./queue-types.js";
+import type { Trade } from "./shift.js";
+
+/** One byte above the limit, so that the cluster still discards a larger result and records why. */
+const MAX_SENT_BYTES = 65_537;
+
+/** Copies a result. It does not throw for an invalid one, because that would repeat the work. */
+function copyResult(value: unknown, report: Report): Uint8Array | undefined {
+  const bytes = typeof value === "string" ? Buffer.from(value.slice(0, MAX_SENT_BYTES)) : value;
+  if (types.isUint8Array(bytes)) {
+    // An array whose buffer was transferred is empty, and `subarray` would throw.
+    return bytes.length === 0 ? undefined : Buffer.from(bytes.subarray(0, MAX_SENT_BYTES));
+  }
+  report(new CoterieError("bad_argument",
+    `a result of type ${typeof value} was discarded: pass a string or a Uint8Array to setResult`));
+  return undefined;
+}
+
+/** Returns the function that a worker calls for each delivery. */
+export function adaptHandler(
+  transport: Transport,
+  handler: QueueHandler,
+  report: Report,
+): Trade<{ entry: QueueEntry }>["perform"] {
+  // A cluster that lacks progress reports refuses every one of them with the same error.
+  let lastMessage: string | undefined;
+  const reportOnce: Report = (error) => {
+    if (messageOf(error) !== lastMessage) report(error);
+    lastMessage = messageOf(error);
+  };
+  return async ({ entry }, stop, outcome) => {
+    let progress: Progress | undefined;
+    let isRunning = true;
+    try {
+      // The return value is ignored. An arrow function often returns one by accident, and it may be
+      // large or confidential.
+      await handler(decodeEntry(entry), {
+        get signal() {
+          return stop.signal;
+        },
+        progress(text) {
+          if (isRunning) (progress ??= new Progress(transport, entry, reportOnce)).set(text);
+        },
+        setResult(result) {
+          if (isRunning) outcome.message = copyResult(result, report);
+        },
+      });
+    } finally {
+      isRunning = false;
+      progress?.close();
+    }
+  };
+}

@@ -1,0 +1,238 @@
+// The public types of work queues.
+import type { CallOptions, Content, Data } from "../common/types.js";
+import type { WorkContext, WorkerOptions } from "./worker.js";
+
+export interface NewQueueEntry<Message extends Data = string> {
+  message: Message;
+  type?: string;
+  /**
+   * An idempotency key. Within the queue's deduplication window, adding an entry with the same key
+   * adds nothing and returns the original id. An empty key is the same as no key.
+   */
+  key?: string;
+  /** The name of the entry's group. Entries in the same group are processed one at a time. */
+  group?: string;
+  /** The priority, from 0 to 9. Higher priorities are delivered first. Defaults to 4. */
+  priority?: number;
+  /** How long to wait before the entry becomes ready for delivery. */
+  delayMs?: number;
+  /**
+   * The time at which the entry becomes ready. Unlike `delayMs`, which it excludes, an outage of
+   * the cluster does not postpone it. Until all nodes run 0.5.0, the client sends it as a delay.
+   */
+  notBefore?: Date;
+  /**
+   * Sets the entry's time to live, measured from when it is added. The entry is discarded if no
+   * worker has started processing it by then.
+   */
+  expiresMs?: number;
+  /** The handler timeout for this entry, which overrides that of the queue. */
+  handlerTimeoutMs?: number;
+  /** The W3C trace context to pass to the worker. An invalid value is ignored. */
+  traceparent?: string | undefined;
+}
+
+/** The options of `Queue.add`. Fields that the entry itself specifies take precedence. */
+export interface AddOptions extends CallOptions, Omit<NewQueueEntry, "message"> {}
+
+export interface AddAllOptions extends CallOptions {
+  /**
+   * An idempotency key for the batch. Each entry without a key of its own gets this key, followed
+   * by a slash and its index. If it is empty or omitted, the client generates a key.
+   */
+  key?: string | undefined;
+  /** The W3C trace context for each entry that has none of its own. */
+  traceparent?: string | undefined;
+}
+
+export interface QueueEntry {
+  id: number;
+  queue: string;
+  created: string;
+  type: string;
+  message: string;
+  key: string | null;
+  group: string | null;
+  priority: number;
+  /** The attempt number, which starts at 1 and increases after each failure. */
+  attempt: number;
+  /** A fencing token that increases with each delivery, or null while no worker has the entry. */
+  fence: string | null;
+  /** The reason for the last failure, if any. */
+  error: string | null;
+  /** If true, the message was added as binary data, and `message` has its hexadecimal digits. */
+  binary?: boolean;
+  /** The producer's W3C trace context. */
+  traceparent?: string;
+  /** The entry's own handler timeout. */
+  handlerTimeoutMs?: number;
+}
+
+export interface ReceivedEntry extends QueueEntry {
+  /** The exact bytes of the message. This property is not enumerable, so copies omit it. */
+  readonly bytes: Uint8Array;
+}
+
+/** Identifies one delivery of an entry. You can use the entry that a handler receives. */
+export type QueueDelivery = Pick<QueueEntry, "queue" | "id" | "fence">;
+
+/**
+ * A `blocked` entry waits for another entry of its group, and a `dead` one is a dead letter. The
+ * last three states exist only in a queue with a result TTL.
+ */
+export type EntryState =
+  | "ready" | "blocked" | "delayed" | "active" | "dead" | "completed" | "cancelled" | "expired";
+
+/** An entry in any state. `started`, `worker` and `progress` describe its last delivery. */
+export interface EntryStatus extends ReceivedEntry {
+  state: EntryState;
+  /** Whether the entry is still active, but was cancelled or has timed out. */
+  stopping: boolean;
+  /** The number of deliveries whose workers crashed. */
+  losses: number;
+  /** The time at which the entry became or becomes ready. */
+  due: string | null;
+  started: string | null;
+  finished: string | null;
+  worker: string | null;
+  progress: string | null;
+  /** The result of a completed entry, which is empty if none was set. Otherwise, it is null. */
+  result: Content | null;
+}
+
+/**
+ * Selects the entries that meet all of the given conditions. A condition that is `undefined` or
+ * `null` fails with `bad_argument`, so that a missing value cannot select the whole queue.
+ */
+export interface EntryFilter {
+  states?: readonly EntryState[];
+  /** If true, selects only entries that have an error. */
+  failed?: boolean;
+  group?: string;
+  type?: string;
+  /** Text that the type, message, key, group, error or worker contains, ignoring ASCII case. */
+  search?: string;
+  /** If true, `entries` lists the highest ids first. It does not affect bulk changes. */
+  newestFirst?: boolean | undefined;
+}
+
+export interface PurgeOptions extends CallOptions {
+  /** If true, also releases the entries' idempotency keys, so that they can be added again. */
+  releaseKeys?: boolean | undefined;
+}
+
+/** A queue's cluster-wide controls. A limit, timeout or TTL of 0 is off, which is the default. */
+export interface QueueControls {
+  /** The maximum number of active entries across all workers. */
+  maxConcurrency: number;
+  /** The maximum number of deliveries in any period of `ratePeriodMs`. */
+  rateLimit: number;
+  /** The period of the rate limit. Defaults to one second. */
+  ratePeriodMs: number;
+  /**
+   * How long a handler may run before its signal aborts and the attempt fails. Five seconds after
+   * that, the entry is retried even if the handler is still running.
+   */
+  handlerTimeoutMs: number;
+  /** How long finished entries and their results are kept. */
+  resultTtlMs: number;
+}
+
+/** A node or client session that processes a queue's entries. */
+export interface QueueWorkerInfo {
+  name: string;
+  concurrency: number;
+  active: number;
+  /** The number of handlers that were cancelled or have timed out, and have not returned. */
+  stopping: number;
+}
+
+export interface QueueSettings {
+  /** The number of failed attempts after which an entry is dead-lettered. Defaults to 10. */
+  attempts: number;
+  /** The backoff before the first retry; it doubles each time. Defaults to 10 seconds. */
+  pauseMs: number;
+  /** The maximum retry backoff. Defaults to one hour, or to `pauseMs` if that is longer. */
+  longestPauseMs: number;
+  /** The deduplication window: how long idempotency keys are kept. Defaults to 10 minutes. */
+  keyWindowMs: number;
+  /** The maximum number of entries, including dead letters. Defaults to 1,000,000. */
+  mostEntries: number;
+  /** The maximum total size of the entries, including dead letters. Defaults to 1 GiB. */
+  mostBytes: number;
+  /**
+   * The cluster reports a warning if more than this many entries are waiting. Defaults to 100,000.
+   */
+  warnLength: number;
+  /**
+   * The cluster reports a warning if a ready entry waits longer than this duration. Defaults to 1
+   * hour.
+   */
+  warnAgeMs: number;
+}
+
+/** A queue's statistics and settings. Nodes before 0.4.0 omit the optional fields. */
+export interface QueueInfo {
+  name: string;
+  /**
+   * The total number of waiting entries, whether they are ready (`due`), blocked by another entry
+   * of their group (`behind`), or delayed (`later`).
+   */
+  length: number;
+  /** The number of entries that are ready for delivery. */
+  due: number;
+  /** The number of entries that are waiting for another entry with the same `group` to finish. */
+  behind: number;
+  /** The number of delayed entries. */
+  later: number;
+  /** The number of entries that workers are processing. */
+  taken: number;
+  /** The number of dead letters. */
+  aside: number;
+  bytes: number;
+  /** The number of entries that all of the queue's workers together can process at once. */
+  places: number;
+  /** The age of the oldest entry that is ready for delivery. */
+  oldestMs: number;
+  donePerS: number;
+  totals: {
+    added: number;
+    done: number;
+    failed: number;
+    expired: number;
+  };
+  /** The number of entries that were cancelled since the queue was created. */
+  cancelled?: number;
+  /** The number of handler timeouts since the queue was created. */
+  timedOut?: number;
+  warning: string | null;
+  options: QueueSettings;
+  /** The number of finished entries that are kept for the result TTL. */
+  finished?: number;
+  controls?: QueueControls & { paused: boolean };
+  workers?: QueueWorkerInfo[];
+}
+
+export interface QueueWorkerOptions extends WorkerOptions {
+  /** The maximum number of entries that the worker processes at once. Defaults to 1. */
+  concurrency?: number | undefined;
+  /** Alias of `concurrency`. */
+  atATime?: number | undefined;
+}
+
+export interface QueueContext extends WorkContext {
+  /**
+   * Sets the entry's progress text, which is truncated to 255 bytes. It returns immediately, and
+   * sends the latest text at most four times per second until the handler returns. Errors go to
+   * the worker's `onError`.
+   */
+  readonly progress: (text: string) => void;
+  /**
+   * Sets the result that is stored if the handler returns and the queue has a result TTL. A result
+   * above 64 KiB is discarded: the entry still completes, and its `error` says so.
+   */
+  readonly setResult: (result: Data) => void;
+}
+
+/** Processes one delivery of an entry. The return value is awaited and then ignored. */
+export type QueueHandler = (entry: ReceivedEntry, context: QueueContext) => unknown;

@@ -1,0 +1,329 @@
+// A queue: each entry is done by one worker at a time, until it is done.
+import { randomUUID } from "node:crypto";
+
+import { CoterieError, namingKey, unless } from "../common/errors.js";
+import {
+  CALL, checkInteger, numberOf, rejectUnknown, warnUnknown, WORKER,
+} from "../common/options.js";
+import type { CallOptions, Data } from "../common/types.js";
+import { now } from "../common/waiting.js";
+import { fromJson, toJson, type Request } from "../common/wire.js";
+import { maxBackoffFor } from "../compat/requests.js";
+import { preferQuorum } from "../transport/quorum.js";
+import type { Transport } from "../transport/transport.js";
+import type { Sessions } from "../session/sessions.js";
+import { addRequest, type QueueAdds } from "./queue-adds.js";
+import {
+  decodeEntry, decodeStatus, encodeEntry, encodeFilter, entryOf, validTraceparent,
+  type EncodedStatus,
+} from "./queue-codec.js";
+import { adaptHandler } from "./queue-handler.js";
+import type {
+  AddAllOptions, AddOptions, EntryFilter, EntryState, EntryStatus, NewQueueEntry, PurgeOptions,
+  QueueControls, QueueEntry, QueueHandler, QueueInfo, QueueSettings, QueueWorkerOptions,
+  ReceivedEntry,
+} from "./queue-types.js";
+import { sessionConnector } from "./session-worker.js";
+import type { Trade } from "./shift.js";
+import { reporterOf, Worker } from "./worker.js";
+
+const ENTRY_FIELDS = [
+  "type", "key", "group", "priority", "delayMs", "notBefore", "expiresMs", "handlerTimeoutMs",
+  "traceparent",
+] as const;
+const CONTROLS = ["maxConcurrency", "rateLimit", "ratePeriodMs", "handlerTimeoutMs", "resultTtlMs"];
+const FINAL_STATES: EntryState[] = ["dead", "completed", "cancelled", "expired"];
+
+/** The longest single poll of `wait`, which bounds the time that a frozen node can cost. */
+const POLL_MS = 5_000;
+/** How long after the deadline of `wait` a node may respond to the last poll. */
+const POLL_MARGIN_MS = 2_000;
+
+/** A durable work queue. Each entry is delivered at least once, to one worker at a time. */
+export class Queue {
+  readonly name: string;
+  readonly #adds: QueueAdds;
+  readonly #sessions: Sessions;
+  readonly #transport: Transport;
+
+  /** @internal */
+  constructor(sessions: Sessions, adds: QueueAdds, name: string) {
+    this.name = name;
+    this.#adds = adds;
+    this.#sessions = sessions;
+    this.#transport = sessions.transport;
+  }
+
+  /**
+   * Adds an entry and returns its id once it is durable. Throws a `CoterieError` with the code
+   * `limit` if the queue is full.
+   *
+   * With a session, concurrent calls share requests, but each succeeds or fails by itself. Unless
+   * the queue is full, the calls with a `key` keep their order, and so do the calls without one.
+   */
+  async add(entry: Data | NewQueueEntry<Data>, options: AddOptions = {}): Promise<number> {
+    warnUnknown("queue.add", options, [...CALL, ...ENTRY_FIELDS]);
+    const own = entryOf(entry);
+    const given = ENTRY_FIELDS
+      .filter((field) => own[field] !== undefined || options[field] !== undefined);
+    const fields = given.map((field) => [field, own[field] ?? options[field]] as const);
+    const merged = fields.length > 0 ? entryOf({ ...own, ...Object.fromEntries(fields) }) : own;
+    return this.#adds.add(this.name, encodeEntry(merged), options);
+  }
+
+  /**
+   * Adds the entries atomically and returns their ids. Throws a `CoterieError` with the code
+   * `limit` if the entries would exceed the queue's size limits.
+   */
+  async addAll(
+    all: (Data | NewQueueEntry<Data>)[],
+    options: AddAllOptions = {},
+  ): Promise<number[]> {
+    warnUnknown("queue.addAll", options, [...CALL, "key", "traceparent"]);
+    const key = options.key || randomUUID();
+    const entries = all.map(entryOf).map(encodeEntry);
+    const traceparent = validTraceparent(options.traceparent);
+    const request = addRequest(this.name, entries, { key, isGenerated: !options.key, traceparent });
+    return (await namingKey(key, this.#sessions.json<{ ids: number[] }>(request, options))).ids;
+  }
+
+  /**
+   * Starts a worker that calls `handler` for each entry, and resolves once it is registered.
+   *
+   * If the handler returns, the entry is complete. If it throws, the entry is retried after a
+   * backoff, and dead-lettered after its last attempt. Throw `Reject` to dead-letter it
+   * immediately. Once the handler's `signal` is aborted, errors other than `Reject` requeue the
+   * entry without counting a failed attempt. If the entry was cancelled, has timed out or was
+   * completed by a transaction, the handler's outcome is ignored.
+   */
+  async work(handler: QueueHandler, options: QueueWorkerOptions = {}): Promise<Worker> {
+    warnUnknown("queue.work", options, [...WORKER, "concurrency", "atATime"]);
+    const atATime = numberOf(options.concurrency ?? options.atATime);
+    checkInteger("concurrency", atATime, 1);
+    const { name } = this;
+    const trade: Trade<{ entry: QueueEntry }> = {
+      request: { path: "work/queues", name, query: { atATime } },
+      isReplicated: true,
+      perform: adaptHandler(this.#transport, handler, reporterOf(options)),
+    };
+    const subscription = { kind: "queues", name, concurrency: atATime ?? 1, trade } as const;
+    return Worker.start(this.#transport, options, sessionConnector(this.#sessions, subscription));
+  }
+
+  /**
+   * Returns the queue's statistics and settings. Throws a `CoterieError` with the code `not_found`
+   * if it does not exist.
+   */
+  info(options: CallOptions = {}): Promise<QueueInfo> {
+    warnUnknown("queue.info", options, CALL);
+    return this.#transport.json({ method: "GET", path: "queues", name: this.name }, options);
+  }
+
+  /**
+   * Replaces the queue's settings cluster-wide and returns them. Omitted settings are reset to
+   * their defaults. The queue's controls do not change.
+   */
+  async configure(
+    settings: Partial<QueueSettings>,
+    options: CallOptions = {},
+  ): Promise<QueueSettings> {
+    warnUnknown("queue.configure", options, CALL);
+    const longestPauseMs = settings.longestPauseMs ?? maxBackoffFor(settings.pauseMs);
+    const body = toJson({ ...settings, longestPauseMs });
+    return this.#sessions.json({ method: "PUT", path: "queues", name: this.name, body }, options);
+  }
+
+  /** Stops deliveries cluster-wide. Running handlers continue, and entries can still be added. */
+  pause(options: CallOptions = {}): Promise<void> {
+    return this.#control("queue.pause", { paused: true }, options);
+  }
+
+  /** Resumes deliveries after `pause`. */
+  resume(options: CallOptions = {}): Promise<void> {
+    return this.#control("queue.resume", { paused: false }, options);
+  }
+
+  /** Changes the given controls cluster-wide. Omitted controls keep their values. */
+  async setControls(controls: Partial<QueueControls>, options: CallOptions = {}): Promise<void> {
+    rejectUnknown("queue.setControls", controls, CONTROLS);
+    await this.#control("queue.setControls", controls, options);
+  }
+
+  /**
+   * Iterates in id order over the entries that match. They are fetched in pages, so they are not a
+   * consistent snapshot, and `timeoutMs` applies to each page.
+   */
+  async *entries(
+    filter: EntryFilter = {},
+    options: CallOptions = {},
+  ): AsyncIterableIterator<EntryStatus> {
+    rejectUnknown("queue.entries", options, CALL);
+    const query = { ...encodeFilter(filter, "all"), newestFirst: filter.newestFirst };
+    const request = { path: "entries", name: this.name, query, feature: "queue.entries" };
+    const all = this.#transport.list<EncodedStatus>(request, options);
+    for await (const status of all) yield decodeStatus(status);
+  }
+
+  /**
+   * Returns an entry's status, or `undefined` if there is no such entry. A finished entry is kept
+   * only for the queue's result TTL.
+   */
+  async entry(id: number, options: CallOptions = {}): Promise<EntryStatus | undefined> {
+    rejectUnknown("queue.entry", options, CALL);
+    const request = { path: "entry", name: this.name, query: { id }, feature: "queue.entry" };
+    const status = await unless("not_found", this.#transport.read<EncodedStatus>(request, options));
+    return status && decodeStatus(status);
+  }
+
+  /**
+   * Waits until an entry is completed, dead, cancelled or expired, and returns its status. Throws a
+   * `CoterieError` with the code `timeout` after `timeoutMs`, which may be 0 or `Infinity`. The
+   * code is `not_found` if there is no such entry, and `bad_argument` without a result TTL.
+   */
+  async wait(id: number, options: CallOptions = {}): Promise<EntryStatus> {
+    rejectUnknown("queue.wait", options, CALL);
+    const timeoutMs = options.timeoutMs === 0 ? 0 : this.#transport.timeoutOf(options);
+    const deadline = now() + timeoutMs;
+    let cause: CoterieError | undefined;
+    try {
+      do {
+        const status = await this.#poll(id, deadline, options.signal);
+        if (FINAL_STATES.includes(status.state)) return decodeStatus(status);
+      } while (now() < deadline);
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      const isTransient = error instanceof CoterieError && error.repeat === "safe";
+      if (!isTransient || now() < deadline) throw error;
+      cause = error;
+    }
+    const message = `timed out after ${timeoutMs} ms waiting for entry ${id} of '${this.name}'`;
+    throw new CoterieError("timeout", message, { repeat: "safe", cause });
+  }
+
+  /** Makes a delayed or dead-lettered entry ready. Returns false if there is no such entry. */
+  async retryNow(id: number, options: CallOptions = {}): Promise<boolean> {
+    return (await this.#change("queue.retryNow", { action: "retry", id }, options)) > 0;
+  }
+
+  /**
+   * Cancels a waiting or active entry. Returns false if there is no such entry. An active entry's
+   * handler is asked to stop, and its group stays blocked until it returns or its session ends.
+   */
+  async cancel(id: number, options: CallOptions = {}): Promise<boolean> {
+    return (await this.#change("queue.cancel", { action: "cancel", id }, options)) > 0;
+  }
+
+  /**
+   * Retries the dead letters that match, and returns their number. Set `states` to include delayed
+   * entries. Each page is one commit with its own `timeoutMs`, and an error does not undo it.
+   */
+  async retryAll(filter: EntryFilter = {}, options: CallOptions = {}): Promise<number> {
+    const query = { ...encodeFilter(filter, "dead"), action: "retry" };
+    return this.#change("queue.retryAll", query, options);
+  }
+
+  /**
+   * Cancels the waiting and active entries that match, and returns their number. It works in pages,
+   * like `retryAll`.
+   */
+  async cancelAll(filter: EntryFilter = {}, options: CallOptions = {}): Promise<number> {
+    const query = { ...encodeFilter(filter, "all"), action: "cancel" };
+    return this.#change("queue.cancelAll", query, options);
+  }
+
+  /**
+   * Deletes the entries that match (by default, all entries), and returns their number. Active
+   * entries are cancelled instead. It works in pages, like `retryAll`.
+   */
+  async purge(filter: EntryFilter = {}, options: PurgeOptions = {}): Promise<number> {
+    rejectUnknown("queue.purge", options, [...CALL, "releaseKeys"]);
+    const { releaseKeys, ...call } = options;
+    const query = { ...encodeFilter(filter, "all"), action: "purge", releaseKeys };
+    return this.#change("queue.purge", query, call);
+  }
+
+  /** Releases an idempotency key, so that it can add an entry again. Returns whether it existed. */
+  async releaseKey(key: string, options: CallOptions = {}): Promise<boolean> {
+    const feature = "queue.releaseKey";
+    rejectUnknown(feature, options, CALL);
+    const request: Request =
+      { method: "DELETE", path: "queue-keys", name: this.name, query: { key }, feature };
+    return (await this.#sessions.json<{ count: number }>(request, options)).count > 0;
+  }
+
+  /**
+   * Iterates over the queue's dead letters: entries that a worker rejected or that failed too many
+   * times.
+   */
+  async *deadLetters(options: CallOptions = {}): AsyncIterableIterator<ReceivedEntry> {
+    warnUnknown("queue.deadLetters", options, CALL);
+    const all = this.#transport.list<QueueEntry>({ path: "aside", name: this.name }, options);
+    for await (const entry of all) yield decodeEntry(entry);
+  }
+
+  /** Alias of `deadLetters`. */
+  aside(options: CallOptions = {}): AsyncIterableIterator<QueueEntry> {
+    return this.deadLetters(options);
+  }
+
+  /**
+   * Moves a dead letter back into the queue and resets its attempt count. Returns false if there is
+   * no dead letter with this id.
+   */
+  retry(id: number, options: CallOptions = {}): Promise<boolean> {
+    warnUnknown("queue.retry", options, CALL);
+    return this.#order("POST", id, options);
+  }
+
+  /**
+   * Removes a waiting or dead-lettered entry, and returns whether it existed. Throws a
+   * `CoterieError` with the code `held` if a worker is processing the entry.
+   */
+  remove(id: number, options: CallOptions = {}): Promise<boolean> {
+    warnUnknown("queue.remove", options, CALL);
+    return this.#order("DELETE", id, options);
+  }
+
+  /** Deletes the queue and all its entries. Fails if the queue still has workers. */
+  async drop(options: CallOptions = {}): Promise<void> {
+    warnUnknown("queue.drop", options, CALL);
+    await this.#sessions.write({ method: "DELETE", path: "queues", name: this.name }, options);
+  }
+
+  async #control(feature: string, controls: object, options: CallOptions): Promise<void> {
+    rejectUnknown(feature, options, CALL);
+    const [name, body] = [this.name, toJson(controls)];
+    await this.#sessions.write({ method: "PATCH", path: "queues", name, body, feature }, options);
+  }
+
+  /** Returns an entry's status once it is final, or after one long poll. */
+  async #poll(id: number, deadline: number, signal?: AbortSignal): Promise<EncodedStatus> {
+    const leftMs = (): number => Math.max(deadline - now(), 0);
+    const course = { signal, timeoutMs: leftMs() + POLL_MARGIN_MS };
+    const read = { method: "GET", path: "entry", name: this.name, feature: "queue.wait" } as const;
+    const { result } = await preferQuorum(this.#transport, read, course, (request, turn) => {
+      const waitMs = Math.min(leftMs(), POLL_MS);
+      return this.#transport.attempt({ ...request, query: { id, waitMs }, waitMs }, turn);
+    });
+    return fromJson(result.body) as EncodedStatus;
+  }
+
+  /** Applies an action to every page of the selection, and returns the number of changes. */
+  async #change(feature: string, query: Request["query"], options: CallOptions): Promise<number> {
+    rejectUnknown(feature, options, CALL);
+    const request = { method: "POST", path: "entries", name: this.name, feature } as const;
+    let count = 0;
+    for (let after: string | null | undefined; after !== null; ) {
+      const page: { count: number; next: string | null } =
+        await this.#transport.json({ ...request, query: { ...query, after } }, options);
+      count += page.count;
+      after = page.next;
+    }
+    return count;
+  }
+
+  async #order(method: "POST" | "DELETE", id: number, options: CallOptions): Promise<boolean> {
+    const request = { method, path: "aside", name: this.name, query: { id } };
+    return (await this.#transport.json<{ count: number }>(request, options)).count > 0;
+  }
+}

@@ -1,0 +1,262 @@
+// Runs the handlers of one queue worker or job runner for the lifetime of one session.
+import { CoterieError, hasCode, ignore, messageOf } from "../common/errors.js";
+import { Condition, now, Scope, Silence, within, type CallLimits } from "../common/waiting.js";
+import type { Report, WorkLoop } from "../common/work-loop.js";
+import { Handover } from "../compat/handover.js";
+import type { Lifecycle, Participant } from "../session/lifecycle.js";
+import {
+  registrationOf, type Outcome, type Receiver, type Registration, type WorkKind,
+} from "../session/registration.js";
+import type { Delivery, Session } from "../session/session.js";
+import type { Sessions } from "../session/sessions.js";
+import { perform, type Shift, type Trade } from "./shift.js";
+import { streamConnector, type ConnectLimits, type Connector } from "./worker.js";
+
+/** How long a passivation waits for the handlers that it has asked to stop. */
+export const STOP_MS = 2_000;
+/** The longest duration that a node accepts, which is about ten years. */
+const MAX_PAUSE_MS = 316_224_000_000;
+
+const OUTCOMES = {
+  done: "done", again: "retry", failed: "reject", back: "requeue", lost: "lost",
+} as const;
+
+export interface Subscription<W> {
+  kind: WorkKind;
+  name: string;
+  concurrency: number;
+  trade: Trade<W>;
+  /** Adds to the work that the session delivers. */
+  extend?: (loop: WorkLoop, report: Report) => WorkLoop;
+}
+
+interface Task {
+  delivery: Delivery;
+  stop: Scope;
+  startedAt: number;
+  isReported: boolean;
+}
+
+class SessionWorker<W> implements WorkLoop, Receiver, Participant {
+  readonly #concurrency: number;
+  /** The work stream that this worker replaces. Its remaining handlers occupy slots. */
+  readonly #predecessor: Shift<W> | undefined;
+  readonly #session: Session;
+  readonly #lifecycle: Lifecycle;
+  readonly #trade: Trade<W>;
+  readonly #registration: Registration;
+  readonly #report: Report;
+  /** The deliveries whose handlers have not returned. */
+  readonly #tasks = new Set<Task>();
+  readonly #changed = new Condition();
+  /** The number of deliveries whose results are not committed. */
+  #unsettled = 0;
+  /** The number of those deliveries that wait to be started. */
+  #deferred = 0;
+  /** Deliveries can arrive before the registration is confirmed. They wait for `run`. */
+  #isRunning = false;
+  #failure: Error | undefined;
+  #leaving: Promise<void> | undefined;
+
+  constructor(
+    session: Session,
+    lifecycle: Lifecycle,
+    of: Subscription<W>,
+    report: Report,
+    predecessor?: Shift<W>,
+  ) {
+    this.#concurrency = of.concurrency;
+    this.#predecessor = predecessor;
+    this.#session = session;
+    this.#lifecycle = lifecycle;
+    this.#trade = of.trade;
+    this.#registration = registrationOf(session, of.kind, of.name);
+    this.#report = report;
+  }
+
+  get concurrency(): number {
+    return Math.max(this.#concurrency - (this.#predecessor?.load ?? 0), 0);
+  }
+
+  get load(): number {
+    return this.#tasks.size;
+  }
+
+  /**
+   * Registers the worker. If all nodes are passive, it returns and keeps trying in the background.
+   * After a failure, the registration is undone.
+   */
+  async register({ signal, timeoutMs = Infinity }: CallLimits): Promise<void> {
+    this.#registration.receivers.add(this);
+    this.#predecessor?.changed.subscribe(() => {
+      if (!this.#isOver) this.#registration.update().catch(ignore);
+      this.#changed.notify();
+    });
+    const registered = new Promise((resolve, reject) => {
+      this.#registration.update(resolve).then(resolve, (error: unknown) => {
+        this.#failure = error as Error;
+        this.finish();
+        reject(this.#failure);
+      });
+    });
+    try {
+      await within(registered, timeoutMs, signal);
+    } catch (error) {
+      this.finish();
+      if (!(error instanceof Silence)) throw error;
+      const cause = this.#registration.lastError ?? error;
+      const message = `cannot register the worker: ${cause.message}`;
+      throw new CoterieError("unavailable", message, { repeat: "safe", cause });
+    }
+  }
+
+  async run(): Promise<void> {
+    const session = this.#session;
+    const cleanups = [
+      session.watch(),
+      session.changed.subscribe(() => { this.#applyState(); }),
+      this.#lifecycle.changed.subscribe(() => { this.#changed.notify(); }),
+      () => this.#lifecycle.participants.delete(this),
+    ];
+    this.#lifecycle.participants.add(this);
+    this.#isRunning = true;
+    this.#changed.notify();
+    await this.#changed.until(() => this.#isOver && this.#unsettled === 0);
+    await this.#leaving;
+    for (const cleanup of cleanups) cleanup();
+    if (session.ended.aborted) throw lostWork(session);
+    if (this.#failure) throw this.#failure;
+  }
+
+  finish(): void {
+    this.#leaving ??= this.#leave();
+    this.#changed.notify();
+  }
+
+  stopAll(why: Error): void {
+    for (const task of this.#tasks) task.stop.abort(why);
+    this.#predecessor?.stopAll(why);
+    this.#changed.notify();
+  }
+
+  receive(delivery: Delivery): void {
+    void this.#handle({ delivery, stop: new Scope(), startedAt: now(), isReported: false });
+  }
+
+  drain(_: Error, drainMs: number): Promise<unknown> {
+    const isIdle = (): boolean => this.#unsettled === this.#deferred && !this.#predecessor?.load;
+    return this.#changed.until(isIdle, drainMs);
+  }
+
+  async surrender(why: Error): Promise<void> {
+    this.stopAll(why);
+    await this.drain(why, STOP_MS);
+    // A queue entry stays with its handler, because another worker would otherwise overlap with it.
+    const runs = [...this.#tasks]
+      .filter(({ delivery }) => delivery.run && this.#session.started.has(delivery.ticket));
+    const outcome = { what: "reject", stopped: true, message: why.message } as const;
+    await Promise.all(runs.map((task) => this.#settle(task, outcome)));
+  }
+
+  get #isOver(): boolean {
+    return this.#leaving !== undefined || this.#session.ended.aborted;
+  }
+
+  #applyState(): void {
+    const { ended, state } = this.#session;
+    if (ended.aborted) this.stopAll(lostWork(this.#session));
+    for (const { delivery, stop } of state.stop.size > 0 ? this.#tasks : []) {
+      if (!state.stop.has(delivery.ticket)) continue;
+      stop.abort(new CoterieError("closed", "the cluster asked this handler to stop"));
+    }
+    this.#changed.notify();
+  }
+
+  /** Unregisters the worker, and polls until no delivery for it can be on its way. */
+  async #leave(): Promise<void> {
+    const session = this.#session;
+    this.#registration.receivers.delete(this);
+    const updated = this.#registration.update();
+    // The remaining workers keep polling, and take over late deliveries.
+    if (this.#registration.receivers.size > 0) {
+      await within(updated, STOP_MS).catch(ignore);
+      return;
+    }
+    try {
+      await session.drainTo(await updated);
+    } catch (error) {
+      session.lapse(`a worker could not unregister: ${messageOf(error)}`, error);
+    }
+  }
+
+  async #handle(task: Task): Promise<void> {
+    ++this.#unsettled;
+    this.#tasks.add(task);
+    const outcome = await this.#execute(task);
+    this.#tasks.delete(task);
+    await this.#settle(task, outcome);
+    --this.#unsettled;
+    this.#changed.notify();
+  }
+
+  async #execute({ delivery, stop }: Task): Promise<Outcome> {
+    const session = this.#session;
+    const isCancelled = (): boolean => session.state.stop.has(delivery.ticket);
+    const isRefused = (): boolean => this.#isOver || !session.state.active ||
+      stop.aborted || isCancelled();
+    // After an activation, work waits until the listeners have run and the caches are cleared.
+    ++this.#deferred;
+    await this.#changed.until(() =>
+      isRefused() || (this.#isRunning && this.#lifecycle.state === "active"));
+    --this.#deferred;
+    // A cancelled run is not requeued, because another runner would then start it.
+    if (delivery.run && isCancelled()) return { what: "reject", stopped: true };
+    if (!session.isValid() || isRefused()) return { what: "requeue" };
+
+    session.started.add(delivery.ticket);
+    const result = await perform(this.#trade, delivery as W, stop, this.#report);
+    const stopped = isCancelled();
+    let what: Outcome["what"] = OUTCOMES[result.what];
+    if (what === "requeue" && this.#trade.startsOnce) what = stopped ? "reject" : "lost";
+    // One invalid field would make the node refuse the results of other handlers in the same batch.
+    let { message } = result;
+    if (typeof message === "string") message = Buffer.from(message).toString();
+    const pauseMs = Math.min(result.pauseMs ?? NaN, MAX_PAUSE_MS);
+    return { what, message, stopped, pauseMs: pauseMs >= 0 ? pauseMs : undefined };
+  }
+
+  async #settle(task: Task, outcome: Outcome): Promise<void> {
+    if (task.isReported) return;
+    task.isReported = true;
+    const tookMs = Math.round(now() - task.startedAt);
+    try {
+      await this.#registration.report(task.delivery, { tookMs, ...outcome });
+    } catch (error) {
+      if (!hasCode(error, "session_ended", "indeterminate")) this.#report(error);
+    }
+  }
+}
+
+/** Returns the error for the handlers of a session that has ended. */
+export function lostWork({ ended }: Session): CoterieError {
+  const message = `the worker lost its work items because ${messageOf(ended.reason)}`;
+  return new CoterieError("lock_lost", message, { cause: ended.reason });
+}
+
+/** Registers a worker with the client's session, or opens a work stream if there is no session. */
+export function sessionConnector<W>(sessions: Sessions, subscription: Subscription<W>): Connector {
+  const openStream = streamConnector(sessions.transport, subscription.trade);
+  const connect = (course: ConnectLimits, report: Report, previous?: Shift<W>): Promise<WorkLoop> =>
+    sessions.use(course, async (session, remaining) => {
+      if (session) {
+        const loop = new SessionWorker(session, sessions.lifecycle, subscription, report, previous);
+        await loop.register(remaining);
+        return subscription.extend?.(loop, report) ?? loop;
+      }
+      const { fallback } = sessions;
+      const shift = await openStream({ ...course, ...remaining }, report, fallback);
+      return new Handover(shift, fallback,
+        (signal) => connect({ signal, timeoutMs: Infinity }, report, shift), report);
+    });
+  return connect;
+}

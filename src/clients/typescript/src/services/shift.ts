@@ -1,0 +1,238 @@
+// One stream of work at one node: its tickets, their handlers and their results.
+import { CoterieError, hasCode, messageOf, Reject, Retry } from "../common/errors.js";
+import type { Data } from "../common/types.js";
+import { Condition, pause, Scope, type Signal } from "../common/waiting.js";
+import { hexOf, toJson, type Request } from "../common/wire.js";
+import { isFinal, type Opened, type Transport } from "../transport/transport.js";
+import { Validity, type Timed } from "./validity.js";
+
+const MAX_RESULT_TRIES = 30;
+
+export type WorkLine<W> = Timed & (
+  | { type: "ready"; ticket: string }
+  | { type: "stop"; ticket: string }
+  | ({ type: "work"; ticket: string } & W)
+  | { type: "gap"; first: number; last: number }
+  | { type: "beat" }
+);
+
+export interface Result {
+  what: "done" | "again" | "failed" | "back" | "lost";
+  message?: Data | undefined;
+  pauseMs?: number | undefined;
+  upto?: number | undefined;
+}
+
+/** A kind of work. `W` is what its `work` lines have. */
+export interface Trade<W> {
+  request: Omit<Request, "method">;
+  /** The first node keeps something for the worker, so no other will do. */
+  stays?: boolean;
+  /** The work comes only from replicated state, so the worker must leave an isolated node. */
+  isReplicated?: true;
+  /** Work that has started is never handed back, because another node would start it again. */
+  startsOnce?: boolean;
+  /** While so many are under way no line is read. Only for work without validity. */
+  most?: number;
+  /** Calls the handler, and notes in `result` what the node is told beside the outcome. */
+  perform(work: W, stop: Scope, result: Omit<Result, "what">): Promise<void>;
+  /** What it throws ends the worker. */
+  onGap?(gap: { first: number; last: number }): unknown;
+}
+
+interface Piece {
+  stop: Scope;
+  isTimed: boolean;
+  isStoppedByNode?: boolean;
+}
+
+/** Wraps what `onGap` has thrown. */
+export class Fatal extends Error {}
+
+/** Calls the handler, and converts its return or its error into a result. */
+export async function perform<W>(
+  trade: Trade<W>,
+  work: W,
+  stop: Scope,
+  report: (error: unknown) => void,
+): Promise<Result> {
+  const result: Omit<Result, "what"> = {};
+  try {
+    await trade.perform(work, stop, result);
+    return { what: "done", ...result };
+  } catch (error) {
+    result.message = messageOf(error).slice(0, 1_000);
+    if (error instanceof Reject) return { ...result, what: "failed" };
+    if (stop.aborted) return { ...result, what: "back" };
+    if (error instanceof Retry) return { ...result, what: "again", pauseMs: error.pauseMs };
+    report(error);
+    return { ...result, what: "again" };
+  }
+}
+
+export class Shift<W> {
+  /** Notified when `load` has decreased. */
+  readonly changed = new Condition();
+  readonly #transport: Transport;
+  readonly #opened: Opened<WorkLine<W>>;
+  readonly #trade: Trade<W>;
+  readonly #report: (error: unknown) => void;
+  readonly #fallbacks: (Signal | undefined)[];
+  readonly #validity: Validity;
+  readonly #pieces = new Map<string, Piece>();
+  /** Handlers, and results on their way. None rejects. */
+  readonly #busy = new Set<Promise<void>>();
+  /** Aborts when results can't be given any more. */
+  readonly #broken = new Scope();
+  #ticket: string | undefined;
+  #load = 0;
+  #hasEnough = false;
+  /** Results wait for it: one that overtook it would bring more work. */
+  #enoughTold: Promise<void> | undefined;
+
+  /** The shift finishes when one of the fallbacks that it relies on ends. */
+  constructor(
+    transport: Transport,
+    opened: Opened<WorkLine<W>>,
+    trade: Trade<W>,
+    report: (error: unknown) => void,
+    fallbacks: (Signal | undefined)[],
+  ) {
+    this.#transport = transport;
+    this.#opened = opened;
+    this.#trade = trade;
+    this.#report = report;
+    this.#fallbacks = fallbacks;
+    this.#validity = new Validity(opened.stream.sentAt, () => {
+      const why = new CoterieError("lock_lost", "the worker's lease was not renewed in time");
+      for (const piece of this.#pieces.values()) if (piece.isTimed) piece.stop.abort(why);
+    });
+  }
+
+  /** The number of work items whose handlers are running or whose results are not confirmed. */
+  get load(): number {
+    return this.#load;
+  }
+
+  /** Closing gives the work to others at once, so it waits until all handlers have returned. */
+  async run(): Promise<void> {
+    const { stream, first } = this.#opened;
+    const outdated = new Scope(...this.#fallbacks);
+    outdated.addEventListener("abort", () => { this.finish(); });
+    if (outdated.aborted) this.finish();
+    try {
+      let line: WorkLine<W> | undefined = first;
+      for (; line; line = await stream.next(this.#broken.signal)) await this.#hear(line);
+      this.stopAll(new CoterieError("lock_lost", "the node closed the worker's stream"));
+    } catch (cause) {
+      this.#broken.abort(cause);
+      if (!isFinal(cause)) this.#transport.avoid(this.#opened.door);
+      const message = `the worker lost its connection and its work items: ${messageOf(cause)}`;
+      this.stopAll(new CoterieError("lock_lost", message, { cause }));
+      throw cause;
+    } finally {
+      outdated.leave();
+      this.#ticket = undefined;
+      this.#validity.stop();
+      await Promise.all(this.#busy);
+      stream.close();
+    }
+  }
+
+  /** Asks for no more work. The stream ends after the last result. */
+  finish(): void {
+    this.#hasEnough = true;
+    if (this.#ticket === undefined) return;
+    this.#enoughTold = this.#tell(this.#ticket, { what: "done" });
+    this.#track(this.#enoughTold);
+    this.#ticket = undefined;
+  }
+
+  stopAll(why: Error): void {
+    for (const piece of this.#pieces.values()) piece.stop.abort(why);
+  }
+
+  async #hear(line: WorkLine<W>): Promise<void> {
+    this.#validity.hear(line);
+    switch (line.type) {
+      case "ready":
+        this.#ticket = line.ticket;
+        if (this.#hasEnough) this.finish();
+        break;
+      case "stop": {
+        const piece = this.#pieces.get(line.ticket);
+        if (!piece) break;
+        piece.isStoppedByNode = true;
+        piece.stop.abort(new CoterieError("closed", "the node asked this handler to stop"));
+        break;
+      }
+      case "gap":
+        try {
+          await this.#trade.onGap?.({ first: line.first, last: line.last });
+        } catch (cause) {
+          throw new Fatal(messageOf(cause), { cause });
+        }
+        break;
+      case "work":
+        this.#track(this.#work(line));
+        while (this.#busy.size >= (this.#trade.most ?? Infinity)) await Promise.race(this.#busy);
+    }
+  }
+
+  #track(task: Promise<void>): void {
+    const tracked = task.finally(() => this.#busy.delete(tracked));
+    this.#busy.add(tracked);
+  }
+
+  async #work(line: W & Timed & { ticket: string }): Promise<void> {
+    const stop = new Scope();
+    const piece: Piece = { stop, isTimed: line.validMs !== undefined };
+    ++this.#load;
+    this.#pieces.set(line.ticket, piece);
+    this.#validity.check();
+    const begins = !this.#hasEnough && !stop.aborted;
+    const result: Result = begins
+      ? await perform(this.#trade, line, stop, this.#report)
+      : { what: "back" };
+    if (begins && result.what === "back" && this.#trade.startsOnce) {
+      // A node of 0.3.0 refuses `lost`. The stream is then closed, which has the same effect.
+      result.what = piece.isStoppedByNode ? "failed" : "lost";
+    }
+    this.#pieces.delete(line.ticket);
+    await this.#enoughTold;
+    await this.#tell(line.ticket, result);
+    --this.#load;
+    this.changed.notify();
+  }
+
+  /** Only the stream's node knows the ticket, but a load balancer may choose another node. */
+  async #sendResult(request: Request): Promise<void> {
+    const { door } = this.#opened;
+    const { signal } = this.#broken;
+    for (let tries = 1; ; ++tries) {
+      try {
+        await this.#transport.send(request, { door, signal });
+        return;
+      } catch (error) {
+        if (!hasCode(error, "lock_lost") || !door.isTcp || tries === MAX_RESULT_TRIES) throw error;
+      }
+      await pause(1, signal);
+      door.dropIdle();
+    }
+  }
+
+  async #tell(ticket: string, { message, ...result }: Result): Promise<void> {
+    const { signal } = this.#broken;
+    try {
+      const messageHex = message === undefined ? undefined : hexOf(message);
+      const body = toJson({ ticket, messageHex, ...result });
+      await this.#sendResult({ method: "POST", path: "results", body });
+    } catch (error) {
+      if (signal.aborted) return;
+      // The node may still count the work as out: only the end of the stream gives it back then.
+      const why = `cannot report the outcome of a work item: ${messageOf(error)}`;
+      if (hasCode(error, "lock_lost", "not_found", "not_owner")) this.#report(error);
+      else this.#broken.abort(new CoterieError("unavailable", why, { cause: error }));
+    }
+  }
+}

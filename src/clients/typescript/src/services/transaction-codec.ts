@@ -1,0 +1,54 @@
+// Converts a transaction to its request in the HTTP API.
+import { CoterieError } from "../common/errors.js";
+import { rejectUnknown } from "../common/options.js";
+import { hexOf, toJson, type Request } from "../common/wire.js";
+import { delayedBody } from "../compat/requests.js";
+import { encodeEntry } from "./queue-codec.js";
+import type { QueueDelivery } from "./queue-types.js";
+import type { Change, Transaction } from "./transaction-types.js";
+
+function encodeChange(change: Change): object {
+  if (change.op !== "put" || typeof change.value === "string") return change;
+  return { ...change, value: undefined, valueHex: hexOf(change.value) };
+}
+
+function identify(delivery: QueueDelivery | undefined): QueueDelivery {
+  if (delivery?.fence) return { queue: delivery.queue, id: delivery.id, fence: delivery.fence };
+  throw new CoterieError("bad_argument",
+    "the transaction's delivery has no fencing token: pass the entry that the handler received");
+}
+
+function encodeDelivery({ ifCurrent, complete }: Partial<Transaction>): object | undefined {
+  const checked = ifCurrent === undefined ? undefined : identify(ifCurrent);
+  if (complete === undefined) return checked;
+  rejectUnknown("complete", complete, ["delivery", "result"]);
+  const completed = identify(complete.delivery);
+  if (checked && toJson(checked) !== toJson(completed)) {
+    throw new CoterieError("bad_argument", "ifCurrent and complete must name the same delivery");
+  }
+  return { ...completed, complete: true, resultHex: hexOf(complete.result ?? "") };
+}
+
+/** Omits the parts for queues and journals if they are empty, since older nodes refuse them. */
+export function transactionRequest(transaction: Partial<Transaction>): Request {
+  const { then = [], enqueue = [], append = [], ifCurrent, complete, ...rest } = transaction;
+  if (!Array.isArray(enqueue) || !Array.isArray(append)) {
+    throw new CoterieError("bad_argument",
+      "'enqueue' and 'append' must be arrays, even for a single entry");
+  }
+  const delivery = encodeDelivery({ ifCurrent, complete });
+  const entries = enqueue.map(encodeEntry);
+  const parts = {
+    ...(enqueue.length > 0 && { enqueue: entries }),
+    ...(append.length > 0 && { append }),
+    ...(delivery && { delivery }),
+  };
+  const body = { ...rest, then: then.map(encodeChange), ...parts };
+  return {
+    method: "POST",
+    path: "transactions",
+    body: toJson(body),
+    withDelays: delayedBody(entries, (delayed) => ({ ...body, enqueue: delayed })),
+    feature: Object.keys(parts).length > 0 ? "queues and journals in a transaction" : undefined,
+  };
+}

@@ -1,0 +1,256 @@
+// Values by key: single ones, lists, transactions and watches.
+import { CoterieError, unless } from "../common/errors.js";
+import { FEED, GUARDED, READ, warnUnknown } from "../common/options.js";
+import type { Content, Data, FeedOptions, GuardedOptions, ReadOptions } from "../common/types.js";
+import { contentOf, fromJson, guardQuery, MOST_BYTES, type Request } from "../common/wire.js";
+import { Feed, type Cut } from "../transport/feed.js";
+import type { Transport } from "../transport/transport.js";
+import type { Sessions } from "../session/sessions.js";
+import { transactionRequest } from "./transaction-codec.js";
+import type { Transaction, TransactionOutcome } from "./transaction-types.js";
+
+/** A key with its value and the revision at which it was last written. */
+export interface Value extends Content {
+  readonly key: string;
+  readonly revision: number;
+}
+
+export interface RemoveOptions extends GuardedOptions {
+  /**
+   * Makes the write fail with the error code `other_revision` unless the key has this revision.
+   * Pass 0 to require that the key does not exist.
+   */
+  ifRevision?: number | undefined;
+}
+
+export interface PutOptions extends RemoveOptions {
+  /** The key's time to live. By default, the key does not expire. */
+  ttlMs?: number | undefined;
+  /**
+   * If true, the key is deleted when the client's session ends. The client does not write it again
+   * in its next session. The write fails if sessions are turned off or unsupported.
+   */
+  ephemeral?: boolean | undefined;
+}
+
+export interface WatchOptions extends FeedOptions {
+  /**
+   * Makes the watch yield only changes after this revision, instead of first listing the existing
+   * keys. Pass "now" to receive only changes made after the watch has connected.
+   */
+  after?: number | "now" | undefined;
+}
+
+/**
+ * An event of a key-value watch. A `reset` event tells you to discard your local copy of the keys.
+ * It is followed by one `value` event per existing key, and a `listed` event that ends the listing.
+ * After that, `put` and `removed` events report changes. In a `removed` event, `ended` is true if
+ * the key expired.
+ *
+ * The last event of each revision has an `after` field. To resume from that point, pass it as the
+ * `after` option of a new watch.
+ */
+export type ValueEvent =
+  | { type: "reset" }
+  | ({ type: "value" } & Value)
+  | { type: "listed"; after: number }
+  | ({ type: "put"; after?: number } & Value)
+  | { type: "removed"; key: string; revision: number; ended: boolean; after?: number };
+
+interface Listed {
+  key: string;
+  revision: number;
+  value?: string;
+  valueHex?: string;
+}
+
+type ChangeLine = Listed & { type: "put" | "removed"; ended?: boolean; after?: number };
+type ValueLine =
+  | { type: "reset" }
+  | { type: "beat"; after?: number }
+  | { type: "listed"; after: number }
+  | (Listed & { type: "value" })
+  | ChangeLine;
+
+function valueOf({ key, revision, value, valueHex }: Listed): Value {
+  return { key, revision, ...contentOf(value, valueHex) };
+}
+
+function changeOf(line: ChangeLine): ValueEvent {
+  const { type, key, revision, ended = false } = line;
+  const last = line.after === undefined ? {} : { after: line.after };
+  if (type === "put") return { type, ...valueOf(line), ...last };
+  return { type, key, revision, ended, ...last };
+}
+
+function condition({ ifRevision }: RemoveOptions): Request["headers"] {
+  if (ifRevision === undefined) return {};
+  return ifRevision === 0 ? { "If-None-Match": "*" } : { "If-Match": `"${ifRevision}"` };
+}
+
+/** The cluster's replicated key-value store. Reads are linearizable by default. */
+export class Values {
+  readonly #sessions: Sessions;
+  readonly #transport: Transport;
+
+  /** @internal */
+  constructor(sessions: Sessions) {
+    this.#sessions = sessions;
+    this.#transport = sessions.transport;
+  }
+
+  /** Returns the key's value and revision, or `undefined` if the key does not exist. */
+  async get(key: string, options: ReadOptions = {}): Promise<Value | undefined> {
+    warnUnknown("values.get", options, READ);
+    const query = { stale: options.stale, maxAgeMs: options.maxAgeMs };
+    const request = { method: "GET", path: "values", name: key, query } as const;
+    const answer = await unless("not_found", this.#transport.send(request, options));
+    if (!answer) return undefined;
+    const revision = Number(/\d+/.exec(answer.etag ?? "")?.[0]);
+    if (!revision) throw new CoterieError("bad_answer", "the response has no ETag header");
+    return { key, revision, bytes: answer.body, text: answer.body.toString() };
+  }
+
+  /**
+   * Sets the key and returns its new revision. Throws a `CoterieError` with the code
+   * `other_revision` if `ifRevision` does not match, and with `lock_lost` if the lock in `guard` is
+   * no longer held.
+   */
+  async put(key: string, value: Data, options: PutOptions = {}): Promise<number> {
+    warnUnknown("values.put", options, [...GUARDED, "ifRevision", "ttlMs", "ephemeral"]);
+    const ephemeral = options.ephemeral || undefined;
+    const query = { ttlMs: options.ttlMs, ephemeral, ...guardQuery(options.guard) };
+    const request: Request =
+      { method: "PUT", path: "values", name: key, query, headers: condition(options), body: value };
+    const { body } = await (ephemeral
+      ? this.#sessions.require("an ephemeral key", options, (own, left) => own.write(request, left))
+      : this.#sessions.write(request, options));
+    return (fromJson(body) as { revision: number }).revision;
+  }
+
+  /**
+   * Sets the key only if it has the given revision. Pass 0 to set the key only if it does not
+   * exist. Returns the new revision, or `undefined` on a revision mismatch.
+   */
+  compareAndSet(
+    key: string,
+    revision: number,
+    value: Data,
+    options: Omit<PutOptions, "ifRevision"> = {},
+  ): Promise<number | undefined> {
+    return unless("other_revision", this.put(key, value, { ...options, ifRevision: revision }));
+  }
+
+  /** Removes the key and returns whether it existed. */
+  async remove(key: string, options: RemoveOptions = {}): Promise<boolean> {
+    warnUnknown("values.remove", options, [...GUARDED, "ifRevision"]);
+    const query = guardQuery(options.guard);
+    const call = this.#sessions.write(
+      { method: "DELETE", path: "values", name: key, query, headers: condition(options) },
+      options,
+    );
+    return (await unless("not_found", call)) !== undefined;
+  }
+
+  /**
+   * Iterates in key order over the values whose keys start with `prefix`. Results are fetched in
+   * pages of 1,000, so they are not a consistent snapshot.
+   */
+  async *list(prefix = "", options: ReadOptions = {}): AsyncIterableIterator<Value> {
+    warnUnknown("values.list", options, READ);
+    const request = { path: "values", query: { prefix, limit: 1_000 } };
+    for await (const one of this.#transport.list<Listed>(request, options)) yield valueOf(one);
+  }
+
+  /** Iterates in order over the keys that start with `prefix`, without fetching values. */
+  async *keys(prefix = "", options: ReadOptions = {}): AsyncIterableIterator<string> {
+    warnUnknown("values.keys", options, READ);
+    const request = { path: "values", query: { prefix, limit: 1_000, keysOnly: true } };
+    for await (const one of this.#transport.list<Listed>(request, options)) yield one.key;
+  }
+
+  /**
+   * Commits a transaction atomically. If a condition fails, it throws a `CoterieError` with the
+   * code `other_revision` and changes nothing. Returns the new revision and a `result`. If the last
+   * operation was `add`, `result` is the counter's new value. Otherwise, it is the number of keys
+   * that the last operation affected. If a counter is too large for a `number`, `result` is rounded
+   * and `exactResult` contains its decimal digits. The changes to queues and journals are part of
+   * the same commit.
+   */
+  async transact(
+    transaction: Partial<Transaction>,
+    options: GuardedOptions = {},
+  ): Promise<TransactionOutcome> {
+    warnUnknown("values.transact", options, GUARDED);
+    const request = { ...transactionRequest(transaction), query: guardQuery(options.guard) };
+    const answer = await this.#sessions.write(request, options);
+    const done = fromJson(answer.body) as TransactionOutcome;
+    if (Number.isSafeInteger(done.result)) return done;
+    return { ...done, exactResult: /"result":\s*(-?\d+)/.exec(answer.body.toString())?.[1] };
+  }
+
+  /**
+   * Returns a feed that first yields all existing keys that start with `prefix`, and then every
+   * change under the prefix. No change is reported twice.
+   */
+  watch(prefix = "", options: WatchOptions = {}): Feed<ValueEvent> {
+    return this.#watch({ query: { prefix } }, options);
+  }
+
+  /**
+   * Returns a feed that yields one key's current value, and then every change to that key. No
+   * change is reported twice.
+   */
+  watchKey(key: string, options: WatchOptions = {}): Feed<ValueEvent> {
+    return this.#watch({ name: key }, options);
+  }
+
+  #watch(what: Pick<Request, "name" | "query">, options: WatchOptions): Feed<ValueEvent> {
+    warnUnknown("values.watch", options, [...FEED, "after"]);
+    let { after } = options;
+    // The changes of a revision whose last has not come: the next stream would tell them again.
+    let heldBack: ChangeLine[] = [];
+    let size = 0;
+    const take = (): ChangeLine[] => {
+      const all = heldBack;
+      [heldBack, size] = [[], 0];
+      return all;
+    };
+    return Feed.open(this.#transport, options, {
+      isReplicated: true,
+      request: () => ({ ...what, path: "values", query: { ...what.query, watch: true, after } }),
+      *hear(line: ValueLine | Cut): Iterable<ValueEvent> {
+        switch (line.type) {
+          case "cut here":
+            take();
+            break;
+          case "reset":
+            take();
+            after = undefined;
+            yield { type: "reset" };
+            break;
+          case "value":
+            yield { type: "value", ...valueOf(line) };
+            break;
+          case "listed":
+            after = line.after;
+            yield { type: "listed", after: line.after };
+            break;
+          case "beat":
+            after = line.after ?? after;
+            break;
+          case "put":
+          case "removed":
+            heldBack.push(line);
+            size += 100 + line.key.length + (line.value ?? line.valueHex ?? "").length;
+            if (size > MOST_BYTES) {
+              throw new CoterieError("bad_answer", "the changes of one revision exceed 64 MiB");
+            }
+            if (line.after === undefined) break;
+            after = line.after;
+            yield* take().map(changeOf);
+        }
+      },
+    });
+  }
+}

@@ -1,0 +1,155 @@
+// A worker of any kind: one shift after the other, until it is closed.
+import { CoterieError, hasCode, ignore, messageOf } from "../common/errors.js";
+import type { CallOptions } from "../common/types.js";
+import { later, Scope, type CallLimits, type Signal } from "../common/waiting.js";
+import type { Report, WorkLoop } from "../common/work-loop.js";
+import { preferQuorum } from "../transport/quorum.js";
+import { isFinal, openStream, Pacing, type Transport } from "../transport/transport.js";
+import { Fatal, Shift, type Trade, type WorkLine } from "./shift.js";
+
+export interface WorkContext {
+  /**
+   * A signal that is aborted when the handler must stop, because its work was cancelled, a shutdown
+   * has begun, or its lease is about to expire. A handler that stops early must throw; a normal
+   * return counts as success.
+   */
+  readonly signal: AbortSignal;
+}
+
+/** Options for a worker. `signal` and `timeoutMs` apply only while the worker is starting. */
+export interface WorkerOptions extends CallOptions {
+  /**
+   * How long `close()` lets running handlers continue before it asks them to stop through their
+   * `signal`. Defaults to 10 seconds.
+   */
+  graceMs?: number | undefined;
+  /**
+   * Called with errors thrown by handlers, and with errors that disconnect or stop the worker. By
+   * default, they are emitted as process warnings.
+   */
+  onError?: ((error: unknown) => void) | undefined;
+}
+
+/** @internal `lasting` is set when the worker reconnects. */
+export type ConnectLimits = CallLimits & { lasting?: boolean };
+
+/** @internal Registers a worker. */
+export type Connector = (course: ConnectLimits, report: Report) => Promise<WorkLoop>;
+
+/**
+ * @internal Returns a connector for work that is bound to a request. If the request replaces a
+ * session, `fallback` is the signal of that fallback.
+ */
+export function streamConnector<W>(
+  transport: Transport,
+  trade: Trade<W>,
+): (course: ConnectLimits, report: Report, fallback?: Signal) => Promise<Shift<W>> {
+  const request = { ...trade.request, method: "POST" } as const;
+  const door = trade.stays ? transport.first : undefined;
+  return async (course, report, fallback) => {
+    const { result, fallback: withoutQuorum } = trade.isReplicated
+      ? await preferQuorum(transport, request, course, openStream<WorkLine<W>>)
+      : { result: await transport.open<WorkLine<W>>(request, { ...course, door }) };
+    return new Shift(transport, result, trade, report, [fallback, withoutQuorum]);
+  };
+}
+
+function warn(error: unknown): void {
+  process.emitWarning(messageOf(error), "CoterieWorker");
+}
+
+/** @internal */
+export function reporterOf(options: WorkerOptions): Report {
+  return (error) => {
+    try {
+      (options.onError ?? warn)(error);
+    } catch (another) {
+      warn(another);
+    }
+  };
+}
+
+/**
+ * A background worker that calls your handler for queue entries, job runs, journal batches or
+ * requests. It reconnects automatically until you close it.
+ */
+export class Worker implements AsyncDisposable {
+  /** Resolves when the worker has closed. Rejects on a permanent error, e.g. a revoked token. */
+  readonly done: Promise<void>;
+  readonly #report: Report;
+  readonly #options: WorkerOptions;
+  readonly #closing = new Scope();
+  #shift: WorkLoop | undefined;
+  #closed: Promise<void> | undefined;
+
+  private constructor(
+    transport: Transport,
+    options: WorkerOptions,
+    run: (worker: Worker) => Promise<void>,
+  ) {
+    this.#report = reporterOf(options);
+    this.#options = options;
+    const close = (): Promise<void> => this.close();
+    transport.workers.add(close);
+    this.done = run(this).finally(() => transport.workers.delete(close));
+    this.done.catch(this.#report);
+  }
+
+  /** @internal */
+  static async start(
+    transport: Transport,
+    options: WorkerOptions,
+    connect: Connector,
+  ): Promise<Worker> {
+    const { signal, timeoutMs } = options;
+    transport.closing.throwIfAborted();
+    const first = await connect({ signal, timeoutMs }, reporterOf(options));
+    if (transport.closing.aborted) {
+      first.finish();
+      first.run().catch(ignore);
+      throw transport.closing.reason;
+    }
+    return new Worker(transport, options, (worker) => worker.#run(first, connect));
+  }
+
+  /**
+   * Stops accepting work and resolves when all running handlers have returned. Do not await this
+   * inside a handler, because that would deadlock.
+   */
+  close(): Promise<void> {
+    return (this.#closed ??= this.#close());
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #close(): Promise<void> {
+    const why = new CoterieError("closed", "the worker is closed");
+    this.#closing.abort(why);
+    this.#shift?.finish();
+    const grace = later(this.#options.graceMs ?? 10_000, () => this.#shift?.stopAll(why));
+    await this.done.catch(ignore);
+    clearTimeout(grace);
+  }
+
+  async #run(first: WorkLoop, connect: Connector): Promise<void> {
+    const { signal } = this.#closing;
+    const pacing = new Pacing();
+    this.#shift = first;
+    do {
+      try {
+        this.#shift ??= await connect({ signal, timeoutMs: Infinity, lasting: true }, this.#report);
+        if (signal.aborted) this.#shift.finish();
+        await this.#shift.run();
+      } catch (error) {
+        if (error === signal.reason) return;
+        if (isFinal(error)) throw error instanceof Fatal ? error.cause : error;
+        // A stream leaves an isolated node silently.
+        if (!hasCode(error, "no_quorum")) this.#report(error);
+      }
+      this.#shift = undefined;
+      await pacing.wait(signal).catch(ignore);
+    } while (!signal.aborted);
+  }
+}

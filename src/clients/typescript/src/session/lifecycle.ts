@@ -1,0 +1,96 @@
+// Follows whether the client's session is active, and drains or resumes the client accordingly.
+import { CoterieError, messageOf } from "../common/errors.js";
+import type { InstanceState } from "../common/types.js";
+import { Condition, Silence, within } from "../common/waiting.js";
+import type { Session } from "./session.js";
+
+export const DRAIN_MS = 30_000;
+/** How long a transition waits for the listeners of one event. */
+const LISTENER_MS = 5_000;
+
+type Listener = (state: InstanceState) => unknown;
+
+/** A lock, worker or cache that takes part in the transitions. */
+export interface Participant {
+  /** Announces the passivation, and waits up to `drainMs` for running work. */
+  drain?(why: Error, drainMs: number): Promise<unknown>;
+  /** Gives up whatever is left after the drain. */
+  surrender?(why: Error): Promise<unknown>;
+  activate?(): void;
+}
+
+export class Lifecycle {
+  readonly participants = new Set<Participant>();
+  readonly changed = new Condition();
+  state: InstanceState = "active";
+  /** False while `state` is only an assumption, because no session has reported it yet. */
+  isKnown = false;
+  isChanging = false;
+  drainMs = DRAIN_MS;
+  readonly #listeners = new Set<Listener>();
+  #wantsActive = true;
+
+  /** Adds a listener, and returns a function that removes it. */
+  listen(listener: Listener): () => void {
+    const own: Listener = (state) => listener(state);
+    this.#listeners.add(own);
+    return () => {
+      this.#listeners.delete(own);
+    };
+  }
+
+  attach(session: Session): void {
+    const update = (): void => {
+      if (session.ended.aborted) return;
+      this.#wantsActive = session.state.active;
+      if (!this.isChanging && !this.#isSettled()) void this.#transition();
+    };
+    session.changed.subscribe(update);
+    update();
+    this.markKnown();
+  }
+
+  markKnown(): void {
+    this.isKnown = true;
+    this.changed.notify();
+  }
+
+  #isSettled(): boolean {
+    return this.#wantsActive === (this.state === "active");
+  }
+
+  async #transition(): Promise<void> {
+    this.isChanging = true;
+    while (!this.#isSettled()) await (this.#wantsActive ? this.#activate() : this.#passivate());
+    this.isChanging = false;
+    this.changed.notify();
+  }
+
+  async #activate(): Promise<void> {
+    await this.#enter("activating");
+    for (const one of this.participants) one.activate?.();
+    await this.#enter("active");
+  }
+
+  async #passivate(): Promise<void> {
+    const why = new CoterieError("passive", "this instance is becoming passive");
+    const { drainMs, participants } = this;
+    await this.#enter("passivating");
+    await Promise.allSettled([...participants].map(async (one) => one.drain?.(why, drainMs)));
+    await Promise.allSettled([...participants].map(async (one) => one.surrender?.(why)));
+    await this.#enter("passive");
+  }
+
+  async #enter(state: InstanceState): Promise<void> {
+    this.state = state;
+    const calls = [...this.#listeners].map(async (listener) => {
+      try {
+        await within(Promise.resolve(listener(state)), LISTENER_MS);
+      } catch (error) {
+        if (!(error instanceof Silence)) process.emitWarning(messageOf(error), "CoterieListener");
+      }
+    });
+    this.changed.notify();
+    await Promise.all(calls);
+  }
+}

@@ -1,0 +1,361 @@
+// One client session: its validity, renewals, polls and numbered writes. It knows no service.
+// See docs/reference/session-protocol.md.
+import { leaseTime } from "../common/clock.js";
+import { CoterieError, hasCode, ignore, isCommitted, messageOf, unless } from "../common/errors.js";
+import {
+  Condition, later, now, pause, Scope, within, type CallLimits, type Signal,
+} from "../common/waiting.js";
+import { fromJson, toJson, type Request } from "../common/wire.js";
+import type { Answer, Door } from "../transport/door.js";
+import { requiringQuorum } from "../transport/quorum.js";
+import type { Course, Transport } from "../transport/transport.js";
+import { Sequence } from "./sequence.js";
+
+/** How long the application has to stop before the client frees what it has lost. */
+export const GRACE_MS = 1_000;
+/** Limits how long an unreachable cluster delays closing. The session then expires instead. */
+const CLOSE_MS = 5_000;
+/** How long a poll waits while a worker is closing. Zero would spin on a node that lags. */
+const DRAIN_WAIT_MS = 5;
+/** Renewals and polls depend on the TTL, and not on the client's time limit for calls. */
+const HEARTBEAT = { background: true, singleAttempt: true, timeoutMs: Infinity };
+
+export interface Grant {
+  /** The log index at which the session was opened. */
+  id: number;
+  handle: string;
+  ttlMs: number;
+  validMs: number;
+  window: number;
+  active: boolean;
+}
+
+export interface Delivery {
+  ticket: string;
+  entry?: { queue: string };
+  run?: { job: string };
+  runner?: string;
+}
+
+interface State {
+  index: number;
+  locks: { request: number; fence: string | null }[];
+  stop: string[];
+  active: boolean;
+  nodeActive: boolean;
+}
+
+export interface WriteOptions extends CallLimits {
+  /** Called with the write's sequence number before the first attempt. */
+  onNumber?: (number: number) => void;
+  /** Returns true for a refusal that is not retried, unless an earlier attempt was ambiguous. */
+  givesUp?: (error: CoterieError) => boolean;
+  /** Receives the error of each failed attempt. */
+  onError?: (error: Error) => void;
+  /** Returns true if a caller has missed the outcome, and may retry with an automatic key. */
+  isAbandoned?: () => boolean;
+}
+
+export class Session {
+  readonly transport: Transport;
+  /** Notified when the state changes, a poll responds, the last write resolves, or on a lapse. */
+  readonly changed = new Condition();
+  /** The tickets of the deliveries that have started and have no confirmed result. */
+  readonly started = new Set<string>();
+  /** Resolves when the client has closed the session, or has given up on that. */
+  readonly closed: Promise<void>;
+  onDelivery: (delivery: Delivery) => void = ignore;
+
+  /** The newest state. `locks` maps each lock request to its fencing token. */
+  state: { index: number; locks: Map<number, string | null>; stop: Set<string>; active: boolean };
+  /** Whether the node that responded last is active. */
+  nodeActive = true;
+
+  readonly #grant: Grant;
+  readonly #process: string | undefined;
+  readonly #sequence: Sequence;
+  readonly #ended = new Scope();
+  #validUntil: number;
+  /** The log index of the latest write that has succeeded, or else that of the opening. */
+  #writtenIndex: number;
+  #timer: NodeJS.Timeout | undefined;
+  #known: string[] = [];
+  /** The index of the latest poll response that contained no work. */
+  #drainedIndex = 0;
+  /** The highest index that `drainTo` was called with. */
+  #drainTarget = 0;
+  /** Cancels the current poll, if that is a long one. */
+  #longPoll: Scope | undefined;
+  #watchers = 0;
+  #isPolling = false;
+  #closing: Promise<void> | undefined;
+  /** Whether the cluster has confirmed that it no longer executes writes of this session. */
+  #isEndConfirmed = false;
+  #onClosed: () => void = ignore;
+
+  /** `sentAt` is the lease time of the first attempt to open the session. */
+  constructor(transport: Transport, grant: Grant, sentAt: number, process: string | undefined) {
+    this.transport = transport;
+    this.state = { index: 0, locks: new Map(), stop: new Set(), active: grant.active };
+    this.closed = new Promise((resolve) => (this.#onClosed = resolve));
+    this.#grant = grant;
+    this.#process = process;
+    this.#sequence = new Sequence(grant.window);
+    this.#validUntil = sentAt + grant.validMs;
+    this.#writtenIndex = grant.id;
+    this.#watchClock();
+    this.#keepRenewing(sentAt).catch(ignore);
+  }
+
+  /** Aborts with `session_ended` when the session lapses or is closed. */
+  get ended(): Signal {
+    return this.#ended;
+  }
+
+  /** The highest log index that the client has seen. A write that is sent now comes after it. */
+  get seenIndex(): number {
+    return Math.max(this.#writtenIndex, this.state.index);
+  }
+
+  get isWriting(): boolean {
+    return !this.#sequence.isIdle;
+  }
+
+  /** Reads the clock, and lets the session lapse if its validity has ended. */
+  isValid(): boolean {
+    if (leaseTime() >= this.#validUntil) this.lapse("it was not renewed in time");
+    return !this.ended.aborted;
+  }
+
+  /** Stops using the session immediately, and closes it after the grace period. */
+  lapse(why: string, cause?: unknown): void {
+    if (this.ended.aborted) return;
+    clearTimeout(this.#timer);
+    this.#timer = later(GRACE_MS, () => void this.close()).unref();
+    const message = `the client's session has ended: ${why}`;
+    this.#ended.abort(new CoterieError("session_ended", message, { repeat: "safe", cause }));
+    this.changed.notify();
+  }
+
+  /** Frees everything that the session holds. Never throws. */
+  close(): Promise<void> {
+    this.lapse("the client is closed");
+    clearTimeout(this.#timer);
+    return (this.#closing ??= this.#close().catch(ignore).finally(this.#onClosed));
+  }
+
+  /** Keeps a poll open until the returned function is called, which must happen only once. */
+  watch({ keepsProcessAlive = true } = {}): () => void {
+    const timer = keepsProcessAlive ? setInterval(ignore, 3_600_000) : undefined;
+    ++this.#watchers;
+    if (!this.#isPolling) this.#keepPolling().catch(ignore);
+    return () => {
+      clearInterval(timer);
+      --this.#watchers;
+    };
+  }
+
+  /** Polls until all deliveries up to a log index have arrived, or the session has ended. */
+  async drainTo(index: number): Promise<void> {
+    const isDrained = (): boolean => this.#drainedIndex >= index || this.ended.aborted;
+    if (isDrained()) return;
+    // An unregistration does not wake a poll. The next poll repeats a cancelled one's deliveries.
+    this.#drainTarget = Math.max(this.#drainTarget, index);
+    this.#longPoll?.abort();
+    // Other workers may put work into every response, so the caller waits only for a limited time.
+    const drained = this.changed.until(isDrained).finally(this.watch());
+    await within(drained, 2 * GRACE_MS).catch(ignore);
+  }
+
+  /**
+   * Executes a write exactly once, through any node. Throws `indeterminate` if its outcome stays
+   * unknown, and `session_ended` only if it was not executed.
+   */
+  async write(request: Request, options: WriteOptions): Promise<Answer> {
+    const limitMs = this.transport.timeoutOf(options);
+    const deadline = now() + limitMs;
+    const scope = new Scope(options.signal, this.ended);
+    let number: number | undefined;
+    let doubt: CoterieError | undefined;
+    try {
+      const own = (number = await this.#sequence.take(limitMs, scope));
+      options.onNumber?.(own);
+      const timeoutMs = Math.max(deadline - now(), 1);
+      const course = { kind: "keyed", signal: scope, timeoutMs, tidies: true } as const;
+      const answer = await this.transport.persist(course, async (turn) => {
+        if (!this.isValid()) throw this.ended.reason;
+        const sequence = this.#sequence.header(own) + (request.hasAutomaticKey ? " automatic" : "");
+        try {
+          return await this.transport.attempt(request, turn, this.#headers(sequence));
+        } catch (error) {
+          if (!(error instanceof CoterieError)) throw error;
+          options.onError?.(error);
+          if (isCommitted(error)) doubt = undefined;
+          else if (error.repeat === "same_key") doubt = error;
+          else if (!doubt && options.givesUp?.(error)) scope.abort(error);
+          if (error.code === "session_ended") {
+            // A proxy may have replayed the request after its first copy was executed.
+            const message = "the session ended before the outcome of the write was known";
+            doubt = new CoterieError("indeterminate", message, { repeat: "same_key" });
+            this.lapse(error.message, error);
+          }
+          throw error;
+        }
+      });
+      doubt = undefined;
+      this.#writtenIndex = Math.max(this.#writtenIndex, answer.index ?? 0);
+      return answer;
+    } catch (error) {
+      throw doubt ?? error;
+    } finally {
+      scope.leave();
+      const isAbandoned = doubt !== undefined || options.isAbandoned?.() === true;
+      if (number !== undefined) this.#sequence.resolve(number, isAbandoned);
+      if (!this.isWriting) this.changed.notify();
+    }
+  }
+
+  /**
+   * Returns whether a keyed write that has failed with `error` may be resent in a later session. It
+   * waits until this session is closed, because a delayed attempt could otherwise still be applied.
+   */
+  async allowsResend(error: unknown, deadline: number, signal?: Signal): Promise<boolean> {
+    if (!hasCode(error, "indeterminate") || isCommitted(error) || this.isValid()) return false;
+    try {
+      await within(this.closed, deadline - now(), signal);
+      if (!this.#isEndConfirmed) await this.#sendClose({ signal, timeoutMs: deadline - now() });
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /**
+   * Retries a release or a result for as long as the session is valid. If no node accepts it, the
+   * session lapses, because it would otherwise hold the lock or the work forever.
+   */
+  async settle(request: Request): Promise<Answer> {
+    try {
+      return await this.write(request, { timeoutMs: Infinity });
+    } catch (error) {
+      if (!isCommitted(error)) this.lapse(messageOf(error), error);
+      throw error;
+    }
+  }
+
+  /** Sends a request that has no sequence number, and returns its JSON response. */
+  async call<T>(request: Request, course: Omit<Course, "kind">): Promise<T> {
+    const scope = new Scope(course.signal, this.ended);
+    try {
+      const { body } = await this.transport.persist(
+        { ...course, kind: "free", signal: scope, tidies: true },
+        (turn) => this.transport.attempt(request, turn, this.#headers()),
+      );
+      return fromJson(body) as T;
+    } catch (error) {
+      if (hasCode(error, "session_ended", "no_token")) this.lapse(error.message, error);
+      throw error;
+    } finally {
+      scope.leave();
+    }
+  }
+
+  /** Makes one attempt to renew the session, and returns whether the responding node is active. */
+  async renew(door?: Door): Promise<boolean> {
+    const sentAt = leaseTime();
+    const body = toJson({ process: this.#process });
+    const renewal = await this.call<State & { validMs: number }>(
+      { method: "POST", path: "session/renew", body },
+      { door, ...HEARTBEAT },
+    );
+    this.#accept(renewal);
+    this.changed.notify();
+    if (this.isValid() && sentAt + renewal.validMs > this.#validUntil) {
+      this.#validUntil = sentAt + renewal.validMs;
+    }
+    return renewal.nodeActive;
+  }
+
+  #headers(sequence?: string): Request["headers"] {
+    const headers: Request["headers"] = { "Coterie-Session": this.#grant.handle };
+    if (sequence) headers["Coterie-Sequence"] = sequence;
+    return headers;
+  }
+
+  #accept({ index, locks, stop, active, nodeActive }: State): void {
+    if (!this.isValid()) throw this.ended.reason;
+    this.nodeActive = nodeActive;
+    if (index < this.state.index) return;
+    const fences = new Map(locks.map(({ request, fence }) => [request, fence]));
+    this.state = { index, locks: fences, stop: new Set(stop), active };
+  }
+
+  /** Timers do not count a suspend, so this reads the clock at least once per second. */
+  #watchClock(): void {
+    if (!this.isValid()) return;
+    const leftMs = Math.min(this.#validUntil - leaseTime(), 1_000);
+    this.#timer = later(leftMs, () => { this.#watchClock(); }).unref();
+  }
+
+  #backOff(): Promise<void> {
+    const ms = Math.min(this.#grant.ttlMs / 40, 250) * (0.5 + Math.random() / 2);
+    return pause(ms, this.ended, { background: true });
+  }
+
+  async #keepRenewing(renewedAt: number): Promise<never> {
+    for (;;) {
+      const dueInMs = renewedAt + this.#grant.ttlMs / 3 - leaseTime();
+      await pause(dueInMs, this.ended, { background: true });
+      const sentAt = leaseTime();
+      try {
+        await this.renew();
+        renewedAt = sentAt;
+      } catch {
+        await this.#backOff();
+      }
+    }
+  }
+
+  async #keepPolling(): Promise<void> {
+    this.#isPolling = true;
+    while (this.#watchers > 0) {
+      try {
+        await this.#poll();
+      } catch {
+        if (!this.#longPoll?.aborted) await this.#backOff();
+      }
+    }
+    this.#isPolling = false;
+  }
+
+  async #poll(): Promise<void> {
+    const isDraining = this.#drainedIndex < this.#drainTarget;
+    this.#longPoll = isDraining ? undefined : new Scope();
+    const waitMs = isDraining ? DRAIN_WAIT_MS : Math.min(Math.floor(this.#grant.ttlMs / 8), 1_000);
+    const body = toJson({ after: this.state.index, known: this.#known, waitMs });
+    const response = await this.call<State & { work: Delivery[]; tickets: string[] }>(
+      requiringQuorum({ method: "POST", path: "session/poll", body, waitMs }),
+      { signal: this.#longPoll, ...HEARTBEAT },
+    );
+    this.#accept(response);
+    this.#known = response.tickets;
+    if (response.work.length === 0) this.#drainedIndex = response.index;
+    this.changed.notify();
+    for (const delivery of response.work) this.onDelivery(delivery);
+  }
+
+  async #close(): Promise<void> {
+    // The header must count the writes that the lapse has just abandoned.
+    await this.changed.until(() => !this.isWriting);
+    const timeoutMs = Math.min(this.transport.timeoutMs, this.#grant.ttlMs, CLOSE_MS);
+    await this.#sendClose({ timeoutMs });
+  }
+
+  async #sendClose(limits: CallLimits): Promise<void> {
+    const body = toJson({ started: [...this.started] });
+    const request = { method: "POST", path: "session/close", body, isIdempotent: true } as const;
+    const signed = { ...request, headers: this.#headers(this.#sequence.header(0)) };
+    await unless("session_ended", this.transport.send(signed, { ...limits, tidies: true }));
+    this.#isEndConfirmed = true;
+  }
+}

@@ -1,0 +1,280 @@
+// The successive sessions of one client: opening them on demand, the fallback, and closing them.
+import { randomBytes } from "node:crypto";
+
+import { leaseTime } from "../common/clock.js";
+import { CoterieError, hasCode, isCommitted, unless } from "../common/errors.js";
+import {
+  now, pause, Scope, Silence, within, type CallLimits, type Priority, type Signal,
+} from "../common/waiting.js";
+import { fromJson, toJson, type Request } from "../common/wire.js";
+import { withDueTimes } from "../compat/requests.js";
+import type { Answer } from "../transport/door.js";
+import type { Transport } from "../transport/transport.js";
+import type { Identity } from "./identity.js";
+import { Lifecycle } from "./lifecycle.js";
+import { Pausing } from "./pausing.js";
+import { GRACE_MS, Session, type Grant } from "./session.js";
+
+/** One opening of a session, shared by all callers. It is cancelled when the last one leaves. */
+interface Opening {
+  scope: Scope;
+  callers: number;
+  result: Promise<Session | undefined>;
+}
+
+interface UseOptions extends CallLimits {
+  /** Called before the call waits for a temporary limit, such as a full queue, to pass. */
+  onLimit?: (error: unknown) => void;
+}
+
+/**
+ * Returns the request for a keyed write whose earlier attempt, sent after log index `resentAfter`,
+ * has an unknown outcome. The cluster refuses it unless it would still know that attempt's keys.
+ */
+export function resent(request: Request, resentAfter: number | undefined): Request {
+  if (resentAfter === undefined) return request;
+  // The cluster must keep the keys for late copies of the earlier attempt.
+  return { ...request, query: { ...request.query, resentAfter }, hasAutomaticKey: false };
+}
+
+/** The sessions of all clients in this process that have not been closed. */
+const unclosed = new Set<Session>();
+
+function countPendingOperations(): number {
+  // The type declarations of Node.js 18 omit this function.
+  const resources = (process as unknown as { getActiveResourcesInfo(): string[] })
+    .getActiveResourcesInfo();
+  return resources.filter((kind) => kind !== "Immediate").length;
+}
+
+/**
+ * Runs before the application's `beforeExit` listeners. If one of them starts an operation, the
+ * application is still shutting down and keeps its sessions. The event is then emitted again.
+ */
+function closeBeforeExit(): void {
+  const pending = countPendingOperations();
+  setImmediate(() => {
+    if (countPendingOperations() > pending) return;
+    for (const session of unclosed) if (!session.isWriting) void session.close();
+  });
+}
+
+export class Sessions {
+  readonly transport: Transport;
+  readonly identity: Identity;
+  readonly pausing: Pausing;
+  readonly lifecycle = new Lifecycle();
+  /** Aborts when the first session has opened. Whatever runs without one must then switch. */
+  readonly fallback = new Scope();
+  #current: Session | undefined;
+  #opening: Opening | undefined;
+  #lastFailure: unknown;
+
+  constructor(transport: Transport, identity: Identity) {
+    this.transport = transport;
+    this.identity = identity;
+    this.pausing = new Pausing(transport, identity);
+    transport.onClose = () => this.#close();
+    // Only a named instance can be passive before its first session.
+    if (!identity.usesSessions || !identity.fields.named) this.lifecycle.markKnown();
+  }
+
+  /** The valid session, if one is open. */
+  get current(): Session | undefined {
+    return this.#current?.isValid() ? this.#current : undefined;
+  }
+
+  /** Whether sessions are turned off or known to be unsupported. */
+  get fallsBack(): boolean {
+    return !this.identity.usesSessions || this.transport.fallbacks.get("sessions") !== undefined;
+  }
+
+  /** Returns a valid session, or `undefined` if sessions are turned off or unsupported. */
+  async get(options: CallLimits & Priority): Promise<Session | undefined> {
+    const timeoutMs = this.transport.timeoutOf(options);
+    options.signal?.throwIfAborted();
+    this.transport.closed.throwIfAborted();
+    const { current } = this;
+    return current || this.fallsBack ? current : this.#awaitOpening(timeoutMs, options);
+  }
+
+  /**
+   * Calls `action` with the result of `get` and the remaining time. Calls it again if it had no
+   * effect because the session ended or the cluster was at a temporary limit.
+   */
+  async use<T>(
+    options: UseOptions,
+    action: (session: Session | undefined, remaining: CallLimits) => Promise<T>,
+  ): Promise<T> {
+    const deadline = now() + this.transport.timeoutOf(options);
+    const scope = new Scope(options.signal, this.transport.closed);
+    const left = (signal: Signal | undefined): CallLimits =>
+      ({ signal, timeoutMs: Math.max(deadline - now(), 1) });
+    try {
+      for (;;) {
+        scope.throwIfAborted();
+        const session = this.current ?? await this.get(left(options.signal));
+        try {
+          return await action(session, left(session ? scope : options.signal));
+        } catch (error) {
+          options.signal?.throwIfAborted();
+          const limitMs = isCommitted(error) ? error.retryAfterMs : undefined;
+          const pauseMs = hasCode(error, "session_ended") ? 20 : limitMs;
+          if (pauseMs === undefined || now() + pauseMs >= deadline) throw error;
+          if (limitMs !== undefined) options.onLimit?.(error);
+          await pause(pauseMs, scope);
+        }
+      }
+    } finally {
+      scope.leave();
+    }
+  }
+
+  /** Like `use`, but throws instead of falling back. The error message names `feature`. */
+  require<T>(
+    feature: string,
+    options: CallLimits,
+    action: (session: Session, remaining: CallLimits) => Promise<T>,
+  ): Promise<T> {
+    return this.use(options, (session, remaining) => {
+      if (session) return action(session, remaining);
+      throw this.identity.usesSessions
+        ? new CoterieError("not_found", `${feature} requires sessions: upgrade all nodes to 0.4.0`)
+        : new CoterieError("bad_argument", `${feature} requires sessions, which are turned off`);
+    });
+  }
+
+  /** Executes a write exactly once if sessions are available, and at most once otherwise. */
+  async write(request: Request, options: UseOptions, resentAfter?: number): Promise<Answer> {
+    const { fallbacks } = this.transport;
+    const deadline = now() + this.transport.timeoutOf(options);
+    return withDueTimes(fallbacks, request, (accepted) => {
+      const { signal, onLimit } = options;
+      const timeoutMs = Math.max(deadline - now(), 1);
+      return this.#write(accepted, { signal, timeoutMs, onLimit }, resentAfter);
+    });
+  }
+
+  async json<T>(request: Request, options: CallLimits): Promise<T> {
+    return fromJson((await this.write(request, options)).body) as T;
+  }
+
+  async #write(request: Request, options: UseOptions, resentAfter?: number): Promise<Answer> {
+    const hasKey = request.headers?.["Idempotency-Key"] !== undefined;
+    const deadline = now() + this.transport.timeoutOf(options);
+    let doubt: unknown;
+    try {
+      return await this.use(options, async (session, remaining) => {
+        if (!session) return this.transport.send(request, remaining);
+        const { seenIndex } = session;
+        try {
+          return await session.write(resent(request, resentAfter), remaining);
+        } catch (error) {
+          const { signal } = remaining;
+          if (!hasKey || !await session.allowsResend(error, deadline, signal)) throw error;
+          doubt ??= error;
+          resentAfter ??= seenIndex;
+          throw session.ended.reason;
+        }
+      });
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      // A later error says nothing about the attempt in the earlier session.
+      throw doubt ?? error;
+    }
+  }
+
+  async #awaitOpening(
+    timeoutMs: number,
+    options: CallLimits & Priority,
+  ): Promise<Session | undefined> {
+    if (!this.#opening) {
+      const scope = new Scope(this.transport.closed);
+      this.#opening = { scope, callers: 0, result: this.#open(scope.signal) };
+    }
+    const opening = this.#opening;
+    ++opening.callers;
+    try {
+      return await within(opening.result, timeoutMs, options.signal, options);
+    } catch (error) {
+      if (!(error instanceof Silence)) throw error;
+      const cause = this.#lastFailure;
+      if (cause instanceof CoterieError && cause.repeat === "safe") throw cause;
+      const message = `cannot open a session: ${error.message}`;
+      throw new CoterieError("unavailable", message, { repeat: "safe", cause });
+    } finally {
+      if (--opening.callers === 0) {
+        this.#opening = undefined;
+        opening.scope.abort();
+        opening.scope.leave();
+      }
+    }
+  }
+
+  async #open(signal: AbortSignal): Promise<Session | undefined> {
+    const session = await unless("not_found", this.#request(signal));
+    if (!session) {
+      this.transport.fallbacks.begin("sessions", async () =>
+        await this.#awaitOpening(Infinity, { background: true }) !== undefined);
+      this.lifecycle.markKnown();
+      return undefined;
+    }
+    if (unclosed.size === 0) process.prependListener("beforeExit", closeBeforeExit);
+    unclosed.add(session);
+    void session.closed.then(() => {
+      unclosed.delete(session);
+      if (unclosed.size === 0) process.off("beforeExit", closeBeforeExit);
+    });
+    try {
+      await this.pausing.attach(session, signal);
+      signal.throwIfAborted();
+    } catch (error) {
+      if (!signal.aborted && !session.isValid()) return this.#open(signal);
+      void session.close();
+      throw error;
+    }
+    this.#current = session;
+    this.lifecycle.attach(session);
+    this.transport.fallbacks.end("sessions");
+    this.fallback.abort();
+    return session;
+  }
+
+  #request(signal: AbortSignal): Promise<Session> {
+    const { transport, identity: { fields } } = this;
+    let [key, firstSentAt] = ["", -Infinity];
+    this.#lastFailure = undefined;
+    const course = { kind: "free", signal, timeoutMs: Infinity, background: true } as const;
+    return transport.persist(course, async (turn) => {
+      // Validity counts from a key's first attempt, so an old key would leave no time to renew.
+      if (leaseTime() - firstSentAt > fields.ttlMs / 3) {
+        [key, firstSentAt] = [randomBytes(16).toString("hex"), leaseTime()];
+      }
+      const body = toJson({ key, ...fields, paused: this.pausing.startsPaused });
+      try {
+        const answer = await transport.attempt({ method: "POST", path: "sessions", body }, turn);
+        const grant = fromJson(answer.body) as Grant;
+        if (!(grant.handle && grant.validMs > 0 && grant.ttlMs > 0 && grant.window > 0)) {
+          throw new CoterieError("bad_answer", "the response does not describe a session");
+        }
+        return new Session(transport, grant, firstSentAt, fields.process);
+      } catch (error) {
+        // A client that has had a session never falls back, because it would lose its cursors and
+        // its passive state. The refusal comes from a node that is gossip-only or out of date.
+        this.#lastFailure = this.#current && hasCode(error, "not_found")
+          ? new CoterieError("unavailable", error.message, { repeat: "safe", cause: error })
+          : error;
+        throw this.#lastFailure;
+      }
+    });
+  }
+
+  async #close(): Promise<void> {
+    const own = [...unclosed].filter((session) => session.transport === this.transport);
+    await Promise.all(own.map(async (session) => {
+      // Pending releases go first, because closing would apply their lock delays.
+      await session.changed.until(() => !session.isWriting, GRACE_MS);
+      await session.close();
+    }));
+  }
+}

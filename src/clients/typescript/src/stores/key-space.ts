@@ -1,0 +1,127 @@
+// A map of strings under one prefix of the key-value store, which accepts any string as a key.
+//
+// A key that the cluster would refuse is stored under "#" and its digest. Its value then starts
+// with a line that contains the original key as JSON, so that iteration can return that key.
+import { createHash } from "node:crypto";
+
+import { CoterieError, unless } from "../common/errors.js";
+import type { Change } from "../services/transaction-types.js";
+import type { Value } from "../services/values.js";
+import type { StoreConnection } from "./store-connection.js";
+
+const MAX_KEY_BYTES = 255;
+/** A prefix and a namespace of these lengths leave room for a digest. */
+const MAX_PREFIX_BYTES = 128;
+const MAX_NAMESPACE_BYTES = 64;
+const MAX_TTL_MS = 10 * 365 * 86_400_000;
+const MAX_CHANGES = 1_000;
+const HASHED = "#";
+
+function fits(text: string, maxBytes: number): boolean {
+  return Buffer.byteLength(text) <= maxBytes && !/[\p{Cc}\p{Cs}]/u.test(text);
+}
+
+function isPlain(text: string, maxBytes: number): boolean {
+  return !text.startsWith(HASHED) && fits(text, maxBytes);
+}
+
+/** Hashes UTF-16, because UTF-8 does not distinguish unpaired surrogates. */
+function digestOf(text: string): string {
+  return HASHED + createHash("sha256").update(text, "utf16le").digest("base64url");
+}
+
+function limitTtl(ttlMs: number): number {
+  return Math.min(Math.ceil(ttlMs), MAX_TTL_MS);
+}
+
+/** @internal */
+export class KeySpace {
+  readonly #connection: StoreConnection;
+  readonly #prefix: string;
+
+  private constructor(connection: StoreConnection, prefix: string) {
+    this.#connection = connection;
+    this.#prefix = prefix;
+  }
+
+  /** Throws `bad_argument` if the prefix is invalid. */
+  static at(connection: StoreConnection, prefix: string): KeySpace {
+    if (prefix !== "" && fits(prefix, MAX_PREFIX_BYTES)) return new KeySpace(connection, prefix);
+    throw new CoterieError("bad_argument", `invalid prefix ${JSON.stringify(prefix)}: ` +
+      `use 1 to ${MAX_PREFIX_BYTES} bytes of printable UTF-8`);
+  }
+
+  /** Returns a part of this key space that overlaps no other namespace. */
+  namespace(name: string): KeySpace {
+    const part = isPlain(name, MAX_NAMESPACE_BYTES) && !name.includes("/") ? name : digestOf(name);
+    return new KeySpace(this.#connection, `${this.#prefix}${part}/`);
+  }
+
+  async get(key: string): Promise<string | undefined> {
+    const values = await this.#connection.values();
+    const found = await values.get(this.#storedKey(key));
+    return found && this.#decode(found)[1];
+  }
+
+  /** Sets the key, or removes it if the TTL is zero or negative. */
+  async set(key: string, text: string, ttlMs?: number, ifRevision?: number): Promise<void> {
+    const values = await this.#connection.values();
+    const stored = this.#storedKey(key);
+    const value = this.#isHashed(stored) ? `${JSON.stringify(key)}\n${text}` : text;
+    if (ttlMs === undefined) await values.put(stored, value, { ifRevision });
+    else if (ttlMs <= 0) await values.remove(stored, { ifRevision });
+    else await values.put(stored, value, { ifRevision, ttlMs: limitTtl(ttlMs) });
+  }
+
+  /**
+   * Replaces the value with the result of `change`, and sets its TTL. It does nothing if the key is
+   * missing, `change` returns `undefined`, or another writer changes the key in the meantime.
+   */
+  async update(
+    key: string,
+    ttlMs: number,
+    change: (text: string) => string | undefined,
+  ): Promise<void> {
+    const values = await this.#connection.values();
+    const found = await values.get(this.#storedKey(key));
+    const text = found && change(this.#decode(found)[1]);
+    if (text === undefined) return;
+    await unless("other_revision", this.set(key, text, ttlMs, found?.revision));
+  }
+
+  async remove(key: string): Promise<boolean> {
+    const values = await this.#connection.values();
+    return values.remove(this.#storedKey(key));
+  }
+
+  /** Removes the keys in batches, because `remove_prefix` fails for more than 10,000 keys. */
+  async clear(): Promise<void> {
+    const values = await this.#connection.values();
+    const batch: Change[] = [];
+    for await (const key of values.keys(this.#prefix)) {
+      batch.push({ op: "remove", key });
+      if (batch.length === MAX_CHANGES) await values.transact({ then: batch.splice(0) });
+    }
+    if (batch.length > 0) await values.transact({ then: batch });
+  }
+
+  async *entries(): AsyncGenerator<[string, string], void> {
+    const values = await this.#connection.values();
+    for await (const value of values.list(this.#prefix)) yield this.#decode(value);
+  }
+
+  #storedKey(key: string): string {
+    const maxBytes = MAX_KEY_BYTES - Buffer.byteLength(this.#prefix);
+    return this.#prefix + (isPlain(key, maxBytes) ? key : digestOf(key));
+  }
+
+  #isHashed(storedKey: string): boolean {
+    return storedKey.startsWith(HASHED, this.#prefix.length);
+  }
+
+  #decode({ key, text }: Value): [string, string] {
+    if (!this.#isHashed(key)) return [key.slice(this.#prefix.length), text];
+    const end = text.indexOf("\n");
+    return [JSON.parse(text.slice(0, end)) as string, text.slice(end + 1)];
+  }
+}

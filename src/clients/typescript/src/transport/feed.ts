@@ -1,0 +1,141 @@
+// A stream that only reads, and goes on at any node. Each service says from where, and what its
+// lines mean.
+import { hasCode, ignore } from "../common/errors.js";
+import type { FeedOptions } from "../common/types.js";
+import { Scope, type Signal } from "../common/waiting.js";
+import type { Request } from "../common/wire.js";
+import type { Door } from "./door.js";
+import { preferQuorum } from "./quorum.js";
+import type { Line } from "./stream.js";
+import { isFinal, openStream, Pacing, type Opened, type Transport } from "./transport.js";
+
+/** @internal Stands between the lines of one stream and those of the next. */
+export interface Cut {
+  type: "cut here";
+}
+
+/** @internal */
+export interface Source<L extends Line, T> {
+  /** Whether the stream follows replicated state, and must therefore leave an isolated node. */
+  isReplicated?: true;
+  /** Builds the HTTP request that opens the event stream. It is called again on each reconnect. */
+  request(): Omit<Request, "method">;
+  hear(line: L | Cut): Iterable<T>;
+}
+
+/**
+ * A stream of events that reconnects automatically, to be read by one `for await` loop. Leaving the
+ * loop closes the feed. The loop throws if the feed fails permanently, e.g. because its token was
+ * revoked.
+ */
+export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
+  /** Resolves once the feed is connected and receiving events. Rejects if it cannot connect. */
+  readonly ready: Promise<void>;
+  readonly #events: AsyncGenerator<T, void>;
+  readonly #scope: Scope;
+
+  private constructor(ready: Promise<void>, events: AsyncGenerator<T, void>, scope: Scope) {
+    this.ready = ready;
+    this.#events = events;
+    this.#scope = scope;
+    // The loop throws the same.
+    ready.catch(ignore);
+  }
+
+  /** @internal */
+  static open<L extends Line, T>(
+    transport: Transport,
+    options: FeedOptions,
+    source: Source<L, T>,
+  ): Feed<T> {
+    const scope = new Scope(options.signal, transport.closed);
+    const { signal } = scope;
+    let current: Opened<L> | undefined;
+    /** Aborts when the current stream, which has no quorum, can move to a node that has one. */
+    let fallback: Signal | undefined;
+    /** The node that has just lost its quorum. The feed stays there if no other node has one. */
+    let start: Door | undefined;
+    const disconnect = (): void => {
+      fallback?.removeEventListener("abort", disconnect);
+      current?.stream.close();
+    };
+    const end = (): void => {
+      scope.leave();
+      disconnect();
+    };
+    const connect = async (lasting: boolean): Promise<Opened<L>> => {
+      try {
+        const request = { ...source.request(), method: "GET" } as const;
+        const course = { signal, lasting, start };
+        ({ result: current, fallback } = source.isReplicated
+          ? await preferQuorum(transport, request, course, openStream<L>)
+          : { result: await transport.open<L>(request, course) });
+        fallback?.addEventListener("abort", disconnect);
+        if (fallback?.aborted) disconnect();
+        signal.throwIfAborted();
+        return current;
+      } catch (error) {
+        end();
+        throw error;
+      }
+    };
+    signal.addEventListener("abort", end);
+    const wasClosed = transport.closed.aborted;
+    const begun = connect(false);
+
+    async function* eventsOf({ door, stream, first }: Opened<L>): AsyncGenerator<T, void> {
+      start = undefined;
+      try {
+        for (let line: L | undefined = first; line; line = await stream.next(signal)) {
+          signal.throwIfAborted();
+          yield* source.hear(line);
+        }
+      } catch (error) {
+        if (signal.aborted || isFinal(error)) throw error;
+        if (hasCode(error, "no_quorum")) start = door;
+      }
+      disconnect();
+      if (!fallback?.aborted) transport.avoid(door);
+      yield* source.hear({ type: "cut here" });
+    }
+
+    async function* events(): AsyncGenerator<T, void> {
+      const pacing = new Pacing();
+      try {
+        for (let opened = await begun; ; opened = await connect(true)) {
+          yield* eventsOf(opened);
+          await pacing.wait(signal);
+        }
+      } catch (error) {
+        options.signal?.throwIfAborted();
+        if (wasClosed || !signal.aborted) throw error;
+      } finally {
+        end();
+      }
+    }
+
+    return new Feed(begun.then(ignore), events(), scope);
+  }
+
+  next(): Promise<IteratorResult<T, void>> {
+    return this.#events.next();
+  }
+
+  return(): Promise<IteratorResult<T, void>> {
+    this.#scope.abort();
+    return this.#events.return();
+  }
+
+  /** Closes the feed, which makes the loop that reads it exit. */
+  async close(): Promise<void> {
+    await this.return();
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

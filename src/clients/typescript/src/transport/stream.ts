@@ -1,0 +1,80 @@
+// The lines of one streamed answer. They are read when they are asked for, so a slow reader slows
+// the node down and costs no memory here.
+import type { Readable } from "node:stream";
+
+import { CoterieError, errorOf, ignore, messageOf, type Problem } from "../common/errors.js";
+import { within, type Signal } from "../common/waiting.js";
+import { fromJson, MOST_BYTES } from "../common/wire.js";
+
+/** A node says something at least every 10 s. */
+export const SILENCE_MS = 15_000;
+
+export interface Line {
+  type: string;
+}
+
+/** `L` has the lines that the reader knows. Others come, too. */
+export class Stream<L extends Line> {
+  /** When the request was sent. */
+  readonly sentAt: number;
+  readonly #response: Readable;
+  readonly #chunks: AsyncIterator<Buffer, undefined>;
+  readonly #address: string;
+  #rest: Buffer = Buffer.alloc(0);
+
+  constructor(response: Readable, sentAt: number, address: string) {
+    this.sentAt = sentAt;
+    this.#response = response;
+    this.#chunks = response[Symbol.asyncIterator]() as AsyncIterator<Buffer, undefined>;
+    this.#address = address;
+  }
+
+  /**
+   * Gives `undefined` for an `end` without error. After that or any failure the stream is not read
+   * again. It stays open until `close()`, for closing frees what it holds.
+   */
+  async next(signal?: Signal): Promise<L | undefined> {
+    signal?.throwIfAborted();
+    const line = fromJson(await this.#nextLine(signal)) as L & { error?: Problem | null };
+    if (line.type !== "end") return line;
+    // Only an answer that was read to its end leaves its connection to the next request.
+    await within(this.#chunks.next(), 1_000).catch(ignore);
+    if (!line.error) return undefined;
+    const error = errorOf(line.error);
+    // The token may only have been narrowed, which the response to a new request shows.
+    if (error.code !== "no_token") throw error;
+    throw new CoterieError(error.code, error.message, { repeat: "safe" });
+  }
+
+  close(): void {
+    this.#response.destroy();
+  }
+
+  async #nextLine(signal?: Signal): Promise<Buffer> {
+    const parts: Buffer[] = [];
+    for (let size = 0; size <= MOST_BYTES; ) {
+      const end = this.#rest.indexOf("\n");
+      if (end >= 0) {
+        parts.push(this.#rest.subarray(0, end));
+        this.#rest = this.#rest.subarray(end + 1);
+        return Buffer.concat(parts);
+      }
+      parts.push(this.#rest);
+      size += this.#rest.length;
+      this.#rest = await this.#nextChunk(signal);
+    }
+    throw new CoterieError("bad_answer", `${this.#address} sent a line of more than 64 MiB`);
+  }
+
+  async #nextChunk(signal?: Signal): Promise<Buffer> {
+    try {
+      const { value } = await within(this.#chunks.next(), SILENCE_MS, signal);
+      if (value === undefined) throw new Error("the connection closed unexpectedly");
+      return value;
+    } catch (cause) {
+      signal?.throwIfAborted();
+      const message = `the stream from ${this.#address} was interrupted: ${messageOf(cause)}`;
+      throw new CoterieError("unavailable", message, { repeat: "safe", cause });
+    }
+  }
+}
