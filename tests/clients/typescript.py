@@ -127,12 +127,14 @@ def install(build: pathlib.Path, user: pathlib.Path) -> bool:
     if not say("tsc makes the package", *run(build, "npm", "pack", "--ignore-scripts=false", *NPM)):
         return False
     (user / "package.json").write_text('{"private": true, "type": "module"}\n')
-    if not say("it installs", *run(user, "npm", "install", "--offline", *NPM, build / "coterie-0.5.0.tgz")):
+    # The locked version of the dependency is packed too, so that the installation needs no registry.
+    run(build, "npm", "pack", "--ignore-scripts", *NPM, "./node_modules/undici")
+    if not say("it installs", *run(user, "npm", "install", "--offline", *NPM, *build.glob("*.tgz"))):
         return False
     installed = sorted(p.name for p in (user / "node_modules").glob("[!.]*"))
     files = sorted(p.name for p in (user / "node_modules/coterie").iterdir())
-    say("by itself, with its page and licence", (installed, files) == (["coterie"], ["LICENSE", "README.md", "dist", "package.json"]),
-        (installed, files))
+    say("with undici alone, its page and its licence",
+        (installed, files) == (["coterie", "undici"], ["LICENSE", "README.md", "dist", "package.json"]), (installed, files))
     (user / "node_modules/@types").symlink_to(build / "node_modules/@types")
     shutil.copytree(HERE / "typescript", user / "tests")
     return True
@@ -202,6 +204,8 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
         suite(user, "http", world, sessions=False)
         suite(user, "protocol", world)
         suite(user, "quorum", world)
+        suite(user, "lanes", world)
+        suite(user, "proxies", world)
 
     def with_faults() -> None:
         suite(user, "faults", world, three, sessions=False)
@@ -218,6 +222,7 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
             examples(build, user, one.folder / "s")
             suite(user, "batching", world)
             suite(user, "fallbacks", world)
+            suite(user, "sharing", world)
             services.result()
             suite(user, "instances", world, one)
         for task in tasks:

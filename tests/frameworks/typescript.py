@@ -54,6 +54,7 @@ def install(build: pathlib.Path, app: pathlib.Path) -> None:
         require("the package compiles",
                 *run(build, "node_modules/.bin/tsc", "--noCheck", "--noResolve", "--declaration", "false", "--outDir", package / "dist"))
         shutil.copy(build / "package.json", package)
+    shutil.copytree(build / "node_modules/undici", app / "node_modules/undici")
     for name, code in re.findall(r"\bas\s`([\w.]+)`:\n\n```js\n(.*?)^```", PAGE.read_text(), re.M | re.S):
         (app / name).write_text(code)
 

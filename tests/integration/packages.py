@@ -114,7 +114,11 @@ def check_npm(folder, packages):
     # npm may have upgraded itself, in which case dpkg does not know all of its files.
     npm = pathlib.Path(shutil.which("npm")).resolve()
     shutil.copytree(npm.parents[1], root.path / "opt/npm")
-    root.prints("the npm package runs a worker", f"node /opt/npm/bin/{npm.name} install --offline /packages/{NPM} >&2; node greetings.mjs")
+    # The root has no network, so the locked version of the package's dependency is downloaded for it.
+    undici = json.loads((SOURCE / "src/clients/typescript/package-lock.json").read_text())["packages"]["node_modules/undici"]["version"]
+    must("npm", "pack", f"undici@{undici}", cwd=root.home)
+    root.prints("the npm package runs a worker",
+                f"node /opt/npm/bin/{npm.name} install --offline /packages/{NPM} ./undici-{undici}.tgz >&2; node greetings.mjs")
     # npm cannot install from a repository's subdirectory, but pnpm can. It downloads TypeScript, so it runs outside the root.
     make_repository(folder / "origin")
     commit = must("git", f"--git-dir={folder}/origin", "rev-parse", "HEAD").strip()

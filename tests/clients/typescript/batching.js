@@ -12,7 +12,8 @@ const outcomes = (calls) => Promise.all(calls.map((call) => call.catch((error) =
 
 /** Returns a queue whose client has a session, and has made one write in it. */
 async function mockQueue(use, route) {
-  const node = await mockNode(use, { [ADD]: route, "PUT values": (call) => call.reply({}, 10) });
+  const put = (call) => call.reply({ revision: 1 }, 10);
+  const node = await mockNode(use, { [ADD]: route, "PUT values": put });
   const cluster = await node.connect();
   await cluster.values.put("k", "");
   // Under load, the client may repeat any attempt.

@@ -121,7 +121,7 @@ await test("a wait for a lock moves to the session, and an older hold drains", a
   await passivated;
 });
 
-await test("a cache moves from the stream to a lease", async (use) => {
+await test("a cache moves from the stream to its own poll, and to the shared one", async (use) => {
   const grant = { lease: "1", position: 1, valid_ms: 1e6, reset: false, invalidated: [] };
   const node = await mockNode(use, {
     "POST leases/caches": (call) => call.refuse(404, "not_found", "no"),
@@ -129,10 +129,17 @@ await test("a cache moves from the stream to a lease", async (use) => {
   });
   const cache = await (await node.connect()).loadingCache("c", String);
   const stream = await node.pending("GET caches");
-  node.routes["POST leases/caches"] = (call) => call.body.leases.length || call.reply(grant);
+  node.routes["POST leases/caches"] = (call) => call.body.caches
+    ? call.refuse(404, "not_found", "no")
+    : call.body.leases.length || call.reply(grant);
   await eventually(() => checkFallbacks() === 0 && !stream.isOpen());
   assert.equal((await node.pending("POST leases/caches")).body.leases[0].lease, "1");
   assert.equal(await cache.get(1), cache.peek(1));
+
+  node.routes["POST leases/caches"] = (call) => call.body.caches || call.reply(grant);
+  (await node.pending("POST leases/caches")).reply(grant);
+  await eventually(() => (checkFallbacks(), node.seen("POST leases/caches").at(-1).body.caches));
+  assert.equal(cache.peek(1), "1");
 });
 
 await test("a stream that reconnects to an upgraded node uses its new parameters", async (use) => {
@@ -158,7 +165,7 @@ await test("an absolute time becomes a delay until the cluster supports it", asy
       const entries = call.body.entries ?? call.body.enqueue;
       if (!isUpgraded && entries.some((entry) => entry.not_before)) return call.refuse(...refusal);
       added.push(...entries);
-      call.reply({ ids: entries.map(() => 1) }, 10);
+      call.reply({ ids: entries.map(() => 1), revision: 1 }, 10);
     };
     const node = await mockNode(use, { "POST queues": add, "POST transactions": add });
     const cluster = await node.connect();
@@ -181,7 +188,9 @@ await test("an absolute time becomes a delay until the cluster supports it", asy
 });
 
 await test("an older node is told to raise the maximum for a long backoff", async (use) => {
-  const node = await mockNode(use, { "PUT queues": (call) => call.reply(call.body, 10) });
+  const node = await mockNode(use, {
+    "PUT queues": (call) => call.reply({ ...call.body, attempts: 1 }, 10),
+  });
   const queue = (await node.connect()).queue("q");
   const maximumOf = async (settings) => (await queue.configure(settings)).longestPauseMs;
   assert.equal(await maximumOf({ pauseMs: 86_400_000 }), 86_400_000);

@@ -57,8 +57,8 @@ export async function order(...words) {
 
 export function open(addresses, options = {}) {
   const { token, caFile } = world;
-  const limits = { timeoutMs: PATIENCE_MS / 2, sessionTtlMs: PATIENCE_MS };
-  return connect({ addresses, token, caFile, ...limits, ...options });
+  const defaults = { timeoutMs: PATIENCE_MS / 2, sessionTtlMs: PATIENCE_MS, onError() {} };
+  return connect({ addresses, token, caFile, ...defaults, ...options });
 }
 
 export async function aborted(signal) {

@@ -6,6 +6,7 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
+import { setImmediate as turn } from "node:timers/promises";
 
 import { Validity } from "../node_modules/coterie/dist/services/validity.js";
 import { aborted, eventually, finish, gate, open, take, test } from "./harness.js";
@@ -15,7 +16,8 @@ async function mock(use, ...replies) {
   const seen = [];
   const server = createServer(async (request, response) => {
     const { pathname, searchParams: query } = new URL(request.url, "http://localhost");
-    if (pathname === "/v1/status") return response.end("{}");
+    if (pathname === "/v1/status") return response.end('{"node":"n"}');
+    if (pathname === "/v1/batch") return problem(404, "not_found", "no")(response);
     let body = "";
     for await (const part of request) body += part;
     seen.push({ query, body, response, headers: request.headers, socket: request.socket });
@@ -241,7 +243,8 @@ await test("a wait that ends with a temporary limit is retried", async (use) => 
 
 await test("memory is bounded", async (use) => {
   const flood = (text) => async (response) => {
-    while (!response.destroyed) await new Promise((written) => response.write(text, written));
+    // Newer versions of Node.js can confirm a write without letting the client read.
+    while (!response.destroyed) await new Promise((done) => response.write(text, done)).then(turn);
   };
   const endless = await mock(use, flood("x".repeat(1 << 20)));
   await assert.rejects(endless.cluster.values.watch().next(), { code: "bad_answer" });

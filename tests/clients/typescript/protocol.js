@@ -391,8 +391,8 @@ await test("a loading cache is bounded, and discards what may be stale", async (
 
 await test("a cache is bypassed when its lease ends, and cleared by a late one", async (use) => {
   const POLL = "POST leases/caches";
-  const grant = (position) => (call) => call.body.leases[0]?.position === position ||
-    call.reply({ lease: "1", position, valid_ms: TTL_MS, reset: false, invalidated: [] });
+  const grant = (position) => (call) => call.body.caches[0].leases[0]?.position === position ||
+    call.reply({ items: [{ lease: "1", position, valid_ms: TTL_MS, invalidated: [] }] });
   const node = await mockNode(use, { [POLL]: grant(1) });
   const cache = await (await node.connect()).loadingCache("c", String);
   await eventually(async () => (await cache.get(1)) === cache.peek(1));
@@ -406,7 +406,9 @@ await test("a cache is bypassed when its lease ends, and cleared by a late one",
 });
 
 await test("without a lease, a call does not share a load that began before it", async (use) => {
-  const node = await mockNode(use, { "POST leases/caches": (call) => call.reply({ lease: null }) });
+  const node = await mockNode(use, {
+    "POST leases/caches": (call) => call.reply({ items: [{ lease: null }] }),
+  });
   const mayEnd = gate();
   let loads = 0;
   const cache = await (await node.connect()).loadingCache("c", async () => {

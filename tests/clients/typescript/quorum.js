@@ -8,7 +8,7 @@ const NO_QUORUM = { status: 503, code: "no_quorum", repeat: "safe", title: "no q
 
 /** Returns a client and its two nodes, which refuse to confirm a quorum while `isIsolated`. */
 async function twoNodes(use, routes, options) {
-  const all = Object.entries({ "GET status": (call) => call.reply({}), ...routes });
+  const all = Object.entries({ "GET status": (call) => call.reply({ node: "n" }), ...routes });
   const nodes = [await mockNode(use), await mockNode(use)];
   for (const node of nodes) {
     for (const [route, respond] of all) {

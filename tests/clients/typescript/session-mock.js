@@ -13,25 +13,28 @@ export function state(index, fields) {
   return { index, locks: [], stop: [], active: true, node_active: true, ...fields };
 }
 
-function callOf(request, response, body) {
-  const { pathname, searchParams } = new URL(request.url, "http://localhost");
-  const send = (status, type, value, index) => {
-    response.writeHead(status, { "Content-Type": type, ...(index && { "Coterie-Index": index }) });
-    response.end(JSON.stringify(value));
-  };
+/** `send` writes the whole response, which for an item of a batch is one frame. */
+function callOf({ method, url, headers }, body, response, send, isDone) {
+  const { pathname, searchParams } = new URL(url, "http://localhost");
+  const json = (status, value, index) =>
+    send(status, index ? { "Coterie-Index": index } : {}, JSON.stringify(value));
   return {
-    route: `${request.method} ${pathname.replace(/^\/v1\/|\/$/g, "")}`,
+    route: `${method} ${pathname.replace(/^\/v1\/|\/$/g, "")}`,
     query: Object.fromEntries(searchParams),
     body: body.startsWith("{") ? JSON.parse(body) : body,
-    handle: request.headers["coterie-session"],
-    sequence: request.headers["coterie-sequence"],
-    key: request.headers["idempotency-key"],
-    needsQuorum: request.headers["coterie-require-quorum"] === "true",
-    isOpen: () => !response.writableEnded && !request.socket.destroyed,
-    reply: (value, index) => send(200, "application/json", value, index),
+    handle: headers["coterie-session"],
+    sequence: headers["coterie-sequence"],
+    key: headers["idempotency-key"],
+    needsQuorum: headers["coterie-require-quorum"] === "true",
+    /** The HTTP response, which the items of a batch share. */
+    response,
+    isOpen: () => !isDone() && !response.req.socket.destroyed,
+    send,
+    reply: (value, index) => json(200, value, index),
+    value: (text) => send(200, { ETag: '"1"' }, text),
     refuse: (status, code, repeat, index, title = code) =>
-      send(status, "application/problem+json", { status, code, repeat, title }, index),
-    refuseAsFull: (index) => send(429, "application/problem+json",
+      json(status, { status, code, repeat, title }, index),
+    refuseAsFull: (index) => json(429,
       { status: 429, code: "limit", repeat: "safe", title: "full", retry_after: 0 }, index),
     line: (value) => response.write(`${JSON.stringify(value)}\n`),
     end: (error) => response.end(`${JSON.stringify({ type: "end", error })}\n`),
@@ -39,17 +42,46 @@ function callOf(request, response, body) {
   };
 }
 
+/** Starts the response to a batch, and returns the calls of its items. */
+function unpack({ body, response }) {
+  const [calls, done] = [[], new Set()];
+  response.writeHead(200, { "Content-Type": "application/vnd.coterie.responses" });
+  for (let rest = Buffer.from(body); rest.length > 0; ) {
+    const [index, end] = [calls.length, rest.indexOf("\n")];
+    const [start, ...fields] = rest.toString("utf8", 0, end).split("\t");
+    const [method, url, length] = start.split(" ");
+    const headers = Object.fromEntries(
+      fields.map((field) => field.split(": ")).map(([name, text]) => [name.toLowerCase(), text]));
+    const send = (status, more, text) => {
+      const tail = Object.entries(more).map(([name, value]) => `\t${name}: ${value}`).join("");
+      response.write(`${index} ${status} ${Buffer.byteLength(text)}${tail}\n${text}`);
+      if (done.add(index).size === calls.length) response.end();
+    };
+    const text = rest.toString("utf8", end + 1, end + 1 + Number(length));
+    calls.push(callOf({ method, url, headers }, text, response, send, () => done.has(index)));
+    rest = rest.subarray(end + 1 + Number(length));
+  }
+  if (calls.length === 0) response.end();
+  return calls;
+}
+
 /** `routes` maps "METHOD path" to a function of the call. Other requests get no response. */
 export async function mockNode(use, routes = {}, grant = {}) {
   const calls = [];
   const seen = (route) => calls.filter((call) => call.route === route);
   const keys = () => new Set(seen("POST sessions").map((call) => call.body.key));
+  const handle = (call) => {
+    calls.push(call);
+    node.routes[call.route]?.(call, seen(call.route).length);
+  };
   const limits = { id: 1, ttl_ms: TTL_MS, valid_ms: TTL_MS, window: 64, active: true, ...grant };
   const node = {
     seen,
+    connections: 0,
     path: join(mkdtempSync(join(tmpdir(), "mock-")), "api.sock"),
     routes: {
-      "GET status": (call) => call.reply({ state: "active", quorum: true }),
+      "GET status": (call) => call.reply({ node: "n", state: "active", quorum: true }),
+      "POST batch": (call) => unpack(call).forEach(handle),
       "POST sessions": (call) => call.reply({ handle: `h${keys().size}`, ...limits }),
       "POST session/close": (call) => call.reply({}),
       ...routes,
@@ -71,12 +103,10 @@ export async function mockNode(use, routes = {}, grant = {}) {
   };
   const server = createServer((request, response) => {
     let body = "";
-    request.on("data", (part) => (body += part)).on("end", () => {
-      const call = callOf(request, response, body);
-      calls.push(call);
-      node.routes[call.route]?.(call, seen(call.route).length);
-    });
-  });
+    const send = (status, headers, text) => response.writeHead(status, headers).end(text);
+    request.setEncoding("utf8").on("data", (part) => (body += part)).on("end", () =>
+      handle(callOf(request, body, response, send, () => response.writableEnded)));
+  }).on("connection", () => ++node.connections);
   await once(server.listen(node.path), "listening");
   use({ [Symbol.asyncDispose]: () => (server.close(), server.closeAllConnections()) });
   return node;

@@ -49,6 +49,11 @@ function handler(r, describe) {
   };
 }
 
+async function increment(c, r) {
+  const then = [{ op: "add", key: r.key }];
+  return (await c.values.transact({ then }, { guard: objects.get(r.guard) })).result;
+}
+
 function describeChange({ type, key, text }) {
   if (type === "value" || type === "put") return ["put", key, text];
   return type === "removed" ? [type, key] : [type];
@@ -116,8 +121,13 @@ const OPERATIONS = {
   }),
   remove: (c, r) => c.values.remove(r.key),
   keys: (c, r) => collect(c.values.keys(r.prefix)),
-  increment: async (c, r) => (await c.values.transact(
-    { then: [{ op: "add", key: r.key }] }, { guard: objects.get(r.guard) })).result,
+  put_many: async (c, r) =>
+    Object.fromEntries(await c.values.putMany(r.puts, { ttlMs: ms(r.ttl) })),
+  get_many: async (c, r) =>
+    Object.fromEntries([...await c.values.getMany(r.keys)].map(([key, { text }]) => [key, text])),
+  increment,
+  burst: (c, r) => Promise.all(Array.from({ length: r.count },
+    async () => (await Promise.all([increment(c, r), c.values.get(r.key)]))[0])),
   transact: async (c, r) => (await c.values.transact({
     if: [{ key: r.key, revision: r.if_revision }],
     then: putsOf(r),

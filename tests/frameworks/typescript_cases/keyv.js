@@ -8,7 +8,7 @@ import Keyv5 from "keyv";
 import Keyv4 from "keyv4";
 import Keyv6 from "keyv6";
 
-import { collect, eventually, LONG, skipTime } from "./support.js";
+import { collect, eventually, LONG, outputOf, skipTime } from "./support.js";
 
 const local = await LocalCluster.start();
 const cluster = await local.connect({ sessionTtlMs: 120_000 });
@@ -111,11 +111,68 @@ for (const [count, options] of [[1_500, {}], [10_500, LONG]]) {
   });
 }
 
+/** Returns a store with a near cache, and a function that waits until it serves a key. */
+async function nearStore(t, nearCache = { maxAgeMs: 3_600_000 }) {
+  const own = await local.connect({ sessionTtlMs: 120_000 });
+  const store = new KeyvCoterie({ cluster: own, prefix: `${t.name}/`, nearCache });
+  const read = t.mock.method(own.values, "get");
+  const isHit = async (key) => {
+    const before = read.mock.callCount();
+    await store.get(key);
+    return read.mock.callCount() === before;
+  };
+  return { store, read, isHit, warm: (key) => eventually(() => isHit(key)) };
+}
+
+test("each kind of write evicts a key from all near caches", async (t) => {
+  const [a, b] = [await nearStore(t), await nearStore(t)];
+  for (const key of ["plain", "\ud800".repeat(300)]) {
+    for (const [write, expected] of [
+      [() => a.store.set(key, "1"), "1"],
+      [() => a.store.delete(key), undefined],
+      [() => a.store.setMany([{ key, value: "2" }]), "2"],
+      [() => a.store.clear(), undefined],
+    ]) {
+      await Promise.all([a.warm(key), b.warm(key)]);
+      await write();
+      assert.deepEqual(await a.store.getMany([key]), [expected]);
+      await eventually(async () => await b.store.get(key) === expected);
+    }
+  }
+});
+
+test("a near cache does not keep a value that a write has overtaken", async (t) => {
+  const { store, read, warm } = await nearStore(t);
+  await warm("other");
+  read.mock.mockImplementationOnce(async () => {
+    await store.set("key", "new");
+    return { text: "old" };
+  });
+  assert.deepEqual([await store.get("key"), await store.get("key")], ["old", "new"]);
+});
+
+test("a near cache is bounded in entries and in age", async (t) => {
+  const small = await nearStore(t, { maxEntries: 1, maxAgeMs: 3_600_000 });
+  for (const key of ["a", "b"]) await small.warm(key);
+  assert.equal(await small.isHit("a"), false);
+  const brief = await nearStore(t, { maxAgeMs: 1_000 });
+  await brief.warm("key");
+  await new KeyvCoterie({ cluster, prefix: `${t.name}/` }).set("key", "unannounced");
+  await eventually(async () => await brief.store.get("key") === "unannounced");
+});
+
+test("a near cache does not keep the process alive", async () => {
+  const script = `const store = new (require("coterie/keyv").KeyvCoterie)({ nearCache: true });
+    store.set("key", "value").then(() => store.get("key")).then(console.log);`;
+  assert.equal(await outputOf(process.execPath, ["-e", script], local.env), "value");
+});
+
 test("invalid options are rejected", () => {
   for (const options of [
     { prefix: "" }, { prefix: "p".repeat(129) }, { addresses: local.addresses },
     { cluster: Promise.resolve(cluster) }, { cluster: local.addresses[0] },
-    { cluster: local.addresses },
+    { cluster: local.addresses }, { nearCache: 5 }, { nearCache: { maxAgeMs: 0 } },
+    { nearCache: { max: 1 } },
   ]) assert.throws(() => new KeyvCoterie(options), { code: "bad_argument" });
 });
 

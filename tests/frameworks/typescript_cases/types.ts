@@ -13,7 +13,7 @@ test("types", async (t) => {
   const cluster: Cluster = await connect({ addresses: leader.address });
   const store: KeyvStoreAdapter = new KeyvCoterie({ cluster });
   new Keyv(store);
-  new Keyv6(new KeyvCoterie({ cluster: { timeoutMs: 5_000 } }));
+  new Keyv6(new KeyvCoterie({ cluster: { timeoutMs: 5_000 }, nearCache: { maxAgeMs: 1 } }));
   session({ secret: "secret", store: new CoterieStore({ cluster, ttlMs: 1_000 }) });
   // @ts-expect-error The prefix must be a string.
   new CoterieStore({ prefix: 1 });

@@ -2,28 +2,55 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { EventEmitter } from "node:events";
 
+import { mapConcurrently } from "./common/concurrency.js";
 import { CoterieError } from "./common/errors.js";
-import { rejectUnknown } from "./common/options.js";
+import { checkInteger, rejectUnknown } from "./common/options.js";
+import type { NearCacheLimits } from "./services/near-cache.js";
 import { KeySpace } from "./stores/key-space.js";
 import { StoreConnection, type StoreOptions } from "./stores/store-connection.js";
 
 export type { StoreOptions };
 
-/** The number of requests that an operation on many keys sends at once. */
-const CONCURRENCY = 32;
+export interface NearCacheOptions {
+  /** Above this many entries, the least recently used one is evicted. Defaults to 10,000. */
+  maxEntries?: number | undefined;
+  /**
+   * How long a value is served from memory. It bounds the staleness after a write by anything but a
+   * store with a near cache. Defaults to 10 seconds.
+   */
+  maxAgeMs?: number | undefined;
+}
 
-async function mapInBatches<T, R>(items: T[], call: (item: T) => Promise<R>): Promise<R[]> {
-  const results: R[] = [];
-  for (let start = 0; start < items.length; start += CONCURRENCY) {
-    results.push(...await Promise.all(items.slice(start, start + CONCURRENCY).map(call)));
+export interface KeyvStoreOptions extends StoreOptions {
+  /**
+   * Keeps the results of reads in this process. Writes through any store that has the same prefix,
+   * the same namespace and a near cache evict them. It is off by default.
+   */
+  nearCache?: NearCacheOptions | boolean | undefined;
+}
+
+function limitsOf(options: KeyvStoreOptions["nearCache"]): NearCacheLimits | undefined {
+  if (!options) return undefined;
+  if (options !== true && typeof options !== "object") {
+    throw new CoterieError("bad_argument", "nearCache must be a boolean or an object with options");
   }
-  return results;
+  const given = options === true ? {} : options;
+  rejectUnknown("nearCache", given, ["maxEntries", "maxAgeMs"]);
+  const { maxEntries = 10_000, maxAgeMs = 10_000 } = given;
+  checkInteger("maxEntries", maxEntries, 1);
+  checkInteger("maxAgeMs", maxAgeMs, 1);
+  return { maxEntries, maxAgeMs };
 }
 
 /** Checks the absolute expiry time that Keyv's default serializer puts at the end of a value. */
 function hasExpired(text: string): boolean {
   const expires = /[{,]"expires":([\d.]+)\}$/.exec(text.slice(-40))?.[1];
   return /^\{"(value|expires)":/.test(text) && Number(expires) <= Date.now();
+}
+
+/** TTLs pause while the cluster is down, and Keyv 4 and 5 check the time only when they read. */
+function isLive(text: string | undefined): boolean {
+  return text !== undefined && !hasExpired(text);
 }
 
 /**
@@ -37,16 +64,24 @@ export class KeyvCoterie extends EventEmitter {
   namespace: string | undefined;
   readonly #connection: StoreConnection;
   readonly #root: KeySpace;
+  readonly #nearLimits: NearCacheLimits | undefined;
+  #current: { namespace: string; keys: KeySpace } | undefined;
 
-  constructor(options: StoreOptions = {}) {
+  constructor(options: KeyvStoreOptions = {}) {
     super();
-    rejectUnknown("KeyvCoterie", options, ["cluster", "prefix"]);
+    rejectUnknown("KeyvCoterie", options, ["cluster", "prefix", "nearCache"]);
+    this.#nearLimits = limitsOf(options.nearCache);
     this.#connection = new StoreConnection(options.cluster);
     this.#root = KeySpace.at(this.#connection, options.prefix ?? "keyv/");
   }
 
   get #keys(): KeySpace {
-    return this.#root.namespace(this.namespace ?? "");
+    const namespace = this.namespace ?? "";
+    if (this.#current?.namespace !== namespace) {
+      void this.#current?.keys.close();
+      this.#current = { namespace, keys: this.#root.namespace(namespace, this.#nearLimits) };
+    }
+    return this.#current.keys;
   }
 
   // Keyv 6 delegates namespaces only to a store whose methods are all declared `async`.
@@ -56,17 +91,15 @@ export class KeyvCoterie extends EventEmitter {
   }
 
   async getMany<Value = string>(keys: string[]): Promise<(Value | undefined)[]> {
-    return mapInBatches(keys, (key) => this.get<Value>(key));
+    return await this.#keys.getMany(keys) as (Value | undefined)[];
   }
 
   async has(key: string): Promise<boolean> {
-    // TTLs pause while the cluster is down, and Keyv 4 and 5 check the time only when they read.
-    const text = await this.get(key);
-    return text !== undefined && !hasExpired(text);
+    return isLive(await this.get(key));
   }
 
   async hasMany(keys: string[]): Promise<boolean[]> {
-    return mapInBatches(keys, (key) => this.has(key));
+    return (await this.getMany(keys)).map(isLive);
   }
 
   /** Sets the key. As in Keyv, a TTL of 0 means no expiry. A negative TTL removes the key. */
@@ -83,7 +116,7 @@ export class KeyvCoterie extends EventEmitter {
   // eslint-disable-next-line @typescript-eslint/no-explicit-any -- Keyv 5 declares it as void.
   async setMany(entries: { key: string; value: unknown; ttl?: number }[]): Promise<any> {
     const latest = new Map(entries.map((entry) => [entry.key, entry]));
-    await mapInBatches([...latest.values()], ({ key, value, ttl }) => this.set(key, value, ttl));
+    await mapConcurrently([...latest.values()], ({ key, value, ttl }) => this.set(key, value, ttl));
     return entries.map(() => true);
   }
 
@@ -94,7 +127,7 @@ export class KeyvCoterie extends EventEmitter {
 
   /** Removes the keys and returns whether all of them existed. */
   async deleteMany(keys: string[]): Promise<boolean> {
-    return (await mapInBatches(keys, (key) => this.delete(key))).every(Boolean);
+    return (await mapConcurrently(keys, (key) => this.delete(key))).every(Boolean);
   }
 
   /** Removes the keys of this namespace. */
@@ -109,6 +142,6 @@ export class KeyvCoterie extends EventEmitter {
 
   /** Closes the store, and its client unless that is shared. */
   async disconnect(): Promise<void> {
-    await this.#connection.close();
+    await Promise.all([this.#connection.close(), this.#current?.keys.close()]);
   }
 }

@@ -20,7 +20,7 @@ export type Repeat = "safe" | "same_key" | "no";
 
 interface Details {
   repeat?: Repeat;
-  status?: number;
+  status?: number | undefined;
   remedy?: string;
   key?: string;
   revision?: number;

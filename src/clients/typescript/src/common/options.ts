@@ -18,6 +18,7 @@ function describeUnknown(call: string, options: object, known: string[]): string
 
 /** Warns once about each unknown option. Calls that version 0.3.0 has must not fail for one. */
 export function warnUnknown(call: string, options: object, known: string[]): void {
+  if (Object.keys(options).every((key) => known.includes(key))) return;
   for (const message of describeUnknown(call, options, known)) {
     if (warned.has(message) || warned.size >= MAX_WARNINGS) continue;
     warned.add(message);

@@ -1,6 +1,8 @@
 // Signals, pauses and deadlines, on the monotonic clock.
 import { setMaxListeners } from "node:events";
 
+import { List } from "./list.js";
+
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 export function now(): number {
@@ -16,13 +18,17 @@ export function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-/** The part of `AbortSignal` that the client uses internally. */
-export interface Signal {
-  readonly aborted: boolean;
-  readonly reason: unknown;
-  throwIfAborted(): void;
-  addEventListener(type: "abort", listener: () => void): void;
-  removeEventListener(type: "abort", listener: () => void): void;
+export type Signal = AbortSignal | Scope;
+
+export interface Listening {
+  remove(): void;
+}
+
+/** Calls `listener` when the signal aborts, unless it has aborted already. */
+export function onAbort(signal: Signal, listener: () => void): Listening {
+  if (signal instanceof Scope) return signal.listeners.push(listener);
+  signal.addEventListener("abort", listener);
+  return { remove: () => { signal.removeEventListener("abort", listener); } };
 }
 
 /** `CallOptions` whose signal may be a `Scope`. */
@@ -35,23 +41,21 @@ export interface CallLimits {
 const ABORTED = Object.assign(new Error("the operation was aborted"), { name: "AbortError" });
 
 /**
- * An abort controller that follows other signals until `leave()`. It is its own `Signal`, because
+ * An abort controller that follows other signals until `leave()`. It is itself a `Signal`, because
  * creating an `AbortSignal` for each step of a call is slow.
  */
-export class Scope implements Signal {
+export class Scope {
   aborted = false;
   reason: unknown;
-  readonly #parents: (Signal | undefined)[];
-  #listeners: Set<() => void> | undefined;
+  readonly listeners = new List<() => void>();
+  readonly #following: (Listening | undefined)[];
   #controller: AbortController | undefined;
-  readonly #follow = (): void => {
-    for (const parent of this.#parents) if (parent?.aborted) this.abort(parent.reason);
-  };
 
   constructor(...parents: (Signal | undefined)[]) {
-    this.#parents = parents;
-    for (const parent of parents) parent?.addEventListener("abort", this.#follow);
-    this.#follow();
+    this.#following = parents.map((parent) => {
+      if (parent?.aborted) this.abort(parent.reason);
+      return parent && onAbort(parent, () => { this.abort(parent.reason); });
+    });
   }
 
   /** The equivalent `AbortSignal`, which is created on first use. */
@@ -69,25 +73,15 @@ export class Scope implements Signal {
     this.aborted = true;
     this.reason = reason;
     this.#controller?.abort(reason);
-    for (const listener of [...this.#listeners ?? []]) {
-      if (this.#listeners?.delete(listener)) listener();
-    }
+    for (let listener; (listener = this.listeners.shift()); ) listener();
   }
 
   throwIfAborted(): void {
     if (this.aborted) throw this.reason;
   }
 
-  addEventListener(_: "abort", listener: () => void): void {
-    (this.#listeners ??= new Set()).add(listener);
-  }
-
-  removeEventListener(_: "abort", listener: () => void): void {
-    this.#listeners?.delete(listener);
-  }
-
   leave(): void {
-    for (const parent of this.#parents) parent?.removeEventListener("abort", this.#follow);
+    for (const following of this.#following) following?.remove();
   }
 }
 
@@ -116,7 +110,7 @@ export function watchdog(
   const stop = (): void => {
     clearTimeout(timer);
     clearImmediate(expiry);
-    signal?.removeEventListener("abort", fail);
+    listening?.remove();
   };
   const fail = (): void => {
     stop();
@@ -126,7 +120,7 @@ export function watchdog(
   const expire = (): void => { expiry = setImmediate(fail); };
   const timer = ms === Infinity ? setInterval(() => {}, LONGEST_TIMER_MS) : later(ms, expire);
   if (priority?.background) timer.unref();
-  signal?.addEventListener("abort", fail);
+  const listening = signal && onAbort(signal, fail);
   if (signal?.aborted) fail();
   return stop;
 }

@@ -21,17 +21,28 @@ export interface Request {
   feature?: string | undefined;
   /** The first version that has the feature. Defaults to 0.4.0. */
   since?: "0.5.0";
-  /** How long the node is expected to delay its response. */
+  /** How long the node is expected to delay its response. It implies `hasOwnConnection`. */
   waitMs?: number;
+  /** The request waits for an event or keeps a session alive, so it is never queued or batched. */
+  hasOwnConnection?: boolean | undefined;
+  /** The request frees a lock, so it overtakes the client's other calls. */
+  isUrgent?: true;
+  /**
+   * What distinguishes a node's success from a proxy's: a stored value with its revision, or these
+   * JSON fields. The list may also name the header "Coterie-Index".
+   */
+  returns?: "value" | readonly string[];
   method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   /** Below `/v1/`. It is not escaped, so it must not contain user input. */
   path: string;
   name?: string;
   /** Members that are undefined are left out. */
   query?: Record<string, string | number | boolean | undefined>;
-  headers?: Record<string, string>;
+  headers?: Record<string, string> | undefined;
   body?: Data;
 }
+
+export type JsonRequest = Request & { returns: readonly string[] };
 
 /** The keys in these members are the user's. */
 const OPAQUE = new Set(["params", "tags", "counters"]);
@@ -62,66 +73,64 @@ function cached(rename: (key: string) => string): (key: string) => string {
 const snake = cached((key) => key.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`));
 const camel = cached((key) => key.replace(/_[a-z]/g, (pair) => pair.charAt(1).toUpperCase()));
 
-export function toJson(value: object): string {
-  return JSON.stringify(renamed(value, snake), (key, one: unknown) => {
-    if (typeof one !== "number") return one;
-    // JSON would make null of it, which the node reads as "not given".
-    if (!Number.isFinite(one)) {
-      throw new CoterieError("bad_argument", `'${key}' must be a finite number, but is ${one}`);
-    }
-    return one;
-  });
+function requireFinite(key: string, value: unknown): unknown {
+  if (typeof value !== "number" || Number.isFinite(value)) return value;
+  throw new CoterieError("bad_argument", `'${key}' must be a finite number, but is ${value}`);
 }
 
-export function fromJson(bytes: Buffer): object {
+export function toJson(value: object): string {
+  const fields = renamed(value, snake);
+  const json = JSON.stringify(fields);
+  // NaN and Infinity become null, which a node reads as "not given". The check for them is slow.
+  return json.includes("null") ? JSON.stringify(fields, requireFinite) : json;
+}
+
+/** Returns `undefined` unless the bytes are a JSON object. */
+export function fromJson(bytes: Buffer): object | undefined {
   try {
     const value = renamed(JSON.parse(bytes.toString()), camel);
-    if (typeof value === "object" && value !== null) return value;
+    return typeof value === "object" && value !== null ? value : undefined;
   } catch {
-    // The parser's message would quote what was sent.
+    return undefined;
   }
-  throw new CoterieError("bad_answer", "the response is not a JSON object: check the API address");
 }
 
-function encodeParameter(key: string, value: string | number | boolean | undefined): string {
-  if (value === undefined) return "";
+function encodeParameter(key: string, value: string | number | boolean): string {
   const rounded = typeof value === "number" && key.endsWith("Ms") ? Math.ceil(value) : value;
   try {
-    return `&${snake(key)}=${encodeURIComponent(rounded)}`;
+    return `${snake(key)}=${encodeURIComponent(rounded)}`;
   } catch {
     throw new CoterieError("bad_name", `'${key}' contains an unpaired Unicode surrogate`);
   }
 }
 
 /** The name stands in the query, where nothing on the way changes `..` or `//`. */
-function targetOf({ path, name, query = {} }: Request, timeoutMs: number | undefined): string {
-  let search = "timeoutMs" in query ? "" : encodeParameter("timeoutMs", timeoutMs);
-  for (const key of Object.keys(query)) search += encodeParameter(key, query[key]);
-  search += encodeParameter("name", name);
-  return `/v1/${path}${name === undefined ? "" : "/"}${search && "?"}${search.slice(1)}`;
+export function targetOf({ path, name, query }: Request): string {
+  let target = name === undefined ? `/v1/${path}` : `/v1/${path}/?${encodeParameter("name", name)}`;
+  let separator = name === undefined ? "?" : "&";
+  for (const key in query) {
+    const value = query[key];
+    if (value === undefined) continue;
+    target += separator + encodeParameter(key, value);
+    separator = "&";
+  }
+  return target;
 }
 
-/** Returns the header lines. Throws `bad_argument` for a value that HTTP cannot carry. */
-export function encodeHeaders(headers: Request["headers"]): string {
-  if (!headers) return "";
-  let lines = "";
-  for (const name of Object.keys(headers)) {
+/**
+ * Appends the names and values to a list, and returns their size. Throws `bad_argument` for a value
+ * that HTTP cannot carry.
+ */
+export function appendHeaders(list: string[], headers: Request["headers"]): number {
+  let bytes = 0;
+  for (const name in headers) {
     const value = headers[name] ?? "";
     if (/[^ -~\x80-\xff]/.test(value)) {
       throw new CoterieError("bad_argument", `the header ${name} contains invalid characters`);
     }
-    lines += `${name}: ${value}\r\n`;
+    list.push(name, value);
+    bytes += name.length + value.length;
   }
-  return lines;
-}
-
-/** Returns the whole HTTP request, with additional header lines and a default for `timeoutMs`. */
-export function encodeRequest(request: Request, headers: string, timeoutMs?: number): Buffer {
-  const body = Buffer.from(request.body ?? "");
-  const head = `${request.method} ${targetOf(request, timeoutMs)} HTTP/1.1\r\n` +
-    `${headers}${encodeHeaders(request.headers)}Content-Length: ${body.length}\r\n\r\n`;
-  const bytes = Buffer.allocUnsafe(head.length + body.length);
-  bytes.set(body, bytes.write(head, "latin1"));
   return bytes;
 }
 

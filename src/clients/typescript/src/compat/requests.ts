@@ -1,7 +1,7 @@
 // Adapts requests to older nodes, and explains the errors with which they refuse newer features.
 import { CoterieError, hasCode } from "../common/errors.js";
 import { toJson, type Request } from "../common/wire.js";
-import type { Fallbacks } from "./fallbacks.js";
+import type { Fallbacks, Subject } from "./fallbacks.js";
 
 /** Nodes before 0.4.0 refuse these fields of a queue entry. */
 const NEW_FIELDS = ["binary", "handlerTimeoutMs", "traceparent"] as const;
@@ -11,6 +11,29 @@ const MAX_BACKOFF_MS = 3_600_000;
 interface TimedEntry {
   notBefore?: string;
   delayMs?: number;
+}
+
+/** Sends requests to one node with their `newQuery`, and without it if the node refuses that. */
+export class NewParameters {
+  readonly #fallbacks: Fallbacks;
+  readonly #subject: Subject = { kind: "parameters" };
+
+  constructor(fallbacks: Fallbacks) {
+    this.#fallbacks = fallbacks;
+  }
+
+  negotiate<T>(request: Request, send: (request: Request) => Promise<T>): Promise<T> {
+    const { newQuery = {}, query } = request;
+    if (Object.values(newQuery).every((value) => value === undefined)) return send(request);
+    return this.#fallbacks.negotiate(this.#subject, ["bad_argument"],
+      () => send({ ...request, query: { ...query, ...newQuery } }), () => send(request));
+  }
+
+  /** The node may have been upgraded, and a stream would keep the older parameters indefinitely. */
+  negotiateAfresh<T>(request: Request, send: (request: Request) => Promise<T>): Promise<T> {
+    if (request.newQuery) this.#fallbacks.end(this.#subject);
+    return this.negotiate(request, send);
+  }
 }
 
 /** Returns whether a node before `since` has refused a route, method or field that it lacks. */

@@ -1,9 +1,13 @@
 // The operator's routes: instances, sessions, nodes, tokens and events.
 import { CALL, rejectUnknown } from "../common/options.js";
 import type { CallOptions, Guard, Status } from "../common/types.js";
-import { fromJson, toJson, type Request } from "../common/wire.js";
-import type { Answer, Door } from "../transport/door.js";
+import { toJson, type JsonRequest, type Request } from "../common/wire.js";
+import type { Endpoint } from "../transport/endpoint.js";
+import type { Answer } from "../transport/reply.js";
 import type { Transport } from "../transport/transport.js";
+
+/** These changes wait for a drain or an election. */
+const CHANGE = { method: "PATCH", hasOwnConnection: true, returns: ["node"] } as const;
 
 export interface NodeChange {
   active?: boolean;
@@ -78,24 +82,24 @@ export class Admin {
   async updateNode(change: NodeChange, options: CallOptions = {}): Promise<Status> {
     const drainMs = change.active === false ? (change.drainMs ?? 30_000) : 0;
     const timeoutMs = options.timeoutMs ?? this.#transport.timeoutMs + drainMs;
-    const request = { method: "PATCH", path: "node", body: toJson(change) } as const;
+    const request = { ...CHANGE, path: "node", body: toJson(change) };
     return this.#json(request, { ...options, timeoutMs }, this.#transport.first);
   }
 
   /** Transfers the Raft leadership or holds the feature level. Returns the first node's status. */
   async updateCluster(change: ClusterChange, options: CallOptions = {}): Promise<Status> {
-    const request = { method: "PATCH", path: "cluster", body: toJson(change) } as const;
+    const request = { ...CHANGE, path: "cluster", body: toJson(change) };
     return this.#json(request, options, this.#transport.first);
   }
 
   /** Removes a member that is permanently down. */
   async removeMember(name: string, options: CallOptions = {}): Promise<void> {
-    await this.#send({ method: "DELETE", path: "members", name }, options);
+    await this.#send({ method: "DELETE", path: "members", name, hasOwnConnection: true }, options);
   }
 
   /** Returns the API tokens, without their secrets. */
   async tokens(options: CallOptions = {}): Promise<TokenInfo[]> {
-    const request = { method: "GET", path: "tokens" } as const;
+    const request = { method: "GET", path: "tokens", returns: ["items"] } as const;
     return (await this.#json<{ items: TokenInfo[] }>(request, options)).items;
   }
 
@@ -105,7 +109,8 @@ export class Admin {
     token: NewToken,
     options: CallOptions = {},
   ): Promise<TokenInfo & { token: string }> {
-    return this.#json({ method: "POST", path: "tokens", name, body: toJson(token) }, options);
+    const body = toJson(token);
+    return this.#json({ method: "POST", path: "tokens", name, body, returns: ["token"] }, options);
   }
 
   /** Revokes an API token and its sessions. */
@@ -115,7 +120,8 @@ export class Admin {
 
   /** Returns the first node's recent events that have an index greater than `after`. */
   async events(after = 0, options: CallOptions = {}): Promise<NodeEvent[]> {
-    const request = { method: "GET", path: "events", query: { after } } as const;
+    const query = { after };
+    const request = { method: "GET", path: "events", query, returns: ["items"] } as const;
     const { first } = this.#transport;
     return (await this.#json<{ items: NodeEvent[] }>(request, options, first)).items;
   }
@@ -125,12 +131,12 @@ export class Admin {
     await this.#send({ method: "PATCH", path: "instances", name, body }, options);
   }
 
-  #send(request: Request, options: CallOptions, door?: Door): Promise<Answer> {
+  #send(request: Request, options: CallOptions, endpoint?: Endpoint): Promise<Answer> {
     rejectUnknown("an administrative call", options, CALL);
-    return this.#transport.send(request, { ...options, door });
+    return this.#transport.send(request, { ...options, endpoint });
   }
 
-  async #json<T>(request: Request, options: CallOptions, door?: Door): Promise<T> {
-    return fromJson((await this.#send(request, options, door)).body) as T;
+  async #json<T>(request: JsonRequest, options: CallOptions, endpoint?: Endpoint): Promise<T> {
+    return (await this.#send(request, options, endpoint)).json as T;
   }
 }

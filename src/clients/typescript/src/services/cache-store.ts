@@ -33,16 +33,17 @@ export class CacheStore<V> {
   }
 
   get(key: string): { value: V } | undefined {
-    const entry = this.#byUse.get(key);
-    if (!entry || this.#expiryOf(entry) <= now()) return undefined;
-    entry.usedAt = now();
+    const [entry, time] = [this.#byUse.get(key), now()];
+    if (!entry || this.#expiryOf(entry) <= time) return undefined;
+    entry.usedAt = time;
     this.#byUse.delete(key);
     this.#byUse.set(key, entry);
     return entry;
   }
 
-  set(key: string, value: V, tags: readonly string[]): void {
-    const entry = { value, tags, writtenAt: now(), usedAt: now() };
+  /** The value's age counts from `writtenAt`. */
+  set(key: string, value: V, tags: readonly string[], writtenAt = now()): void {
+    const entry = { value, tags, writtenAt, usedAt: now() };
     this.delete(key);
     this.#byWrite.set(key, entry);
     this.#byUse.set(key, entry);

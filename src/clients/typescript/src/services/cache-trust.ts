@@ -1,138 +1,117 @@
-// Receives a cache's invalidations, and knows until when the cache may be used. It polls for
-// leases, and falls back to the invalidation stream if the cluster does not support them.
+// Receives the invalidations of a client's caches, and knows until when each may be used.
 import { leaseTime } from "../common/clock.js";
-import { CoterieError, ignore, messageOf, unless } from "../common/errors.js";
-import { pause, Scope, type Signal } from "../common/waiting.js";
-import { contentOf, fromJson, toJson, type Request } from "../common/wire.js";
-import type { Subject } from "../compat/fallbacks.js";
-import type { Door } from "../transport/door.js";
+import { CoterieError, hasCode, ignore, messageOf } from "../common/errors.js";
+import { pause, Scope, type Priority, type Signal } from "../common/waiting.js";
+import { toJson, type Request } from "../common/wire.js";
+import { CacheFallbacks, type CacheSource } from "../compat/caches.js";
+import { FailureStreak } from "../transport/background-errors.js";
+import type { Endpoint } from "../transport/endpoint.js";
 import { isFinal, type Transport } from "../transport/transport.js";
+import { CacheLease, noLease, type Evict, type Poll, type Renewal } from "./cache-lease.js";
+import { CachePoller, RELEASE_MS, RETRY_MS } from "./cache-poller.js";
 import { Cache } from "./caches.js";
 
-const MAX_LEASES = 64;
-const RETRY_MS = 100;
+const MAX_STALENESS_MS = 2_000;
+/** How long a cache stays out of the poll after a node has refused it for a limit. */
+const LIMIT_PAUSE_MS = 1_000;
 
-/** Evicts a key, the entries that have a tag, or everything. */
-type Evict = (what?: { key?: string; mark?: string }) => void;
-
-interface Renewal {
-  lease: string | null;
-  position: number;
-  validMs: number;
-  reset: boolean;
-  invalidated: { key?: string; keyHex?: string; mark?: string; markHex?: string }[];
-}
-
-export class CacheTrust {
+/** One cache's subscription to its invalidations. */
+export interface Trust {
   /** Resolves after the first attempt to obtain a lease. Rejects on a permanent error. */
   readonly ready: Promise<void>;
   /** Resolves when the cache no longer receives invalidations. */
   readonly done: Promise<void>;
+  /** Whether the cache may serve and store values. */
+  isValid(): boolean;
+  close(): Promise<void>;
+}
+
+interface Terms extends Priority {
+  maxStalenessMs?: number;
+}
+
+/** The lease that the caches with the same name and options share. */
+class SharedTrust implements CacheSource {
+  readonly ready: Promise<void>;
+  readonly done: Promise<void>;
+  readonly scope: Scope;
+  readonly caches = new Set<Evict>();
   readonly #transport: Transport;
-  readonly #name: string;
-  readonly #maxStalenessMs: number;
-  readonly #evict: Evict;
-  readonly #scope: Scope;
-  readonly #leases = new Map<string, { position: number; until: number }>();
-  readonly #withoutLeases: Subject = { kind: "leases" };
-  #validUntil = 0;
+  readonly #pollerFor: (name: string) => CachePoller;
+  readonly #priority: Priority;
+  readonly #lease: CacheLease;
+  readonly #fallbacks: CacheFallbacks;
+  readonly #streak: FailureStreak;
   /** Whether the invalidation stream, which replaces leases in the fallback, is reliable. */
   #isVerified = false;
-  /** The node that granted the last lease. Changing the node would clear the cache. */
-  #door: Door | undefined;
+  /** Where the last lease came from: a shared poll, or this cache's own poll of a node. */
+  #grantor: CachePoller | Endpoint | undefined;
   #onReady: () => void = ignore;
 
-  constructor(transport: Transport, name: string, maxStalenessMs: number, evict: Evict) {
+  constructor(
+    transport: Transport,
+    pollerFor: (name: string) => CachePoller,
+    name: string,
+    { maxStalenessMs, background }: Required<Terms>,
+  ) {
+    this.scope = new Scope(transport.closed);
     this.#transport = transport;
-    this.#name = name;
-    this.#maxStalenessMs = Math.min(maxStalenessMs, 2_000);
-    this.#evict = evict;
-    this.#scope = new Scope(transport.closed);
+    this.#pollerFor = pollerFor;
+    this.#priority = { background };
+    this.#lease = new CacheLease(name, maxStalenessMs, this.#evict);
+    this.#fallbacks = new CacheFallbacks(transport.fallbacks, this);
+    this.#streak = new FailureStreak(transport.errors);
     const responded = new Promise<void>((resolve) => (this.#onReady = resolve));
-    const close = (): Promise<void> => this.close();
+    const close = (): Promise<void> => this.done;
     transport.holds.add(close);
+    // The shared poll runs in the background, so this timer keeps the process alive.
+    const timer = background ? undefined : setInterval(ignore, 3_600_000);
     const running = this.#run();
     this.ready = Promise.race([responded, running]);
-    this.ready.then(() => running, ignore).catch((error: unknown) => {
-      if (this.#scope.signal.aborted) return;
-      process.emitWarning(`cache ${name} is disabled: ${messageOf(error)}`, "CoterieCache");
+    // Nobody waits for a background cache to be ready, so its first error is reported too.
+    (background ? running : this.ready.then(() => running, ignore)).catch((error: unknown) => {
+      if (error === this.scope.reason) return;
+      const warning = `cache ${name} is disabled: ${messageOf(error)}`;
+      transport.errors.reportFinal(error, warning, "CoterieCache");
     });
-    this.done = running.catch(() => this.#release()).finally(() => transport.holds.delete(close));
+    this.ready.catch(ignore);
+    this.done = running.catch(() => this.#release()).finally(() => {
+      clearInterval(timer);
+      transport.holds.delete(close);
+    });
   }
 
   get isValid(): boolean {
-    return this.#isVerified || leaseTime() < this.#validUntil;
+    return this.#isVerified || this.#lease.isValid;
   }
 
-  close(): Promise<void> {
-    this.#scope.abort();
-    return this.done;
+  pollShared(): Promise<never> {
+    this.#grantor = this.#pollerFor(this.#lease.name);
+    return this.#grantor.serve(this.#lease, this.scope, this.#onReady);
   }
 
-  async #run(): Promise<never> {
-    const { fallbacks } = this.#transport;
-    for (;;) {
-      try {
-        const fallback = fallbacks.get(this.#withoutLeases);
-        if (fallback) await this.#followStream(fallback);
-        else if (await this.#poll()) this.#onReady();
-        else fallbacks.begin(this.#withoutLeases, () => this.#poll());
-      } catch (error) {
-        this.#scope.throwIfAborted();
-        this.#door = undefined;
-        if (isFinal(error)) throw error;
-        await pause(RETRY_MS, this.#scope.signal);
-        this.#onReady();
-      }
-    }
-  }
-
-  #request(release?: true): Request {
-    for (const [lease, { until }] of this.#leases) {
-      if (until <= leaseTime() || this.#leases.size > MAX_LEASES) this.#leases.delete(lease);
-    }
-    const leases = [...this.#leases].map(([lease, { position }]) => ({ lease, position }));
-    const body = toJson({ leases, maxStalenessMs: this.#maxStalenessMs, release });
-    const waitMs = this.#maxStalenessMs / 4;
-    return { method: "POST", path: "leases/caches", name: this.#name, body, waitMs };
-  }
-
-  /** Obtains or renews a lease. Returns false if the node does not support leases. */
-  #poll(): Promise<boolean> {
-    const { signal } = this.#scope;
-    const course = { signal, door: this.#door, singleAttempt: true, timeoutMs: Infinity };
+  pollAlone(): Promise<true> {
+    const endpoint = this.#grantor instanceof CachePoller ? undefined : this.#grantor;
+    const limits = { signal: this.scope, singleAttempt: true, timeoutMs: Infinity };
+    const course = { ...limits, ...this.#priority, endpoint, streak: this.#streak };
     return this.#transport.persist({ ...course, kind: "free" }, async (turn) => {
       const sentAt = leaseTime();
-      const answer = await unless("not_found", this.#transport.attempt(this.#request(), turn));
-      if (answer) this.#apply(fromJson(answer.body) as Renewal, sentAt);
-      this.#door = answer && turn.door;
-      return answer !== undefined;
+      const { json } = await turn.endpoint.call(this.#request(this.#lease.poll()), turn);
+      if (!this.#lease.apply(json as Renewal, sentAt)) throw noLease();
+      this.#grantor = turn.endpoint;
+      this.#onReady();
+      return true as const;
     });
   }
 
-  #apply({ lease, position, validMs, reset, invalidated }: Renewal, sentAt: number): void {
-    if (lease === null) {
-      throw new CoterieError("unavailable", "the node cannot grant a lease", { repeat: "safe" });
-    }
-    const before = this.#leases.get(lease)?.until ?? 0;
-    if (reset || before <= leaseTime()) this.#evict();
-    for (const { key, keyHex, mark, markHex } of invalidated) {
-      if ((key ?? keyHex) === undefined) this.#evict({ mark: contentOf(mark, markHex).text });
-      else this.#evict({ key: contentOf(key, keyHex).text });
-    }
-    const until = Math.max(before, sentAt + validMs);
-    this.#leases.set(lease, { position, until });
-    this.#validUntil = Math.max(this.#validUntil, until);
-  }
-
-  /** Applies the invalidation stream until the fallback ends, which means that there is a lease. */
-  async #followStream(fallback: Signal): Promise<void> {
-    const scope = new Scope(this.#scope, fallback);
+  async followStream(until: Signal): Promise<void> {
+    const scope = new Scope(this.scope, until);
     const { signal } = scope;
-    this.#leases.clear();
-    this.#validUntil = 0;
+    this.#lease.drop();
     try {
-      for await (const event of new Cache(this.#transport, this.#name).follow({ signal })) {
+      // A stream would keep the process alive, so a background cache stays unused instead.
+      if (this.#priority.background) await pause(Infinity, signal, this.#priority);
+      for await (const event of new Cache(this.#transport, this.#lease.name).follow({ signal })) {
         if (event.type !== "verified") {
           this.#evict(event.type === "reset" ? {} : event);
           continue;
@@ -142,21 +121,102 @@ export class CacheTrust {
         this.#onReady();
       }
     } catch (error) {
-      if (!fallback.aborted) throw error;
+      if (!until.aborted) throw error;
     } finally {
       this.#isVerified = false;
       scope.leave();
     }
-    this.#scope.throwIfAborted();
+    this.scope.throwIfAborted();
+  }
+
+  readonly #evict: Evict = (what) => {
+    for (const evict of this.caches) evict(what);
+  };
+
+  async #run(): Promise<never> {
+    for (;;) {
+      try {
+        await this.#fallbacks.receive();
+      } catch (error) {
+        this.scope.throwIfAborted();
+        const wasShared = this.#grantor instanceof CachePoller;
+        this.#grantor = undefined;
+        if (isFinal(error)) throw error;
+        if (wasShared) this.#streak.add(error as CoterieError);
+        this.#onReady();
+        const pauseMs = hasCode(error, "limit") ? LIMIT_PAUSE_MS : RETRY_MS;
+        await pause(pauseMs, this.scope, this.#priority);
+      }
+    }
+  }
+
+  #request(poll: Poll): Request {
+    const { name, maxStalenessMs } = this.#lease;
+    const [body, waitMs] = [toJson(poll), maxStalenessMs / 4];
+    return { method: "POST", path: "leases/caches", name, body, waitMs, returns: ["lease"] };
   }
 
   async #release(): Promise<void> {
-    this.#scope.leave();
-    this.#transport.fallbacks.end(this.#withoutLeases);
-    this.#validUntil = 0;
+    const [grantor, poll] = [this.#grantor, this.#lease.drop()];
+    this.scope.abort();
+    this.scope.leave();
+    this.#fallbacks.close();
     this.#evict();
-    if (!this.#door) return;
-    const course = { door: this.#door, singleAttempt: true, tidies: true, timeoutMs: 500 };
-    await this.#transport.send(this.#request(true), course).catch(ignore);
+    if (!grantor || poll.leases.length === 0) return;
+    if (grantor instanceof CachePoller) return grantor.release(this.#lease.name, poll);
+    const course = { endpoint: grantor, singleAttempt: true, tidies: true, timeoutMs: RELEASE_MS };
+    await this.#transport.send(this.#request(poll), course).catch(ignore);
   }
+}
+
+export class CacheTrusts {
+  readonly #transport: Transport;
+  readonly #shared = new Map<string, SharedTrust>();
+  readonly #pollers: CachePoller[] = [];
+
+  constructor(transport: Transport) {
+    this.#transport = transport;
+  }
+
+  /** Subscribes an empty cache. Throws `bad_name` for a name that could fail a whole poll. */
+  open(name: string, evict: Evict, terms: Terms): Trust {
+    if (!/^[^\p{Cc}\p{Cs}]+$/u.test(name) || Buffer.byteLength(name) > 255) {
+      throw new CoterieError("bad_name", "a cache name must be 1 to 255 bytes of printable UTF-8");
+    }
+    const shared = this.#sharedFor(name, terms);
+    shared.caches.add(evict);
+    let onClosed = ignore;
+    const closed = new Promise<void>((resolve) => (onClosed = resolve));
+    void shared.done.then(onClosed);
+    return {
+      ready: shared.ready,
+      done: closed,
+      isValid: () => shared.caches.has(evict) && shared.isValid,
+      close() {
+        shared.caches.delete(evict);
+        evict();
+        if (shared.caches.size === 0) shared.scope.abort();
+        else onClosed();
+        return closed;
+      },
+    };
+  }
+
+  #sharedFor(name: string, { maxStalenessMs = Infinity, background = false }: Terms): SharedTrust {
+    const terms = { maxStalenessMs: Math.min(maxStalenessMs, MAX_STALENESS_MS), background };
+    const key = `${terms.maxStalenessMs}/${String(background)}/${name}`;
+    const existing = this.#shared.get(key);
+    if (existing && !existing.scope.aborted) return existing;
+    const shared = this.#transport.detach(() =>
+      new SharedTrust(this.#transport, this.#pollerFor, name, terms));
+    this.#shared.set(key, shared);
+    void shared.done.then(() => this.#shared.get(key) === shared && this.#shared.delete(key));
+    return shared;
+  }
+
+  readonly #pollerFor = (name: string): CachePoller => {
+    let poller = this.#pollers.find((one) => one.accepts(name));
+    if (!poller) this.#pollers.push((poller = new CachePoller(this.#transport)));
+    return poller;
+  };
 }

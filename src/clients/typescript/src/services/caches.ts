@@ -60,8 +60,11 @@ export class Cache {
     const { name } = this;
     const query = { key: options.key, mark: options.tag ?? options.mark, wait: options.wait };
     const request = { method: "DELETE", path: "caches", name, query, isIdempotent: true } as const;
-    if (options.wait) await sendWithQuorum(this.#transport, request, options);
-    else await this.#transport.send(request, options);
+    if (options.wait) {
+      await sendWithQuorum(this.#transport, { ...request, hasOwnConnection: true }, options);
+    } else {
+      await this.#transport.send(request, options);
+    }
   }
 
   /**

@@ -5,13 +5,15 @@ import { CoterieError, messageOf, unless } from "../common/errors.js";
 import { CALL, FEED, rejectUnknown, WAIT, warnUnknown } from "../common/options.js";
 import type { CallOptions, FeedOptions, Status } from "../common/types.js";
 import { Fallbacks } from "../compat/fallbacks.js";
+import type { Credentials } from "../transport/address.js";
 import { controlDirectories, discover } from "../transport/discovery.js";
-import { Door, type Credentials } from "../transport/door.js";
+import { Endpoint } from "../transport/endpoint.js";
 import { Feed, type Cut } from "../transport/feed.js";
 import { Transport } from "../transport/transport.js";
 import { identityOf, type Environment, type SessionOptions } from "../session/identity.js";
 import { Sessions } from "../session/sessions.js";
 import { Admin } from "./admin.js";
+import { CacheTrusts } from "./cache-trust.js";
 import { Cache } from "./caches.js";
 import { directoryOf, type DataFolder, type SharedFolder } from "./directories.js";
 import type { Hold } from "./hold.js";
@@ -25,6 +27,7 @@ import type { LockOptions } from "./lock-types.js";
 import { acquire, Election, Locks } from "./locks.js";
 import { memberSource, type Member, type MemberEvent } from "./members.js";
 import { Channel } from "./messages.js";
+import { NearCache, type NearCacheLimits } from "./near-cache.js";
 import { QueueAdds } from "./queue-adds.js";
 import type { QueueInfo } from "./queue-types.js";
 import { Queue } from "./queues.js";
@@ -34,9 +37,9 @@ import { Values } from "./values.js";
 export interface ConnectOptions extends SessionOptions {
   /**
    * The addresses of the nodes to connect to, all in the same cluster, as an array or a
-   * comma-separated string. Each is `http://host:port`, `https://host:port`, or the path of a Unix
-   * socket or data directory. Defaults to the environment variable `COTERIE_API`. If that is not
-   * set, the client discovers the nodes running on this machine.
+   * comma-separated string. Each is `http://host:port` or `https://host:port` with an optional path
+   * prefix, or the path of a Unix socket or data directory. Defaults to the environment variable
+   * `COTERIE_API`. If that is not set, the client discovers the nodes running on this machine.
    */
   addresses?: string | readonly string[] | undefined;
   /**
@@ -51,6 +54,17 @@ export interface ConnectOptions extends SessionOptions {
   caFile?: string | undefined;
   /** The time limit for each call, including retries. Defaults to 30 seconds. */
   timeoutMs?: number | undefined;
+  /**
+   * If true, the application can start while the cluster is down. `connect` and the calls that
+   * start workers then return without waiting for a node, and workers and feeds keep trying in the
+   * background. Without addresses, `connect` must still discover a running node.
+   */
+  lazyConnect?: boolean | undefined;
+  /**
+   * Called with errors that keep recurring in the background, such as failed session renewals, and
+   * with those that disable a cache. By default, they are emitted as rate-limited process warnings.
+   */
+  onError?: ((error: unknown) => void) | undefined;
   /** Abort this signal to cancel `connect`. Aborting has no effect once the client is connected. */
   signal?: AbortSignal | undefined;
 }
@@ -84,7 +98,8 @@ async function addressesOf(
 }
 
 /**
- * Connects to a cluster, and resolves to a client once a node has responded.
+ * Connects to a cluster, and resolves to a client once a node has responded. With `lazyConnect`, it
+ * does not wait for that.
  *
  * Throws a `CoterieError` with the code `unavailable` if no node responds, and with `bad_argument`
  * if an option is invalid or the nodes discovered on this machine belong to different clusters. It
@@ -98,19 +113,24 @@ export function connect(options: ConnectOptions = {}): Promise<Cluster> {
 export async function connectWith(options: ConnectOptions, env: Environment): Promise<Cluster> {
   warnUnknown("connect", options, [
     ...CALL, "addresses", "token", "caFile", "application", "instance", "tags", "advertise",
-    "sessionTtlMs", "sessions", "jobConcurrency", "followNode",
+    "sessionTtlMs", "sessions", "jobConcurrency", "followNode", "lazyConnect", "onError",
   ]);
   const identity = identityOf(options, env);
   const credentials = await credentialsOf(options, env);
   const fallbacks = new Fallbacks();
   const addresses = await addressesOf(options, env);
-  const doors = addresses.map((address) => new Door(address, credentials, fallbacks));
-  const ttlMs = identity.usesSessions ? identity.fields.ttlMs : undefined;
-  const transport = new Transport(doors, fallbacks, options.timeoutMs ?? 30_000, ttlMs);
+  const endpoints = addresses.map((address) => new Endpoint(address, credentials, fallbacks));
+  const transport = new Transport(endpoints, fallbacks, {
+    timeoutMs: options.timeoutMs ?? 30_000,
+    sessionTtlMs: identity.usesSessions ? identity.fields.ttlMs : undefined,
+    isLazy: options.lazyConnect ?? false,
+    onError: options.onError,
+  });
   const sessions = new Sessions(transport, identity);
   const cluster = new Cluster(sessions);
   try {
-    await cluster.status({ signal: options.signal });
+    options.signal?.throwIfAborted();
+    if (!transport.isLazy) await cluster.status({ signal: options.signal });
     if (identity.followsNode) {
       await sessions.pausing.readFirstNode(options.signal);
       if (sessions.pausing.startsPaused) sessions.lifecycle.state = "passive";
@@ -136,6 +156,7 @@ export class Cluster implements AsyncDisposable {
   readonly instance: Instance;
   readonly admin: Admin;
   readonly #adds: QueueAdds;
+  readonly #trusts: CacheTrusts;
   readonly #sessions: Sessions;
   readonly #transport: Transport;
 
@@ -143,6 +164,7 @@ export class Cluster implements AsyncDisposable {
   constructor(sessions: Sessions) {
     const { transport } = sessions;
     this.#adds = new QueueAdds(sessions);
+    this.#trusts = new CacheTrusts(transport);
     this.#sessions = sessions;
     this.#transport = transport;
     this.values = new Values(sessions);
@@ -207,7 +229,12 @@ export class Cluster implements AsyncDisposable {
     loader: (key: K) => V | Promise<V>,
     options: LoadingCacheOptions<K, V> = {},
   ): Promise<LoadingCache<K, V>> {
-    return LoadingCache.open(this.#sessions, name, loader, options);
+    return LoadingCache.open(this.#sessions, this.#trusts, name, loader, options);
+  }
+
+  /** @internal Returns a cache of stored values, which does not keep the process alive. */
+  nearCache(name: string, limits: NearCacheLimits): NearCache {
+    return new NearCache(this.#transport, this.#trusts, this.values, name, limits);
   }
 
   /** Creates a loading cache for a single value, such as an application's settings. */
@@ -240,7 +267,8 @@ export class Cluster implements AsyncDisposable {
   /** Returns the statistics and settings of all queues. */
   async queues(options: CallOptions = {}): Promise<QueueInfo[]> {
     rejectUnknown("queues", options, CALL);
-    return (await this.#transport.read<{ items: QueueInfo[] }>({ path: "queues" }, options)).items;
+    const request = { path: "queues", returns: ["items"] };
+    return (await this.#transport.read<{ items: QueueInfo[] }>(request, options)).items;
   }
 
   /** Returns one item for each open session of an application, or of all applications. */
@@ -273,13 +301,13 @@ export class Cluster implements AsyncDisposable {
   /** Returns the status of the node that the client is currently using. */
   status(options: CallOptions = {}): Promise<Status> {
     warnUnknown("status", options, CALL);
-    return this.#transport.json({ method: "GET", path: "status" }, options);
+    return this.#transport.status(options);
   }
 
   /** Returns the cluster's members, as seen by the node that handles the call. */
   async members(options: CallOptions = {}): Promise<Member[]> {
     warnUnknown("members", options, CALL);
-    const request = { method: "GET", path: "members" } as const;
+    const request = { method: "GET", path: "members", returns: ["items"] } as const;
     return (await this.#transport.json<{ items: Member[] }>(request, options)).items;
   }
 

@@ -1,7 +1,9 @@
 // The replicated journal cursor of a named instance, and the loop that processes entries with it.
 import { CoterieError, hasCode, ignore, messageOf, unless } from "../common/errors.js";
-import { backoffMs, pause, Scope, Silence, within, type CallLimits } from "../common/waiting.js";
-import { fromJson, type Request } from "../common/wire.js";
+import {
+  backoffMs, onAbort, pause, Scope, Silence, within, type CallLimits,
+} from "../common/waiting.js";
+import type { JsonRequest, Request } from "../common/wire.js";
 import type { Report, WorkLoop } from "../common/work-loop.js";
 import type { NodeProgress } from "../compat/node-progress.js";
 import type { Feed } from "../transport/feed.js";
@@ -49,7 +51,7 @@ export class Cursor {
     options: CallLimits,
   ): Promise<JournalPage & { behind: number }> {
     const request = { path: "journals", name: this.journal.name, query: { after, limit } };
-    return this.session.transport.read(request, options);
+    return this.session.transport.read({ ...request, returns: ["items"] }, options);
   }
 
   /**
@@ -73,7 +75,7 @@ export class Cursor {
         position = await action(state);
       } finally {
         const answer = await this.session.settle(this.#request("PUT", { position, release: true }));
-        state = fromJson(answer.body) as CursorState;
+        state = answer.json as CursorState;
       }
       return state.position;
     } finally {
@@ -103,14 +105,14 @@ export class Cursor {
     for (let tries = 0; ; ++tries) {
       const write = this.session.write(this.#request("POST"), { timeoutMs: Infinity });
       const answer = await unless("held", write);
-      if (answer) return fromJson(answer.body) as CursorState;
+      if (answer) return answer.json as CursorState;
       await pause(backoffMs(tries), signal);
     }
   }
 
-  #request(method: Request["method"], more?: Request["query"]): Request {
-    const query = { consumer: this.#consumer, ...more };
-    return { method, path: "session/cursors", name: this.journal.name, query };
+  #request(method: Request["method"], more?: Request["query"]): JsonRequest {
+    const [query, returns] = [{ consumer: this.#consumer, ...more }, ["position"]];
+    return { method, path: "session/cursors", name: this.journal.name, query, returns };
   }
 }
 
@@ -147,8 +149,7 @@ export class CursorWorker implements WorkLoop {
   async run(): Promise<void> {
     const { session } = this.#cursor;
     const { signal } = this.#finished;
-    const onLapse = (): void => { this.stopAll(lostWork(session)); };
-    session.ended.addEventListener("abort", onLapse);
+    const listening = onAbort(session.ended, () => { this.stopAll(lostWork(session)); });
     try {
       for (;;) {
         signal.throwIfAborted();
@@ -160,7 +161,7 @@ export class CursorWorker implements WorkLoop {
       if (session.ended.aborted && !(error instanceof Fatal)) throw lostWork(session);
       if (error !== signal.reason) throw error;
     } finally {
-      session.ended.removeEventListener("abort", onLapse);
+      listening.remove();
       this.#finished.leave();
     }
   }

@@ -28,8 +28,8 @@ export async function directoryOf(
     throw new CoterieError("bad_argument", message);
   }
   const { [kind]: root } = await transport.json<Record<typeof kind, string | null>>(
-    { method: "GET", path: "directories" },
-    { ...options, door: transport.first },
+    { method: "GET", path: "directories", returns: [kind] },
+    { ...options, endpoint: transport.first },
   );
   if (root === null) {
     const code = kind === "shared" ? "no_shared_home" : "unavailable";

@@ -3,7 +3,6 @@ import { CoterieError, ignore, messageOf } from "../common/errors.js";
 import { CALL, checkInteger, rejectUnknown } from "../common/options.js";
 import type { CallOptions, InstanceState } from "../common/types.js";
 import { pause, Scope } from "../common/waiting.js";
-import { indexOf } from "../transport/door.js";
 import { isFinal } from "../transport/transport.js";
 import { DRAIN_MS } from "../session/lifecycle.js";
 import { patchSession } from "../session/pausing.js";
@@ -115,7 +114,8 @@ export class Instance {
   keepOpen(): void {
     if (this.#keepsOpen || !this.#sessions.identity.usesSessions) return;
     this.#keepsOpen = true;
-    void this.#reopen().catch(ignore).finally(() => (this.#keepsOpen = false));
+    const { detach } = this.#sessions.transport;
+    void detach(() => this.#reopen()).catch(ignore).finally(() => (this.#keepsOpen = false));
   }
 
   async #reopen(): Promise<void> {
@@ -127,7 +127,8 @@ export class Instance {
         else await this.#awaitSessions();
       } catch (error) {
         if (isFinal(error)) {
-          process.emitWarning(`cannot register the instance: ${messageOf(error)}`, "Coterie");
+          const warning = `cannot register the instance: ${messageOf(error)}`;
+          this.#sessions.transport.errors.reportFinal(error, warning, "Coterie");
           return;
         }
       }
@@ -145,7 +146,7 @@ export class Instance {
   async #change(passive: boolean, options: CallOptions): Promise<void> {
     const { lifecycle, pausing } = this.#sessions;
     await this.#sessions.require("changing an instance's state", options, async (session, left) => {
-      const index = indexOf(await session.write(patchSession({ passive }), left));
+      const { index } = await session.write(patchSession({ passive }), left);
       pausing.isPassive = passive;
       this.keepOpen();
       const unwatch = session.watch();

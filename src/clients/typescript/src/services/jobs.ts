@@ -1,4 +1,5 @@
 // Jobs, their history, and the runners that do them.
+import { inCurrentContext } from "../common/context.js";
 import { ignore, unless } from "../common/errors.js";
 import { CALL, READ, rejectUnknown, warnUnknown, WORKER } from "../common/options.js";
 import type { CallOptions, Content, ReadOptions } from "../common/types.js";
@@ -40,14 +41,15 @@ export class Jobs {
   ): Promise<JobAdded> {
     warnUnknown("jobs.put", options, [...CALL, "replace"]);
     const headers: Request["headers"] = options.replace === false ? { "If-None-Match": "*" } : {};
-    const body = toJson(order);
-    return this.#sessions.json({ method: "PUT", path: "jobs", name: id, headers, body }, options);
+    const request = { path: "jobs", name: id, headers, body: toJson(order) };
+    return this.#sessions.json({ ...request, method: "PUT", returns: ["version"] }, options);
   }
 
   /** Returns the job with its parameters, or `undefined` if it does not exist. */
   get(id: string, options: ReadOptions = {}): Promise<Job | undefined> {
     warnUnknown("jobs.get", options, READ);
-    return unless("not_found", this.#transport.read<Job>({ path: "jobs", name: id }, options));
+    const request = { path: "jobs", name: id, returns: ["runner"] };
+    return unless("not_found", this.#transport.read<Job>(request, options));
   }
 
   /** Iterates over all jobs, or only those with the given `runner` name. */
@@ -103,7 +105,7 @@ export class Jobs {
   /** Returns up to `limit` (default: 100) of the job's runs, newest first. */
   async history(id: string, options: ReadOptions & { limit?: number } = {}): Promise<Run[]> {
     warnUnknown("jobs.history", options, [...READ, "limit"]);
-    const request = { path: "runs", name: id, query: { limit: options.limit } };
+    const request = { path: "runs", name: id, query: { limit: options.limit }, returns: ["items"] };
     return (await this.#transport.read<{ items: Run[] }>(request, options)).items;
   }
 
@@ -117,7 +119,7 @@ export class Jobs {
   ): Promise<(Content & { run: Run }) | undefined> {
     rejectUnknown("jobs.output", options, [...CALL, "fence"]);
     interface Output { run: Run; output?: string; outputHex?: string }
-    const request = { path: "output", name: id, query: { fence: options.fence } };
+    const request = { path: "output", name: id, query: { fence: options.fence }, returns: ["run"] };
     const found = await unless("not_found", this.#transport.read<Output>(request, options));
     return found && { run: found.run, ...contentOf(found.output, found.outputHex) };
   }
@@ -136,11 +138,12 @@ export class Jobs {
     options: WorkerOptions = {},
   ): Promise<Worker> {
     warnUnknown("jobs.runner", options, WORKER);
+    const execute = inCurrentContext(handler);
     const connect = runnerConnector<{ run: DueRun }>(this.#sessions, name, {
       request: { path: "work/jobs", name },
       startsOnce: true,
       async perform({ run }, { signal }, result) {
-        const said = await handler(run, { signal });
+        const said = await execute(run, { signal });
         if (typeof said === "string") result.message = said.slice(0, 10_000);
       },
     });
@@ -169,7 +172,7 @@ export class Jobs {
     this.#transport.closing.throwIfAborted();
     this.#instance.keepOpen();
     const all = this.#localJobs;
-    const definition = { id, schedule, handler, options };
+    const definition = { id, schedule, handler: inCurrentContext(handler), options };
     const job = new LocalJob(this.#sessions, definition, times, all.get(id));
     all.set(id, job);
     void job.done.catch(ignore).then(() => all.get(id) === job && all.delete(id));

@@ -1,6 +1,7 @@
 // A journal: entries in one order, which every reader gets.
 import { randomUUID } from "node:crypto";
 
+import { inCurrentContext } from "../common/context.js";
 import { CoterieError, namingKey } from "../common/errors.js";
 import {
   CALL, checkInteger, FEED, GUARDED, numberOf, rejectUnknown, warnUnknown, WORKER,
@@ -65,6 +66,7 @@ export class Journal {
       query: { batch: true, ...guardQuery(options.guard) },
       headers: { "Idempotency-Key": headerOf(key) },
       body: toJson({ entries }),
+      returns: ["ids"],
     }, options));
     return ids;
   }
@@ -74,7 +76,8 @@ export class Journal {
     warnUnknown("journal.read", options, [...CALL, "after", "limit"]);
     const { name } = this;
     const query = { after: options.after, limit: options.limit };
-    return this.#transport.json({ method: "GET", path: "journals", name, query }, options);
+    const request = { method: "GET", path: "journals", name, query, returns: ["items"] } as const;
+    return this.#transport.json(request, options);
   }
 
   /**
@@ -111,18 +114,19 @@ export class Journal {
     const limit = numberOf(options.limit);
     checkInteger("limit", limit, 1, 10_000);
     const newQuery = { client: this.#sessions.identity.clientId };
+    const consume = inCurrentContext(handler);
     let atNode: NodeProgress | undefined;
     const trade: Trade<{ entries: JournalEntry[] }> = {
       request: { path: "work/journals", name: this.name, query: { consumer, limit }, newQuery },
       stays: true,
-      onGap: options.onGap ?? refuseGap,
+      onGap: inCurrentContext(options.onGap ?? refuseGap),
       async perform({ entries }, { signal }, result) {
         const ids = new Set(entries.map((entry) => entry.id));
         const doneUpTo = (id: number): void => {
           if (!ids.has(id)) throw new CoterieError("bad_argument", `the batch has no id ${id}`);
           result.upto = id;
         };
-        await handler(entries, { signal, doneUpTo });
+        await consume(entries, { signal, doneUpTo });
         delete result.upto;
       },
     };
@@ -223,8 +227,9 @@ export class Journal {
   }
 
   #readAtNode<T>(path: string, query: Request["query"], options: CallLimits): Promise<T> {
-    const request = { method: "GET", path, name: this.name, query } as const;
-    return this.#transport.json(request, { ...options, door: this.#transport.first });
+    const returns = [path === "cursors" ? "count" : "items"];
+    const request = { method: "GET", path, name: this.name, query, returns } as const;
+    return this.#transport.json(request, { ...options, endpoint: this.#transport.first });
   }
 
   async #writeAtNode(
@@ -233,7 +238,8 @@ export class Journal {
     consumer: string,
     options: CallLimits,
   ): Promise<void> {
-    const request = { method, path, name: this.name, query: { consumer } };
-    await this.#transport.send(request, { ...options, door: this.#transport.first });
+    // A reset waits for the consumer's running batch.
+    const request = { method, path, name: this.name, query: { consumer }, hasOwnConnection: true };
+    await this.#transport.send(request, { ...options, endpoint: this.#transport.first });
   }
 }

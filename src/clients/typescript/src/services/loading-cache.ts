@@ -4,7 +4,7 @@ import { CALL, checkInteger, rejectUnknown } from "../common/options.js";
 import type { CallOptions } from "../common/types.js";
 import type { Sessions } from "../session/sessions.js";
 import { CacheStore } from "./cache-store.js";
-import { CacheTrust } from "./cache-trust.js";
+import type { CacheTrusts, Trust } from "./cache-trust.js";
 import { Cache } from "./caches.js";
 
 export interface ExpiryOptions {
@@ -72,10 +72,11 @@ export class LoadingCache<K, V> implements AsyncDisposable {
   /** An invalidation removes a load from here, so that its value is neither stored nor shared. */
   readonly #loads = new Map<string, Promise<V>>();
   readonly #counts = { hits: 0, misses: 0, loads: 0, loadFailures: 0 };
-  readonly #trust: CacheTrust;
+  readonly #trust: Trust;
 
   private constructor(
     sessions: Sessions,
+    trusts: CacheTrusts,
     name: string,
     loader: (key: K) => V | Promise<V>,
     options: LoadingCacheOptions<K, V>,
@@ -88,7 +89,7 @@ export class LoadingCache<K, V> implements AsyncDisposable {
     this.#encode = options.encodeKey ?? encodePrimitive;
     this.#tags = options.tags;
     this.#store = new CacheStore({ maxEntries, expireAfterWriteMs, expireAfterAccessMs });
-    this.#trust = new CacheTrust(sessions.transport, name, maxStalenessMs, this.#evict.bind(this));
+    this.#trust = trusts.open(name, this.#evict.bind(this), { maxStalenessMs });
     const participant = { activate: (): void => { this.#evict(); } };
     sessions.lifecycle.participants.add(participant);
     void this.#trust.done.then(() => sessions.lifecycle.participants.delete(participant));
@@ -97,6 +98,7 @@ export class LoadingCache<K, V> implements AsyncDisposable {
   /** @internal */
   static async open<K, V>(
     sessions: Sessions,
+    trusts: CacheTrusts,
     name: string,
     loader: (key: K) => V | Promise<V>,
     options: LoadingCacheOptions<K, V>,
@@ -106,7 +108,7 @@ export class LoadingCache<K, V> implements AsyncDisposable {
       checkInteger(limit, options[limit], 1);
     }
     checkInteger("maxStalenessMs", options.maxStalenessMs, 500);
-    const cache = new LoadingCache(sessions, name, loader, options);
+    const cache = new LoadingCache(sessions, trusts, name, loader, options);
     await cache.#trust.ready;
     return cache;
   }
@@ -117,7 +119,7 @@ export class LoadingCache<K, V> implements AsyncDisposable {
    */
   async get(key: K): Promise<V> {
     const encoded = this.#encode(key);
-    const { isValid } = this.#trust;
+    const isValid = this.#trust.isValid();
     const cached = isValid ? this.#store.get(encoded) : undefined;
     ++this.#counts[cached ? "hits" : "misses"];
     // Without a lease, a load that began before this call may have missed an invalidation.
@@ -127,7 +129,7 @@ export class LoadingCache<K, V> implements AsyncDisposable {
 
   /** Returns the key's cached value, or `undefined` if there is none. Never calls the loader. */
   peek(key: K): V | undefined {
-    return this.#trust.isValid ? this.#store.get(this.#encode(key))?.value : undefined;
+    return this.#trust.isValid() ? this.#store.get(this.#encode(key))?.value : undefined;
   }
 
   /** Evicts the key from this cache immediately, and then from all caches with the same name. */
@@ -166,7 +168,7 @@ export class LoadingCache<K, V> implements AsyncDisposable {
       try {
         const value = await this.#loader(key);
         const tags = this.#tags?.(key, value) ?? [];
-        if (isCurrent() && this.#trust.isValid) this.#store.set(encoded, value, tags);
+        if (isCurrent() && this.#trust.isValid()) this.#store.set(encoded, value, tags);
         return value;
       } catch (error) {
         ++this.#counts.loadFailures;

@@ -3,6 +3,7 @@ import { CoterieError, ignore } from "../common/errors.js";
 import type { CallOptions } from "../common/types.js";
 import { later, now, pause, Scope, within } from "../common/waiting.js";
 import { toJson } from "../common/wire.js";
+import type { Report } from "../common/work-loop.js";
 import type { Participant } from "../session/lifecycle.js";
 import type { Sessions } from "../session/sessions.js";
 import type { DueRun, JobOrder } from "./job-types.js";
@@ -17,6 +18,10 @@ export type Schedule = Pick<
   JobOrder,
   "cron" | "zone" | "dstGap" | "dstOverlap" | "everyMs" | "at" | "begin" | "end" | "except"
 >;
+
+interface Times {
+  times: string[];
+}
 
 interface Definition {
   id: string;
@@ -34,7 +39,7 @@ export async function timesOf(
 ): Promise<number[]> {
   const body = toJson({ ...schedule, from: new Date(from), count: 100 });
   const request = { method: "POST", path: "schedule", body, isIdempotent: true } as const;
-  const { times } = await transport.json<{ times: string[] }>(request, options);
+  const { times } = await transport.json<Times>({ ...request, returns: ["times"] }, options);
   return times.map((time) => Date.parse(time));
 }
 
@@ -44,6 +49,7 @@ export class LocalJob implements AsyncDisposable {
   readonly done: Promise<void>;
   readonly #sessions: Sessions;
   readonly #job: Definition;
+  readonly #report: Report;
   readonly #closing = new Scope();
   #stop: Scope | undefined;
   #running: Promise<void>;
@@ -52,6 +58,7 @@ export class LocalJob implements AsyncDisposable {
   constructor(sessions: Sessions, job: Definition, times: number[], replaced?: LocalJob) {
     this.#sessions = sessions;
     this.#job = job;
+    this.#report = reporterOf(job.options);
     this.#running = replaced?.close() ?? Promise.resolve();
     const close = (): Promise<void> => this.close();
     const participant: Participant = {
@@ -69,7 +76,7 @@ export class LocalJob implements AsyncDisposable {
       sessions.transport.workers.delete(close);
       sessions.lifecycle.participants.delete(participant);
     });
-    this.done.catch(reporterOf(job.options));
+    this.done.catch(this.#report);
   }
 
   /** Removes the job and waits for its handler. Do not await this inside the handler. */
@@ -109,13 +116,13 @@ export class LocalJob implements AsyncDisposable {
   }
 
   async #run(due: number): Promise<void> {
-    const { id: job, handler, options } = this.#job;
+    const { id: job, handler } = this.#job;
     const { signal } = (this.#stop = new Scope());
     const scheduled = new Date(due).toISOString();
     try {
       await handler({ job, scheduled, attempt: 1, fence: "0", params: {} }, { signal });
     } catch (error) {
-      if (!signal.aborted) reporterOf(options)(error);
+      if (!signal.aborted) this.#report(error);
     }
     this.#stop = undefined;
   }

@@ -22,14 +22,14 @@ export function acquire(
   return sessions.transport.persist({ kind: "free", signal, timeoutMs }, async (turn) => {
     const leftMs = until === Infinity ? undefined : Math.max(until - now(), 0);
     const query = { ...request.query, beats: true, waitMs: leftMs };
-    const stream = await turn.door.open<HoldLine>({ ...request, query }, turn);
+    const stream = await turn.endpoint.open<HoldLine>({ ...request, query }, turn);
     let hasWaited = false;
     let hold: Hold | undefined;
     try {
       for (let line; (line = await stream.next(turn.signal)); hasWaited = true) {
         if (line.type !== "held" && line.type !== "leading") continue;
         turn.signal.throwIfAborted();
-        const opened = { door: turn.door, stream, first: line };
+        const opened = { endpoint: turn.endpoint, stream, first: line };
         hold = new StreamHold(sessions, opened, { name: request.name, fence: line.fence });
         if (hold.valid) return hold;
         await hold.release().catch(ignore);
@@ -59,7 +59,7 @@ export class Locks {
   /** Returns the lock's current holders and the number of callers waiting for it. */
   info(name: string, options: ReadOptions = {}): Promise<LockInfo> {
     warnUnknown("locks.info", options, READ);
-    return this.#transport.read({ path: "locks", name }, options);
+    return this.#transport.read({ path: "locks", name, returns: ["holders"] }, options);
   }
 
   /** Iterates over the locks that are currently held in the cluster. */
@@ -104,7 +104,7 @@ export class Election {
   /** Returns the current leader. Its `node` is null if there is no leader. */
   leader(options: ReadOptions = {}): Promise<Leader> {
     warnUnknown("election.leader", options, READ);
-    return this.#transport.read({ path: "elections", name: this.name }, options);
+    return this.#transport.read({ path: "elections", name: this.name, returns: ["node"] }, options);
   }
 
   /**

@@ -1,4 +1,5 @@
 // Messages and questions: from node to node, at most once, and never stored.
+import { inCurrentContext } from "../common/context.js";
 import { CoterieError } from "../common/errors.js";
 import { CALL, FEED, rejectUnknown, warnUnknown, WORKER } from "../common/options.js";
 import type { CallOptions, Content, Data, FeedOptions } from "../common/types.js";
@@ -11,6 +12,8 @@ import { streamConnector, Worker, type WorkContext, type WorkerOptions } from ".
 
 /** A listener remembers the last number of so many senders. */
 const MOST_SENDERS = 10_000;
+const ASK =
+  { method: "POST", path: "questions", hasOwnConnection: true, returns: ["items"] } as const;
 
 export interface Message extends Content {
   readonly type: "message";
@@ -142,7 +145,7 @@ export class Channel {
     const { node, signal, patienceMs = 5_000, timeoutMs = this.#transport.timeoutMs } = options;
     const query = { node, timeoutMs: patienceMs };
     const { items } = await this.#transport.json<{ items: Sent<Answer>[] }>(
-      { method: "POST", path: "questions", name: this.name, query, newQuery: { instances }, body },
+      { ...ASK, name: this.name, query, newQuery: { instances }, body },
       { signal, timeoutMs: timeoutMs + patienceMs },
     );
     return items.map(received<Answer>);
@@ -163,6 +166,7 @@ export class Channel {
     warnUnknown("channel.answer", options, WORKER);
     const { clientId: client, fields } = this.#sessions.identity;
     const newQuery = client ? { client, instance: `${fields.application}/${fields.instance}` } : {};
+    const respond = inCurrentContext(handler);
     const connect = streamConnector<{ question: Sent<Question> }>(this.#transport, {
       request: { path: "work/questions", name: this.name, newQuery },
       most: 100,
@@ -171,7 +175,7 @@ export class Channel {
           stop.abort(new CoterieError("timeout", "the requester timed out waiting for this reply"));
         });
         try {
-          result.message = await handler(received<Question>(question), { signal: stop.signal });
+          result.message = await respond(received<Question>(question), { signal: stop.signal });
         } finally {
           clearTimeout(late);
         }

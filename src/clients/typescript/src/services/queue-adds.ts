@@ -2,11 +2,12 @@
 import { randomUUID } from "node:crypto";
 
 import { CoterieError, hasCode, namingKey } from "../common/errors.js";
+import { List, type Link } from "../common/list.js";
 import type { CallOptions } from "../common/types.js";
 import { nextTurn, now, Scope, Silence, watchdog } from "../common/waiting.js";
-import { fromJson, headerOf, MAX_BATCH_BYTES, toJson, type Request } from "../common/wire.js";
+import { headerOf, MAX_BATCH_BYTES, toJson, type JsonRequest } from "../common/wire.js";
 import { delayedBody, featureOf, withDueTimes } from "../compat/requests.js";
-import type { Answer } from "../transport/door.js";
+import type { Answer } from "../transport/reply.js";
 import type { Session } from "../session/session.js";
 import { resent, type Sessions } from "../session/sessions.js";
 import type { EncodedEntry } from "./queue-codec.js";
@@ -19,13 +20,14 @@ export function addRequest(
   entries: EncodedEntry[],
   options: { key: string; isGenerated: boolean; traceparent?: string | undefined },
   body = toJson({ entries }),
-): Request {
+): JsonRequest {
   const { key, isGenerated, traceparent } = options;
   return {
     method: "POST",
     path: "queues",
     name,
     query: { batch: true },
+    returns: ["ids"],
     headers: { "Idempotency-Key": headerOf(key), ...(traceparent && { Traceparent: traceparent }) },
     feature: featureOf(entries),
     hasAutomaticKey: isGenerated && entries.every((entry) => !entry.key),
@@ -34,8 +36,8 @@ export function addRequest(
   };
 }
 
-function idsOf({ body }: Answer, count: number): [number, ...number[]] {
-  const { ids } = fromJson(body) as { ids?: [number, ...number[]] };
+function idsOf({ json }: Answer, count: number): [number, ...number[]] {
+  const { ids } = json as { ids?: [number, ...number[]] };
   if (ids?.length === count) return ids;
   throw new CoterieError("bad_answer", "the response does not have one id for each entry");
 }
@@ -51,6 +53,7 @@ interface Call {
   uncertainKey: string | undefined;
   /** The highest log index seen before the first batch whose outcome stayed unknown. */
   resentAfter?: number;
+  link?: Link<Call>;
   /** Stops watching the deadline and the signal. */
   unwatch(): void;
   resolve(id: number): void;
@@ -77,7 +80,7 @@ class Batcher {
   readonly #sessions: Sessions;
   readonly #name: string;
   /** The calls that wait or are in the current batch, in call order. */
-  readonly #calls = new Set<Call>();
+  readonly #calls = new List<Call>();
   #current: Flight | undefined;
   #maxSize = MAX_BATCH;
   /** The latest temporary limit, such as a full queue, and when it was reported. */
@@ -100,7 +103,7 @@ class Batcher {
       const call: Call = {
         entry, json, started, deadline, signal, uncertainKey: undefined, unwatch, resolve, reject,
       };
-      this.#calls.add(call);
+      call.link = this.#calls.push(call);
     });
   }
 
@@ -115,7 +118,7 @@ class Batcher {
       if (session && batch.length > 1) {
         await this.#sendBatch(session, batch);
       } else if (this.#sessions.fallsBack) {
-        for (const call of this.#calls) void this.#sendAlone(call);
+        for (let call; (call = this.#calls.shift()); ) void this.#sendAlone(call);
       } else {
         // An entry that waits for room in the queue must not block entries that fit.
         await new Promise<void>((proceed) => void this.#sendAlone(first, proceed).then(proceed));
@@ -234,7 +237,7 @@ class Batcher {
 
   #remove(call: Call): void {
     call.unwatch();
-    this.#calls.delete(call);
+    call.link?.remove();
   }
 
   #grow(): void {

@@ -61,7 +61,7 @@ export class Progress {
     this.#nextAt = now() + INTERVAL_MS;
     const body = this.#pending;
     try {
-      await this.#transport.attempt({ ...this.#request, body }, turn);
+      await turn.endpoint.call({ ...this.#request, body }, turn);
     } catch (error) {
       if (!awaitsUpgrade(error)) throw error;
       // Retries would hide the reason from every handler that returns before they time out.

@@ -1,13 +1,14 @@
 // A queue: each entry is done by one worker at a time, until it is done.
 import { randomUUID } from "node:crypto";
 
+import { inCurrentContext } from "../common/context.js";
 import { CoterieError, namingKey, unless } from "../common/errors.js";
 import {
   CALL, checkInteger, numberOf, rejectUnknown, warnUnknown, WORKER,
 } from "../common/options.js";
 import type { CallOptions, Data } from "../common/types.js";
 import { now } from "../common/waiting.js";
-import { fromJson, toJson, type Request } from "../common/wire.js";
+import { toJson, type Request } from "../common/wire.js";
 import { maxBackoffFor } from "../compat/requests.js";
 import { preferQuorum } from "../transport/quorum.js";
 import type { Transport } from "../transport/transport.js";
@@ -31,13 +32,20 @@ const ENTRY_FIELDS = [
   "type", "key", "group", "priority", "delayMs", "notBefore", "expiresMs", "handlerTimeoutMs",
   "traceparent",
 ] as const;
+const ADD = [...CALL, ...ENTRY_FIELDS];
 const CONTROLS = ["maxConcurrency", "rateLimit", "ratePeriodMs", "handlerTimeoutMs", "resultTtlMs"];
+const ENTRY = { method: "GET", path: "entry", returns: ["state"] } as const;
+const COUNTED = { returns: ["count"] };
 const FINAL_STATES: EntryState[] = ["dead", "completed", "cancelled", "expired"];
 
 /** The longest single poll of `wait`, which bounds the time that a frozen node can cost. */
 const POLL_MS = 5_000;
 /** How long after the deadline of `wait` a node may respond to the last poll. */
 const POLL_MARGIN_MS = 2_000;
+
+interface Counted {
+  count: number;
+}
 
 /** A durable work queue. Each entry is delivered at least once, to one worker at a time. */
 export class Queue {
@@ -62,7 +70,7 @@ export class Queue {
    * the queue is full, the calls with a `key` keep their order, and so do the calls without one.
    */
   async add(entry: Data | NewQueueEntry<Data>, options: AddOptions = {}): Promise<number> {
-    warnUnknown("queue.add", options, [...CALL, ...ENTRY_FIELDS]);
+    warnUnknown("queue.add", options, ADD);
     const own = entryOf(entry);
     const given = ENTRY_FIELDS
       .filter((field) => own[field] !== undefined || options[field] !== undefined);
@@ -104,7 +112,7 @@ export class Queue {
     const trade: Trade<{ entry: QueueEntry }> = {
       request: { path: "work/queues", name, query: { atATime } },
       isReplicated: true,
-      perform: adaptHandler(this.#transport, handler, reporterOf(options)),
+      perform: adaptHandler(this.#transport, inCurrentContext(handler), reporterOf(options)),
     };
     const subscription = { kind: "queues", name, concurrency: atATime ?? 1, trade } as const;
     return Worker.start(this.#transport, options, sessionConnector(this.#sessions, subscription));
@@ -116,7 +124,8 @@ export class Queue {
    */
   info(options: CallOptions = {}): Promise<QueueInfo> {
     warnUnknown("queue.info", options, CALL);
-    return this.#transport.json({ method: "GET", path: "queues", name: this.name }, options);
+    const request = { method: "GET", path: "queues", name: this.name, returns: ["due"] } as const;
+    return this.#transport.json(request, options);
   }
 
   /**
@@ -130,7 +139,8 @@ export class Queue {
     warnUnknown("queue.configure", options, CALL);
     const longestPauseMs = settings.longestPauseMs ?? maxBackoffFor(settings.pauseMs);
     const body = toJson({ ...settings, longestPauseMs });
-    return this.#sessions.json({ method: "PUT", path: "queues", name: this.name, body }, options);
+    const request = { method: "PUT", path: "queues", name: this.name, body } as const;
+    return this.#sessions.json({ ...request, returns: ["attempts"] }, options);
   }
 
   /** Stops deliveries cluster-wide. Running handlers continue, and entries can still be added. */
@@ -170,7 +180,7 @@ export class Queue {
    */
   async entry(id: number, options: CallOptions = {}): Promise<EntryStatus | undefined> {
     rejectUnknown("queue.entry", options, CALL);
-    const request = { path: "entry", name: this.name, query: { id }, feature: "queue.entry" };
+    const request = { ...ENTRY, name: this.name, query: { id }, feature: "queue.entry" };
     const status = await unless("not_found", this.#transport.read<EncodedStatus>(request, options));
     return status && decodeStatus(status);
   }
@@ -246,9 +256,9 @@ export class Queue {
   async releaseKey(key: string, options: CallOptions = {}): Promise<boolean> {
     const feature = "queue.releaseKey";
     rejectUnknown(feature, options, CALL);
-    const request: Request =
-      { method: "DELETE", path: "queue-keys", name: this.name, query: { key }, feature };
-    return (await this.#sessions.json<{ count: number }>(request, options)).count > 0;
+    const request = { path: "queue-keys", name: this.name, query: { key }, feature, ...COUNTED };
+    const { count } = await this.#sessions.json<Counted>({ ...request, method: "DELETE" }, options);
+    return count > 0;
   }
 
   /**
@@ -300,12 +310,12 @@ export class Queue {
   async #poll(id: number, deadline: number, signal?: AbortSignal): Promise<EncodedStatus> {
     const leftMs = (): number => Math.max(deadline - now(), 0);
     const course = { signal, timeoutMs: leftMs() + POLL_MARGIN_MS };
-    const read = { method: "GET", path: "entry", name: this.name, feature: "queue.wait" } as const;
+    const read = { ...ENTRY, name: this.name, feature: "queue.wait" };
     const { result } = await preferQuorum(this.#transport, read, course, (request, turn) => {
       const waitMs = Math.min(leftMs(), POLL_MS);
-      return this.#transport.attempt({ ...request, query: { id, waitMs }, waitMs }, turn);
+      return turn.endpoint.call({ ...request, query: { id, waitMs }, waitMs }, turn);
     });
-    return fromJson(result.body) as EncodedStatus;
+    return result.json as EncodedStatus;
   }
 
   /** Applies an action to every page of the selection, and returns the number of changes. */
@@ -314,8 +324,8 @@ export class Queue {
     const request = { method: "POST", path: "entries", name: this.name, feature } as const;
     let count = 0;
     for (let after: string | null | undefined; after !== null; ) {
-      const page: { count: number; next: string | null } =
-        await this.#transport.json({ ...request, query: { ...query, after } }, options);
+      const page: Counted & { next: string | null } =
+        await this.#transport.json({ ...request, ...COUNTED, query: { ...query, after } }, options);
       count += page.count;
       after = page.next;
     }
@@ -323,7 +333,7 @@ export class Queue {
   }
 
   async #order(method: "POST" | "DELETE", id: number, options: CallOptions): Promise<boolean> {
-    const request = { method, path: "aside", name: this.name, query: { id } };
-    return (await this.#transport.json<{ count: number }>(request, options)).count > 0;
+    const request = { method, path: "aside", name: this.name, query: { id }, ...COUNTED };
+    return (await this.#transport.json<Counted>(request, options)).count > 0;
   }
 }

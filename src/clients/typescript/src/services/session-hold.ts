@@ -1,8 +1,9 @@
 // Locks, permits and leaderships that belong to a session: acquiring, holding and releasing them.
 import { CoterieError, hasCode, ignore, messageOf, unless } from "../common/errors.js";
-import { later, now, pause, Scope, Silence, within, type CallLimits } from "../common/waiting.js";
-import { fromJson } from "../common/wire.js";
-import { indexOf } from "../transport/door.js";
+import {
+  later, now, onAbort, pause, Scope, Silence, within, type CallLimits,
+} from "../common/waiting.js";
+import type { Request } from "../common/wire.js";
 import type { Participant } from "../session/lifecycle.js";
 import { GRACE_MS, type Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
@@ -16,6 +17,11 @@ const RECALL_MS = 2_000;
  * a passivation: the lock's validity depends on renewals.
  */
 const POLL_DELAY_MS = 50;
+
+const ACQUIRE: Request =
+  { method: "POST", path: "session/locks", returns: ["fence", "Coterie-Index"] };
+const RELEASE: Request =
+  { method: "DELETE", path: "session/locks", returns: ["released"], isUrgent: true };
 
 type Acquire = (limits: WaitLimits) => Promise<Hold>;
 
@@ -47,14 +53,14 @@ class Claim {
   async send(lock: LockOptions, tries: boolean, call: CallLimits): Promise<void> {
     const { shared, permits, label, delayMs } = lock;
     const query = { shared, permits, label, delayMs, try: tries || undefined };
-    const request = { method: "POST", path: "session/locks", name: this.name, query } as const;
+    const request = { ...ACQUIRE, name: this.name, query };
     const onNumber = (number: number): void => { this.#number = number; };
     const answer = await this.session.write(request, { onNumber, ...call }).catch((e: unknown) => {
       if (!hasCode(e, "indeterminate")) this.#number = undefined;
       throw e;
     });
-    const { fence } = fromJson(answer.body) as { fence: string | null };
-    this.#response = { index: indexOf(answer), fence };
+    const { fence } = answer.json as { fence: string | null };
+    this.#response = { index: answer.index, fence };
   }
 
   /** Releases the lock, cancels the wait or voids the request. Returns whether it was held. */
@@ -64,9 +70,9 @@ class Claim {
 
   async #withdraw(): Promise<boolean> {
     if (this.#number === undefined) return false;
-    const [path, query] = ["session/locks", { request: this.#number }];
-    const { body } = await this.session.settle({ method: "DELETE", path, name: this.name, query });
-    return (fromJson(body) as { released: boolean }).released;
+    const query = { request: this.#number };
+    const { json } = await this.session.settle({ ...RELEASE, name: this.name, query });
+    return (json as { released: boolean }).released;
   }
 }
 
@@ -93,7 +99,7 @@ class SessionHold extends Hold {
     const unsubscribe = claim.session.changed.subscribe(() => { this.#update(); });
     transport.holds.add(abandon);
     lifecycle.participants.add(participant);
-    this.#finished.addEventListener("abort", () => {
+    onAbort(this.#finished, () => {
       clearTimeout(timer);
       unwatch();
       unsubscribe();

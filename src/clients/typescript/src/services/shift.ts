@@ -1,7 +1,7 @@
 // One stream of work at one node: its tickets, their handlers and their results.
 import { CoterieError, hasCode, messageOf, Reject, Retry } from "../common/errors.js";
 import type { Data } from "../common/types.js";
-import { Condition, pause, Scope, type Signal } from "../common/waiting.js";
+import { Condition, onAbort, pause, Scope, type Signal } from "../common/waiting.js";
 import { hexOf, toJson, type Request } from "../common/wire.js";
 import { isFinal, type Opened, type Transport } from "../transport/transport.js";
 import { Validity, type Timed } from "./validity.js";
@@ -118,7 +118,7 @@ export class Shift<W> {
   async run(): Promise<void> {
     const { stream, first } = this.#opened;
     const outdated = new Scope(...this.#fallbacks);
-    outdated.addEventListener("abort", () => { this.finish(); });
+    onAbort(outdated, () => { this.finish(); });
     if (outdated.aborted) this.finish();
     try {
       let line: WorkLine<W> | undefined = first;
@@ -126,7 +126,7 @@ export class Shift<W> {
       this.stopAll(new CoterieError("lock_lost", "the node closed the worker's stream"));
     } catch (cause) {
       this.#broken.abort(cause);
-      if (!isFinal(cause)) this.#transport.avoid(this.#opened.door);
+      if (!isFinal(cause)) this.#transport.avoid(this.#opened.endpoint);
       const message = `the worker lost its connection and its work items: ${messageOf(cause)}`;
       this.stopAll(new CoterieError("lock_lost", message, { cause }));
       throw cause;
@@ -207,17 +207,18 @@ export class Shift<W> {
 
   /** Only the stream's node knows the ticket, but a load balancer may choose another node. */
   async #sendResult(request: Request): Promise<void> {
-    const { door } = this.#opened;
+    const { endpoint } = this.#opened;
     const { signal } = this.#broken;
     for (let tries = 1; ; ++tries) {
       try {
-        await this.#transport.send(request, { door, signal });
+        await this.#transport.send(request, { endpoint, signal });
         return;
       } catch (error) {
-        if (!hasCode(error, "lock_lost") || !door.isTcp || tries === MAX_RESULT_TRIES) throw error;
+        const mayBeMisrouted = hasCode(error, "lock_lost") && endpoint.isTcp;
+        if (!mayBeMisrouted || tries === MAX_RESULT_TRIES) throw error;
       }
       await pause(1, signal);
-      door.dropIdle();
+      endpoint.dropIdle();
     }
   }
 

@@ -38,7 +38,7 @@ export class StreamHold extends Hold {
     this.#lifecycle = lifecycle;
     this.#opened = opened;
     this.#validity = new Validity(opened.stream.sentAt, () => {
-      transport.avoid(opened.door);
+      transport.avoid(opened.endpoint);
       this.#lose("its lease was not renewed in time");
     });
     this.#validity.hear(opened.first);
@@ -56,8 +56,8 @@ export class StreamHold extends Hold {
     try {
       this.lost.throwIfAborted();
       await this.#transport.send(
-        { method: "DELETE", path: "locks", name, query: { fence } },
-        { door: this.#opened.door, signal: this.#broken.signal, tidies: true },
+        { method: "DELETE", path: "locks", name, query: { fence }, isUrgent: true },
+        { endpoint: this.#opened.endpoint, signal: this.#broken.signal, tidies: true },
       );
       await within(this.#reading, GRACE_MS).catch(ignore);
     } finally {
@@ -66,20 +66,20 @@ export class StreamHold extends Hold {
   }
 
   async #read(): Promise<void> {
-    const { stream, door } = this.#opened;
+    const { stream, endpoint } = this.#opened;
     const { signal } = this.#broken;
     try {
       for (let line; (line = await stream.next(signal)); ) {
         this.#validity.hear(line);
         if (line.type !== "ending") continue;
-        this.#transport.avoid(door);
+        this.#transport.avoid(endpoint);
         const message = `the node that granted lock ${this.name} is stopping or becoming passive`;
         this.announceEnd(new CoterieError("closed", message));
       }
       this.#lose("another caller released it");
     } catch (error) {
       if (signal.aborted) return;
-      if (hasCode(error, "unavailable")) this.#transport.avoid(door);
+      if (hasCode(error, "unavailable")) this.#transport.avoid(endpoint);
       this.#lose(messageOf(error), error);
       if (this.releasing) this.#broken.abort(error);
     } finally {

@@ -48,6 +48,7 @@ export function transactionRequest(transaction: Partial<Transaction>): Request {
     method: "POST",
     path: "transactions",
     body: toJson(body),
+    returns: ["revision"],
     withDelays: delayedBody(entries, (delayed) => ({ ...body, enqueue: delayed })),
     feature: Object.keys(parts).length > 0 ? "queues and journals in a transaction" : undefined,
   };

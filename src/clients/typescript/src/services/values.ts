@@ -1,13 +1,20 @@
 // Values by key: single ones, lists, transactions and watches.
+import { mapConcurrently } from "../common/concurrency.js";
 import { CoterieError, unless } from "../common/errors.js";
-import { FEED, GUARDED, READ, warnUnknown } from "../common/options.js";
-import type { Content, Data, FeedOptions, GuardedOptions, ReadOptions } from "../common/types.js";
-import { contentOf, fromJson, guardQuery, MOST_BYTES, type Request } from "../common/wire.js";
+import { FEED, GUARDED, READ, rejectUnknown, warnUnknown } from "../common/options.js";
+import type {
+  CallOptions, Content, Data, FeedOptions, GuardedOptions, ReadOptions,
+} from "../common/types.js";
+import { Scope } from "../common/waiting.js";
+import { contentOf, guardQuery, MOST_BYTES, type Request } from "../common/wire.js";
 import { Feed, type Cut } from "../transport/feed.js";
 import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
 import { transactionRequest } from "./transaction-codec.js";
 import type { Transaction, TransactionOutcome } from "./transaction-types.js";
+
+const PUT = [...GUARDED, "ifRevision", "ttlMs", "ephemeral"];
+const REVISION = ["revision"];
 
 /** A key with its value and the revision at which it was last written. */
 export interface Value extends Content {
@@ -84,8 +91,23 @@ function changeOf(line: ChangeLine): ValueEvent {
 }
 
 function condition({ ifRevision }: RemoveOptions): Request["headers"] {
-  if (ifRevision === undefined) return {};
+  if (ifRevision === undefined) return undefined;
   return ifRevision === 0 ? { "If-None-Match": "*" } : { "If-Match": `"${ifRevision}"` };
+}
+
+/** Makes one call for each item. The calls share one listener on the caller's signal. */
+async function callEach<T, O extends CallOptions, R>(
+  items: T[],
+  options: O,
+  call: (item: T, options: O) => Promise<R>,
+): Promise<R[]> {
+  const scope = options.signal && new Scope(options.signal);
+  const own = { ...options, signal: scope?.signal };
+  try {
+    return await mapConcurrently(items, (item) => call(item, own));
+  } finally {
+    scope?.leave();
+  }
 }
 
 /** The cluster's replicated key-value store. Reads are linearizable by default. */
@@ -103,12 +125,22 @@ export class Values {
   async get(key: string, options: ReadOptions = {}): Promise<Value | undefined> {
     warnUnknown("values.get", options, READ);
     const query = { stale: options.stale, maxAgeMs: options.maxAgeMs };
-    const request = { method: "GET", path: "values", name: key, query } as const;
-    const answer = await unless("not_found", this.#transport.send(request, options));
-    if (!answer) return undefined;
-    const revision = Number(/\d+/.exec(answer.etag ?? "")?.[0]);
-    if (!revision) throw new CoterieError("bad_answer", "the response has no ETag header");
-    return { key, revision, bytes: answer.body, text: answer.body.toString() };
+    const request = { method: "GET", path: "values", name: key, query, returns: "value" } as const;
+    const { revision, body } = await this.#transport.send(request, options);
+    return revision === 0 ? undefined : { key, revision, bytes: body, text: body.toString() };
+  }
+
+  /**
+   * Returns the values of those keys that exist, in the order of `keys`. The reads are not a
+   * consistent snapshot, and `timeoutMs` applies to each of them.
+   */
+  async getMany(keys: Iterable<string>, options: ReadOptions = {}): Promise<Map<string, Value>> {
+    rejectUnknown("values.getMany", options, READ);
+    if (typeof keys === "string") {
+      throw new CoterieError("bad_argument", "values.getMany takes a list of keys, not one string");
+    }
+    const found = await callEach([...new Set(keys)], options, (key, own) => this.get(key, own));
+    return new Map(found.flatMap((value) => (value ? [[value.key, value] as const] : [])));
   }
 
   /**
@@ -117,15 +149,31 @@ export class Values {
    * no longer held.
    */
   async put(key: string, value: Data, options: PutOptions = {}): Promise<number> {
-    warnUnknown("values.put", options, [...GUARDED, "ifRevision", "ttlMs", "ephemeral"]);
+    warnUnknown("values.put", options, PUT);
+    const { ttlMs, guard } = options;
     const ephemeral = options.ephemeral || undefined;
-    const query = { ttlMs: options.ttlMs, ephemeral, ...guardQuery(options.guard) };
+    const query = { ttlMs, ephemeral, lock: guard?.name, fence: guard?.fence };
+    const headers = condition(options);
     const request: Request =
-      { method: "PUT", path: "values", name: key, query, headers: condition(options), body: value };
-    const { body } = await (ephemeral
+      { method: "PUT", path: "values", name: key, query, headers, body: value, returns: REVISION };
+    const { json } = await (ephemeral
       ? this.#sessions.require("an ephemeral key", options, (own, left) => own.write(request, left))
       : this.#sessions.write(request, options));
-    return (fromJson(body) as { revision: number }).revision;
+    return (json as { revision: number }).revision;
+  }
+
+  /**
+   * Sets the keys and returns their new revisions. The writes are not atomic: after an error, any
+   * of them may have been applied. `timeoutMs` applies to each write.
+   */
+  async putMany(
+    values: Iterable<readonly [string, Data]> | Readonly<Record<string, Data>>,
+    options: Omit<PutOptions, "ifRevision"> = {},
+  ): Promise<Map<string, number>> {
+    rejectUnknown("values.putMany", options, [...GUARDED, "ttlMs", "ephemeral"]);
+    const entries = [...new Map(Symbol.iterator in values ? values : Object.entries(values))];
+    return new Map(await callEach(entries, options,
+      async ([key, value], own) => [key, await this.put(key, value, own)] as const));
   }
 
   /**
@@ -145,8 +193,9 @@ export class Values {
   async remove(key: string, options: RemoveOptions = {}): Promise<boolean> {
     warnUnknown("values.remove", options, [...GUARDED, "ifRevision"]);
     const query = guardQuery(options.guard);
+    const headers = condition(options);
     const call = this.#sessions.write(
-      { method: "DELETE", path: "values", name: key, query, headers: condition(options) },
+      { method: "DELETE", path: "values", name: key, query, headers, returns: REVISION },
       options,
     );
     return (await unless("not_found", call)) !== undefined;
@@ -184,7 +233,7 @@ export class Values {
     warnUnknown("values.transact", options, GUARDED);
     const request = { ...transactionRequest(transaction), query: guardQuery(options.guard) };
     const answer = await this.#sessions.write(request, options);
-    const done = fromJson(answer.body) as TransactionOutcome;
+    const done = answer.json as TransactionOutcome;
     if (Number.isSafeInteger(done.result)) return done;
     return { ...done, exactResult: /"result":\s*(-?\d+)/.exec(answer.body.toString())?.[1] };
   }

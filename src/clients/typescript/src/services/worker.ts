@@ -1,4 +1,5 @@
 // A worker of any kind: one shift after the other, until it is closed.
+import { inCurrentContext } from "../common/context.js";
 import { CoterieError, hasCode, ignore, messageOf } from "../common/errors.js";
 import type { CallOptions } from "../common/types.js";
 import { later, Scope, type CallLimits, type Signal } from "../common/waiting.js";
@@ -45,11 +46,11 @@ export function streamConnector<W>(
   trade: Trade<W>,
 ): (course: ConnectLimits, report: Report, fallback?: Signal) => Promise<Shift<W>> {
   const request = { ...trade.request, method: "POST" } as const;
-  const door = trade.stays ? transport.first : undefined;
+  const endpoint = trade.stays ? transport.first : undefined;
   return async (course, report, fallback) => {
     const { result, fallback: withoutQuorum } = trade.isReplicated
       ? await preferQuorum(transport, request, course, openStream<WorkLine<W>>)
-      : { result: await transport.open<WorkLine<W>>(request, { ...course, door }) };
+      : { result: await transport.open<WorkLine<W>>(request, { ...course, endpoint }) };
     return new Shift(transport, result, trade, report, [fallback, withoutQuorum]);
   };
 }
@@ -60,13 +61,13 @@ function warn(error: unknown): void {
 
 /** @internal */
 export function reporterOf(options: WorkerOptions): Report {
-  return (error) => {
+  return inCurrentContext((error) => {
     try {
       (options.onError ?? warn)(error);
     } catch (another) {
       warn(another);
     }
-  };
+  });
 }
 
 /**
@@ -103,6 +104,10 @@ export class Worker implements AsyncDisposable {
   ): Promise<Worker> {
     const { signal, timeoutMs } = options;
     transport.closing.throwIfAborted();
+    if (transport.isLazy) {
+      signal?.throwIfAborted();
+      return new Worker(transport, options, (worker) => worker.#run(undefined, connect));
+    }
     const first = await connect({ signal, timeoutMs }, reporterOf(options));
     if (transport.closing.aborted) {
       first.finish();
@@ -133,7 +138,7 @@ export class Worker implements AsyncDisposable {
     clearTimeout(grace);
   }
 
-  async #run(first: WorkLoop, connect: Connector): Promise<void> {
+  async #run(first: WorkLoop | undefined, connect: Connector): Promise<void> {
     const { signal } = this.#closing;
     const pacing = new Pacing();
     this.#shift = first;

@@ -1,4 +1,5 @@
 // Follows whether the client's session is active, and drains or resumes the client accordingly.
+import { inCurrentContext } from "../common/context.js";
 import { CoterieError, messageOf } from "../common/errors.js";
 import type { InstanceState } from "../common/types.js";
 import { Condition, Silence, within } from "../common/waiting.js";
@@ -32,7 +33,7 @@ export class Lifecycle {
 
   /** Adds a listener, and returns a function that removes it. */
   listen(listener: Listener): () => void {
-    const own: Listener = (state) => listener(state);
+    const own = inCurrentContext(listener);
     this.#listeners.add(own);
     return () => {
       this.#listeners.delete(own);

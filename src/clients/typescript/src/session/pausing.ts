@@ -1,10 +1,8 @@
 // Pauses a client's sessions while its nodes are passive, and carries the passive state of an
 // unnamed instance from one session to the next.
 import { ignore } from "../common/errors.js";
-import type { Status } from "../common/types.js";
 import { pause } from "../common/waiting.js";
 import { toJson, type Request } from "../common/wire.js";
-import { indexOf } from "../transport/door.js";
 import type { Transport } from "../transport/transport.js";
 import type { Identity } from "./identity.js";
 import type { Session } from "./session.js";
@@ -14,7 +12,7 @@ const SURVEY_INTERVAL_MS = 1_000;
 const SURVEY_ROUNDS = 5;
 
 export function patchSession(change: { passive: boolean } | { paused: boolean }): Request {
-  return { method: "PATCH", path: "session", body: toJson(change) };
+  return { method: "PATCH", path: "session", body: toJson(change), returns: ["Coterie-Index"] };
 }
 
 export class Pausing {
@@ -35,9 +33,8 @@ export class Pausing {
 
   /** Reads the first node's state, so that the first session can start paused. */
   async readFirstNode(signal: AbortSignal | undefined): Promise<void> {
-    const course = { door: this.#transport.first, singleAttempt: true, signal };
-    const request = { method: "GET", path: "status" } as const;
-    const status = await this.#transport.json<Status>(request, course).catch(() => undefined);
+    const course = { endpoint: this.#transport.first, singleAttempt: true, signal };
+    const status = await this.#transport.status(course).catch(() => undefined);
     signal?.throwIfAborted();
     this.#nodesArePassive = status?.state === "passive";
   }
@@ -68,7 +65,7 @@ export class Pausing {
         isPaused = this.#nodesArePassive;
         unpausedAt = Infinity;
         const answer = await session.settle(patchSession({ paused: isPaused }));
-        if (!isPaused) unpausedAt = indexOf(answer);
+        if (!isPaused) unpausedAt = answer.index;
         await session.renew().catch(ignore);
       }
       await pause(SURVEY_INTERVAL_MS, session.ended, { background: true });
@@ -82,20 +79,20 @@ export class Pausing {
   async #survey(session: Session): Promise<void> {
     const transport = this.#transport;
     const { followsNode } = this.#identity;
-    const doors = new Set(followsNode ? [transport.first] : transport.doors);
+    const endpoints = new Set(followsNode ? [transport.first] : transport.endpoints);
     const rounds = followsNode || this.#nodesArePassive ? 1 : SURVEY_ROUNDS;
     for (let round = 0; round < rounds; ++round) {
-      for (const door of doors) {
-        if (!followsNode) door.dropIdle();
-        const isActive = await session.renew(door).catch(() => undefined);
+      for (const endpoint of endpoints) {
+        if (!followsNode) endpoint.dropIdle();
+        const isActive = await session.renew(endpoint).catch(() => undefined);
         session.ended.throwIfAborted();
-        if (isActive === undefined) doors.delete(door);
+        if (isActive === undefined) endpoints.delete(endpoint);
         if (!isActive) continue;
-        transport.prefer(door);
+        transport.prefer(endpoint);
         this.#nodesArePassive = false;
         return;
       }
     }
-    if (doors.size > 0) this.#nodesArePassive = true;
+    if (endpoints.size > 0) this.#nodesArePassive = true;
   }
 }

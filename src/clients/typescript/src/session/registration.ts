@@ -3,7 +3,6 @@ import { hasCode, ignore } from "../common/errors.js";
 import type { Data } from "../common/types.js";
 import { nextTurn, pause } from "../common/waiting.js";
 import { hexOf, MAX_BATCH_BYTES, toJson, type Request } from "../common/wire.js";
-import { indexOf } from "../transport/door.js";
 import type { Delivery, Session } from "./session.js";
 
 const MAX_BATCH = 128;
@@ -113,12 +112,12 @@ export class Registration {
       // Nodes can stay passive for hours, and an unresolved write would block the session's window.
       let refusals = 0;
       const givesUp = (error: Error): boolean =>
-        hasCode(error, "passive") && ++refusals >= transport.doors.length;
+        hasCode(error, "passive") && ++refusals >= transport.endpoints.length;
       const onError = (error: Error): void => { this.lastError = error; };
       try {
         const options = { timeoutMs: Infinity, givesUp, onError };
         const answer = await this.#session.write(this.#requestFor(concurrency), options);
-        this.#confirmed = { concurrency, index: indexOf(answer) };
+        this.#confirmed = { concurrency, index: answer.index };
         return this.#confirmed.index;
       } catch (error) {
         if (hasCode(error, "indeterminate")) delete this.#confirmed.concurrency;
@@ -131,7 +130,7 @@ export class Registration {
   }
 
   #requestFor(concurrency: number): Request {
-    const target = { path: `session/${this.#kind}`, name: this.#name };
+    const target = { path: `session/${this.#kind}`, name: this.#name, returns: ["Coterie-Index"] };
     if (this.#kind === "queues") return { ...target, method: "PUT", query: { concurrency } };
     return { ...target, method: concurrency > 0 ? "PUT" : "DELETE" };
   }

@@ -1,14 +1,20 @@
 // Numbers the writes of one session, and keeps them within the session's window.
 import { CoterieError } from "../common/errors.js";
+import { List, type Link } from "../common/list.js";
 import { within, type Signal } from "../common/waiting.js";
+
+type Admit = (number: number) => void;
 
 export class Sequence {
   readonly #window: number;
-  /** The numbers of the unresolved writes, in ascending order. */
+  /** The numbers of the unresolved writes. */
   readonly #open = new Set<number>();
-  /** The writes that wait for room in the window, in arrival order. */
-  readonly #waiting = new Set<(number: number) => void>();
+  /** The writes that wait for room in the window, in arrival order. The urgent ones go first. */
+  readonly #urgent = new List<Admit>();
+  readonly #waiting = new List<Admit>();
   #last = 0;
+  /** All writes up to this number are resolved. */
+  #acknowledged = 0;
   #abandoned = 0;
 
   constructor(window: number) {
@@ -19,15 +25,21 @@ export class Sequence {
     return this.#open.size === 0;
   }
 
-  /** Waits for the next number. Throws `timeout` or the signal's reason. */
-  async take(timeoutMs: number, signal: Signal): Promise<number> {
-    if (this.#hasRoom) return this.#next();
-    let admit!: (number: number) => void;
-    const admitted = new Promise<number>((resolve) => this.#waiting.add((admit = resolve)));
+  /** Returns the next number, or `undefined` if the window is full. */
+  tryTake(): number | undefined {
+    return this.#hasRoom ? this.#next() : undefined;
+  }
+
+  /** Waits for a number after `tryTake` has failed. Throws `timeout` or the signal's reason. */
+  async wait(timeoutMs: number, signal: Signal, isUrgent = false): Promise<number> {
+    const queue = isUrgent ? this.#urgent : this.#waiting;
+    let link!: Link<Admit>;
+    const admitted = new Promise<number>((resolve) => (link = queue.push(resolve)));
     try {
       return await within(admitted, timeoutMs, signal);
     } catch {
-      if (!this.#waiting.delete(admit)) this.resolve(await admitted, false);
+      if (link.isLinked) link.remove();
+      else this.resolve(await admitted, false);
       signal.throwIfAborted();
       const message = "the write timed out while it waited for earlier writes of this client";
       throw new CoterieError("timeout", message, { repeat: "safe" });
@@ -38,11 +50,11 @@ export class Sequence {
   resolve(number: number, isAbandoned: boolean): void {
     this.#open.delete(number);
     if (isAbandoned) this.#abandoned = Math.max(this.#abandoned, number);
-    for (const admit of this.#waiting) {
-      if (!this.#hasRoom) break;
-      this.#waiting.delete(admit);
-      admit(this.#next());
+    while (this.#acknowledged < this.#last && !this.#open.has(this.#acknowledged + 1)) {
+      ++this.#acknowledged;
     }
+    this.#admit(this.#urgent);
+    this.#admit(this.#waiting);
   }
 
   /** Returns the value of the header `Coterie-Sequence` for a write. */
@@ -50,13 +62,12 @@ export class Sequence {
     return `${number} ${this.#acknowledged} ${this.#abandoned}`;
   }
 
-  get #acknowledged(): number {
-    const [oldest = this.#last + 1] = this.#open;
-    return oldest - 1;
-  }
-
   get #hasRoom(): boolean {
     return this.#last - this.#acknowledged < this.#window;
+  }
+
+  #admit(queue: List<Admit>): void {
+    while (queue.first && this.#hasRoom) queue.shift()?.(this.#next());
   }
 
   #next(): number {

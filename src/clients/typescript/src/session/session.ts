@@ -5,9 +5,11 @@ import { CoterieError, hasCode, ignore, isCommitted, messageOf, unless } from ".
 import {
   Condition, later, now, pause, Scope, within, type CallLimits, type Signal,
 } from "../common/waiting.js";
-import { fromJson, toJson, type Request } from "../common/wire.js";
-import type { Answer, Door } from "../transport/door.js";
+import { toJson, type JsonRequest, type Request } from "../common/wire.js";
+import { FailureStreak } from "../transport/background-errors.js";
+import type { Endpoint } from "../transport/endpoint.js";
 import { requiringQuorum } from "../transport/quorum.js";
+import type { Answer } from "../transport/reply.js";
 import type { Course, Transport } from "../transport/transport.js";
 import { Sequence } from "./sequence.js";
 
@@ -148,7 +150,7 @@ export class Session {
   watch({ keepsProcessAlive = true } = {}): () => void {
     const timer = keepsProcessAlive ? setInterval(ignore, 3_600_000) : undefined;
     ++this.#watchers;
-    if (!this.#isPolling) this.#keepPolling().catch(ignore);
+    if (!this.#isPolling) this.transport.detach(() => this.#keepPolling()).catch(ignore);
     return () => {
       clearInterval(timer);
       --this.#watchers;
@@ -177,33 +179,32 @@ export class Session {
     const scope = new Scope(options.signal, this.ended);
     let number: number | undefined;
     let doubt: CoterieError | undefined;
+    const onFailure = (error: CoterieError): void => {
+      // The session has lapsed before the attempt, so nothing was sent.
+      if (error === this.ended.reason) return;
+      options.onError?.(error);
+      if (isCommitted(error)) doubt = undefined;
+      else if (error.repeat === "same_key") doubt = error;
+      else if (!doubt && options.givesUp?.(error)) scope.abort(error);
+      if (error.code !== "session_ended") return;
+      // A proxy may have replayed the request after its first copy was executed.
+      const message = "the session ended before the outcome of the write was known";
+      doubt = new CoterieError("indeterminate", message, { repeat: "same_key" });
+      this.lapse(error.message, error);
+    };
     try {
-      const own = (number = await this.#sequence.take(limitMs, scope));
+      const own = (number = this.#sequence.tryTake() ??
+        await this.#sequence.wait(limitMs, scope, request.isUrgent));
       options.onNumber?.(own);
       const timeoutMs = Math.max(deadline - now(), 1);
-      const course = { kind: "keyed", signal: scope, timeoutMs, tidies: true } as const;
-      const answer = await this.transport.persist(course, async (turn) => {
+      const course = { kind: "keyed", signal: scope, timeoutMs, tidies: true, onFailure } as const;
+      const answer = await this.transport.persist(course, (turn) => {
         if (!this.isValid()) throw this.ended.reason;
         const sequence = this.#sequence.header(own) + (request.hasAutomaticKey ? " automatic" : "");
-        try {
-          return await this.transport.attempt(request, turn, this.#headers(sequence));
-        } catch (error) {
-          if (!(error instanceof CoterieError)) throw error;
-          options.onError?.(error);
-          if (isCommitted(error)) doubt = undefined;
-          else if (error.repeat === "same_key") doubt = error;
-          else if (!doubt && options.givesUp?.(error)) scope.abort(error);
-          if (error.code === "session_ended") {
-            // A proxy may have replayed the request after its first copy was executed.
-            const message = "the session ended before the outcome of the write was known";
-            doubt = new CoterieError("indeterminate", message, { repeat: "same_key" });
-            this.lapse(error.message, error);
-          }
-          throw error;
-        }
+        return turn.endpoint.call(request, turn, this.#headers(sequence));
       });
       doubt = undefined;
-      this.#writtenIndex = Math.max(this.#writtenIndex, answer.index ?? 0);
+      this.#writtenIndex = Math.max(this.#writtenIndex, answer.index);
       return answer;
     } catch (error) {
       throw doubt ?? error;
@@ -244,14 +245,14 @@ export class Session {
   }
 
   /** Sends a request that has no sequence number, and returns its JSON response. */
-  async call<T>(request: Request, course: Omit<Course, "kind">): Promise<T> {
+  async call<T>(request: JsonRequest, course: Omit<Course, "kind">): Promise<T> {
     const scope = new Scope(course.signal, this.ended);
     try {
-      const { body } = await this.transport.persist(
+      const { json } = await this.transport.persist(
         { ...course, kind: "free", signal: scope, tidies: true },
-        (turn) => this.transport.attempt(request, turn, this.#headers()),
+        (turn) => turn.endpoint.call(request, turn, this.#headers()),
       );
-      return fromJson(body) as T;
+      return json as T;
     } catch (error) {
       if (hasCode(error, "session_ended", "no_token")) this.lapse(error.message, error);
       throw error;
@@ -261,12 +262,12 @@ export class Session {
   }
 
   /** Makes one attempt to renew the session, and returns whether the responding node is active. */
-  async renew(door?: Door): Promise<boolean> {
+  async renew(endpoint?: Endpoint, streak?: FailureStreak): Promise<boolean> {
     const sentAt = leaseTime();
     const body = toJson({ process: this.#process });
     const renewal = await this.call<State & { validMs: number }>(
-      { method: "POST", path: "session/renew", body },
-      { door, ...HEARTBEAT },
+      { method: "POST", path: "session/renew", body, hasOwnConnection: true, returns: ["validMs"] },
+      { endpoint, streak, ...HEARTBEAT },
     );
     this.#accept(renewal);
     this.changed.notify();
@@ -303,12 +304,13 @@ export class Session {
   }
 
   async #keepRenewing(renewedAt: number): Promise<never> {
+    const streak = new FailureStreak(this.transport.errors);
     for (;;) {
       const dueInMs = renewedAt + this.#grant.ttlMs / 3 - leaseTime();
       await pause(dueInMs, this.ended, { background: true });
       const sentAt = leaseTime();
       try {
-        await this.renew();
+        await this.renew(undefined, streak);
         renewedAt = sentAt;
       } catch {
         await this.#backOff();
@@ -318,9 +320,10 @@ export class Session {
 
   async #keepPolling(): Promise<void> {
     this.#isPolling = true;
+    const streak = new FailureStreak(this.transport.errors);
     while (this.#watchers > 0) {
       try {
-        await this.#poll();
+        await this.#poll(streak);
       } catch {
         if (!this.#longPoll?.aborted) await this.#backOff();
       }
@@ -328,14 +331,14 @@ export class Session {
     this.#isPolling = false;
   }
 
-  async #poll(): Promise<void> {
+  async #poll(streak: FailureStreak): Promise<void> {
     const isDraining = this.#drainedIndex < this.#drainTarget;
     this.#longPoll = isDraining ? undefined : new Scope();
     const waitMs = isDraining ? DRAIN_WAIT_MS : Math.min(Math.floor(this.#grant.ttlMs / 8), 1_000);
     const body = toJson({ after: this.state.index, known: this.#known, waitMs });
     const response = await this.call<State & { work: Delivery[]; tickets: string[] }>(
-      requiringQuorum({ method: "POST", path: "session/poll", body, waitMs }),
-      { signal: this.#longPoll, ...HEARTBEAT },
+      requiringQuorum({ method: "POST", path: "session/poll", body, waitMs, returns: ["work"] }),
+      { signal: this.#longPoll, streak, ...HEARTBEAT },
     );
     this.#accept(response);
     this.#known = response.tickets;
@@ -354,7 +357,8 @@ export class Session {
   async #sendClose(limits: CallLimits): Promise<void> {
     const body = toJson({ started: [...this.started] });
     const request = { method: "POST", path: "session/close", body, isIdempotent: true } as const;
-    const signed = { ...request, headers: this.#headers(this.#sequence.header(0)) };
+    const headers = this.#headers(this.#sequence.header(0));
+    const signed = { ...request, headers, hasOwnConnection: true };
     await unless("session_ended", this.transport.send(signed, { ...limits, tidies: true }));
     this.#isEndConfirmed = true;
   }

@@ -6,14 +6,17 @@ import { CoterieError, hasCode, isCommitted, unless } from "../common/errors.js"
 import {
   now, pause, Scope, Silence, within, type CallLimits, type Priority, type Signal,
 } from "../common/waiting.js";
-import { fromJson, toJson, type Request } from "../common/wire.js";
+import { toJson, type JsonRequest, type Request } from "../common/wire.js";
 import { withDueTimes } from "../compat/requests.js";
-import type { Answer } from "../transport/door.js";
+import type { Answer } from "../transport/reply.js";
 import type { Transport } from "../transport/transport.js";
 import type { Identity } from "./identity.js";
 import { Lifecycle } from "./lifecycle.js";
 import { Pausing } from "./pausing.js";
 import { GRACE_MS, Session, type Grant } from "./session.js";
+
+const OPEN: Request =
+  { method: "POST", path: "sessions", hasOwnConnection: true, returns: ["handle", "validMs"] };
 
 /** One opening of a session, shared by all callers. It is cancelled when the last one leaves. */
 interface Opening {
@@ -107,7 +110,8 @@ export class Sessions {
     action: (session: Session | undefined, remaining: CallLimits) => Promise<T>,
   ): Promise<T> {
     const deadline = now() + this.transport.timeoutOf(options);
-    const scope = new Scope(options.signal, this.transport.closed);
+    const own = options.signal && new Scope(options.signal, this.transport.closed);
+    const scope = own ?? this.transport.closed;
     const left = (signal: Signal | undefined): CallLimits =>
       ({ signal, timeoutMs: Math.max(deadline - now(), 1) });
     try {
@@ -126,7 +130,7 @@ export class Sessions {
         }
       }
     } finally {
-      scope.leave();
+      own?.leave();
     }
   }
 
@@ -145,7 +149,8 @@ export class Sessions {
   }
 
   /** Executes a write exactly once if sessions are available, and at most once otherwise. */
-  async write(request: Request, options: UseOptions, resentAfter?: number): Promise<Answer> {
+  write(request: Request, options: UseOptions, resentAfter?: number): Promise<Answer> {
+    if (!request.withDelays) return this.#write(request, options, resentAfter);
     const { fallbacks } = this.transport;
     const deadline = now() + this.transport.timeoutOf(options);
     return withDueTimes(fallbacks, request, (accepted) => {
@@ -155,12 +160,19 @@ export class Sessions {
     });
   }
 
-  async json<T>(request: Request, options: CallLimits): Promise<T> {
-    return fromJson((await this.write(request, options)).body) as T;
+  async json<T>(request: JsonRequest, options: CallLimits): Promise<T> {
+    return (await this.write(request, options)).json as T;
   }
 
-  async #write(request: Request, options: UseOptions, resentAfter?: number): Promise<Answer> {
+  #write(request: Request, options: UseOptions, resentAfter?: number): Promise<Answer> {
     const hasKey = request.headers?.["Idempotency-Key"] !== undefined;
+    if (hasKey) return this.#writeKeyed(request, options, resentAfter);
+    return this.use(options, (session, remaining) =>
+      session ? session.write(request, remaining) : this.transport.send(request, remaining));
+  }
+
+  /** A write that has an idempotency key can continue in the next session. */
+  async #writeKeyed(request: Request, options: UseOptions, resentAfter?: number): Promise<Answer> {
     const deadline = now() + this.transport.timeoutOf(options);
     let doubt: unknown;
     try {
@@ -171,7 +183,7 @@ export class Sessions {
           return await session.write(resent(request, resentAfter), remaining);
         } catch (error) {
           const { signal } = remaining;
-          if (!hasKey || !await session.allowsResend(error, deadline, signal)) throw error;
+          if (!await session.allowsResend(error, deadline, signal)) throw error;
           doubt ??= error;
           resentAfter ??= seenIndex;
           throw session.ended.reason;
@@ -190,7 +202,8 @@ export class Sessions {
   ): Promise<Session | undefined> {
     if (!this.#opening) {
       const scope = new Scope(this.transport.closed);
-      this.#opening = { scope, callers: 0, result: this.#open(scope.signal) };
+      const result = this.transport.detach(() => this.#open(scope.signal));
+      this.#opening = { scope, callers: 0, result };
     }
     const opening = this.#opening;
     ++opening.callers;
@@ -252,8 +265,7 @@ export class Sessions {
       }
       const body = toJson({ key, ...fields, paused: this.pausing.startsPaused });
       try {
-        const answer = await transport.attempt({ method: "POST", path: "sessions", body }, turn);
-        const grant = fromJson(answer.body) as Grant;
+        const grant = (await turn.endpoint.call({ ...OPEN, body }, turn)).json as Grant;
         if (!(grant.handle && grant.validMs > 0 && grant.ttlMs > 0 && grant.window > 0)) {
           throw new CoterieError("bad_answer", "the response does not describe a session");
         }

@@ -4,9 +4,12 @@
 // with a line that contains the original key as JSON, so that iteration can return that key.
 import { createHash } from "node:crypto";
 
+import { mapConcurrently } from "../common/concurrency.js";
 import { CoterieError, unless } from "../common/errors.js";
+import type { Cluster } from "../services/cluster.js";
+import type { NearCache, NearCacheLimits, StoredText } from "../services/near-cache.js";
 import type { Change } from "../services/transaction-types.js";
-import type { Value } from "../services/values.js";
+import type { Values } from "../services/values.js";
 import type { StoreConnection } from "./store-connection.js";
 
 const MAX_KEY_BYTES = 255;
@@ -38,10 +41,15 @@ function limitTtl(ttlMs: number): number {
 export class KeySpace {
   readonly #connection: StoreConnection;
   readonly #prefix: string;
+  readonly #maxKeyBytes: number;
+  readonly #nearLimits: NearCacheLimits | undefined;
+  #near: NearCache | undefined;
 
-  private constructor(connection: StoreConnection, prefix: string) {
+  private constructor(connection: StoreConnection, prefix: string, near?: NearCacheLimits) {
     this.#connection = connection;
     this.#prefix = prefix;
+    this.#maxKeyBytes = MAX_KEY_BYTES - Buffer.byteLength(prefix);
+    this.#nearLimits = near;
   }
 
   /** Throws `bad_argument` if the prefix is invalid. */
@@ -51,26 +59,34 @@ export class KeySpace {
       `use 1 to ${MAX_PREFIX_BYTES} bytes of printable UTF-8`);
   }
 
-  /** Returns a part of this key space that overlaps no other namespace. */
-  namespace(name: string): KeySpace {
+  /** Returns a part of this key space that overlaps no other, with an optional near cache. */
+  namespace(name: string, near?: NearCacheLimits): KeySpace {
     const part = isPlain(name, MAX_NAMESPACE_BYTES) && !name.includes("/") ? name : digestOf(name);
-    return new KeySpace(this.#connection, `${this.#prefix}${part}/`);
+    return new KeySpace(this.#connection, `${this.#prefix}${part}/`, near);
   }
 
   async get(key: string): Promise<string | undefined> {
-    const values = await this.#connection.values();
-    const found = await values.get(this.#storedKey(key));
+    const cluster = this.#connection.current ?? await this.#connection.cluster();
+    const found = await (this.#nearCacheIn(cluster) ?? cluster.values).get(this.#storedKey(key));
     return found && this.#decode(found)[1];
+  }
+
+  async getMany(keys: string[]): Promise<(string | undefined)[]> {
+    if (this.#nearLimits) return mapConcurrently(keys, (key) => this.get(key));
+    const stored = keys.map((key) => this.#storedKey(key));
+    const all = await (await this.#connection.values()).getMany(stored);
+    return stored.map((key) => all.get(key)).map((found) => found && this.#decode(found)[1]);
   }
 
   /** Sets the key, or removes it if the TTL is zero or negative. */
   async set(key: string, text: string, ttlMs?: number, ifRevision?: number): Promise<void> {
-    const values = await this.#connection.values();
     const stored = this.#storedKey(key);
     const value = this.#isHashed(stored) ? `${JSON.stringify(key)}\n${text}` : text;
-    if (ttlMs === undefined) await values.put(stored, value, { ifRevision });
-    else if (ttlMs <= 0) await values.remove(stored, { ifRevision });
-    else await values.put(stored, value, { ifRevision, ttlMs: limitTtl(ttlMs) });
+    await this.#write<unknown>(stored, (values) => {
+      if (ttlMs === undefined) return values.put(stored, value, { ifRevision });
+      if (ttlMs <= 0) return values.remove(stored, { ifRevision });
+      return values.put(stored, value, { ifRevision, ttlMs: limitTtl(ttlMs) });
+    });
   }
 
   /**
@@ -89,20 +105,21 @@ export class KeySpace {
     await unless("other_revision", this.set(key, text, ttlMs, found?.revision));
   }
 
-  async remove(key: string): Promise<boolean> {
-    const values = await this.#connection.values();
-    return values.remove(this.#storedKey(key));
+  remove(key: string): Promise<boolean> {
+    const stored = this.#storedKey(key);
+    return this.#write(stored, (values) => values.remove(stored));
   }
 
   /** Removes the keys in batches, because `remove_prefix` fails for more than 10,000 keys. */
-  async clear(): Promise<void> {
-    const values = await this.#connection.values();
-    const batch: Change[] = [];
-    for await (const key of values.keys(this.#prefix)) {
-      batch.push({ op: "remove", key });
-      if (batch.length === MAX_CHANGES) await values.transact({ then: batch.splice(0) });
-    }
-    if (batch.length > 0) await values.transact({ then: batch });
+  clear(): Promise<void> {
+    return this.#write(undefined, async (values) => {
+      const batch: Change[] = [];
+      for await (const key of values.keys(this.#prefix)) {
+        batch.push({ op: "remove", key });
+        if (batch.length === MAX_CHANGES) await values.transact({ then: batch.splice(0) });
+      }
+      if (batch.length > 0) await values.transact({ then: batch });
+    });
   }
 
   async *entries(): AsyncGenerator<[string, string], void> {
@@ -110,16 +127,32 @@ export class KeySpace {
     for await (const value of values.list(this.#prefix)) yield this.#decode(value);
   }
 
+  /** Closes the near cache. */
+  async close(): Promise<void> {
+    await this.#near?.close();
+  }
+
+  /** The cache is named after the prefix, so a token that covers the keys also covers the cache. */
+  #nearCacheIn(cluster: Cluster): NearCache | undefined {
+    return this.#nearLimits && (this.#near ??= cluster.nearCache(this.#prefix, this.#nearLimits));
+  }
+
+  /** Changes one stored key, or any of them if `key` is undefined. */
+  async #write<T>(key: string | undefined, change: (values: Values) => Promise<T>): Promise<T> {
+    const cluster = this.#connection.current ?? await this.#connection.cluster();
+    const written = change(cluster.values);
+    return this.#nearCacheIn(cluster)?.invalidateAfter(written, key) ?? written;
+  }
+
   #storedKey(key: string): string {
-    const maxBytes = MAX_KEY_BYTES - Buffer.byteLength(this.#prefix);
-    return this.#prefix + (isPlain(key, maxBytes) ? key : digestOf(key));
+    return this.#prefix + (isPlain(key, this.#maxKeyBytes) ? key : digestOf(key));
   }
 
   #isHashed(storedKey: string): boolean {
     return storedKey.startsWith(HASHED, this.#prefix.length);
   }
 
-  #decode({ key, text }: Value): [string, string] {
+  #decode({ key, text }: StoredText): [string, string] {
     if (!this.#isHashed(key)) return [key.slice(this.#prefix.length), text];
     const end = text.indexOf("\n");
     return [JSON.parse(text.slice(0, end)) as string, text.slice(end + 1)];

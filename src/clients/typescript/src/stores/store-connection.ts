@@ -1,4 +1,5 @@
 // The client of a framework store. Frameworks create stores synchronously, so it connects lazily.
+import { inCurrentContext } from "../common/context.js";
 import { CoterieError, ignore } from "../common/errors.js";
 import { Cluster, connect, type ConnectOptions } from "../services/cluster.js";
 import type { Values } from "../services/values.js";
@@ -18,7 +19,8 @@ export interface StoreOptions {
 
 /** @internal */
 export class StoreConnection {
-  readonly #source: Cluster | ConnectOptions;
+  readonly #connect: () => Promise<Cluster>;
+  #cluster: Cluster | undefined;
   #owned: Promise<Cluster> | undefined;
   #isClosed = false;
 
@@ -28,18 +30,30 @@ export class StoreConnection {
       throw new CoterieError("bad_argument",
         "'cluster' must be the result of `await connect()`, or an object with its options");
     }
-    this.#source = source;
+    const [shared, options] = source instanceof Cluster ? [source, {}] : [undefined, source];
+    this.#cluster = shared;
+    // The first call finds out whether a node responds, so that it waits for one timeout only.
+    this.#connect = inCurrentContext(() => connect({ ...options, lazyConnect: true }));
   }
 
-  /** Returns the key-value store. If connecting fails, the next call tries again. */
-  async values(): Promise<Values> {
+  /** Returns the client if it is connected and the store is open. */
+  get current(): Cluster | undefined {
+    return this.#isClosed ? undefined : this.#cluster;
+  }
+
+  /** Returns the client. If connecting fails, the next call tries again. */
+  async cluster(): Promise<Cluster> {
     if (this.#isClosed) throw new CoterieError("closed", "the store is closed");
-    if (this.#source instanceof Cluster) return this.#source.values;
-    this.#owned ??= connect(this.#source).catch((error: unknown) => {
+    if (this.#cluster) return this.#cluster;
+    this.#owned ??= this.#connect().catch((error: unknown) => {
       this.#owned = undefined;
       throw error;
     });
-    return (await this.#owned).values;
+    return (this.#cluster = await this.#owned);
+  }
+
+  async values(): Promise<Values> {
+    return (this.current ?? await this.cluster()).values;
   }
 
   /** Closes the client, unless it is shared. */

@@ -1,207 +1,197 @@
-// Persistent HTTP/1.1 connections and their pool. The client does not use node:http, which needs
-// more CPU time per request than all the rest of a call.
+// Persistent HTTP/1.1 connections, each of which is one undici client, and their pool.
+//
+// undici's own pool and timeouts are not used. The caller must be able to cancel a request that
+// is still connecting, to time out in less than a second, and to let the process exit meanwhile.
 import type { Socket } from "node:net";
-import { Readable } from "node:stream";
+import { TLSSocket } from "node:tls";
 
-import { CoterieError, ignore } from "../common/errors.js";
-import { later, now } from "../common/waiting.js";
-import { MOST_BYTES } from "../common/wire.js";
-import { ResponseParser, type Head, type ResponseSink } from "./response-parser.js";
+import { Client, type buildConnector, type Dispatcher } from "undici";
+
+import { ignore } from "../common/errors.js";
+import { now } from "../common/waiting.js";
+import { unreachable, type Address } from "./address.js";
 
 /** Well below the two minutes after which a node closes an idle connection. */
 const IDLE_MS = 30_000;
 const MAX_IDLE_CONNECTIONS = 128;
+/** A retryable request assumes that a connection is open if it has responded this recently. */
+const RECENT_MS = 10;
+const WITHDRAWN = new Error("the request was withdrawn");
 
-export interface Response extends Head {
-  body: Buffer;
+export type Message = Pick<Dispatcher.DispatchOptions, "method" | "path" | "headers" | "body">;
+
+export interface Head {
+  status: number;
+  /** The names are in lower case. */
+  headers: Map<string, string>;
 }
 
-/** Receives one response. The last call is either `onEnd` or `onError`. */
-interface Reader extends ResponseSink {
+/** Follows one request. The last call is `onEnd` or `onError`. An exception fails the request. */
+export interface Exchange {
+  /** Called just before the first byte is written. Returns false to end without sending. */
+  onSend(): boolean;
+  onHead(head: Head): void;
+  /** Returns false to pause the response until `Connection.resume` is called. */
+  onData(chunk: Buffer): boolean;
   onEnd(): void;
   onError(error: Error): void;
-}
-
-/** Collects a whole response in memory. */
-class BufferingReader implements Reader {
-  readonly onError: (error: Error) => void;
-  readonly #resolve: (response: Response) => void;
-  readonly #parts: Buffer[] = [];
-  #head!: Head;
-  #size = 0;
-
-  constructor(resolve: (response: Response) => void, reject: (error: Error) => void) {
-    this.#resolve = resolve;
-    this.onError = reject;
-  }
-
-  onHead(head: Head): void {
-    this.#head = head;
-  }
-
-  onData(data: Buffer): void {
-    this.#size += data.length;
-    if (this.#size > MOST_BYTES) {
-      throw new CoterieError("bad_answer", "the response exceeds 64 MiB");
-    }
-    this.#parts.push(data);
-  }
-
-  onEnd(): void {
-    const { status, headers } = this.#head;
-    this.#resolve({ status, headers, body: Buffer.concat(this.#parts, this.#size) });
-  }
+  /** Called when no byte has been sent or received for the time given to `watchSilence`. */
+  onSilence(): void;
 }
 
 /** Carries one request at a time, and returns to its pool after each complete response. */
-export class Connection implements ResponseSink {
-  /** The number of complete responses. */
-  completed = 0;
-  /** When the last response ended. */
-  idleSince = 0;
-  /** How long the connection may be reused after that. */
-  maxIdleMs = IDLE_MS;
-  readonly #socket: Socket;
+export class Connection {
+  /** Continues a paused response. */
+  resume: () => void = ignore;
+  readonly #address: Address;
   readonly #pool: Pool;
-  #parser: ResponseParser | undefined;
-  #reader: Reader | undefined;
-  /** Set if the body of a successful response is to be streamed. */
-  #onStream: ((body: Readable) => void) | undefined;
+  /** It opens a new socket when it has a request and the previous socket is closed. */
+  readonly #client: Client;
+  #socket: Socket | undefined;
+  /** Whether the socket has not been offered a request yet. */
+  #isNew = false;
+  #exchange: Exchange | undefined;
+  #silenceMs = 0;
+  #idleSince: number | undefined;
 
-  /** Only a stream keeps the process alive. Otherwise, that is left to the caller's timer. */
-  constructor(socket: Socket, pool: Pool) {
-    this.#socket = socket.setNoDelay().setKeepAlive(true, 1_000);
+  constructor(address: Address, pool: Pool) {
+    this.#address = address;
     this.#pool = pool;
-    // Node.js forgets an earlier `unref` when it tries the next address of a host.
-    socket.once("connect", () => socket.unref());
-    socket.on("data", (bytes: Buffer) => { this.#receive(bytes); });
-    socket.on("error", (error) => { this.close(error); });
-    socket.on("end", () => {
-      if (this.#parser?.endsAtClose) this.#complete(false);
-      else this.close();
+    this.#client = new Client(address.origin, {
+      connect: (_, callback) => { this.#connect(callback); },
+      headersTimeout: 0,
+      bodyTimeout: 0,
+      keepAliveTimeout: IDLE_MS,
+      keepAliveMaxTimeout: IDLE_MS,
+      keepAliveTimeoutThreshold: 1_000,
     });
   }
 
-  get isOpen(): boolean {
-    return !this.#socket.destroyed;
+  /** Sends a request. It does not keep the process alive, which is left to the caller's timer. */
+  send(message: Message, exchange: Exchange, isRetryable: boolean): void {
+    this.#exchange = exchange;
+    const dispatch = (): void => { this.#client.dispatch(message, this.#handlers); };
+    const idleSince = this.#idleSince;
+    if (idleSince === undefined || (isRetryable && now() - idleSince < RECENT_MS)) dispatch();
+    // The event loop polls between two turns, and sees whether the node has closed the socket.
+    else setImmediate(() => setImmediate(dispatch));
   }
 
-  /** Sends an encoded request, and returns the whole response. */
-  call(request: Buffer): Promise<Response> {
-    return new Promise((resolve, reject) => {
-      this.#send(request, new BufferingReader(resolve, reject));
-    });
+  /** Restarts the timer for `Exchange.onSilence`, or stops it if `ms` is 0. */
+  watchSilence(ms: number): void {
+    this.#silenceMs = Math.min(Math.ceil(ms), 2 ** 31 - 1);
+    this.#socket?.setTimeout(this.#silenceMs);
   }
 
-  /** Like `call`, but returns the body of a successful response as a stream. */
-  stream(request: Buffer, keepsProcessAlive: boolean): Promise<Response | Readable> {
-    if (keepsProcessAlive) this.#socket.ref();
-    return new Promise((resolve, reject) => {
-      this.#onStream = resolve;
-      this.#send(request, new BufferingReader(resolve, reject));
-    });
+  /** Keeps the process alive until the current response ends. */
+  ref(): void {
+    this.#socket?.ref();
   }
 
   /** Closes the socket, and fails the request in progress. */
   close(error = new Error("the connection was closed")): void {
-    const reader = this.#reader;
-    this.#reader = this.#parser = undefined;
-    this.#socket.destroy(error);
+    const exchange = this.#exchange;
+    this.#exchange = undefined;
     this.#pool.remove(this);
-    reader?.onError(error);
+    this.#client.destroy(error, ignore);
+    this.#socket?.destroy();
+    exchange?.onError(error);
   }
 
-  onHead(head: Head): void {
-    // A proxy may announce an idle timeout that is shorter than the node's.
-    const seconds = /\btimeout=(\d+)/.exec(head.headers.get("keep-alive") ?? "")?.[1];
-    if (seconds) this.maxIdleMs = Math.min((Number(seconds) - 1) * 1_000, IDLE_MS);
-    if (this.#onStream && head.status < 300) this.#onStream(this.#beginStream());
-    else this.#reader?.onHead(head);
+  readonly #handlers: Dispatcher.DispatchHandlers = {
+    onConnect: () => {
+      this.#isNew = false;
+      this.#socket?.unref();
+      // Unlike undici's `abort`, an exception leaves the socket open.
+      if (!this.#exchange?.onSend()) throw WITHDRAWN;
+    },
+    onHeaders: (status, fields, resume) => {
+      this.resume = resume;
+      if (status >= 200) this.#exchange?.onHead({ status, headers: headersOf(fields) });
+      return true;
+    },
+    onData: (chunk) => this.#exchange?.onData(chunk) ?? true,
+    onComplete: () => { this.#complete(); },
+    onError: (error) => {
+      if (error === WITHDRAWN) this.#complete();
+      else this.close(error);
+    },
+  };
+
+  #complete(): void {
+    const exchange = this.#exchange;
+    if (!exchange) return;
+    this.#exchange = undefined;
+    this.#idleSince = now();
+    this.watchSilence(0);
+    this.#pool.release(this);
+    exchange.onEnd();
   }
 
-  onData(data: Buffer): void {
-    this.#reader?.onData(data);
-  }
-
-  #send(request: Buffer, reader: Reader): void {
-    this.#reader = reader;
-    this.#parser = new ResponseParser(this);
-    if (this.isOpen) this.#socket.write(request);
-    else this.close();
-  }
-
-  #receive(bytes: Buffer): void {
-    const parser = this.#parser;
-    try {
-      if (!parser) this.close();
-      else if (parser.push(bytes)) this.#complete(parser.keepsAlive);
-    } catch (error) {
-      this.close(error as Error);
-    }
-  }
-
-  #complete(keepsAlive: boolean): void {
-    const reader = this.#reader;
-    if (this.#onStream) this.#socket.unref().resume();
-    this.#reader = this.#parser = this.#onStream = undefined;
-    ++this.completed;
-    this.idleSince = now();
-    // A server may respond before it has read the whole request.
-    if (keepsAlive && this.#socket.writableLength === 0) this.#pool.release(this);
-    else this.close();
-    reader?.onEnd();
-  }
-
-  /** The stream controls the socket only until its response ends. */
-  #beginStream(): Readable {
-    const body = new Readable({
-      read: () => {
-        if (this.#reader === reader) this.#socket.resume();
-      },
-      destroy: (error, done) => {
-        if (this.#reader === reader) this.close();
-        done(error);
-      },
-    });
-    const reader: Reader = {
-      onHead: ignore,
-      onData: (data) => {
-        if (!body.push(data)) this.#socket.pause();
-      },
-      onEnd: () => body.push(null),
-      onError: (error) => body.destroy(error),
+  #connect(callback: buildConnector.Callback, ip?: string): void {
+    const socket = this.#address.openSocket(ip).setNoDelay().setKeepAlive(true, 1_000);
+    const isSecure = socket instanceof TLSSocket;
+    const onFailure = (cause: Error): void => {
+      const alternative = this.#exchange && this.#address.alternativeAfter(cause);
+      if (alternative) {
+        this.#connect(callback, alternative);
+        return;
+      }
+      const isDistrusted = isSecure && Boolean(socket.authorizationError);
+      this.close(isDistrusted ? unreachable(this.#address.name, cause, "bad_certificate") : cause);
     };
-    this.#reader = reader;
-    return body.on("error", ignore);
+    this.#socket = socket.setTimeout(this.#silenceMs);
+    this.#isNew = true;
+    socket.on("error", ignore).once("error", onFailure);
+    socket.once(isSecure ? "secureConnect" : "connect", () => {
+      callback(null, socket.off("error", onFailure));
+    });
+    socket.on("timeout", () => { this.#confirmSilence(socket); });
+    // undici misses this event while it loads its parser, and would wait for ever.
+    socket.once("close", () => {
+      if (this.#socket === socket && this.#isNew) this.close();
+    });
+  }
+
+  /** After a blocked event loop, timers run before the bytes that have arrived are read. */
+  #confirmSilence(socket: Socket): void {
+    const [exchange, { bytesRead, bytesWritten, connecting }] = [this.#exchange, socket];
+    setImmediate(() => {
+      const isSilent = socket.bytesRead === bytesRead && socket.bytesWritten === bytesWritten &&
+        socket.connecting === connecting;
+      if (isSilent && this.#exchange === exchange) exchange?.onSilence();
+    });
   }
 }
 
-/** The connections to one address. */
+function headersOf(fields: Buffer[]): Head["headers"] {
+  const headers = new Map<string, string>();
+  for (let i = 0; i + 1 < fields.length; i += 2) {
+    headers.set(String(fields[i]).toLowerCase(), String(fields[i + 1]).trim());
+  }
+  return headers;
+}
+
+/** The connections to one address. Its callers limit how many are in use. */
 export class Pool {
+  readonly #address: Address;
   readonly #all = new Set<Connection>();
   /** The most recently used connection is last. */
   #idle: Connection[] = [];
-  #sweeper: NodeJS.Timeout | undefined;
 
-  /** Returns a new connection, which belongs to the caller until its first response ends. */
-  add(socket: Socket): Connection {
-    const connection = new Connection(socket, this);
+  constructor(address: Address) {
+    this.#address = address;
+  }
+
+  /** Returns a connection, which belongs to the caller until its response ends. */
+  take(): Connection {
+    const connection = this.#idle.pop() ?? new Connection(this.#address, this);
     this.#all.add(connection);
     return connection;
   }
 
-  /** Returns an idle connection, if there is one. */
-  take(): Connection | undefined {
-    for (let connection; (connection = this.#idle.pop()); ) {
-      if (!isExpired(connection)) return connection;
-      connection.close();
-    }
-    return undefined;
-  }
-
   release(connection: Connection): void {
     if (this.#idle.push(connection) > MAX_IDLE_CONNECTIONS) this.#idle[0]?.close();
-    this.#scheduleSweep();
   }
 
   remove(connection: Connection): void {
@@ -214,19 +204,6 @@ export class Pool {
   }
 
   close(): void {
-    clearTimeout(this.#sweeper);
     for (const connection of this.#all) connection.close();
   }
-
-  #scheduleSweep(): void {
-    this.#sweeper ??= later(IDLE_MS / 2, () => {
-      this.#sweeper = undefined;
-      for (const connection of this.#idle.filter(isExpired)) connection.close();
-      if (this.#idle.length > 0) this.#scheduleSweep();
-    }).unref();
-  }
-}
-
-function isExpired({ idleSince, maxIdleMs }: Connection): boolean {
-  return now() - idleSince >= maxIdleMs;
 }

@@ -5,8 +5,7 @@ import { basename, isAbsolute, join } from "node:path";
 import { CoterieError } from "../common/errors.js";
 import type { Status } from "../common/types.js";
 import { Scope } from "../common/waiting.js";
-import { fromJson } from "../common/wire.js";
-import { Door } from "./door.js";
+import { Endpoint } from "./endpoint.js";
 
 const PATIENCE_MS = 10_000;
 
@@ -53,14 +52,14 @@ function isTrusted(directory: string): boolean {
 }
 
 async function statusAt(socket: string, signal: AbortSignal): Promise<Status | undefined> {
-  const door = new Door(socket);
+  const endpoint = new Endpoint(socket);
   try {
-    const attempt = { signal, connectMs: PATIENCE_MS, answerMs: PATIENCE_MS };
-    return fromJson((await door.call({ method: "GET", path: "status" }, attempt)).body) as Status;
+    const attempt = { signal, leftMs: PATIENCE_MS, connectMs: PATIENCE_MS, silenceMs: PATIENCE_MS };
+    return (await endpoint.call({ method: "GET", path: "status" }, attempt)).json as Status;
   } catch {
     return undefined;
   } finally {
-    door.close();
+    endpoint.close();
   }
 }
 

@@ -2,9 +2,9 @@
 // lines mean.
 import { hasCode, ignore } from "../common/errors.js";
 import type { FeedOptions } from "../common/types.js";
-import { Scope, type Signal } from "../common/waiting.js";
+import { onAbort, Scope, type Listening, type Signal } from "../common/waiting.js";
 import type { Request } from "../common/wire.js";
-import type { Door } from "./door.js";
+import type { Endpoint } from "./endpoint.js";
 import { preferQuorum } from "./quorum.js";
 import type { Line } from "./stream.js";
 import { isFinal, openStream, Pacing, type Opened, type Transport } from "./transport.js";
@@ -53,10 +53,11 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
     let current: Opened<L> | undefined;
     /** Aborts when the current stream, which has no quorum, can move to a node that has one. */
     let fallback: Signal | undefined;
+    let listening: Listening | undefined;
     /** The node that has just lost its quorum. The feed stays there if no other node has one. */
-    let start: Door | undefined;
+    let start: Endpoint | undefined;
     const disconnect = (): void => {
-      fallback?.removeEventListener("abort", disconnect);
+      listening?.remove();
       current?.stream.close();
     };
     const end = (): void => {
@@ -70,7 +71,7 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
         ({ result: current, fallback } = source.isReplicated
           ? await preferQuorum(transport, request, course, openStream<L>)
           : { result: await transport.open<L>(request, course) });
-        fallback?.addEventListener("abort", disconnect);
+        listening = fallback && onAbort(fallback, disconnect);
         if (fallback?.aborted) disconnect();
         signal.throwIfAborted();
         return current;
@@ -81,9 +82,9 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
     };
     signal.addEventListener("abort", end);
     const wasClosed = transport.closed.aborted;
-    const begun = connect(false);
+    const begun = connect(transport.isLazy);
 
-    async function* eventsOf({ door, stream, first }: Opened<L>): AsyncGenerator<T, void> {
+    async function* eventsOf({ endpoint, stream, first }: Opened<L>): AsyncGenerator<T, void> {
       start = undefined;
       try {
         for (let line: L | undefined = first; line; line = await stream.next(signal)) {
@@ -92,10 +93,10 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
         }
       } catch (error) {
         if (signal.aborted || isFinal(error)) throw error;
-        if (hasCode(error, "no_quorum")) start = door;
+        if (hasCode(error, "no_quorum")) start = endpoint;
       }
       disconnect();
-      if (!fallback?.aborted) transport.avoid(door);
+      if (!fallback?.aborted) transport.avoid(endpoint);
       yield* source.hear({ type: "cut here" });
     }
 

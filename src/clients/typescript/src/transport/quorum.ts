@@ -2,14 +2,14 @@
 import { hasCode, type CoterieError } from "../common/errors.js";
 import type { CallLimits, Signal } from "../common/waiting.js";
 import type { Request } from "../common/wire.js";
-import type { Answer } from "./door.js";
+import type { Answer } from "./reply.js";
 import type { Course, Transport, Turn } from "./transport.js";
 
 const REQUIRE_QUORUM = { "Coterie-Require-Quorum": "true" };
 /** An address may be a load balancer, so a single refusal does not describe all nodes. */
 const MIN_ATTEMPTS = 3;
 
-export function requiringQuorum(request: Request): Request {
+export function requiringQuorum<R extends Request>(request: R): R {
   return { ...request, headers: { ...request.headers, ...REQUIRE_QUORUM } };
 }
 
@@ -22,7 +22,7 @@ export async function sendWithQuorum(
   let refusal: CoterieError | undefined;
   try {
     return await transport.persist({ kind: "keyed", signal, timeoutMs }, (turn) =>
-      transport.attempt(requiringQuorum(request), turn).catch((error: unknown) => {
+      turn.endpoint.call(requiringQuorum(request), turn).catch((error: unknown) => {
         if (hasCode(error, "no_quorum")) refusal = error;
         throw error;
       }));
@@ -43,9 +43,9 @@ export function preferQuorum<T>(
   course: Omit<Course, "kind">,
   attempt: (request: Request, turn: Turn) => Promise<T>,
 ): Promise<{ result: T; fallback?: Signal }> {
-  const { doors, fallbacks } = transport;
+  const { endpoints, fallbacks } = transport;
   // Counting whole rounds from the first refusal leads back to that node, which is reachable.
-  const attempts = doors.length * Math.ceil(MIN_ATTEMPTS / doors.length);
+  const attempts = endpoints.length * Math.ceil(MIN_ATTEMPTS / endpoints.length);
   let failures = 0;
   return transport.persist({ ...course, kind: "free" }, async (turn) => {
     if (failures >= attempts) {
@@ -66,14 +66,14 @@ export function preferQuorum<T>(
 
 /** Returns whether an address has a quorum, and makes later calls start there. */
 async function findQuorum(transport: Transport): Promise<boolean> {
-  const probe = requiringQuorum({ method: "GET", path: "status" });
-  for (const door of transport.doors) {
+  const probe = requiringQuorum({ method: "GET", path: "status", returns: ["node"] });
+  for (const endpoint of transport.endpoints) {
     try {
-      await transport.send(probe, { door, background: true, singleAttempt: true });
+      await transport.send(probe, { endpoint, background: true, singleAttempt: true });
     } catch {
       continue;
     }
-    transport.prefer(door);
+    transport.prefer(endpoint);
     return true;
   }
   return false;

@@ -13,6 +13,8 @@ export interface Line {
   type: string;
 }
 
+type Received<L> = L & { error?: Problem | null };
+
 /** `L` has the lines that the reader knows. Others come, too. */
 export class Stream<L extends Line> {
   /** When the request was sent. */
@@ -35,7 +37,11 @@ export class Stream<L extends Line> {
    */
   async next(signal?: Signal): Promise<L | undefined> {
     signal?.throwIfAborted();
-    const line = fromJson(await this.#nextLine(signal)) as L & { error?: Problem | null };
+    const line = fromJson(await this.#nextLine(signal)) as Received<L> | undefined;
+    if (typeof line?.type !== "string") {
+      const message = `the stream from ${this.#address} does not come from a coterie node`;
+      throw new CoterieError("unavailable", message, { repeat: "safe" });
+    }
     if (line.type !== "end") return line;
     // Only an answer that was read to its end leaves its connection to the next request.
     await within(this.#chunks.next(), 1_000).catch(ignore);

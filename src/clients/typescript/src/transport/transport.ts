@@ -1,20 +1,20 @@
 // Which node is asked, and what may be repeated at another. It knows no service.
+import { inCurrentContext } from "../common/context.js";
 import { CoterieError, hasCode, ignore, isCommitted } from "../common/errors.js";
 import type { ReadOptions, Status } from "../common/types.js";
 import {
   backoffMs, now, pause, Scope, type CallLimits, type Priority, type Signal,
 } from "../common/waiting.js";
-import { fromJson, type Request } from "../common/wire.js";
+import type { JsonRequest, Request } from "../common/wire.js";
 import type { Fallbacks } from "../compat/fallbacks.js";
-import type { Answer, Attempt, Door } from "./door.js";
+import { BackgroundErrors, FailureStreak } from "./background-errors.js";
+import { MARGIN_MS, QueueTimeout, type Attempt } from "./call.js";
+import type { Endpoint } from "./endpoint.js";
+import type { Answer } from "./reply.js";
 import { SILENCE_MS, type Line, type Stream } from "./stream.js";
 
 /** The first attempt waits so long for a node, each further one twice as long. */
 const FIRST_PATIENCE_MS = 2_000;
-/** A node gets so much longer than `timeout_ms` to say that the time is over. */
-const MARGIN_MS = 1_000;
-/** The slowest rate at which a request's body is expected to be sent and committed. */
-const BYTES_PER_MS = 1_000;
 /** How often a client that has left its first node checks whether that node is healthy again. */
 const PROBE_INTERVAL_MS = 5_000;
 
@@ -22,32 +22,41 @@ export interface Course extends CallLimits, Priority {
   /** After a cut: `free` has left nothing behind, `keyed` is safe to retry, `once` is not. */
   kind: "free" | "keyed" | "once";
   /** No other node will do. */
-  door?: Door | undefined;
+  endpoint?: Endpoint | undefined;
   /** The node for the first attempt. By default, it is the one that the client currently uses. */
-  start?: Door | undefined;
+  start?: Endpoint | undefined;
   /** It has worked before: only an error that `isFinal` ends it, and no deadline. */
   lasting?: boolean;
   /** It gives something back, and so goes on while the client closes. */
   tidies?: boolean;
   /** The caller retries by itself. After any failure, later calls start at the next node. */
   singleAttempt?: boolean;
+  /** Receives the error of each attempt, before the decision to retry. */
+  onFailure?: (error: CoterieError) => void;
+  /** Counts the failures of a background activity that retries by itself. */
+  streak?: FailureStreak | undefined;
+}
+
+export interface TransportOptions {
+  timeoutMs: number;
+  /** It is undefined if sessions are turned off. */
+  sessionTtlMs: number | undefined;
+  isLazy: boolean;
+  onError: ((error: unknown) => void) | undefined;
 }
 
 export interface Turn extends Attempt {
-  door: Door;
-  /** How long the node may wait for a quorum. */
-  nodeMs: number;
-  /** The time until the deadline of the call. */
-  leftMs: number;
+  endpoint: Endpoint;
   /** The deadline counts from now. */
   renew(): void;
 }
 
 type ReadLimits = CallLimits & Omit<ReadOptions, "signal">;
-type Limits = Pick<Turn, "connectMs" | "nodeMs" | "answerMs">;
+type Limits = Pick<Turn, "connectMs" | "nodeMs" | "silenceMs">;
+type Read = Omit<JsonRequest, "method">;
 
 export interface Opened<L extends Line> {
-  door: Door;
+  endpoint: Endpoint;
   stream: Stream<L>;
   first: L;
 }
@@ -55,6 +64,8 @@ export interface Opened<L extends Line> {
 /** Neither time nor another node mends it. */
 export function isFinal(error: unknown): boolean {
   if (!(error instanceof CoterieError) || error.code === "bad_answer") return true;
+  // The status of these errors may be that of a proxy.
+  if (error.code === "indeterminate" || error.code === "unavailable") return false;
   return error.status !== undefined && (error.status < 409 || [413, 431].includes(error.status));
 }
 
@@ -66,10 +77,10 @@ function mayRepeat(error: CoterieError, course: Course): boolean {
 
 /** Makes one attempt to open a stream, which counts as open with its first line. */
 export async function openStream<L extends Line>(request: Request, turn: Turn): Promise<Opened<L>> {
-  const stream = await turn.door.open<L>(request, turn);
+  const stream = await turn.endpoint.open<L>(request, turn);
   try {
     const first = await stream.next(turn.signal);
-    if (first) return { door: turn.door, stream, first };
+    if (first) return { endpoint: turn.endpoint, stream, first };
     throw new CoterieError("unavailable", "the node sent an empty stream", { repeat: "safe" });
   } catch (error) {
     stream.close();
@@ -79,28 +90,34 @@ export async function openStream<L extends Line>(request: Request, turn: Turn): 
 
 export class Transport {
   readonly timeoutMs: number;
-  readonly first: Door;
+  /** Whether workers and feeds start without waiting for a node. */
+  readonly isLazy: boolean;
+  readonly errors: BackgroundErrors;
+  /** Starts a task that many callers share, so that it does not keep one caller's context. */
+  readonly detach = inCurrentContext(<T>(task: () => T): T => task());
+  readonly first: Endpoint;
   /** What `close()` ends, in this order: handlers may hold locks. */
   readonly workers = new Set<() => Promise<void>>();
   readonly holds = new Set<() => Promise<void>>();
   /** Closes the client's sessions, after the workers and holds have ended. */
   onClose: (() => Promise<void>) | undefined;
-  readonly doors: readonly Door[];
+  readonly endpoints: readonly Endpoint[];
   readonly fallbacks: Fallbacks;
   readonly #sessionTtlMs: number | undefined;
   readonly #closing = new Scope();
   readonly #closed = new Scope();
-  #preferred: Door;
+  #preferred: Endpoint;
   #nextProbe = 0;
 
-  /** `sessionTtlMs` is undefined if sessions are turned off. */
-  constructor(doors: Door[], fallbacks: Fallbacks, timeoutMs: number, sessionTtlMs?: number) {
-    if (!doors[0]) throw new CoterieError("bad_argument", "the list of addresses is empty");
-    this.timeoutMs = timeoutMs;
-    this.doors = doors;
+  constructor(endpoints: Endpoint[], fallbacks: Fallbacks, options: TransportOptions) {
+    if (!endpoints[0]) throw new CoterieError("bad_argument", "the list of addresses is empty");
+    this.timeoutMs = options.timeoutMs;
+    this.isLazy = options.isLazy;
+    this.errors = new BackgroundErrors(options.onError);
+    this.endpoints = endpoints;
     this.fallbacks = fallbacks;
-    this.#sessionTtlMs = sessionTtlMs;
-    this.first = this.#preferred = doors[0];
+    this.#sessionTtlMs = options.sessionTtlMs;
+    this.first = this.#preferred = endpoints[0];
   }
 
   /** No worker begins any more. */
@@ -113,14 +130,15 @@ export class Transport {
     return this.#closed;
   }
 
-  /** Calls that follow begin at the next node. */
-  avoid(door: Door): void {
-    if (this.#preferred === door) this.prefer(this.#after(door));
+  /** Makes later calls, and those that are queued for this node, go to the next one. */
+  avoid(endpoint: Endpoint): void {
+    if (this.#preferred === endpoint) this.prefer(this.#after(endpoint));
+    if (this.endpoints.length > 1) endpoint.dropQueued("an earlier request to it has failed");
   }
 
   /** Makes later calls start at this node. */
-  prefer(door: Door): void {
-    this.#preferred = door;
+  prefer(endpoint: Endpoint): void {
+    this.#preferred = endpoint;
     this.#nextProbe = now() + PROBE_INTERVAL_MS;
   }
 
@@ -134,40 +152,54 @@ export class Transport {
   async persist<T>(course: Course, attempt: (turn: Turn) => Promise<T>): Promise<T> {
     const timeoutMs = course.lasting ? Infinity : this.timeoutOf(course);
     this.#probeFirst();
-    const signal = new Scope(course.signal, course.tidies ? undefined : this.closed);
+    const closed = course.tidies ? undefined : this.closed;
+    const scope = course.signal && closed && new Scope(course.signal, closed);
+    const signal = scope ?? course.signal ?? closed ?? new Scope();
     const { background } = course;
     const isRetryable = course.kind !== "once";
     let deadline = now() + timeoutMs;
     const renew = (): void => { deadline = now() + timeoutMs; };
-    const refusing = new Set<Door>();
-    let door = course.door ?? course.start ?? this.#preferred;
+    let refusing: Set<Endpoint> | undefined;
+    let endpoint = course.endpoint ?? course.start ?? this.#preferred;
+    let { streak } = course;
     let doubt: CoterieError | undefined;
+    let previous: CoterieError | undefined;
     try {
       for (let failures = 0; ; ++failures) {
         signal.throwIfAborted();
-        const leftMs = Math.max(deadline - now(), 1);
-        const { connectMs, nodeMs, answerMs } = this.#limits(course, failures, leftMs);
+        const leftMs = failures === 0 ? timeoutMs : Math.max(deadline - now(), 1);
+        const { connectMs, nodeMs, silenceMs } = this.#limits(course, failures, leftMs);
         try {
-          return await attempt({
-            door, signal, renew, background, isRetryable, leftMs, connectMs, nodeMs, answerMs,
+          const result = await attempt({
+            endpoint, signal, renew, background, isRetryable, leftMs, connectMs, nodeMs, silenceMs,
           });
+          streak?.end();
+          return result;
         } catch (error) {
-          if (!(error instanceof CoterieError) || isCommitted(error)) throw error;
+          if (!(error instanceof CoterieError)) throw error;
+          course.onFailure?.(error);
+          if (isCommitted(error)) throw error;
           if (error.repeat === "same_key" && course.kind !== "free") doubt = error;
           signal.throwIfAborted();
+          if (error instanceof QueueTimeout) throw previous ?? error;
+          previous = error;
           // Another node may have a good certificate, or no runner of that name yet.
           const isOfNode = hasCode(error, "bad_certificate") ||
             (hasCode(error, "exists") && course.kind === "free");
-          if (isOfNode && !course.lasting) refusing.add(door);
+          if (isOfNode && !course.lasting) (refusing ??= new Set()).add(endpoint);
           if (course.singleAttempt || (error.repeat !== "no" && error.code !== "limit")) {
-            this.avoid(door);
-            door.dropIdle();
+            this.avoid(endpoint);
+            endpoint.dropIdle();
           }
           const pauseMs = Math.max(backoffMs(failures), error.retryAfterMs ?? 0);
-          const goesOn = isOfNode ? refusing.size < this.doors.length : mayRepeat(error, course);
+          const goesOn =
+            isOfNode ? (refusing?.size ?? 0) < this.endpoints.length : mayRepeat(error, course);
+          if (course.singleAttempt) streak?.add(error);
           if (!goesOn || course.singleAttempt || now() + pauseMs >= deadline) throw error;
+          // Without a deadline, no caller would ever see the error.
+          if (timeoutMs === Infinity) (streak ??= new FailureStreak(this.errors)).add(error);
           await pause(pauseMs, signal, course);
-          door = course.door ?? this.#after(door);
+          endpoint = course.endpoint ?? this.#after(endpoint);
         }
       }
     } catch (error) {
@@ -175,38 +207,32 @@ export class Transport {
       // Whatever a later attempt was told, an earlier one may have been done.
       if (doubt && !isCommitted(error)) throw doubt;
       if (!hasCode(error, "indeterminate")) throw error;
-      throw new CoterieError("unavailable", error.message, { repeat: "safe", cause: error.cause });
+      const { message, status, cause } = error;
+      throw new CoterieError("unavailable", message, { repeat: "safe", status, cause });
     } finally {
-      signal.leave();
+      scope?.leave();
     }
   }
 
   send(request: Request, options: Omit<Course, "kind" | "lasting">): Promise<Answer> {
     const isKeyed = request.isIdempotent ?? request.headers?.["Idempotency-Key"] !== undefined;
     const kind = request.method === "GET" ? "free" : isKeyed ? "keyed" : "once";
-    const { signal, timeoutMs, door, tidies, background, singleAttempt } = options;
-    const course = { kind, signal, timeoutMs, door, tidies, background, singleAttempt } as const;
-    return this.persist(course, (turn) => this.attempt(request, turn));
+    const { signal, timeoutMs, endpoint, tidies, background, singleAttempt } = options;
+    const course: Course = { kind, signal, timeoutMs, endpoint, tidies, background, singleAttempt };
+    return this.persist(course, (turn) => turn.endpoint.call(request, turn));
   }
 
-  /** Sends a request once, and allows extra time for its body and its `waitMs`. */
-  attempt(request: Request, turn: Turn, headers?: Request["headers"]): Promise<Answer> {
-    const extraMs = Math.floor((request.body?.length ?? 0) / BYTES_PER_MS) + (request.waitMs ?? 0);
-    // The node gives up before the client does, and so can say whether anything was done.
-    const timeoutMs = Math.min(turn.nodeMs + extraMs, turn.leftMs, 10_000);
-    const answerMs = Math.min(turn.answerMs + extraMs, turn.leftMs + MARGIN_MS);
-    const { signal, background, isRetryable, connectMs } = turn;
-    const attempt = { signal, background, isRetryable, connectMs, answerMs, timeoutMs, headers };
-    return turn.door.call(request, attempt);
+  async json<T>(request: JsonRequest, options: Omit<Course, "kind" | "lasting">): Promise<T> {
+    return (await this.send(request, options)).json as T;
   }
 
-  async json<T>(request: Request, options: Omit<Course, "kind" | "lasting">): Promise<T> {
-    return fromJson((await this.send(request, options)).body) as T;
-  }
-
-  read<T>(request: Omit<Request, "method">, options: ReadLimits): Promise<T> {
+  read<T>(request: Read, options: ReadLimits): Promise<T> {
     const query = { ...request.query, stale: options.stale, maxAgeMs: options.maxAgeMs };
     return this.json({ ...request, method: "GET", query }, options);
+  }
+
+  status(options: Omit<Course, "kind" | "lasting">): Promise<Status> {
+    return this.json({ method: "GET", path: "status", returns: ["node"] }, options);
   }
 
   /** The items of all pages of a list. */
@@ -214,7 +240,7 @@ export class Transport {
     interface Page { items: T[]; next: string | number | null }
     for (let after: Page["next"] | undefined; after !== null; ) {
       const query: Request["query"] = { ...request.query, after };
-      const page: Page = await this.read({ ...request, query }, options);
+      const page: Page = await this.read({ ...request, query, returns: ["items"] }, options);
       yield* page.items;
       after = page.next;
     }
@@ -232,7 +258,7 @@ export class Transport {
     await Promise.allSettled([...this.holds].map((end) => end()));
     await this.onClose?.();
     this.fallbacks.close();
-    for (const door of this.doors) door.close();
+    for (const endpoint of this.endpoints) endpoint.close();
   }
 
   #limits(course: Course, failures: number, leftMs: number): Limits {
@@ -242,10 +268,10 @@ export class Transport {
       : Math.min(FIRST_PATIENCE_MS, ttlMs / 4) * 2 ** Math.floor(failures / 3));
     const connectMs = Math.min(patienceMs, leftMs);
     if (ttlMs !== undefined && course.kind !== "once") {
-      return { connectMs, nodeMs: 0.9 * patienceMs, answerMs: patienceMs };
+      return { connectMs, nodeMs: 0.9 * patienceMs, silenceMs: patienceMs };
     }
     const nodeMs = course.kind === "once" ? leftMs : connectMs;
-    return { connectMs, nodeMs, answerMs: nodeMs + MARGIN_MS };
+    return { connectMs, nodeMs, silenceMs: nodeMs + MARGIN_MS };
   }
 
   /** Returns to the first node once it is healthy, so that clients do not pile up on one node. */
@@ -253,14 +279,14 @@ export class Transport {
     if (this.#sessionTtlMs === undefined) return;
     if (this.#preferred === this.first || now() < this.#nextProbe) return;
     this.#nextProbe = now() + PROBE_INTERVAL_MS;
-    const course = { door: this.first, background: true, singleAttempt: true };
-    this.json<Status>({ method: "GET", path: "status" }, course).then(({ state, quorum }) => {
+    const course = { endpoint: this.first, background: true, singleAttempt: true };
+    this.status(course).then(({ state, quorum }) => {
       if (state === "active" && quorum) this.prefer(this.first);
     }, ignore);
   }
 
-  #after(door: Door): Door {
-    return this.doors[this.doors.indexOf(door) + 1] ?? this.first;
+  #after(endpoint: Endpoint): Endpoint {
+    return this.endpoints[this.endpoints.indexOf(endpoint) + 1] ?? this.first;
   }
 }
 

@@ -1,0 +1,217 @@
+// Makes single attempts at one address, and chooses the lane or connection for each. It knows
+// nothing of other nodes.
+import { Readable } from "node:stream";
+
+import { ignore } from "../common/errors.js";
+import { now, Scope } from "../common/waiting.js";
+import type { Request } from "../common/wire.js";
+import { BatchSupport } from "../compat/batches.js";
+import { Fallbacks } from "../compat/fallbacks.js";
+import { NewParameters } from "../compat/requests.js";
+import { Address, unreachable, type Credentials } from "./address.js";
+import { encodeBatch, FrameParser, REQUESTS_TYPE, RESPONSES_TYPE } from "./batch-codec.js";
+import { Call, type Attempt } from "./call.js";
+import { Pool, type Connection, type Head, type Message } from "./connection.js";
+import { buffering, Flight, type Reader } from "./flight.js";
+import { Lane } from "./lane.js";
+import { outcomeOf, refusalOf, type Answer } from "./reply.js";
+import { Stream, type Line } from "./stream.js";
+
+/** Reads and writes together use at most 16 connections. */
+const READ_SLOTS = { batched: 2, single: 6 };
+const WRITE_SLOTS = { batched: 4, single: 10 };
+const URGENT_SLOTS = { batched: 2, single: 4 };
+const PROBE_MS = 5_000;
+
+export class Endpoint {
+  readonly #address: Address;
+  readonly #pool: Pool;
+  /** The headers that every request carries, as alternating names and values. */
+  readonly #headers = ["Accept-Encoding", "identity"];
+  readonly #parameters: NewParameters;
+  readonly #batches: BatchSupport;
+  readonly #lanes: Record<"reads" | "writes" | "urgent", Lane>;
+
+  constructor(address: string, { token, ca }: Credentials = {}, fallbacks = new Fallbacks()) {
+    this.#address = new Address(address, ca);
+    this.#pool = new Pool(this.#address);
+    if (this.isTcp && token) this.#headers.push("Authorization", `Bearer ${token}`);
+    this.#parameters = new NewParameters(fallbacks);
+    this.#batches = new BatchSupport(fallbacks, () => this.#probe(), () => {
+      for (const lane of Object.values(this.#lanes)) lane.schedule();
+    });
+    const send = this.#send.bind(this);
+    this.#lanes = {
+      reads: new Lane(READ_SLOTS, this.#batches, send),
+      writes: new Lane(WRITE_SLOTS, this.#batches, send),
+      urgent: new Lane(URGENT_SLOTS, this.#batches, send),
+    };
+  }
+
+  get isTcp(): boolean {
+    return this.#address.isTcp;
+  }
+
+  /** Sends a request once. `headers` are added to those of the request. */
+  call(request: Request, attempt: Attempt, headers?: Request["headers"]): Promise<Answer> {
+    if (!request.newQuery) return this.#call(request, attempt, headers);
+    return this.#parameters.negotiate(request, (adapted) => this.#call(adapted, attempt, headers));
+  }
+
+  /** Opens a stream. The attempt's signal and limits apply until the response begins. */
+  open<L extends Line>(request: Request, attempt: Attempt): Promise<Stream<L>> {
+    return this.#parameters.negotiateAfresh(request, (adapted) => this.#open(adapted, attempt));
+  }
+
+  /** Closes the pooled connections, so that a load balancer can choose another node. */
+  dropIdle(): void {
+    this.#pool.closeIdle();
+  }
+
+  /** Fails the calls that have not left, so that they can be retried elsewhere. */
+  dropQueued(reason: string): void {
+    for (const lane of Object.values(this.#lanes)) {
+      lane.clear(() => unreachable(this.#address.name, new Error(reason)));
+    }
+  }
+
+  close(): void {
+    this.dropQueued("the client is closed");
+    this.#pool.close();
+  }
+
+  #call(request: Request, attempt: Attempt, headers?: Request["headers"]): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      const call = new Call(this.#address.name, request, attempt, headers, resolve, reject);
+      const { reads, writes, urgent } = this.#lanes;
+      if (call.isSettled) return;
+      if (request.hasOwnConnection || request.waitMs !== undefined) this.#sendAlone(call, ignore);
+      else (request.isUrgent ? urgent : request.method === "GET" ? reads : writes).add(call);
+    });
+  }
+
+  #send(calls: Call[], onDone: () => void): void {
+    if (calls.length === 1 && calls[0]) this.#sendAlone(calls[0], onDone);
+    else this.#sendBatch(calls, onDone);
+  }
+
+  #sendAlone(call: Call, onDone: () => void): void {
+    const readerFor = (head: Head): Reader =>
+      buffering(head, (reply) => { call.settle(outcomeOf(reply, call.request)); });
+    new Flight(this.#pool.take(), [call], readerFor, onDone).start(this.#messageOf(call));
+  }
+
+  #sendBatch(calls: Call[], onDone: () => void): void {
+    const flight = new Flight(this.#pool.take(), calls, (head) => {
+      if (isBatchResponse(head)) return frameReader(calls);
+      return buffering(head, (reply) => {
+        this.#batches.doubt();
+        // No item has started, so the calls that an older node has refused return to their lane.
+        if (this.#batches.isRefusal(refusalOf(reply))) for (const one of calls) one.isSent = false;
+        else for (const one of calls) one.settle(refusalOf(reply));
+      });
+    }, (hasFailed) => {
+      if (hasFailed) this.#batches.doubt();
+      onDone();
+    });
+    flight.start({
+      method: "POST",
+      path: `${this.#address.prefix}/v1/batch`,
+      headers: [...this.#headers, "Content-Type", REQUESTS_TYPE],
+      body: encodeBatch(calls, now()),
+    });
+  }
+
+  /** Sends an empty batch. */
+  #probe(): Promise<undefined> {
+    const headers = { "Content-Type": REQUESTS_TYPE };
+    const limits = { leftMs: PROBE_MS, connectMs: PROBE_MS, silenceMs: PROBE_MS };
+    const attempt = { ...limits, signal: new Scope(), background: true };
+    return this.#exchange({ method: "POST", path: "batch", headers }, attempt, (call, head) =>
+      buffering(head, (reply) => {
+        call.settle(isBatchResponse(head) ? undefined : refusalOf(reply));
+      }));
+  }
+
+  #open<L extends Line>(request: Request, attempt: Attempt): Promise<Stream<L>> {
+    const sentAt = now();
+    return this.#exchange(request, { ...attempt, nodeMs: undefined }, (call, head, connection) => {
+      if (head.status >= 300) {
+        return buffering(head, (reply) => { call.settle(refusalOf(reply, request)); });
+      }
+      connection.watchSilence(0);
+      if (!attempt.background) connection.ref();
+      const [body, reader] = streamOf(connection);
+      call.settle(new Stream<L>(body, sentAt, this.#address.name));
+      return reader;
+    });
+  }
+
+  /** Sends a request on a connection of its own. The reader must settle the call. */
+  #exchange<T>(
+    request: Request,
+    attempt: Attempt,
+    readerFor: (call: Call<T>, head: Head, connection: Connection) => Reader,
+  ): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const call = new Call<T>(this.#address.name, request, attempt, undefined, resolve, reject);
+      if (call.isSettled) return;
+      const connection = this.#pool.take();
+      new Flight(connection, [call], (head) => readerFor(call, head, connection), ignore)
+        .start(this.#messageOf(call));
+    });
+  }
+
+  #messageOf(call: Call<never>): Message {
+    return {
+      method: call.request.method,
+      path: this.#address.prefix + call.targetAt(now()),
+      headers: [...this.#headers, ...call.headers],
+      body: call.body,
+    };
+  }
+}
+
+function isBatchResponse({ status, headers }: Head): boolean {
+  return status === 200 && headers.get("content-type")?.split(";")[0] === RESPONSES_TYPE;
+}
+
+/** Returns a reader that settles each call of a batch as soon as its frame has arrived. */
+function frameReader(calls: Call[]): Reader {
+  const parser = new FrameParser((index, reply) => {
+    const call = calls[index];
+    if (!call) throw new Error("the response to a batch has a frame for no call");
+    call.settle(outcomeOf(reply, call.request));
+  });
+  return {
+    onData(chunk) {
+      parser.push(chunk);
+      return true;
+    },
+  };
+}
+
+/** Returns a response's body as a stream, which controls the connection until the body ends. */
+function streamOf(connection: Connection): [Readable, Reader] {
+  let isOver = false;
+  const body = new Readable({
+    read() {
+      if (!isOver) connection.resume();
+    },
+    destroy(error, done) {
+      if (!isOver) connection.close();
+      done(error);
+    },
+  });
+  return [body.on("error", ignore), {
+    onData: (chunk) => body.push(chunk),
+    onEnd() {
+      isOver = true;
+      body.push(null);
+    },
+    onError(error) {
+      isOver = true;
+      body.destroy(error);
+    },
+  }];
+}

@@ -1,0 +1,114 @@
+// One HTTP request, with the calls that it carries. It fails those that get no response.
+import { Silence } from "../common/waiting.js";
+import { MOST_BYTES } from "../common/wire.js";
+import { BYTES_PER_MS, type Call } from "./call.js";
+import type { Connection, Exchange, Head, Message } from "./connection.js";
+import { ForeignResponse, replyOf, tooLarge, type Reply } from "./reply.js";
+
+/** Consumes the body of a response, and settles the calls. */
+export type Reader = Pick<Exchange, "onData"> & Partial<Pick<Exchange, "onEnd" | "onError">>;
+
+/** Returns a reader that collects the whole response. */
+export function buffering(head: Head, onReply: (reply: Reply) => void): Reader {
+  const parts: Buffer[] = [];
+  let size = 0;
+  return {
+    onData(chunk) {
+      size += chunk.length;
+      if (size > MOST_BYTES) throw tooLarge();
+      parts.push(chunk);
+      return true;
+    },
+    onEnd() {
+      onReply(replyOf(head, Buffer.concat(parts, size)));
+    },
+  };
+}
+
+export class Flight implements Exchange {
+  readonly #connection: Connection;
+  readonly #calls: Call<never>[];
+  readonly #readerFor: (head: Head) => Reader;
+  readonly #onDone: (hasFailed: boolean) => void;
+  #reader: Reader | undefined;
+  /** The time for a body that the kernel or a proxy has accepted, but not yet delivered. */
+  #allowanceMs = 0;
+  #silenceMs = 0;
+
+  /** When `onDone` is called, the only calls that are not settled are those that were not sent. */
+  constructor(
+    connection: Connection,
+    calls: Call<never>[],
+    readerFor: (head: Head) => Reader,
+    onDone: (hasFailed: boolean) => void,
+  ) {
+    this.#connection = connection;
+    this.#calls = calls;
+    this.#readerFor = readerFor;
+    this.#onDone = onDone;
+  }
+
+  start(message: Message): void {
+    for (const call of this.#calls) call.place = this;
+    this.#watchSilence();
+    this.#connection.send(message, this, this.#calls.every((call) => call.attempt.isRetryable));
+  }
+
+  /** Called when a call has left. The request is cancelled with the last one. */
+  remove(): void {
+    if (this.#calls.every((call) => call.isSettled)) this.#connection.close();
+  }
+
+  /** A call that has left while the socket was connecting has been reported as not sent. */
+  onSend(): boolean {
+    if (this.#calls.some((call) => call.isSettled)) return false;
+    for (const call of this.#calls) {
+      call.isSent = true;
+      this.#allowanceMs += call.bodyBytes / BYTES_PER_MS;
+    }
+    this.#watchSilence();
+    return true;
+  }
+
+  onHead(head: Head): void {
+    const encoding = head.headers.get("content-encoding")?.toLowerCase();
+    if (encoding && encoding !== "identity") {
+      throw new ForeignResponse(head.status, ` with the content coding '${encoding}'`);
+    }
+    this.#reader = this.#readerFor(head);
+  }
+
+  onData(chunk: Buffer): boolean {
+    return this.#reader?.onData(chunk) ?? true;
+  }
+
+  onEnd(): void {
+    this.#reader?.onEnd?.();
+    for (const call of this.#calls) {
+      if (call.isSent && !call.isSettled) call.settle(new Error("the batch omitted this call"));
+    }
+    this.#onDone(false);
+  }
+
+  onError(error: Error): void {
+    this.#reader?.onError?.(error);
+    for (const call of this.#calls) call.settle(error);
+    this.#onDone(true);
+  }
+
+  /** Fails the least patient calls. The request continues for the others. */
+  onSilence(): void {
+    const silence = new Silence(this.#silenceMs + this.#allowanceMs);
+    for (const call of this.#calls) if (call.silenceMs <= this.#silenceMs) call.settle(silence);
+    if (this.#calls.every((call) => call.isSettled)) this.#connection.close();
+    else this.#watchSilence();
+  }
+
+  #watchSilence(): void {
+    this.#silenceMs = Infinity;
+    for (const call of this.#calls) {
+      if (!call.isSettled) this.#silenceMs = Math.min(this.#silenceMs, call.silenceMs);
+    }
+    this.#connection.watchSilence(this.#silenceMs + this.#allowanceMs);
+  }
+}
