@@ -5,6 +5,10 @@ The clients use a follower of three nodes over TCP. Redis runs with `appendfsync
 redis-replicated, with two replicas that must acknowledge each write. BullMQ, RQ and Celery cannot wait for replicas, so
 they use the single Redis. Each round starts new servers and rotates the order of the systems.
 
+--like-for-like measures Node.js with 1 and 64 calls in flight. It compares one node (coterie-single) with one Redis, and
+three nodes with the replicated Redis and with a follower of three etcd servers. For bullmq-replicated, the driver waits
+for the replicas after each add. The case `hit` reads from the near cache of the Keyv store; compare it with a Redis get.
+
 COTERIE names the CLI, and JEDIS_CLASSPATH lists the jars of Jedis and its dependencies. The Python driver runs in this
 interpreter. The servers store their data under TMPDIR, which must be on a disk for the flushes to count.
 """
@@ -30,6 +34,7 @@ import servers  # noqa: E402
 
 DRIVER_TIMEOUT = 600
 CALLS, QUEUES = ["get", "put", "lock"], ["add", "work"]
+CASES = [*CALLS, *QUEUES, "hit"]
 
 
 class System(NamedTuple):
@@ -50,7 +55,12 @@ SYSTEMS = {
     "bullmq": System("bullmq", "redis", {"node": QUEUES}),
     "rq": System("rq", "redis", {"python": QUEUES}, scale=0.25),
     "celery": System("celery", "redis", {"python": QUEUES}, scale=0.5),
+    "coterie-single": System("coterie", "coterie-single", {"node": ["get", "put", "add", "hit"]}),
+    "bullmq-replicated": System("bullmq", "redis-replicated", {"node": ["add"]}, replicas=2, scale=0.5),
+    "etcd": System("etcd", "etcd", {"node": ["get", "put"]}, scale=0.15),
 }
+DEFAULT_SYSTEMS = ["coterie", "redis", "redis-replicated", "bullmq", "rq", "celery"]
+LIKE_FOR_LIKE_SYSTEMS = ["coterie-single", "redis", "bullmq", "coterie", "redis-replicated", "bullmq-replicated", "etcd"]
 
 # The number of operations for each language, case and concurrency.
 COUNTS = {
@@ -58,6 +68,7 @@ COUNTS = {
     "node": {("get", 1): 5000, ("put", 1): 1000, ("lock", 1): 500, ("add", 64): 10_000, ("work", 64): 10_000},
     "java": {("get", 1): 15_000, ("put", 1): 3000, ("lock", 1): 1500, ("add", 64): 20_000, ("work", 64): 20_000},
 }
+LIKE_FOR_LIKE_COUNTS = {("get", 1): 4000, ("get", 64): 60_000, ("put", 1): 800, ("put", 64): 24_000, ("add", 1): 800, ("add", 64): 10_000, ("hit", 1): 300_000}
 
 
 class Row(NamedTuple):
@@ -110,7 +121,8 @@ def measure(row: Row, driver: builds.Driver, server: servers.Server) -> Sample:
 def comparisons(args: argparse.Namespace) -> Iterator[list[Row]]:
     """Yields the rows of each selected workload, one for each system."""
     for language in args.languages:
-        counts = {(case, args.concurrency or concurrency): count for (case, concurrency), count in COUNTS[language].items() if case in args.cases}
+        workloads = LIKE_FOR_LIKE_COUNTS if args.like_for_like else COUNTS[language]
+        counts = {(case, args.concurrency or concurrency): count for (case, concurrency), count in workloads.items() if case in args.cases}
         for (case, concurrency), count in counts.items():
             yield [Row(language, case, concurrency, name, max(concurrency, int(count * args.scale * SYSTEMS[name].scale)))
                    for name in args.systems if case in SYSTEMS[name].cases.get(language, [])]
@@ -134,14 +146,19 @@ def build(args: argparse.Namespace, folder: pathlib.Path) -> dict[Row, builds.Dr
     return drivers
 
 
+def start_server(args: argparse.Namespace, system: System, folder: pathlib.Path) -> contextlib.AbstractContextManager[servers.Server]:
+    if system.library == "coterie":
+        return servers.coterie(folder, args.node_option, "a" if system.server == "coterie-single" else "abc")
+    return servers.etcd(folder) if system.library == "etcd" else servers.redis(folder, args.redis_server, system.replicas)
+
+
 def run_round(args: argparse.Namespace, number: int, drivers: dict[Row, builds.Driver]) -> Iterator[tuple[Row, Sample]]:
     with contextlib.ExitStack() as stack:
         running = {}
         for system in (SYSTEMS[row.system] for row in drivers):
             if system.server not in running:
                 folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="coterie-bench-")))
-                running[system.server] = stack.enter_context(
-                    servers.coterie(folder, args.node_option) if system.server == "coterie" else servers.redis(folder, args.redis_server, system.replicas))
+                running[system.server] = stack.enter_context(start_server(args, system, folder))
         for rows in comparisons(args):
             rows = [row for row in rows if row in drivers]
             for position in range(len(rows)):
@@ -157,15 +174,16 @@ def table_line(row: Row, samples: list[Sample], rounds: int) -> str:
     if len(samples) == rounds:
         rates, latencies, client, server = zip(*samples)
         cells = [f"{statistics.median(rates):,.0f}", f"{min(rates):,.0f} to {max(rates):,.0f}",
-                 "" if None in latencies else f"{statistics.median(latencies):.2f}", f"{statistics.median(client):,.0f}", f"{statistics.median(server):,.0f}"]
+                 "" if None in latencies else f"{statistics.median(latencies):.2f}", f"{statistics.median(client):,.1f}", f"{statistics.median(server):,.1f}"]
     return "| " + " | ".join([row.language, row.case, str(row.concurrency), row.system, *cells]) + " |"
 
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--languages", nargs="+", choices=builds.LANGUAGES, default=list(builds.LANGUAGES))
-    parser.add_argument("--cases", nargs="+", choices=CALLS + QUEUES, default=CALLS + QUEUES)
-    parser.add_argument("--systems", nargs="+", choices=(systems := [name for name in SYSTEMS if name != "baseline"]), default=systems)
+    parser.add_argument("--cases", nargs="+", choices=CASES, default=CASES)
+    parser.add_argument("--systems", nargs="+", choices=[name for name in SYSTEMS if name != "baseline"])
+    parser.add_argument("--like-for-like", action="store_true", help="compare equal numbers of servers from Node.js, which also needs etcd on the PATH")
     parser.add_argument("--baseline", type=pathlib.Path, metavar="DIR", help="also measure the clients in DIR/src/clients, against the same nodes")
     parser.add_argument("--rounds", type=int, default=3, help="report the medians of this many rounds (default: 3)")
     parser.add_argument("--scale", type=float, default=1, help="multiply the operation counts and the JIT warm-up by this factor")
@@ -175,6 +193,9 @@ def parse_arguments() -> argparse.Namespace:
     args = parser.parse_args()
     if any(number is not None and number <= 0 for number in (args.rounds, args.scale, args.concurrency)):
         parser.error("--rounds, --scale and --concurrency must be positive")
+    args.systems = args.systems or list(LIKE_FOR_LIKE_SYSTEMS if args.like_for_like else DEFAULT_SYSTEMS)
+    if args.like_for_like:
+        args.languages = ["node"]
     if args.baseline:
         args.systems.insert(0, "baseline")
     return args
@@ -185,7 +206,7 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     for name in [name for name in os.environ if name.startswith("COTERIE_")]:
         del os.environ[name]
-    programs = {os.environ["COTERIE"] if SYSTEMS[name].server == "coterie" else args.redis_server for name in args.systems}
+    programs = {{"coterie": os.environ["COTERIE"], "etcd": "etcd"}.get(SYSTEMS[name].library, args.redis_server) for name in args.systems}
     versions = sorted(builds.output(program, "--version").splitlines()[0].split(" sha=")[0] for program in programs)
     load = os.getloadavg()[0]
     with tempfile.TemporaryDirectory(prefix="coterie-bench-") as folder:

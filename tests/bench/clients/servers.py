@@ -3,12 +3,14 @@
 import contextlib
 import ctypes
 import dataclasses
+import json
 import os
 import pathlib
 import socket
 import subprocess
 import sys
 import time
+import urllib.request
 from collections.abc import Callable, Iterator
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
@@ -42,12 +44,14 @@ def wait_for_startup(folder: pathlib.Path, ready: Callable[[], bool]) -> None:
 
 
 @contextlib.contextmanager
-def coterie(folder: pathlib.Path, options: list[str]) -> Iterator[Server]:
-    """Runs three voters. The address is always that of a current follower."""
-    nodes, ports = cluster(folder), dict(zip("abc", free_ports(3)))
+def coterie(folder: pathlib.Path, options: list[str], names: str) -> Iterator[Server]:
+    """Runs one voter for each name. The address is always that of a current follower, if there is one."""
+    nodes, ports = cluster(folder, names), dict(zip(names, free_ports(len(names))))
+    if len(names) == 1:
+        options = ["--bootstrap", "single", *options]
 
     def follower() -> str:
-        leader = eventually(nodes.leader)
+        leader = eventually(nodes.leader) if len(names) > 1 else None
         return next(f"http://127.0.0.1:{port}" for name, port in ports.items() if name != leader)
 
     def ready(name: str) -> bool:
@@ -93,3 +97,30 @@ def redis(folder: pathlib.Path, program: str, replicas: int) -> Iterator[Server]
             pids.append(process.pid)
         wait_for_startup(folder, ready)
         yield Server(pids, lambda: f"redis://127.0.0.1:{ports[0]}")
+
+
+@contextlib.contextmanager
+def etcd(folder: pathlib.Path) -> Iterator[Server]:
+    """Runs three members. The address is always that of a current follower."""
+    urls = [f"http://127.0.0.1:{port}" for port in free_ports(6)]
+    clients, peers = urls[:3], urls[3:]
+
+    def follows(url: str) -> bool:
+        try:
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"{url}/v3/maintenance/status", b"{}", 10) as response:
+                status = json.load(response)
+        except OSError:
+            return False
+        return status.get("leader") not in (None, status["header"]["member_id"])
+
+    with contextlib.ExitStack() as stack:
+        pids = []
+        for number, (client, peer) in enumerate(zip(clients, peers)):
+            command = ["etcd", "--name", str(number), "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--listen-client-urls", client,
+                       "--advertise-client-urls", client, "--initial-cluster", ",".join(f"{n}={url}" for n, url in enumerate(peers))]
+            with open(folder / f"{number}.log", "w") as log:
+                process = stack.enter_context(subprocess.Popen(command, cwd=folder, stdout=log, stderr=log))
+            stack.callback(process.kill)
+            pids.append(process.pid)
+        wait_for_startup(folder, lambda: sum(map(follows, clients)) == 2)
+        yield Server(pids, lambda: next(filter(follows, clients)))

@@ -1,10 +1,10 @@
-// Measures one case with the TypeScript client, ioredis or BullMQ.
+// Measures one case with the TypeScript client, ioredis, BullMQ or etcd3.
 //
 // usage: node driver.mjs SYSTEM ADDRESS CASE COUNT CONCURRENCY REPLICAS
 //
 // Build the client and run `npm ci` here first. The driver warms up with WARM_UP operations
-// (default: 5,000), prints `ready`, reads a line, runs the case, and prints one line of JSON.
-// Workers store no results. BullMQ cannot wait for replicas.
+// (default: 5,000) or a third of COUNT, prints `ready`, reads a line, runs the case, and prints one
+// line of JSON. Workers store no results, and those of BullMQ cannot wait for replicas.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -12,8 +12,9 @@ import { performance } from "node:perf_hooks";
 
 const [system, address, benchmark, ...numbers] = process.argv.slice(2);
 const [count, concurrency, replicas] = numbers.map(Number);
-const WARM_UP = Number(process.env.WARM_UP ?? 5_000);
+const WARM_UP = Math.max(Number(process.env.WARM_UP ?? 5_000), Math.floor(count / 3));
 const NAME = `bench.${randomUUID().replaceAll("-", "")}`;
+const CLIENT = "../../../../src/clients/typescript/dist";
 const VALUE = "v".repeat(100);
 const UNLOCK =
   "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end";
@@ -86,13 +87,19 @@ async function measureWork({ addAll, startWorker, countUnfinished }) {
 }
 
 async function openCoterie() {
-  const { connect } = await import("../../../../src/clients/typescript/dist/index.js");
+  const { connect } = await import(`${CLIENT}/index.js`);
   const cluster = await connect({ addresses: address });
   const [values, queue] = [cluster.values, cluster.queue(NAME)];
   const revision = await values.put(NAME, VALUE);
   const cases = {
     get: () => measureCalls(async () => assert.equal((await values.get(NAME)).text, VALUE)),
     put: () => measureCalls(async (key) => assert((await values.put(key, VALUE)) > revision)),
+    async hit() {
+      const { KeyvCoterie } = await import(`${CLIENT}/keyv.js`);
+      const store = new KeyvCoterie({ cluster, nearCache: { maxAgeMs: 3_600_000 } });
+      await store.set(NAME, VALUE);
+      return measureCalls(async () => assert.equal(await store.get(NAME), VALUE));
+    },
     lock: () => measureCalls(async (key) => (await cluster.lock(key)).release()),
     add: () => measureAdds(() => queue.add(VALUE)),
     work: () => measureWork({
@@ -102,7 +109,17 @@ async function openCoterie() {
       countUnfinished: async () => WARM_UP + count - (await queue.info()).totals.done,
     }),
   };
-  return { cases, close: () => cluster.close() };
+  return { cases, read: () => values.get(NAME), close: () => cluster.close() };
+}
+
+/** Returns a function that waits until the replicas have the writes that were sent before. */
+function replicationOf(redis) {
+  // WAIT blocks its connection, so the writes of one tick share a pipelined WAIT.
+  let wait;
+  return () => (wait ??= new Promise(process.nextTick).then(async () => {
+    wait = undefined;
+    assert.equal(await redis.wait(replicas, 0), replicas);
+  }));
 }
 
 async function openRedis() {
@@ -110,12 +127,7 @@ async function openRedis() {
   const redis = new Redis(address, { enableAutoPipelining: concurrency > 1 });
   redis.defineCommand("unlock", { numberOfKeys: 1, lua: UNLOCK });
   await redis.set(NAME, VALUE);
-  // WAIT blocks its connection, so the writes of one tick share a pipelined WAIT.
-  let wait;
-  const replicated = () => (wait ??= new Promise(process.nextTick).then(async () => {
-    wait = undefined;
-    assert.equal(await redis.wait(replicas, 0), replicas);
-  }));
+  const replicated = replicationOf(redis);
   const write = async (command, expected) => {
     if (replicas > 0) await replicated();
     assert.equal(await command, expected);
@@ -129,15 +141,20 @@ async function openRedis() {
       await write(redis.unlock(key, token), 1);
     }),
   };
-  return { cases, close: () => redis.quit() };
+  return { cases, read: () => redis.get(NAME), close: () => redis.quit() };
 }
 
 async function openBullMq() {
   const [{ Redis }, { Queue, Worker }] = [await import("ioredis"), await import("bullmq")];
   const connection = new Redis(address, { maxRetriesPerRequest: null });
   const queue = new Queue(NAME, { connection, defaultJobOptions: { removeOnComplete: true } });
+  const replicated = replicationOf(connection);
   const cases = {
-    add: () => measureAdds(async () => (await queue.add("job", VALUE)).id),
+    add: () => measureAdds(async () => {
+      const { id } = await queue.add("job", VALUE);
+      if (replicas > 0) await replicated();
+      return id;
+    }),
     work: () => measureWork({
       addAll: (messages) => queue.addBulk(messages.map((data) => ({ name: "job", data }))),
       startWorker: (handle) =>
@@ -145,13 +162,28 @@ async function openBullMq() {
       countUnfinished: () => queue.getJobCountByTypes("waiting", "active", "failed"),
     }),
   };
-  return { cases, close: () => queue.close().then(() => connection.quit()) };
+  const close = () => queue.close().then(() => connection.quit());
+  return { cases, read: () => connection.get(NAME), close };
 }
 
-const open = { coterie: openCoterie, redis: openRedis, bullmq: openBullMq }[system];
+async function openEtcd() {
+  const { Etcd3 } = await import("etcd3");
+  const etcd = new Etcd3({ hosts: address });
+  await etcd.put(NAME).value(VALUE);
+  const cases = {
+    get: () => measureCalls(async () => assert.equal(await etcd.get(NAME).string(), VALUE)),
+    put: () => measureCalls((key) => etcd.put(key).value(VALUE).exec()),
+  };
+  return { cases, read: () => etcd.get(NAME).string(), close: () => etcd.close() };
+}
+
+const open =
+  { coterie: openCoterie, redis: openRedis, bullmq: openBullMq, etcd: openEtcd }[system];
 assert(open && count > 0 && concurrency > 0 && replicas >= 0 && WARM_UP > 1,
-  "usage: driver.mjs coterie|redis|bullmq ADDRESS CASE COUNT CONCURRENCY REPLICAS");
-const { cases, close } = await open();
+  "usage: driver.mjs coterie|redis|bullmq|etcd ADDRESS CASE COUNT CONCURRENCY REPLICAS");
+const { cases, read, close } = await open();
 assert(cases[benchmark], `${system} has only these cases: ${Object.keys(cases).join(", ")}`);
+// Concurrent calls share requests, so they do not warm up the path of a lone call.
+for (let i = 0; concurrency === 1 && i < WARM_UP / 2; ++i) await read();
 console.log(JSON.stringify(await cases[benchmark]()));
 await close();
