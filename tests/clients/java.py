@@ -22,7 +22,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parent / "integration"))
 
-from nodes import check, cluster, eventually, finish  # noqa: E402
+from nodes import COTERIE, check, cluster, eventually, finish  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 SOURCE = HERE.parent.parent / "src/clients/java"
@@ -80,7 +80,9 @@ def build(folder: pathlib.Path) -> pathlib.Path:
     check_layers(jar)
     whole, *parts = re.findall(r"```java\n(.*?)```", (SOURCE / "README.md").read_text(), re.S)
     (folder / "Hello.java").write_text(whole)
-    (folder / "Examples.java").write_text(FRAME.format("".join(f"try (var cluster = Coterie.connect()) {{\n{p}}}\n" for p in parts)))
+    # The example of a production node is only compiled.
+    blocks = (f"if (arguments.length > 0) {{\n{p}}}\n" if "Coterie.node()" in p else f"try (var cluster = Coterie.connect()) {{\n{p}}}\n" for p in parts)
+    (folder / "Examples.java").write_text(FRAME.format("".join(blocks)))
     sources = [*folder.glob("*.java"), *(HERE / "java").glob("*.java")]
     if not check("examples and tests compile against it",
                  *run(*JAVAC, "-Xlint:all,-try,-path", "-Werror", "-cp", f"{jar}:{FELIX}", "-d", folder / "classes", *sources)):
@@ -151,6 +153,7 @@ def main() -> None:
         os.environ.pop(name, None)
     with tempfile.TemporaryDirectory(prefix="coterie-java-") as name, concurrent.futures.ThreadPoolExecutor() as beside:
         folder = pathlib.Path(name)
+        os.environ.update(COTERIE_BIN=os.path.abspath(COTERIE), XDG_STATE_HOME=str(folder / "state"))
         nodes = tested(folder)
         try:
             lint = None if groups else beside.submit(run, "checkstyle", "-c", SOURCE / "checkstyle.xml", SOURCE / "src", HERE / "java",
@@ -165,7 +168,8 @@ def main() -> None:
                 for example, says in (("Hello", "hello with fencing token"), ("Examples", "leads 3 members")):
                     good, out = run("java", *QUICK, "-cp", f"{jar}:{folder / 'classes'}", example,
                                     COTERIE_API=",".join(str(folder / node) for node in "abc"))
-                    check(f"the README's {example} runs", good and says in out and "WARNING" not in out, out)
+                    warnings = [line for line in out.splitlines() if "WARNING" in line and "this is a development node" not in line]
+                    check(f"the README's {example} runs", good and says in out and not warnings, out)
             run_tests(nodes, jar, groups)
         finally:
             nodes.end()

@@ -27,6 +27,7 @@ public final class Main {
     groups.put("management", Management::run);
     groups.put("instances", Instances::run);
     groups.put("exits", Exits::run);
+    groups.put("managed", Managed::run);
     groups.put("doors", Doors::run);
     groups.put("batches", Batches::run);
     groups.put("failures", Failures::run);

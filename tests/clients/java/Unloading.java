@@ -26,10 +26,11 @@ final class Unloading {
 
   static void run() {
     test("a plugin unloaded 100 times leaves no thread or socket, and piles nothing up", () -> {
-      var loaders = new ArrayList<>(List.of(loadAndUnload()));
+      // The first one has a managed node, so it also makes the JVM start its process reaper.
+      var loaders = new ArrayList<>(List.of(loadAndUnload(null)));
       long descriptors = Kit.descriptors();
       while (loaders.size() < 100) {
-        loaders.add(loadAndUnload());
+        loaders.add(loadAndUnload(NODE));
         same(Kit.threads(), List.of());
       }
       holds(Kit.descriptors() <= descriptors);
@@ -65,12 +66,16 @@ final class Unloading {
   }
 
   @SuppressWarnings("unchecked")
-  private static WeakReference<ClassLoader> loadAndUnload() throws Exception {
+  private static WeakReference<ClassLoader> loadAndUnload(String address) throws Exception {
     var places = new URL[] {JAR.toUri().toURL(), FOLDER.resolve("classes").toUri().toURL()};
+    var host = Thread.currentThread().getContextClassLoader();
     try (var loader = new URLClassLoader(places, ClassLoader.getPlatformClassLoader())) {
+      Thread.currentThread().setContextClassLoader(loader);
       ((Consumer<String>) loader.loadClass("coterie.Plugin").getConstructor().newInstance())
-          .accept(NODE);
+          .accept(address);
       return new WeakReference<>(loader);
+    } finally {
+      Thread.currentThread().setContextClassLoader(host);
     }
   }
 }

@@ -34,6 +34,13 @@ class LocalClusterTest {
     }
   }
 
+  /** Runs the how-to page's worker at the nodes that the environment names. */
+  static final class Connecting {
+    public static void main(String[] arguments) throws InterruptedException {
+      Mailer.start(Coterie.connect(), System.out::println).ended().await();
+    }
+  }
+
   /** Returns the command for a JVM that has neither Spring nor JUnit on its class path. */
   private static ProcessBuilder java(Class<?> main) {
     var path = System.getProperty("java.class.path").replaceAll(":/usr/share/java/[^:]*", "");
@@ -92,12 +99,42 @@ class LocalClusterTest {
     var cli = new ProcessBuilder(System.getenv("COTERIE_BIN"), "queue", "add", "mail", "welcome",
         "ann@example.com");
     assertEquals(0, local.configure(cli).start().waitFor());
-    var worker = local.configure(java(Mailer.class)).start();
+    var worker = local.configure(java(Connecting.class)).start();
     try {
-      assertEquals("sent to ann@example.com", worker.inputReader().readLine());
+      assertEquals("ann@example.com", worker.inputReader().readLine());
     } finally {
       worker.destroy();
       worker.waitFor();
+    }
+  }
+
+  @Test
+  @CoterieTest
+  void theWorkerRunsItsOwnNode(LocalCluster local) throws Exception {
+    // The cluster's directory is short enough for a socket, and is removed afterwards.
+    var state = Path.of(local.addresses()[0]).resolveSibling("state");
+    var command = local.configure(java(Mailer.class)).redirectErrorStream(true);
+    command.environment().put("XDG_STATE_HOME", state.toString());
+    // In a container, the node stops with the worker instead of lingering.
+    command.environment().put("container", "test");
+    var worker = command.start();
+    try {
+      var lines = worker.inputReader().lines().iterator();
+      var warning = lines.next();
+      while (!warning.contains("development node")) {
+        warning = lines.next();
+      }
+      try (var producer = Coterie.builder().token("").application("").instance("")
+          .addresses(warning.replaceAll(".* its data in |; in production.*", "")).connect()) {
+        producer.queue("mail").add("ann@example.com");
+      }
+      while (!lines.next().equals("sent to ann@example.com")) {
+        continue;
+      }
+    } finally {
+      worker.destroy();
+      worker.waitFor();
+      Support.eventually(() -> !hasProcesses(state));
     }
   }
 

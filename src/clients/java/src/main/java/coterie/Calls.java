@@ -58,7 +58,7 @@ final class Calls {
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
         // The loop knows whether a write has left, and the call may also succeed meanwhile.
-        abort(promise, interrupted());
+        abort(promise, Problem.interrupted());
       }
     }
     return join(promise);
@@ -67,7 +67,7 @@ final class Calls {
   /** Starts an operation and awaits it. An interrupted thread starts none if it would abort it. */
   <T> T await(Supplier<Promise<T>> operation) {
     if (interruptible && Thread.currentThread().isInterrupted()) {
-      throw Errors.of(interrupted());
+      throw Errors.of(Problem.interrupted());
     }
     return await(operation.get());
   }
@@ -82,7 +82,7 @@ final class Calls {
       future.get();
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw Errors.of(interrupted());
+      throw Errors.of(Problem.interrupted());
     } catch (ExecutionException e) {
       throw new CompletionException(e.getCause());
     }
@@ -193,9 +193,5 @@ final class Calls {
     } catch (RuntimeException | Error e) {
       future.completeExceptionally(e);
     }
-  }
-
-  private static Problem interrupted() {
-    return new Problem("interrupted", "the calling thread was interrupted");
   }
 }

@@ -1,5 +1,6 @@
 package coterie;
 
+import coterie.internal.Attachment;
 import coterie.internal.Problem;
 import coterie.internal.Promise;
 import coterie.internal.session.CacheLeases;
@@ -21,6 +22,8 @@ final class Client {
   private final Transport transport;
   private final SessionOptions options;
   private final Settings settings;
+  /** The claim on the managed node, or null if the client was created by connect(). */
+  private final Attachment attachment;
   private final Sessions sessions;
   private final CacheLeases cacheLeases;
   private final Calls calls;
@@ -51,15 +54,16 @@ final class Client {
   record Settings(Duration drain, boolean hasExitHook, boolean interruptible,
       boolean startsInBackground) { }
 
-  Client(Transport transport, SessionOptions options, Settings settings) {
+  Client(Transport transport, SessionOptions options, Settings settings, Attachment attachment) {
     this.transport = transport;
     this.options = options;
     this.settings = settings;
+    this.attachment = attachment;
     sessions = new Sessions(transport, options);
     cacheLeases = new CacheLeases(transport);
     calls = new Calls(transport.loop(), sessions, settings.interruptible());
     producer = new Producer(transport, sessions);
-    exitHook = settings.hasExitHook() ? new ExitHook(this) : null;
+    exitHook = settings.hasExitHook() ? new ExitHook(this, attachment) : null;
     transport.loop().onRecovery(() -> parts(Worker.class).forEach(Worker::recover));
     setExitHookInstalled(true);
   }
@@ -172,8 +176,12 @@ final class Client {
     try {
       closeEndedSessions();
     } finally {
-      setExitHookInstalled(false);
       transport.loop().close(drain());
+      if (attachment != null) {
+        attachment.close();
+      }
+      // If the JVM begins to exit before this point, the hook waits for the node's handover.
+      setExitHookInstalled(false);
     }
   }
 

@@ -1,5 +1,6 @@
 package coterie;
 
+import coterie.internal.Attachment;
 import coterie.internal.Context;
 import coterie.internal.Json;
 import coterie.internal.Log;
@@ -45,6 +46,20 @@ public final class Coterie implements AutoCloseable {
     caches = new Caches(client);
     instance = new Instance(client, caches);
     scheduler = new Scheduler(client, instance);
+  }
+
+  /**
+   * Returns a client of this machine's managed node, and launches that node unless it is running.
+   * Without {@code COTERIE_NODE_*} variables, it is a development node that forms a cluster of its
+   * own. See {@link NodeBuilder#start()} for errors.
+   */
+  public static Coterie start() {
+    return node().start();
+  }
+
+  /** Returns a builder for starting a managed node with settings or with options for its client. */
+  public static NodeBuilder node() {
+    return new NodeBuilder();
   }
 
   /**
@@ -250,7 +265,8 @@ public final class Coterie implements AutoCloseable {
   /**
    * Shuts down the client and blocks until its sockets and threads are closed. Workers and
    * listeners stop first. Locks that are still held are then signalled as lost, and closing the
-   * session frees them. Pending calls fail.
+   * session frees them. Pending calls fail. A client from {@link #start()} then detaches from its
+   * node. The last one in a container waits up to 25 s for the node to hand over and stop.
    */
   @Override
   public void close() {
@@ -400,7 +416,7 @@ public final class Coterie implements AutoCloseable {
      * Sets whether the client installs a JVM shutdown hook (default: true). The hook drains the
      * workers, and closes the session after the application's own hooks have finished. Disable it
      * if a framework closes the client, so that workers run until then. A client without sessions
-     * never has a hook.
+     * has a hook only if it has a managed node, from which the hook detaches last.
      */
     public Builder shutdownHook(boolean install) {
       shutdownHook = install;
@@ -458,6 +474,43 @@ public final class Coterie implements AutoCloseable {
       var listed = Arrays.stream(environment.getOrDefault("COTERIE_API", "").split(","))
           .map(String::strip).filter(one -> !one.isEmpty());
       var nodes = (named.isEmpty() ? listed : named.stream()).map(Address::parse).toList();
+      var options = sessionOptions(environment, "");
+      var transport = newTransport(environment, nodes, options);
+      try {
+        transport.use(nodes.isEmpty() ? new Discovery(environment, root).find(transport) : nodes);
+      } catch (Problem | RuntimeException e) {
+        transport.loop().close(toFinish);
+        throw e instanceof Problem problem ? Errors.of(problem) : (RuntimeException) e;
+      }
+      return newClient(transport, options, null);
+    }
+
+    /** Attaches to a managed node, and creates a client that has this builder's fallbacks. */
+    Coterie start(Attachment.Command command) {
+      var environment = command.environment();
+      var fallbacks = named.stream().map(Address::parse).toList();
+      var transport = newTransport(environment, fallbacks, sessionOptions(environment, ""));
+      var attachment = new Attachment(command, transport.loop().reporter());
+      try {
+        var ready = attachment.start(interruptible);
+        var own = Address.of(Path.of(ready.text("data")));
+        transport.use(Stream.concat(Stream.of(own), fallbacks.stream()).toList());
+        return newClient(transport, sessionOptions(environment, ready.text("node")), attachment);
+      } catch (Problem | RuntimeException e) {
+        attachment.close();
+        transport.loop().close(toFinish);
+        throw e instanceof Problem problem ? Errors.of(problem) : (RuntimeException) e;
+      }
+    }
+
+    private Coterie newClient(Transport transport, SessionOptions options, Attachment attachment) {
+      boolean hasHook = shutdownHook && (options.enabled() || attachment != null);
+      return new Coterie(new Client(transport, options,
+          new Client.Settings(toFinish, hasHook, interruptible, startInBackground), attachment));
+    }
+
+    private Transport newTransport(Map<String, String> environment, List<Address> nodes,
+        SessionOptions options) {
       var token = (secret == null ? environment.getOrDefault("COTERIE_TOKEN", "") : secret).strip();
       if (!token.matches("[!-~]*")) {
         throw new IllegalArgumentException(
@@ -468,17 +521,8 @@ public final class Coterie implements AutoCloseable {
         var file = environment.getOrDefault("COTERIE_CA", "");
         ssl = Tls.trusting(authorities != null || file.isEmpty() ? authorities : Path.of(file));
       }
-      var options = sessionOptions(environment);
-      var transport = new Transport(newLoop(), new Transport.Options(token.isEmpty() ? null : token,
+      return new Transport(newLoop(), new Transport.Options(token.isEmpty() ? null : token,
           ssl, patience, options.attemptTimeout(), options.enabled()));
-      try {
-        transport.use(nodes.isEmpty() ? new Discovery(environment, root).find(transport) : nodes);
-      } catch (Problem | RuntimeException e) {
-        transport.loop().close(toFinish);
-        throw e instanceof Problem problem ? Errors.of(problem) : (RuntimeException) e;
-      }
-      return new Coterie(new Client(transport, options, new Client.Settings(toFinish,
-          shutdownHook && options.enabled(), interruptible, startInBackground)));
     }
 
     private Loop newLoop() {
@@ -487,9 +531,10 @@ public final class Coterie implements AutoCloseable {
       return new Loop(error -> registeredIn.bind(() -> handler.accept(Errors.of(error))).run());
     }
 
-    private SessionOptions sessionOptions(Map<String, String> environment) {
+    private SessionOptions sessionOptions(Map<String, String> environment, String defaultName) {
       var app = application == null ? environment.getOrDefault("COTERIE_APP", "") : application;
-      var name = instance == null ? environment.getOrDefault("COTERIE_INSTANCE", "") : instance;
+      var variable = environment.getOrDefault("COTERIE_INSTANCE", "");
+      var name = instance != null ? instance : variable.isEmpty() ? defaultName : variable;
       if (app.contains("/")) {
         throw new IllegalArgumentException("the application name must not contain '/': " + app);
       }

@@ -1,5 +1,6 @@
 /**
- * The Java client for coterie. Start with {@link coterie.Coterie#connect}.
+ * The Java client for coterie. Begin with {@link coterie.Coterie#start}, which runs a node for the
+ * application, or with {@link coterie.Coterie#connect}.
  *
  * <p>The client, its services, holds and subscriptions are thread-safe; option builders and
  * transactions are not. Failed calls throw {@link coterie.CoterieException}.

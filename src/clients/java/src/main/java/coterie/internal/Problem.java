@@ -31,6 +31,10 @@ public final class Problem extends Exception {
     return new Problem("client_closed", "the client was closed");
   }
 
+  public static Problem interrupted() {
+    return new Problem("interrupted", "the calling thread was interrupted");
+  }
+
   /** Returns the error for a write whose outcome is unknown because of this cause. */
   public static Problem indeterminate(Object write, Problem cause) {
     return new Problem("indeterminate",

@@ -46,7 +46,7 @@ public record Address(Path path, String host, int port, boolean tls, String pref
     throw new IllegalArgumentException(forms);
   }
 
-  static Address of(Path path) {
+  public static Address of(Path path) {
     return new Address(path, "localhost", 0, false, "");
   }
 
