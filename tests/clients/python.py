@@ -22,7 +22,7 @@ SOURCE = HERE.parents[1] / "src/clients/python"
 CASES = HERE / "python_cases"
 sys.path.insert(0, str(HERE.parent / "integration"))
 
-from nodes import check, finish  # noqa: E402
+from nodes import COTERIE, check, finish  # noqa: E402
 
 
 def start(*words, **how):
@@ -38,6 +38,7 @@ def ends_well(what, process, prints=None):
         out = process.communicate()[0] + " (it did not end)"
     # On a loaded machine, -X dev reports slow callbacks of asyncio.
     out = re.sub(r"(?m)^Executing .* took [\d.]+ seconds\n", "", out)
+    out = re.sub(r"(?m)^this is a development node.*\n", "", out)
     return check(what, process.returncode == 0 and prints in (None, out), out[-3000:])
 
 
@@ -101,14 +102,14 @@ def use(folder, site, examples, word):
     sys.path.insert(0, str(site))
     from python_cases import caches, failures, instances, processes, scripted, servers, services
     from python_cases import batches, concurrency, direct, fallbacks, queues, session_races, support
-    from python_cases import bursts, cache_polls, lanes, layers, native, network
+    from python_cases import bursts, cache_polls, lanes, layers, managed, native, network
 
     with support.live_cluster(folder) as nodes:
         with support.without_sessions():
             for module in (scripted, network):
                 run_cases(module, word, folder)
         for module in (layers, session_races, caches, cache_polls, queues, batches, lanes, direct,
-                       fallbacks):
+                       fallbacks, managed):
             run_cases(module, word, folder)
         if not check("three nodes are ready", nodes.is_ready(), nodes.logs()):
             return
@@ -128,11 +129,12 @@ def use(folder, site, examples, word):
 
 def main():
     python, word = builder(), "".join(sys.argv[1:])
-    for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA", "COTERIE_APP", "COTERIE_INSTANCE",
-                 "COTERIE_SESSIONS"):
-        os.environ.pop(name, None)
+    for name in [name for name in os.environ if name.startswith("COTERIE_")]:
+        del os.environ[name]
     with tempfile.TemporaryDirectory(prefix="coterie-py-") as name:
         folder = pathlib.Path(name)
+        os.environ.update(COTERIE_BIN=os.path.abspath(shutil.which(COTERIE) or COTERIE),
+                          XDG_STATE_HOME=str(folder / "state"))
         copy, site = folder / "source", folder / "site"
         shutil.copytree(SOURCE, copy, ignore=shutil.ignore_patterns("build", "*.egg-info"))
         examples = list(examples_in(folder / "examples"))

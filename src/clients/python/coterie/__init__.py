@@ -1,11 +1,12 @@
-"""The blocking, thread-safe client for coterie. Start with `connect`.
+"""The blocking, thread-safe client for coterie. Begin with `start` or `connect`.
 
 Use `coterie.aio` with asyncio. A duration is a number of seconds or a timedelta.
 """
 
 from . import aio
 from ._blocking.caches import CachedReference, LoadingCache
-from ._blocking.cluster import Admin, Cache, Channel, Cluster, Journal, Queue, Values, connect
+from ._blocking.cluster import (
+    Admin, Cache, Channel, Cluster, Journal, Queue, Values, connect, start)
 from ._blocking.holds import Hold
 from ._blocking.instance import Instance, Subscription
 from ._blocking.jobs import Jobs, LocalJob
@@ -13,7 +14,7 @@ from ._blocking.streams import Watch, Worker
 from ._blocking.work import Batch, Question, Run, Task, Work
 from .errors import (
     BadArgument, Busy, Closed, Error, Exists, Indeterminate, Limit, LockLost, NotAllowed, NotFound,
-    OtherRevision, Timeout, Unavailable)
+    OtherRevision, StartFailed, Timeout, Unavailable)
 from .records import (
     Add, Answer, Append, Asked, BrokenLink, CacheStats, Change, Committed, Complete, Consumer,
     DueRun, Duration, Enqueue, Entries, Entry, EntryFilter, EntryState, EntryStatus, Event, Gap,
@@ -35,6 +36,6 @@ __all__ = [
     "MemberSnapshot", "MemberState", "Message", "Missed", "NewEntry", "NewTask", "NotAllowed",
     "NotFound", "OtherRevision", "Page", "PastRun", "Put", "Question", "Queue", "QueueControls",
     "QueueEntry", "QueueInfo", "QueueOptions", "Remove", "RemovePrefix", "Removed", "Reset", "Run",
-    "RunOutput", "Scheduled", "Status", "Step", "Subscription", "Task", "Timeout", "Token", "Touch",
-    "Unavailable", "Value", "Values", "Verified", "Watch", "Work", "Worker", "WorkerInfo", "aio",
-    "connect"]
+    "RunOutput", "Scheduled", "StartFailed", "Status", "Step", "Subscription", "Task", "Timeout",
+    "Token", "Touch", "Unavailable", "Value", "Values", "Verified", "Watch", "Work", "Worker",
+    "WorkerInfo", "aio", "connect", "start"]

@@ -105,6 +105,12 @@ class Timeout(Error):
     code = "timeout"
 
 
+class StartFailed(Error):
+    """A managed node could not be started or kept running. The message says why."""
+
+    code = "start_failed"
+
+
 class Closed(Error):
     """The client, watch or worker has been closed, or the watch or worker is a parent process's."""
 

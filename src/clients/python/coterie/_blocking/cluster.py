@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Callable, Iterable, Literal, Mapping, cast
+from typing import Any, Callable, Iterable, Literal, Mapping, cast
 
 from .. import aio
 from .._core.common.runtime import ErrorHandler
@@ -62,13 +62,41 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
     different clusters, and Unavailable if no local node is found. Nodes that you list are not
     contacted until the first call.
     """
+    return _open(aio.connect(
+        nodes, token=token, ca=ca, timeout=timeout, application=application, instance=instance,
+        tags=tags, advertise=advertise, session_ttl=session_ttl, sessions=sessions,
+        job_concurrency=job_concurrency, follow_node=follow_node, start_offline=start_offline,
+        on_error=None if on_error is None else _in_own_thread(on_error)))
+
+
+def start(*, client: Mapping[str, Any] | None = None, start_timeout: Duration = 60,
+          **settings: object) -> Cluster:
+    """Starts or shares a managed node, and returns its client. Close it with `with` or `close()`.
+
+    The node is a child process, which all processes with the same data directory share. It is
+    restarted if it crashes, and stops after its last client has closed. Its log goes to the logger
+    `coterie`. The program is the one in COTERIE_BIN, or else `coterie` on the PATH.
+
+    `settings` are those of the node's configuration file, with `_` instead of `-`, and default to
+    the COTERIE_NODE_* variables. Without `data`, the node is a development node for this project.
+    In production, pass `data`, `bind`, `seeds` and `key_file`.
+
+    `client` holds the arguments of `connect`. Its `nodes` are fallbacks for the managed node, and
+    COTERIE_API is ignored. The default name of the instance is the node's name.
+
+    Raises BadArgument for an invalid setting, and StartFailed if the program is missing, or if the
+    node fails or is not ready within `start_timeout` seconds. It does not wait for other machines.
+    """
+    options = dict(client or {})
+    if options.get("on_error"):
+        options["on_error"] = _in_own_thread(options["on_error"])
+    return _open(aio.start(client=options, start_timeout=start_timeout, **settings))
+
+
+def _open(opening: aio.Opening[aio.Cluster]) -> Cluster:
     thread = LoopThread()
     try:
-        inner = thread.run(lambda: aio.connect(
-            nodes, token=token, ca=ca, timeout=timeout, application=application, instance=instance,
-            tags=tags, advertise=advertise, session_ttl=session_ttl, sessions=sessions,
-            job_concurrency=job_concurrency, follow_node=follow_node, start_offline=start_offline,
-            on_error=None if on_error is None else _in_own_thread(on_error)))
+        inner = thread.run(lambda: opening)
     except BaseException:
         thread.stop()
         raise

@@ -7,6 +7,7 @@ import weakref
 from typing import Callable
 
 from .._core.common.process import PerProcess
+from .._core.managed.attachment import detach_all
 from .._core.services.client import Client
 from .._core.services.owner import Owner, when_collected
 from .thread import LoopThread
@@ -15,7 +16,7 @@ _threads: weakref.WeakKeyDictionary[Client, LoopThread] = weakref.WeakKeyDiction
 
 
 class _Exit:
-    """Closes the sessions after all exit handlers, because any of them may use a client.
+    """Closes the sessions and leaves managed nodes after all exit handlers, which may use a client.
 
     Handlers that were registered before this one run after it. However, the interpreter drops its
     references to the handlers only when all have run, and other threads are still alive then.
@@ -32,6 +33,7 @@ class _Exit:
             for reference in _threads.keyrefs():
                 if client := reference():
                     _threads[client].end(client.close_session_at_exit)
+            detach_all()
 
 
 atexit.register(_Exit())

@@ -1,4 +1,4 @@
-"""The asyncio client for coterie. Start with `connect`.
+"""The asyncio client for coterie. Begin with `start` or `connect`.
 
 Its objects are not thread-safe: use them only on the event loop that created the client. Import
 data classes and exceptions from `coterie`. A duration is a number of seconds or a timedelta.
@@ -14,6 +14,7 @@ from ._jobs import Jobs, LocalJob
 from ._journals import Journal
 from ._messages import Cache, Channel
 from ._queues import Queue
+from ._start import start
 from ._streams import Watch, Worker
 from ._values import Values
 from ._work import Batch, Question, Run, Task, Work
@@ -21,4 +22,4 @@ from ._work import Batch, Question, Run, Task, Work
 __all__ = [
     "Admin", "Batch", "Cache", "CachedReference", "Channel", "Cluster", "Hold", "Instance", "Jobs",
     "Journal", "LoadingCache", "LocalJob", "Opening", "Question", "Queue", "Run", "Signal",
-    "Subscription", "Task", "Values", "Watch", "Work", "Worker", "connect"]
+    "Subscription", "Task", "Values", "Watch", "Work", "Worker", "connect", "start"]

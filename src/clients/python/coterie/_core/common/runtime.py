@@ -106,6 +106,13 @@ class Runtime:
         else:
             log.warning("a background operation keeps failing: %s", error)
 
+    def report_from_thread(self, error: Error) -> None:
+        """Calls `report` on the event loop, or logs the error if no loop is running."""
+        if self._loop and self._loop.is_running():
+            self.schedule(lambda: self.report(error))
+        else:
+            log.warning("a background operation keeps failing: %s", error)
+
     # ---- the client's lifetime
 
     def keep_until_closed(self) -> None:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import secrets
+import weakref
 from typing import Any, AsyncIterator, Awaitable, Callable, Generator, Protocol, TypeVar, cast
 
 from ...errors import Error
 from ..common.runtime import Runtime
 from ..common.shapes import Json, parse
+from ..managed.attachment import Attachment
 from ..session import handlers
 from ..session.lifecycle import Lifecycle
 from ..session.options import SessionOptions
@@ -51,6 +53,7 @@ class Client:
         self.streams: set[Callable[[], Awaitable[None]]] = set()
         self.spawn, self.check_open = runtime.spawn, runtime.check_open
         self.is_inherited = runtime.is_inherited
+        self._attachment: Attachment | None = None
         self._parts: dict[object, Any] = {}
         self._closing: asyncio.Task[None] | None = None
 
@@ -124,7 +127,16 @@ class Client:
 
     def for_child(self) -> Client:
         """Returns a client with the same settings and a new identity, for use after a fork."""
-        return Client(self.runtime.for_child(), self.transport.settings, self.options)
+        child = Client(self.runtime.for_child(), self.transport.settings, self.options)
+        if self._attachment and not self._closing:
+            # Calls are retried until the node responds, so the child need not wait for it.
+            child.adopt(Attachment(self._attachment.invocation, child.runtime.report_from_thread))
+        return child
+
+    def adopt(self, attachment: Attachment) -> None:
+        """Uses the managed node until this client is closed or garbage collected."""
+        self._attachment, attachment.report = attachment, self.runtime.report_from_thread
+        weakref.finalize(self, attachment.detach).atexit = False
 
     async def close(self) -> None:
         if not self.is_inherited():
@@ -145,9 +157,14 @@ class Client:
         """Closes the client without a task that the end of asyncio.run() could leave pending."""
         if session := self.sessions.latest:
             session.end("the client was garbage collected")
-            session.closed.add_done_callback(lambda _: self.transport.disconnect())
+            session.closed.add_done_callback(lambda _: self._disconnect())
         else:
-            self.transport.disconnect()
+            self._disconnect()
+
+    def _disconnect(self) -> None:
+        self.transport.disconnect()
+        if self._attachment:
+            self._attachment.detach()
 
     async def _close(self) -> None:
         while some := self.workers or self.streams:
@@ -156,3 +173,5 @@ class Client:
             await asyncio.gather(*(close() for close in closers), return_exceptions=True)
         await self.sessions.close()
         await self.transport.close()
+        if self._attachment:
+            await self._attachment.close()

@@ -34,17 +34,19 @@ async def client_for(addresses: Addresses, token: str | None, ca: Trust, timeout
         raise BadArgument("the token contains invalid characters: expected cot_NAME_SECRET")
     if addresses is None:
         addresses = os.environ.get("COTERIE_API", "").strip() or None
-    found = await _of_this_machine(timeout) if addresses is None else _named(addresses)
+    found = await _of_this_machine(timeout) if addresses is None else _named(listed(addresses))
     tls = _context(ca) if any(node.tls for node in found) else None
     settings = Settings(found, token, tls, timeout, options.enabled, options.ttl / 4)
     return Client(Runtime(on_error), settings, options)
 
 
-def _named(addresses: Path | Sequence[Path]) -> list[Node]:
+def listed(addresses: Path | Sequence[Path]) -> list[Path]:
     if isinstance(addresses, str):
-        addresses = [part.strip() for part in addresses.split(",") if part.strip()]
-    elif isinstance(addresses, os.PathLike):
-        addresses = [addresses]
+        return [part.strip() for part in addresses.split(",") if part.strip()]
+    return [addresses] if isinstance(addresses, os.PathLike) else list(addresses)
+
+
+def _named(addresses: list[Path]) -> list[Node]:
     if not addresses:
         raise BadArgument("the list of nodes is empty: specify at least one address")
     return list(dict.fromkeys(nodes.node_at(os.fspath(one)) for one in addresses))

@@ -1,0 +1,51 @@
+"""The asyncio client's entry point for a managed node."""
+
+from __future__ import annotations
+
+import inspect
+import os
+from typing import Any, Mapping
+
+from .._core.common.shapes import ms
+from .._core.managed.attachment import Attachment
+from .._core.managed.command import Invocation
+from .._core.managed.settings import settings_line
+from .._core.services.finding import listed
+from ..errors import BadArgument
+from ..records import Duration
+from ._cluster import Cluster, connect
+from ._holds import Opening
+
+_CLIENT_OPTIONS = tuple(inspect.signature(connect).parameters)
+
+
+def start(*, client: Mapping[str, Any] | None = None, start_timeout: Duration = 60,
+          **settings: object) -> Opening[Cluster]:
+    """Starts or shares a managed node, and returns its client. Use `async with` or `await`.
+
+    See `coterie.start` for the arguments and errors.
+    """
+    async def make() -> Cluster:
+        options = dict(client or {})
+        for name in options:
+            if name not in _CLIENT_OPTIONS:
+                raise BadArgument(f"{name} is not an option of the client: use one of "
+                                  f"{', '.join(_CLIENT_OPTIONS)}, or pass it outside client")
+        fallbacks = listed(options.pop("nodes", None) or [])
+        line = settings_line(settings, _CLIENT_OPTIONS)
+        attachment = Attachment(Invocation.here(line, ms(start_timeout) or 1))
+        try:
+            ready = await attachment.until_ready()
+            if options.get("instance") is None:
+                options["instance"] = os.environ.get("COTERIE_INSTANCE") or ready.node
+            cluster = await connect([ready.data, *fallbacks], **options)
+        except Exception:
+            await attachment.close()
+            raise
+        except BaseException:
+            attachment.detach()
+            raise
+        cluster._client.runtime.attach()
+        cluster._client.adopt(attachment)
+        return cluster
+    return Opening(make)
