@@ -37,7 +37,7 @@ def main():
         cases = shutil.copytree(CASES, pathlib.Path(folder, "cases"))
         shutil.copytree(SOURCE / "coterie", cases / "coterie")
         shutil.copy(HERE.parents[1] / "docs/how-to/python-applications.md", cases)
-        env = {**os.environ, "COTERIE_BIN": os.path.abspath(os.environ["COTERIE"]), "PYTHONDONTWRITEBYTECODE": "",
+        env = {**os.environ, "COTERIE_BIN": os.path.abspath(os.environ["COTERIE"]), "PYTHONDONTWRITEBYTECODE": "", "XDG_STATE_HOME": f"{folder}/state",
                "PYTHONPATH": os.pathsep.join(filter(None, [str(cases), os.environ.get("PYTHONPATH")])),
                "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_PLUGINS": "coterie.testing.pytest_plugin"}
         tests = subprocess.run([python, "-m", "pytest", f"--basetemp={folder}/tmp", *selection, *options], cwd=cases, env=env)

@@ -25,10 +25,11 @@ def test_the_testing_examples(python, project, command):
     assert process.returncode == 0, output
 
 
-def test_the_settings_and_the_schedule(django_project, client, python, project):
+@pytest.mark.coterie(managed=True, timeout=PATIENCE)
+def test_the_settings_and_the_schedule(django_project, coterie_client, python, project):
     read_until(python("-m", "django", "coterie_worker", "reports", "--settings=settings", cwd=project), "ready for tasks")
-    client.jobs.run("default/reports.nightly")
-    reports = client.queue("reports")
+    coterie_client.jobs.run("default/reports.nightly")
+    reports = coterie_client.queue("reports")
     entry = until(lambda: next(reports.entries(), None))
     reports.retry_now(entry.id)
     assert reports.wait(entry.id, PATIENCE).state == "completed"

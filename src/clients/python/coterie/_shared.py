@@ -5,19 +5,36 @@ from __future__ import annotations
 import contextlib
 import os
 import sys
-from typing import Any, Iterator
+from typing import Any, Iterator, Mapping
 
-from ._blocking.cluster import Cluster, connect
+from ._blocking.cluster import Cluster, connect, start
+from .errors import BadArgument
 
 _configured: dict[str, Any] | None = None
 _connected: tuple[dict[str, Any], Cluster] | None = None
 _overrides: list[Cluster] = []
+_is_node_required = False
 
 
 def configure(**options: Any) -> None:
-    """Sets the arguments of `coterie.connect` for the shared client, without connecting."""
+    """Sets the arguments of `coterie.connect` for the shared client, without connecting.
+
+    With the additional option `start`, the client uses a managed node. Its value is True, or a
+    dictionary of node settings for `coterie.start`.
+    """
     global _configured
     _configured = options
+
+
+def require_node() -> None:
+    """Makes the shared client use a managed node even if its options lack `start`."""
+    global _is_node_required
+    _is_node_required = True
+
+
+def has_node() -> bool:
+    """Returns whether the shared client uses a managed node."""
+    return _is_node_required or _options().get("start") not in (None, False)
 
 
 def cluster() -> Cluster:
@@ -29,12 +46,24 @@ def cluster() -> Cluster:
     global _connected
     if _overrides:
         return _overrides[-1]
-    options = _django_options() if _configured is None else _configured
+    options = _options()
     if _connected is None or _connected[0] != options:
         # A forked child could inherit a held lock, so threads race instead. A client that is
         # replaced closes itself when its last user has dropped it.
-        _connected = dict(options), connect(**options)
+        _connected = dict(options), _create(**options)
     return _connected[1]
+
+
+def _create(**options: Any) -> Cluster:
+    settings = options.pop("start", None)
+    if not has_node():
+        return connect(**options)
+    if settings is None or isinstance(settings, bool):
+        settings = {}
+    if not isinstance(settings, Mapping) or "client" in settings:
+        raise BadArgument("invalid option start: use True or a dictionary of node settings, and "
+                          "put the client's options beside it")
+    return start(client=options, **settings)
 
 
 @contextlib.contextmanager
@@ -47,7 +76,9 @@ def override(client: Cluster) -> Iterator[None]:
         _overrides.remove(client)
 
 
-def _django_options() -> dict[str, Any]:
+def _options() -> dict[str, Any]:
+    if _configured is not None:
+        return _configured
     settings = getattr(sys.modules.get("django.conf"), "settings", None)
     if settings is not None and (settings.configured or os.environ.get("DJANGO_SETTINGS_MODULE")):
         return getattr(settings, "COTERIE", {})

@@ -10,6 +10,7 @@ import sys
 from typing import Any, Mapping
 
 from .. import Error
+from .._shared import require_node
 from ._execution import log
 from ._signals import handling_stop_signals
 from ._worker import DEFAULT_CONCURRENCY, TaskWorker
@@ -23,6 +24,10 @@ def add_options(parser: argparse.ArgumentParser) -> None:
                         help="Process this queue; repeat for several. Default: all tasks' queues.")
     parser.add_argument("--concurrency", type=int, default=DEFAULT_CONCURRENCY, metavar="N",
                         help="Run this many tasks of each queue at once. Default: %(default)s.")
+    parser.add_argument("--start", action="store_true",
+                        help="Start or share a managed node instead of connecting to a cluster. "
+                        "The COTERIE_NODE_* variables configure it. Default: as the application "
+                        "is configured.")
     parser.add_argument("--log-level", choices=("debug", "info", "warning", "error"),
                         help="Log at this level and above. If the application configures logging, "
                         "this affects only coterie's messages. Default: its level, or else info.")
@@ -30,6 +35,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 def run(worker_class: type[TaskWorker], options: Mapping[str, Any]) -> None:
     """Imports the modules, and runs a worker until a signal or a permanent error stops it."""
+    if options["start"]:
+        require_node()
     for module in options["modules"]:
         importlib.import_module(module)
     worker = worker_class(options["queue"], concurrency=options["concurrency"])

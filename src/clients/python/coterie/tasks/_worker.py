@@ -34,6 +34,7 @@ class TaskWorker:
     `schedules`, the worker also creates and serves the jobs of those queues' scheduled tasks.
     Leaving the block stops new deliveries, and waits for the running tasks.
 
+    The worker uses the shared client, so `configure(start=...)` gives it a managed node.
     If the client has `start_offline`, entering the block never waits for the cluster.
     """
 

@@ -34,14 +34,17 @@ class LocalCluster:
     The CLI is the program in COTERIE_BIN, or else `coterie` on the PATH. Other COTERIE_* variables
     are ignored. `args` are additional options of `coterie run`. If a node exits, or the cluster is
     not ready within `timeout` seconds, the constructor raises Unavailable with the nodes' logs.
+
+    With `managed`, `env` and `as_default` also make `coterie.start` share the first node, unless
+    the call sets `data` itself. The cluster keeps control of that node.
     """
 
     def __init__(self, nodes: int = 1, *, args: Sequence[str] = (),
-                 timeout: Duration = 60) -> None:
+                 timeout: Duration = 60, managed: bool = False) -> None:
         if nodes not in (1, 3, 5):
             raise BadArgument(f"invalid number of nodes {nodes!r}: use 1, 3 or 5")
-        command = [_find_cli(), "run", "--cluster", f"test-{secrets.token_hex(8)}",
-                   "--no-busy-wait", *args]
+        self._name, self._serves_start = f"test-{secrets.token_hex(8)}", managed
+        command = [_find_cli(), "run", "--cluster", self._name, "--no-busy-wait", *args]
         self.nodes: list[LocalNode] = []
         self._timeout = in_seconds(timeout)
         self._owner = os.getpid()
@@ -81,8 +84,12 @@ class LocalCluster:
     @property
     def env(self) -> dict[str, str]:
         """A complete environment in which child processes and the CLI use these nodes."""
-        return {**_environment_without_settings(), "COTERIE_API": ",".join(self.addresses),
-                "COTERIE_NODE": self.nodes[0].address}
+        env = {**_environment_without_settings(), "COTERIE_API": ",".join(self.addresses),
+               "COTERIE_NODE": self.nodes[0].address}
+        if self._serves_start:
+            env.update(COTERIE_NODE_DATA=self.nodes[0].address, COTERIE_NODE_CLUSTER=self._name,
+                       COTERIE_NODE_BOOTSTRAP="single", COTERIE_NODE_BIND="127.0.0.1:0")
+        return env
 
     def connect(self, *nodes: LocalNode, **options: Any) -> Cluster:
         """Returns a new client of the given nodes, or of all nodes. It closes with the cluster.

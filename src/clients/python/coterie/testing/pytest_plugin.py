@@ -14,7 +14,8 @@ from ._cluster import LocalCluster
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
-        "markers", "coterie(nodes=1, args=(), timeout=60): configure the coterie_cluster fixture")
+        "markers", "coterie(nodes=1, args=(), timeout=60, managed=False): configure the "
+        "coterie_cluster fixture")
 
 
 @pytest.fixture
