@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Tests that docs/examples/django_shop loses no session and no acknowledged task while its processes are killed and redeployed.
 
+Three instances of the shop form the cluster with their managed nodes, and there is no other server.
 COTERIE names the CLI. The test uses the Django and gunicorn of this interpreter, or else those of /usr/bin/python3.
 """
 
@@ -29,14 +30,15 @@ from scenario import Scenario  # noqa: E402
 Step = Callable[[Scenario], None]
 
 SYSTEM_PYTHON = "/usr/bin/python3"
-SHORT_FAULTS = [Scenario.kill_each_node, Scenario.kill_all_nodes, Scenario.kill_worker, Scenario.kill_web_server, Scenario.redeploy]
-ALL_FAULTS = [*SHORT_FAULTS, Scenario.kill_web_process, Scenario.redeploy_nodes, Scenario.freeze_each_node]
+# The worker dies first: a node that has just restarted does not notice the exit, so the tasks would wait for the session's TTL.
+SHORT_FAULTS = [Scenario.kill_worker, Scenario.kill_each_node, Scenario.kill_all_nodes, Scenario.kill_web_servers, Scenario.restart_each_instance]
+ALL_FAULTS = [*SHORT_FAULTS, Scenario.kill_web_process, Scenario.redeploy, Scenario.restart_everything, Scenario.freeze_each_node]
 
 # Each defect has a file of the shop, the code to append to it, the steps that expose it, and the expected failure.
 DEFECTS = {
     "sessions that belong to one web server": (
         "settings.py", "import tempfile\nSESSION_ENGINE, SESSION_FILE_PATH = 'django.contrib.sessions.backends.file', tempfile.mkdtemp(dir='.')",
-        [Scenario.start_traffic, Scenario.kill_web_server, Scenario.check_sessions], "a session lost data"),
+        [Scenario.start_traffic, Scenario.kill_web_servers, Scenario.check_sessions], "a session lost data"),
     "tasks that are acknowledged before they run": (
         "tasks.py", "from coterie.tasks import current_task\nsend = send_mail\ndef send_mail(*mail): current_task().delivery.done(); send(*mail)",
         [Scenario.start_traffic, Scenario.kill_worker, Scenario.check_sessions, Scenario.check_receipts], "a task was lost"),
@@ -113,7 +115,7 @@ def main() -> None:
         faults = ALL_FAULTS * args.rounds
         random.Random(args.seed).shuffle(faults)
         run_steps([Scenario.check_lock, Scenario.check_cache, Scenario.start_traffic, *(faults or SHORT_FAULTS),
-                   Scenario.check_sessions, Scenario.check_receipts, Scenario.check_report, Scenario.check_unit_tests])
+                   Scenario.check_sessions, Scenario.check_receipts, Scenario.check_report, Scenario.check_unit_tests, Scenario.stop_everything])
     finish()
 
 

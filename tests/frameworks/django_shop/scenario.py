@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 
 import coterie
 from customer import Customer
-from deployment import TIMEOUT, Deployment, Failure, wait_for
+from deployment import INSTANCES, TIMEOUT, WORKER_INSTANCE, Deployment, Failure, Process, wait_for
 from mail_server import MailServer
 
 REPORT_JOB = "shop/shop.tasks.send_sales_report"
@@ -22,10 +22,17 @@ def require(condition: object, failure: str) -> None:
         raise Failure(failure)
 
 
+def stop(*processes: Process) -> None:
+    for process in processes:
+        process.terminate()
+    for process in processes:
+        process.wait_for_success()
+
+
 class Scenario:
     def __init__(self, shop: Deployment, mail: MailServer) -> None:
-        self.shop, self.mail, self.nodes = shop, mail, shop.nodes
-        self.client = shop.enter_context(coterie.connect(shop.env["COTERIE_API"], token=shop.env["COTERIE_TOKEN"], timeout=TIMEOUT, sessions=False))
+        self.shop, self.mail = shop, mail
+        self.client = shop.enter_context(coterie.connect([shop.folder / instance for instance in INSTANCES], timeout=TIMEOUT, sessions=False))
         self.queue = self.client.queue("shop")
         # The first customer is idle during the faults, so no later write can repair that session.
         self.customers = [Customer(shop.port, f"customer{number}@example.org") for number in range(4)]
@@ -94,64 +101,93 @@ class Scenario:
         self.shop.start_worker()
 
     def redeploy(self) -> None:
-        """No request fails during a redeployment, and the old worker finishes its tasks."""
-        web_server, worker = self.shop.web_server, self.shop.worker
+        """No request fails while new processes replace old ones on running nodes, and the old worker finishes its tasks."""
+        web_servers, worker = list(self.shop.web_servers.values()), self.shop.worker
         with self.unfinished_tasks():
-            self.shop.start_web_server()
+            self.shop.start_web_servers(*INSTANCES)
             self.shop.start_worker()
-            web_server.terminate()
             worker.terminate()
             worker.wait_for_log("stopping after the running tasks")
-            web_server.wait_for_success()
+            stop(*web_servers)
             require(worker.poll() is None, "the old worker did not wait for its task")
         worker.wait_for_success()
         self.serve()
 
-    def kill_web_server(self) -> None:
-        """Customers continue after the web server is killed in the middle of their checkouts."""
+    def restart_each_instance(self) -> None:
+        """No request fails during a rolling restart, in which each node stops and starts with its application."""
+        for instance in INSTANCES:
+            if instance == WORKER_INSTANCE:
+                with self.unfinished_tasks():
+                    self.shop.worker.terminate()
+                    self.shop.worker.wait_for_log("stopping after the running tasks")
+                    stop(self.shop.web_servers[instance])
+                    require(self.shop.worker.poll() is None, "the worker did not wait for its task")
+                self.shop.worker.wait_for_success()
+            else:
+                stop(self.shop.web_servers[instance])
+            self.shop.wait_for_nodes_to_stop(instance)
+            self.shop.start_web_servers(instance)
+        self.shop.start_worker()
+        self.serve()
+
+    def kill_web_servers(self) -> None:
+        """Customers continue after the web servers are killed in the middle of their checkouts, which leaves no unused node."""
         with self.database() as database:
             database.execute("BEGIN IMMEDIATE")  # Blocks the checkouts.
             self.wait_for("the checkouts", lambda: sum(customer.pending.startswith("/checkout") for customer in self.active) >= 2)
-            self.shop.web_server.crash()
-        self.shop.start_web_server()
+            for web_server in self.shop.web_servers.values():
+                web_server.crash()
+        self.shop.wait_for_nodes_to_stop(*set(INSTANCES) - {WORKER_INSTANCE})
+        self.shop.start_web_servers(*INSTANCES)
         self.serve(tolerated="disconnected")
 
     def kill_web_process(self) -> None:
         """Customers continue after one of gunicorn's processes is killed."""
         self.serve()
-        os.kill(int(re.findall(r"served by <(\d+)>", self.shop.web_server.log.read_text())[-1]), signal.SIGKILL)
+        logs = "".join(web_server.log.read_text() for web_server in self.shop.web_servers.values())
+        os.kill(next(pid for pid in map(int, re.findall(r"served by <(\d+)>", logs)) if pid in self.shop.processes()), signal.SIGKILL)
         self.serve(tolerated="disconnected")
 
-    def restart_each_node(self, stop: Callable[[str], object]) -> None:
-        for name in self.shop.api_ports:
-            with self.unfinished_tasks():
-                stop(name)
-            self.serve()
-            self.shop.start_nodes(name)
-
     def kill_each_node(self) -> None:
-        """No request fails while each node is killed in turn."""
-        self.restart_each_node(self.nodes.kill)
-
-    def redeploy_nodes(self) -> None:
-        """No request fails during a rolling restart of the nodes."""
-        self.restart_each_node(lambda name: self.nodes.stop(name, TIMEOUT))
+        """No request fails while each node is killed in turn, and its application restarts it."""
+        for instance in INSTANCES:
+            with self.unfinished_tasks():
+                self.shop.signal_node(instance, signal.SIGKILL)
+            self.shop.wait_for_nodes(instance)
+        self.serve()
 
     def freeze_each_node(self) -> None:
-        """No request fails while each node is frozen in turn."""
-        for name in self.shop.api_ports:
+        """With fallback addresses, no request fails while each node is frozen in turn."""
+        if "COTERIE_TOKEN" not in self.shop.env:
+            self.shop.add_fallbacks()
+            self.redeploy()
+        for instance in INSTANCES:
             with self.unfinished_tasks():
-                self.nodes.signal(name, signal.SIGSTOP)
+                self.shop.signal_node(instance, signal.SIGSTOP)
             self.serve()
-            self.nodes.signal(name, signal.SIGCONT)
+            self.shop.signal_node(instance, signal.SIGCONT)
 
     def kill_all_nodes(self) -> None:
         """Customers continue after all nodes are killed with tasks in the queue."""
         with self.unfinished_tasks():
             self.wait_for("a backlog", lambda: self.queue.info().length)
-            self.nodes.end()
-        self.shop.start_nodes(*self.shop.api_ports)
+            for instance in INSTANCES:
+                self.shop.signal_node(instance, signal.SIGKILL)
+        self.shop.wait_for_nodes(*INSTANCES)
         self.serve(tolerated="status 500")  # A client's session can expire during a slow restart.
+
+    def stop_everything(self) -> None:
+        """Stopping the applications leaves no process behind."""
+        stop(self.shop.worker)
+        stop(*self.shop.web_servers.values())
+        wait_for("all processes to exit", lambda: not self.shop.processes())
+
+    def restart_everything(self) -> None:
+        """Customers continue after all applications and nodes have been stopped."""
+        self.stop_everything()
+        self.shop.start_web_servers(*INSTANCES)
+        self.shop.start_worker()
+        self.serve(tolerated="disconnected")  # The last requests can outlast the quorum.
 
     def check_sessions(self) -> None:
         """No session has lost data."""

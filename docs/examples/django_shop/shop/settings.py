@@ -14,9 +14,9 @@ CACHES = {
         "OPTIONS": {"max_ttl": 3600, "max_value_size": 100_000},
     },
 }
-# The client reads COTERIE_API and COTERIE_TOKEN, or else finds the nodes on this machine.
-# Its timeout is below gunicorn's 30 s, so gunicorn does not kill its workers during an outage.
-COTERIE = {"application": "shop", "timeout": 10}
+# The shop runs its own node: a development node, unless COTERIE_NODE_* variables configure it.
+# The timeout is below gunicorn's 30 s, so gunicorn does not kill its workers during an outage.
+COTERIE = {"start": True, "application": "shop", "timeout": 10}
 
 # Sessions are signed with this key, so it must be the same in all processes and deployments.
 SECRET_KEY = os.environ["SHOP_SECRET_KEY"]
