@@ -96,7 +96,8 @@ def over_https(c: api_cluster) -> None:
     refuses("an unknown CA is refused", cli("--node", c.urls["a"], *token_only, COTERIE_CA=c.certify("other")), 3, "not trusted", "--ca-file")
     refuses("a private CA is not trusted by default", cli("--node", c.urls["a"], *token_only), 3, "not trusted")
     refuses("a certificate for another host is refused", cli("--node", f"https://127.0.0.1:{c.api_ports['a']}", *c.credentials, "members"), 3, "another host")
-    refuses("an unknown token is refused", cli("--node", c.urls["a"], "status", COTERIE_CA=c.ca, COTERIE_TOKEN="cot_ops_" + "x" * 43), 1, "unknown, expired or revoked")
+    refuses("an unknown token is refused",
+            cli("--node", c.urls["a"], "status", COTERIE_CA=c.ca, COTERIE_TOKEN="cot_ops_" + "x" * 43), 1, "unknown, expired or revoked")
     refuses("other commands say what they need", c.run("api:a", "kv", "get", "x"), 2, "control socket or the cluster key")
 
 

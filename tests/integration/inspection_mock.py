@@ -69,7 +69,8 @@ def tables(api: mock_api) -> None:
     same("the table has roles and lag", [line.split()[4:6] for line in lines[:5]],
          [["ROLE", "LAG"], ["voter", "0"], ["leader", "0"], ["voter", "312"], ["voter", "-"]])
     same("each broken link is listed once", lines[5:], ["", "Broken links:", "  UDP between a and b is blocked", "  UDP from a to c is blocked"])
-    same("a filter keeps the links of its members", api.run("members", "--tag", "zone")[1].splitlines()[2:], ["", "Broken links:", "  UDP from a to c is blocked"])
+    same("a filter keeps the links of its members",
+         api.run("members", "--tag", "zone")[1].splitlines()[2:], ["", "Broken links:", "  UDP from a to c is blocked"])
     same("the JSON is unchanged", json.loads(api.run("members", "--json")[1]), MEMBERS)
     api.serve("/v1/status", {**STATUS, "ready": False, "warnings": ["the disk is nearly full", "UDP is blocked"]})
     refuses("--wait requires readiness, and reports every warning",
@@ -102,7 +103,8 @@ def terminal(api: mock_api) -> None:
     with subprocess.Popen([COTERIE, "--node", api.url, "members", "--watch", "--timeout", "30s"], stdout=theirs, stderr=theirs) as watch:
         try:
             first = draws("Reported by a")
-            check("--watch fits the terminal, and keeps the broken links", first.count("\n") == 23 and "more lines" in first and "a to c is blocked" in first, first)
+            check("--watch fits the terminal, and keeps the broken links",
+                  first.count("\n") == 23 and "more lines" in first and "a to c is blocked" in first, first)
             del api.responses["/v1/members"]
             check("the table stays during an outage", "leader" in draws("No response since"))
             api.serve("/v1/members", {"items": [member("returned")]})
@@ -173,7 +175,8 @@ def without_local_node(api: mock_api) -> None:
     refuses("other commands cannot use it", laptop("kv", "get", "x"), 3, "control socket or the cluster key")
     refuses("its errors keep the exit status of a missing node", laptop("status", token=""), 3, "COTERIE_TOKEN")
     status, _, errors = laptop("--node", "127.0.0.1", "members")
-    check("an address without a key is told how to connect", status == 3 and "--cluster-key" in errors and "https://" in errors and "coterie run" not in errors, errors)
+    check("an address without a key is told how to connect",
+          status == 3 and "--cluster-key" in errors and "https://" in errors and "coterie run" not in errors, errors)
 
 
 def main() -> None:

@@ -34,7 +34,7 @@ struct health_world : active_nodes {
     way = nullptr;
     lose = nullptr;
     run(30s);
-    for (std::size_t i = 0; i < size(); ++i) CHECK(warnings(i) == "");
+    for (std::size_t i = 0; i < size(); ++i) CHECK(warnings(i).empty());
   }
 };
 
@@ -46,7 +46,7 @@ TEST_CASE("a healthy cluster has no warnings, broken links or lag, even across a
     if (second == 20) w.restart(w.one);
     w.call(w.lead, wire::append_journal{"j", "", {{"t", "x"}}});
     w.run(1s);
-    REQUIRE(w.warnings(w.other) == "");
+    REQUIRE(w.warnings(w.other).empty());
   }
   for (std::size_t i = 0; i < 3; ++i) {
     CHECK(w.member(w.other, i).lag == 0u);
@@ -97,7 +97,7 @@ TEST_CASE("packet loss is named, but a short outage is not") {
   w.run(5s);
   w.way = nullptr;
   w.run(5s);
-  CHECK(w.warnings(w.lead) == "");
+  CHECK(w.warnings(w.lead).empty());
   rng random(1);
   w.block_datagrams([&](auto, auto to) { return to == w.one && random.chance(0.35); });
   w.run(30s);

@@ -22,6 +22,6 @@ TEST_CASE("a loopback address is a problem only if a seed is on another machine"
   CHECK_THAT(problem("127.0.0.1", "10.0.0.1", "far"), ContainsSubstring("certain: the bind address 127.0.0.1:1 is a"));
   CHECK_THAT(problem("::", "::ffff:127.0.0.1", "10.0.0.2"), ContainsSubstring("certain: the advertised address"));
   CHECK_THAT(problem("0.0.0.0", "self", "far"), ContainsSubstring("likely: the advertised address self:1 resolves"));
-  for (const char* seed : {"127.0.0.2", "both", "unknown"}) CHECK(problem("self", "self", seed) == "");
-  for (const char* advertise : {"10.0.0.1", "both", "unknown"}) CHECK(problem("0.0.0.0", advertise, "far") == "");
+  for (const char* seed : {"127.0.0.2", "both", "unknown"}) CHECK(problem("self", "self", seed).empty());
+  for (const char* advertise : {"10.0.0.1", "both", "unknown"}) CHECK(problem("0.0.0.0", advertise, "far").empty());
 }

@@ -45,7 +45,8 @@ TEST_CASE("environment variables set each type of setting") {
   REQUIRE(apply_all(v, {"COTERIE_NODE_NAME=a", "COTERIE_NODE_DATA=/srv/a,b", "COTERIE_NODE_SEEDS=a:1, [::1]:2,",
                         "COTERIE_NODE_TAG=zone=a,x=y=z", "COTERIE_NODE_SESSION_TTL=1m30s", "COTERIE_NODE_MAX_VOTERS=3",
                         "COTERIE_NODE_NON_VOTER=Yes", "COTERIE_NODE_BOOTSTRAP=false", "COTERIE_NODE_REJOIN=5edf",
-                        "COTERIE_NODE_BOOTSTRAP_EXPECT=3", "COTERIE_NODE_CLUSTER="}) == "");
+                        "COTERIE_NODE_BOOTSTRAP_EXPECT=3", "COTERIE_NODE_CLUSTER="})
+              .empty());
   CHECK((v.name == "a" && v.local_home == "/srv/a,b" && v.cluster == "default"));
   CHECK(v.seeds == texts{"a:1", "[::1]:2"});
   CHECK(v.tags == pairs{{"x", "y=z"}, {"zone", "a"}});
@@ -63,7 +64,7 @@ TEST_CASE("an invalid variable is named, and changes nothing") {
   CHECK(error_of_variable("COTERIE_NODE_SEED=a").ends_with("did you mean COTERIE_NODE_SEEDS?"));
   CHECK(error_of_variable("COTERIE_NODE_AUTHORITY=a").ends_with("did you mean COTERIE_NODE_CA?"));
   values v;
-  CHECK(apply_all(v, {"COTERIE_NODE_NAME=a", "COTERIE_NODE_LOG=debug"}, used_by::application) != "");
+  CHECK_FALSE(apply_all(v, {"COTERIE_NODE_NAME=a", "COTERIE_NODE_LOG=debug"}, used_by::application).empty());
   CHECK(v.name.empty());
 }
 
@@ -72,7 +73,8 @@ TEST_CASE("the variables of clients, of Kubernetes and of scripts are not settin
   REQUIRE(apply_all(v, {"COTERIE_NODE=a", "COTERIE_API=https://a", "COTERIE_CA=ca.pem", "COTERIE_PORT=tcp://a:1",
                         "COTERIE_NODE_PORT=tcp://10.0.0.1:7400", "COTERIE_NODE_PORT_7400_UDP_ADDR=10.0.0.1",
                         "COTERIE_NODE_SERVICE_HOST=10.0.0.1", "COTERIE_NODE_SERVICE_PORT_API=7420",
-                        "COTERIE_NODE_API_PORT=tcp://10.0.0.1:7420", "COTERIE_NODE_IP=10.0.0.1"}) == "");
+                        "COTERIE_NODE_API_PORT=tcp://10.0.0.1:7420", "COTERIE_NODE_IP=10.0.0.1"})
+              .empty());
   CHECK((v.api.empty() && v.authority_file.empty()));
   REQUIRE(v.warnings.size() == 1);
   CHECK(v.warnings[0].find("COTERIE_NODE_IP ") != std::string::npos);
@@ -82,9 +84,9 @@ TEST_CASE("the key and its file replace each other, and errors never show the ke
   const auto variable = "COTERIE_NODE_KEY_DATA=" + some_key;
   values v;
   v.key_file = "cluster.key";
-  REQUIRE(apply_all(v, {variable}, used_by::cli, {"key"}) == "");
+  REQUIRE(apply_all(v, {variable}, used_by::cli, {"key"}).empty());
   CHECK((!v.key_data && v.key_file == "cluster.key"));
-  REQUIRE(apply_all(v, {variable}) == "");
+  REQUIRE(apply_all(v, {variable}).empty());
   CHECK((v.key_data == secret_text(some_key) && v.key_file.empty()));
   REQUIRE(assign(v, "key", "other.key"));
   CHECK_FALSE(v.key_data);

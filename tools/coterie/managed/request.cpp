@@ -47,7 +47,8 @@ void apply_setting(node_request& r, std::string name, const json& value) {
   std::ranges::replace(name, '_', '-');
   if (name == "key-file") name = "key";
   // Typically, the application has passed on an environment variable that is missing.
-  if (value == "") refuse_request(fmt::format("{} is empty: give it a value, or omit it", name));
+  if (value.is_string() && value.get<std::string>().empty())
+    refuse_request(fmt::format("{} is empty: give it a value, or omit it", name));
   if (name == "config") {
     if (!value.is_string()) refuse_request("config must be a path");
     r.given.config = value.get<std::string>();
