@@ -24,7 +24,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parent / "integration"))
 
-from nodes import check, cluster, eventually, finish  # noqa: E402
+from nodes import COTERIE, check, cluster, eventually, finish  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 SOURCE = HERE.parent.parent / "src/clients/typescript"
@@ -34,7 +34,7 @@ NPM = ["--no-audit", "--no-fund", "--no-update-notifier"]
 QUICK = ["--no-opt", "--min-semi-space-size=64", "--max-semi-space-size=64", "--single-threaded-gc"]
 PATIENCE = 280
 # A file may import only from its own directory and from those before it. The entry points are in ".".
-LAYERS = ["common", "compat", "transport", "session", "services", "stores", "fixture", "."]
+LAYERS = ["common", "compat", "transport", "session", "services", "managed", "stores", "fixture", "."]
 TOKEN = "cot_tests_" + secrets.token_hex(32)
 printing = threading.Lock()
 
@@ -140,7 +140,7 @@ def install(build: pathlib.Path, user: pathlib.Path) -> bool:
     return True
 
 
-def examples(build: pathlib.Path, user: pathlib.Path, address: pathlib.Path) -> None:
+def examples(build: pathlib.Path, user: pathlib.Path) -> None:
     page = (user / "node_modules/coterie/README.md").read_text()
     found = re.findall(r"^```ts\n(.*?)^```\n\n```text\n(.*?)^```$", page, re.M | re.S)
     say("each example of the README says what it prints", len(found) == page.count("```ts") > 0, len(found))
@@ -150,8 +150,8 @@ def examples(build: pathlib.Path, user: pathlib.Path, address: pathlib.Path) -> 
     if not say("they compile", *run(user, "nice", build / "node_modules/.bin/tsc", *options, "--skipDefaultLibCheck", *user.glob("*.mts"))):
         return
     for number, (_, printed) in enumerate(found, 1):
-        good, seen = run(user, NODE, f"example{number}.mjs", COTERIE_API=str(address))
-        say(f"example {number} prints that", good and seen == printed, seen)
+        good, seen = run(user, NODE, f"example{number}.mjs", XDG_STATE_HOME=str(user), XDG_RUNTIME_DIR=str(user))
+        say(f"example {number} prints that", good and re.sub(r"(?m)^coterie: warn: .*\n", "", seen) == printed, seen)
 
 
 def suite(user: pathlib.Path, name: str, world: dict[str, object], nodes: served | None = None, sessions: bool = True) -> None:
@@ -219,10 +219,11 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
             suite(user, "finding", world | {"one": plain.described()}, plain)
             tasks += [pool.submit(task) for task in (with_mocks, with_faults, without_sessions)]
             services = pool.submit(suite, user, "services", world, one)
-            examples(build, user, one.folder / "s")
+            examples(build, user)
             suite(user, "batching", world)
             suite(user, "fallbacks", world)
             suite(user, "sharing", world)
+            suite(user, "managed", world)
             services.result()
             suite(user, "instances", world, one)
         for task in tasks:
@@ -238,6 +239,7 @@ def main() -> None:
         skip(f"Node.js {version} is older than 18.18")
     for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA", "COTERIE_APP", "COTERIE_INSTANCE", "COTERIE_SESSIONS", "FORCE_COLOR"):
         os.environ.pop(name, None)
+    os.environ["COTERIE_BIN"] = os.path.abspath(COTERIE)
     check_imports()
     with tempfile.TemporaryDirectory(prefix="coterie-test-") as name:
         top = pathlib.Path(name).resolve()

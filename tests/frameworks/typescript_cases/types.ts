@@ -1,5 +1,5 @@
 // Must compile both as an ES module and as CommonJS.
-import { connect, type Cluster } from "coterie";
+import { connect, start, type Cluster } from "coterie";
 import { CoterieStore } from "coterie/express-session";
 import { KeyvCoterie } from "coterie/keyv";
 import { localCluster, type LocalNode } from "coterie/testing";
@@ -15,6 +15,8 @@ test("types", async (t) => {
   new Keyv(store);
   new Keyv6(new KeyvCoterie({ cluster: { timeoutMs: 5_000 }, nearCache: { maxAgeMs: 1 } }));
   session({ secret: "secret", store: new CoterieStore({ cluster, ttlMs: 1_000 }) });
+  const client = { application: "shop" };
+  new KeyvCoterie({ cluster: await start({ data: new URL("file:///a"), maxVoters: 3, client }) });
   // @ts-expect-error The prefix must be a string.
   new CoterieStore({ prefix: 1 });
 });

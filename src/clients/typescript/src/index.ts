@@ -1,6 +1,7 @@
 // What the package exports.
 /// <reference lib="esnext.disposable" preserve="true" />
 export { connect } from "./services/cluster.js";
+export { start } from "./managed/start.js";
 export { CoterieError, Reject, Retry } from "./common/errors.js";
 
 export type * from "./services/admin.js";
@@ -20,6 +21,9 @@ export type * from "./services/loading-cache.js";
 export type { LocalJob, Schedule } from "./services/local-job.js";
 export type * from "./services/lock-types.js";
 export type * from "./services/locks.js";
+export type { LogLevel } from "./managed/attachment.js";
+export type { NodeSettings } from "./managed/settings.js";
+export type { StartOptions } from "./managed/start.js";
 export type * from "./services/members.js";
 export type * from "./services/messages.js";
 export type * from "./services/queue-types.js";

@@ -69,6 +69,12 @@ export interface ConnectOptions extends SessionOptions {
   signal?: AbortSignal | undefined;
 }
 
+/** @internal The names of the options of `connect`. */
+export const CONNECT = [
+  ...CALL, "addresses", "token", "caFile", "application", "instance", "tags", "advertise",
+  "sessionTtlMs", "sessions", "jobConcurrency", "followNode", "lazyConnect", "onError",
+];
+
 async function credentialsOf(options: ConnectOptions, env: Environment): Promise<Credentials> {
   const token = (options.token ?? env.COTERIE_TOKEN)?.trim();
   if (token && /[^!-~]/.test(token)) {
@@ -92,7 +98,11 @@ async function addressesOf(
   env: Environment,
 ): Promise<readonly string[]> {
   const given = addresses ?? (env.COTERIE_API?.trim() || undefined);
-  if (given === undefined) return discover(controlDirectories(), signal);
+  return given === undefined ? discover(controlDirectories(), signal) : splitAddresses(given);
+}
+
+/** @internal */
+export function splitAddresses(given: string | readonly string[]): readonly string[] {
   if (typeof given !== "string") return given;
   return given.split(",").map((one) => one.trim()).filter(Boolean);
 }
@@ -109,12 +119,16 @@ export function connect(options: ConnectOptions = {}): Promise<Cluster> {
   return connectWith(options, process.env);
 }
 
-/** @internal Like `connect`, but reads the COTERIE_* variables from `env`. */
-export async function connectWith(options: ConnectOptions, env: Environment): Promise<Cluster> {
-  warnUnknown("connect", options, [
-    ...CALL, "addresses", "token", "caFile", "application", "instance", "tags", "advertise",
-    "sessionTtlMs", "sessions", "jobConcurrency", "followNode", "lazyConnect", "onError",
-  ]);
+/**
+ * @internal Like `connect`, but reads the COTERIE_* variables from `env`, and calls `prepare`
+ * before the first request.
+ */
+export async function connectWith(
+  options: ConnectOptions,
+  env: Environment,
+  prepare?: (transport: Transport) => void,
+): Promise<Cluster> {
+  warnUnknown("connect", options, CONNECT);
   const identity = identityOf(options, env);
   const credentials = await credentialsOf(options, env);
   const fallbacks = new Fallbacks();
@@ -126,6 +140,7 @@ export async function connectWith(options: ConnectOptions, env: Environment): Pr
     isLazy: options.lazyConnect ?? false,
     onError: options.onError,
   });
+  prepare?.(transport);
   const sessions = new Sessions(transport, identity);
   const cluster = new Cluster(sessions);
   try {
@@ -325,7 +340,7 @@ export class Cluster implements AsyncDisposable {
    * Shuts down all workers gracefully, cancels feeds and pending calls, and closes all sockets and
    * timers. If you still hold a lock, its `lost` signal is aborted. The lock is released
    * automatically if you do not release it within one second. The session then ends, which deletes
-   * its ephemeral keys.
+   * its ephemeral keys. Finally, a client from `start` detaches from its node.
    */
   close(): Promise<void> {
     return this.#transport.close();

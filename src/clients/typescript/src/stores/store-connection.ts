@@ -6,8 +6,8 @@ import type { Values } from "../services/values.js";
 
 export interface StoreOptions {
   /**
-   * A client to share, or the options for a client that the store opens on first use. By default,
-   * the store calls `connect()` without options.
+   * A client from `start` or `connect` to share, or the options for a client that the store opens
+   * on first use. By default, the store calls `connect()` without options.
    */
   cluster?: Cluster | ConnectOptions | undefined;
   /**
@@ -28,7 +28,8 @@ export class StoreConnection {
     // These have no options, so the store would silently connect to the default cluster.
     if (typeof source !== "object" || source instanceof Promise || Array.isArray(source)) {
       throw new CoterieError("bad_argument",
-        "'cluster' must be the result of `await connect()`, or an object with its options");
+        "'cluster' must be the result of `await start()` or `await connect()`, or an object " +
+          "with the options of `connect`");
     }
     const [shared, options] = source instanceof Cluster ? [source, {}] : [undefined, source];
     this.#cluster = shared;

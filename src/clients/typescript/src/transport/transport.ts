@@ -101,6 +101,8 @@ export class Transport {
   readonly holds = new Set<() => Promise<void>>();
   /** Closes the client's sessions, after the workers and holds have ended. */
   onClose: (() => Promise<void>) | undefined;
+  /** Detaches from a managed node, after the last connection has been closed. */
+  afterClose: (() => Promise<void>) | undefined;
   readonly endpoints: readonly Endpoint[];
   readonly fallbacks: Fallbacks;
   readonly #sessionTtlMs: number | undefined;
@@ -259,6 +261,7 @@ export class Transport {
     await this.onClose?.();
     this.fallbacks.close();
     for (const endpoint of this.endpoints) endpoint.close();
+    await this.afterClose?.();
   }
 
   #limits(course: Course, failures: number, leftMs: number): Limits {
