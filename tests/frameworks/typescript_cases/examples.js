@@ -6,7 +6,7 @@ import { LocalCluster } from "coterie/testing";
 
 import { browser, outputOf, startProgram } from "./support.js";
 
-const local = await LocalCluster.start();
+const local = await LocalCluster.start({ managed: true });
 after(() => local.close());
 
 test("the worker processes an entry and stops on SIGTERM", async (t) => {
@@ -20,7 +20,7 @@ test("the worker processes an entry and stops on SIGTERM", async (t) => {
 
 test("the server counts visits", async (t) => {
   const env = { ...local.env, PORT: "0", SESSION_SECRET: "secret" };
-  const [port] = /\d+$/.exec((await startProgram(t, ["server.cjs"], env)).line);
+  const [port] = /\d+$/.exec((await startProgram(t, ["server.mjs"], env)).line);
   const visit = browser();
   assert.deepEqual([await visit(port), await visit(port)], ["visit 1", "visit 2"]);
 });

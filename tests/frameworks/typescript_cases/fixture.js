@@ -4,6 +4,8 @@ import { existsSync, mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { test } from "node:test";
 
+import { start } from "coterie";
+import { KeyvCoterie } from "coterie/keyv";
 import { LocalCluster, localCluster } from "coterie/testing";
 
 import { eventually, outputOf, startProgram } from "./support.js";
@@ -106,3 +108,12 @@ for (const ending of ["is killed", "exits without closing"]) {
     await eventually(async () => !(await outputOf("ps", ["-Awwo", "args"])).includes(line));
   });
 }
+
+test("with the option managed, start() uses the first node", async (t) => {
+  const local = await localCluster(t, { managed: true });
+  setEnvironment(t, local.env);
+  const cluster = await start({ onLog() {} });
+  const store = new KeyvCoterie({ cluster });
+  await store.set("key", "value").finally(() => cluster.close());
+  assert.equal(await new KeyvCoterie({ cluster: await local.connect() }).get("key"), "value");
+});

@@ -22,6 +22,11 @@ export interface LocalClusterOptions {
   args?: readonly string[] | undefined;
   /** The time limit for each wait for a node, a quorum or a leader. Defaults to 60 seconds. */
   timeoutMs?: number | undefined;
+  /**
+   * If true, `env` also makes `start` share the first node, unless the call sets `data` itself. The
+   * cluster keeps control of that node.
+   */
+  managed?: boolean | undefined;
 }
 
 const LOG_TAIL_LENGTH = 2_000;
@@ -43,14 +48,16 @@ export class LocalCluster implements AsyncDisposable {
   readonly #name = `test-${randomBytes(8).toString("hex")}`;
   readonly #args: readonly string[];
   readonly #timeoutMs: number;
+  readonly #servesStart: boolean;
   readonly #clients: Cluster[] = [];
   readonly #ports: ReservedPort[] = [];
   #closing: Promise<void> | undefined;
   #isClosed = false;
 
-  private constructor(count: number, args: readonly string[], timeoutMs: number) {
+  private constructor(count: number, args: readonly string[], timeoutMs: number, managed: boolean) {
     this.#args = args;
     this.#timeoutMs = timeoutMs;
+    this.#servesStart = managed;
     this.nodes = Array.from({ length: count }, (_, index) =>
       new LocalNode(`n${index + 1}`, this.#directory.path, (node) => this.#start(node)));
   }
@@ -60,13 +67,13 @@ export class LocalCluster implements AsyncDisposable {
    * a `CoterieError` whose message contains the nodes' logs.
    */
   static async start(options: LocalClusterOptions = {}): Promise<LocalCluster> {
-    rejectUnknown("LocalCluster.start", options, ["nodes", "args", "timeoutMs"]);
-    const { nodes = 1, args = [], timeoutMs = 60_000 } = options;
+    rejectUnknown("LocalCluster.start", options, ["nodes", "args", "timeoutMs", "managed"]);
+    const { nodes = 1, args = [], timeoutMs = 60_000, managed = false } = options;
     checkInteger("timeoutMs", timeoutMs, 1);
     if (![1, 3, 5].includes(nodes)) {
       throw new CoterieError("bad_argument", `nodes must be 1, 3 or 5, but is ${nodes}`);
     }
-    const local = new LocalCluster(nodes, args, timeoutMs);
+    const local = new LocalCluster(nodes, args, timeoutMs, managed);
     try {
       while (nodes > 1 && local.#ports.length < nodes) local.#ports.push(await reservePort());
       await Promise.all(local.nodes.map((node) => node.restart()));
@@ -91,6 +98,12 @@ export class LocalCluster implements AsyncDisposable {
       ...cleanEnvironment(),
       COTERIE_API: this.addresses.join(","),
       COTERIE_NODE: node && join(node.address, "control.sock"),
+      ...(this.#servesStart && {
+        COTERIE_NODE_DATA: this.nodes[0]?.address,
+        COTERIE_NODE_CLUSTER: this.#name,
+        COTERIE_NODE_BOOTSTRAP: "single",
+        COTERIE_NODE_BIND: "127.0.0.1:0",
+      }),
     };
   }
 
