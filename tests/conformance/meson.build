@@ -5,6 +5,8 @@ if is_variable('coterie_command')
     test('conformance_' + language, files('run.py'), args: language, suite: ['integration', 'slow'], env: conformance_environment,
       depends: coterie_command, timeout: 900, priority: 1)
   endforeach
+  test('conformance_managed_cluster', files('managed_cluster.py'), suite: 'integration', env: conformance_environment,
+    depends: coterie_command, timeout: 600)
   test('conformance_matrix', files('matrix.py'), suite: 'docs', env: conformance_environment, timeout: 120)
   test('long_clients_upgrade', files('rolling_upgrade.py'), suite: 'long', env: conformance_environment,
     depends: coterie_command, is_parallel: false, timeout: 900)

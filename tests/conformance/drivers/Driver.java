@@ -81,6 +81,9 @@ public final class Driver {
   private Object call(String op) throws Exception {
     return switch (op) {
       case "connect" -> keep(connect());
+      case "start" -> keep(Coterie.node().set("name", name).set("data", r.text("data"))
+          .set("bind", r.text("bind")).set("seeds", r.texts("seeds"))
+          .set("linger", Duration.ofSeconds(1)).set("wait-for-stop", false).start());
       case "node" -> c.status().node();
       case "members" -> c.members().stream().map(Member::name).toList();
 

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 
-import { connect, CoterieError, Reject, Retry } from "coterie";
+import { connect, CoterieError, Reject, Retry, start } from "coterie";
 
 const objects = new Map();
 let lastWorkId = 0;
@@ -107,6 +107,9 @@ const OPERATIONS = {
     addresses: r.addresses, token: r.token, timeoutMs: ms(r.timeout), application: r.application,
     instance: r.instance, tags: r.tags, advertise: r.advertise, sessionTtlMs: ms(r.session_ttl),
     followNode: r.follow_node, sessions: r.sessions,
+  })),
+  start: async (_, r) => keep(r, await start({
+    name: r.name, data: r.data, bind: r.bind, seeds: r.seeds, linger: 1_000, waitForStop: false,
   })),
   close: (closable) => closable.close(),
   node: async (c) => (await c.status()).node,

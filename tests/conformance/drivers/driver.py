@@ -135,6 +135,8 @@ def burst(c, r):
 
 OPERATIONS = {
     "connect": connect,
+    "start": lambda _, r: keep(r, coterie.start(name=r.name, data=r.data, bind=r.bind, seeds=r.seeds, linger=1,
+                                                wait_for_stop=False)),
     "close": lambda closable, r: closable.close(),
     "node": lambda c, r: c.status().node,
     "members": lambda c, r: [member.name for member in c.members()],

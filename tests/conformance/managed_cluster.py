@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+"""A Python, a Node.js and a Java application form a cluster from their managed nodes, and share a lock and a key.
+
+usage: COTERIE=path/to/coterie managed_cluster.py
+"""
+
+import contextlib
+import fcntl
+import functools
+import os
+import pathlib
+import sys
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from typing import IO
+
+sys.dont_write_bytecode = True
+TESTS = pathlib.Path(__file__).resolve().parents[1]
+sys.path += [str(TESTS / "integration"), str(TESTS / "clients")]
+
+from expect import TIMEOUT  # noqa: E402
+from languages import LANGUAGES  # noqa: E402
+from nodes import COTERIE, check, eventually, finish, same  # noqa: E402
+from ports import free_ports  # noqa: E402
+from remote import Driver  # noqa: E402
+
+
+def is_free(lock: IO[str]) -> bool:
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
+
+
+def share_lock_and_key(top: pathlib.Path, drivers: list[Driver]) -> None:
+    names = [driver.language for driver in drivers]
+    seeds = [f"127.0.0.1:{port}" for port in free_ports(len(drivers))]
+    starting = [driver.begin("start", name=name, data=str(top / "data" / name), bind=bind, seeds=seeds)
+                for driver, name, bind in zip(drivers, names, seeds)]
+    clients = [response.take() for response in starting]
+    same("each application uses its own node", [client.node() for client in clients], names)
+    check("the nodes form one cluster", eventually(lambda: all(sorted(client.members()) == sorted(names) for client in clients), TIMEOUT))
+
+    hold = clients[0].lock(name="turn")
+    for turn, (client, successor) in enumerate(zip(clients, clients[1:] + clients[:1])):
+        waiting = successor.begin("lock", name="turn")
+        check(f"another application waits while {names[turn]} holds the lock",
+              eventually(lambda: clients[0].waiters(name="turn") == 1, TIMEOUT) and waiting.empty())
+        client.put(key="writer", value=names[turn], guard=hold)
+        hold.release()
+        hold = waiting.take()
+        same(f"it then gets the lock, and reads what {names[turn]} has written", successor.get(key="writer"), names[turn])
+    hold.release()
+
+    for driver in drivers:
+        same(f"the {driver.language} application exits without closing its client", driver.exit(), 0)
+    for name in names:
+        with open(top / "data" / name / "run/node.lock") as lock:
+            check(f"the node {name} has stopped", eventually(functools.partial(is_free, lock), TIMEOUT))
+
+
+def main() -> None:
+    with tempfile.TemporaryDirectory(prefix="coterie-test-") as name, contextlib.ExitStack() as cleanup:
+        top = pathlib.Path(name).resolve()
+        with ThreadPoolExecutor() as pool:
+            commands = list(pool.map(lambda language: LANGUAGES[language](top / language), LANGUAGES))
+        environment = {key: value for key, value in os.environ.items() if not key.startswith("COTERIE_")}
+        environment.update(COTERIE_BIN=os.path.abspath(COTERIE), XDG_STATE_HOME=name, XDG_RUNTIME_DIR=name)
+        log = top / "applications.log"
+        drivers = [Driver(language, command, log, environment) for language, command in zip(LANGUAGES, commands)]
+        cleanup.callback(lambda: print(log.read_text()[-4000:], file=sys.stderr))
+        for driver in drivers:
+            cleanup.callback(driver.kill)
+        share_lock_and_key(top, drivers)
+    finish()
+
+
+if __name__ == "__main__":
+    main()
