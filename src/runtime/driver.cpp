@@ -160,6 +160,8 @@ struct driver::impl {
   std::vector<engine::event> events, batch;         // of the next turn, and of this one: both keep their memory
   std::size_t gathered = 0;                         // what came for the next turn, in bytes
   turn_meter meter;
+  // The API's thread owns this. It wakes the loop once for a whole batch, whose reads then share one quorum round.
+  bool is_api_wake_due = false;
   busy_wait busy;
   std::uint64_t busy_waits = 0;
   std::list<inbox::entry> taken;
@@ -393,7 +395,10 @@ result<void> driver::impl::serve_api() {
   api_names = control_names::open({opt.home, net::control_directory(), opt.engine.name, "api.sock", ".api"});
   auto started = api_server::start(
       {[this](wire::request&& what, inbox::on_answer answer, std::optional<std::chrono::milliseconds> timeout) {
-         return submit(std::move(what), std::move(answer), {.timeout = timeout});
+         const auto added = calls.add(std::move(what), answer, {.timeout = timeout});
+         if (added.refused && answer) answer(*added.refused, true);
+         is_api_wake_due = is_api_wake_due || added.wake;
+         return added.id;
        },
        [this](engine::call_id id) {
          if (calls.cancel(id)) wake_loop();
@@ -401,8 +406,10 @@ result<void> driver::impl::serve_api() {
        [this](engine::call_id id) {
          if (calls.end_runner(id)) wake_loop();
        },
-       [this](log_level level, std::string text) { log(level, std::move(text)); }, page, opt.engine.session_ttl,
-       budget},
+       [this](log_level level, std::string text) { log(level, std::move(text)); }, page, opt.engine.session_ttl, budget,
+       [this] {
+         if (std::exchange(is_api_wake_due, false)) wake_loop();
+       }},
       api_names->take(), opt.api);
   if (!started) return tl::unexpected(started.error());
   api = std::move(*started);

@@ -104,6 +104,9 @@ class api_server::impl final : gateway::surroundings {
   void serve_urgent();
   void deliver(const std::vector<api_mail::letter>&);
   void arm();
+  void flush() const {
+    if (node_.flush) node_.flush();
+  }
   std::array<secure::file_mark, 2> marks() const {
     return {secure::mark_of(opt_.certificate), secure::mark_of(opt_.key)};
   }
@@ -234,6 +237,7 @@ api_server::impl::~impl() {
   }
   clients_.clear();
   hub_.reset();
+  flush();
   if (!group_socket_.empty()) ::unlink(group_socket_.c_str());
 }
 
@@ -259,7 +263,9 @@ void api_server::impl::run() noexcept {
   const auto always = asio::make_work_guard(io_);
   while (!io_.stopped()) {
     try {
+      flush();
       io_.run_one();
+      flush();
       serve_urgent();
     } catch (const std::exception& e) {
       log(log_level::error, fmt::format("an exception from the API: {}", e.what()));

@@ -32,6 +32,8 @@ class api_server {
     std::shared_ptr<const lease_page> lease;
     duration session_ttl;
     std::shared_ptr<memory_budget> budget;
+    /// If set, `submit` need not wake the node: the server calls this after each event that it has handled.
+    std::function<void()> flush{};
   };
 
   /// `own`: the socket of the node's user, which listens; owned from now on; -1 = none yet. Refuses a port or path that
