@@ -46,9 +46,12 @@ std::string list(const std::vector<found_node>& nodes) {
 int connect_to(const fs::path& socket) {
   sockaddr_un a{};
   a.sun_family = AF_UNIX;
-  const auto& text = socket.native();
-  if (text.size() > net::max_socket_path()) {
-    errno = ENAMETOOLONG;
+  auto text = socket.native();
+  // A node whose data directory has a long path listens elsewhere, and leaves a link there.
+  std::error_code no_link;
+  if (text.size() > net::max_socket_path()) text = fs::read_symlink(socket, no_link);
+  if (no_link || text.size() > net::max_socket_path()) {
+    errno = no_link == std::errc::no_such_file_or_directory ? ENOENT : ENAMETOOLONG;
     return -1;
   }
   std::memcpy(a.sun_path, text.data(), text.size());
