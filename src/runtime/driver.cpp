@@ -103,9 +103,14 @@ struct driver::impl {
   void halt(const engine::halted&);
   void close_calls(const failure&);
 
-  engine::call_id submit(wire::request&& what, on_answer answer, inbox::options o) {
-    const auto added = calls.add(std::move(what), answer, o);
+  /// Queues the call, or responds with its refusal. The caller must wake the loop if the result says so.
+  inbox::added enqueue(wire::request&& what, on_answer answer, inbox::options o) {
+    auto added = calls.add(std::move(what), answer, o);
     if (added.refused && answer) answer(*added.refused, true);
+    return added;
+  }
+  engine::call_id submit(wire::request&& what, on_answer answer, inbox::options o) {
+    const auto added = enqueue(std::move(what), std::move(answer), o);
     if (added.wake) wake_loop();
     return added.id;
   }
@@ -395,8 +400,7 @@ result<void> driver::impl::serve_api() {
   api_names = control_names::open({opt.home, net::control_directory(), opt.engine.name, "api.sock", ".api"});
   auto started = api_server::start(
       {[this](wire::request&& what, inbox::on_answer answer, std::optional<std::chrono::milliseconds> timeout) {
-         const auto added = calls.add(std::move(what), answer, {.timeout = timeout});
-         if (added.refused && answer) answer(*added.refused, true);
+         const auto added = enqueue(std::move(what), std::move(answer), {.timeout = timeout});
          is_api_wake_due = is_api_wake_due || added.wake;
          return added.id;
        },

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include <sys/socket.h>
-
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -42,13 +40,12 @@ std::optional<json> admission::check() {
   const auto& wanted = request_.settings;
   wire::status_info s;
   std::vector<wire::member_info> members;
-  ucred process{};
+  pid_t process = 0;
   try {
     client node(wanted.local_home / "control.sock");
     s = node.ask(wire::get_status{}, status_timeout);
     members = node.ask(wire::get_members{}, status_timeout).members;
-    socklen_t size = sizeof process;
-    ::getsockopt(node.fd(), SOL_SOCKET, SO_PEERCRED, &process, &size);
+    process = process_behind(node);
   } catch (const command_error&) {
     return std::nullopt;
   }
@@ -70,7 +67,7 @@ std::optional<json> admission::check() {
     if (in(ms(0)) < *seeds_answered_) return std::nullopt;
   }
   return json{{"type", "ready"},      {"data", std::filesystem::absolute(wanted.local_home).string()},
-              {"node", s.node},       {"pid", process.pid},
+              {"node", s.node},       {"pid", process},
               {"version", s.version}, {"development", request_.is_development}};
 }
 

@@ -82,13 +82,6 @@ std::string words(const json& v) {
 
 // ---- nodes ---------------------------------------------------------------------------------------------------------
 
-/// Who listens on a control socket; zero when nobody does, or it can't be seen.
-pid_t process_behind(const client& c) {
-  ucred who{};
-  socklen_t size = sizeof who;
-  return ::getsockopt(c.fd(), SOL_SOCKET, SO_PEERCRED, &who, &size) == 0 ? who.pid : 0;
-}
-
 /// Who is at its socket, also one that hangs.
 void find_process(looked_at& l) {
   try {
@@ -141,6 +134,12 @@ bool means_a_node(const common& c, const run_options& said) {
 }
 
 }  // namespace
+
+pid_t process_behind(const client& c) {
+  ucred who{};
+  socklen_t size = sizeof who;
+  return ::getsockopt(c.fd(), SOL_SOCKET, SO_PEERCRED, &who, &size) == 0 ? who.pid : 0;
+}
 
 json value_of(const settings::setting& s, const settings::values& all) {
   auto value = with_value(s, all, [](const auto& v) { return value_of(v); });

@@ -29,6 +29,9 @@ run_options options_from(const json&);
 /// Throws what `coterie run` would say of these. Touches no data and no port.
 void refuse_what_cannot_run(const run_options&);
 
+/// Returns the id of the node's process, or 0 if it is not visible from here.
+pid_t process_behind(const client&);
+
 /// Whose settings somebody looks at.
 struct looked_at {
   run_options options;
