@@ -103,6 +103,6 @@ nav:
           - internals/decisions/0030-turns-do-bounded-work.md
           - internals/decisions/0031-codecs-are-generated.md
           - internals/decisions/0032-client-sessions-are-not-attached.md
-          - internals/decisions/0033-the-kernel-knows-no-service.md
           - internals/decisions/0033-deliveries-outlive-their-entries.md
           - internals/decisions/0034-resends-need-a-proof.md
+          - internals/decisions/0035-the-kernel-knows-no-service.md
