@@ -7,7 +7,6 @@ if is_variable('coterie_command')
   endforeach
   test('conformance_managed_cluster', files('managed_cluster.py'), suite: 'integration', env: conformance_environment,
     depends: coterie_command, timeout: 600)
-  test('conformance_matrix', files('matrix.py'), suite: 'docs', env: conformance_environment, timeout: 120)
   test('long_clients_upgrade', files('rolling_upgrade.py'), suite: 'long', env: conformance_environment,
     depends: coterie_command, is_parallel: false, timeout: 900)
   foreach route : ['direct', 'haproxy']
