@@ -199,13 +199,19 @@ std::vector<piece> split(std::string_view text) {
   return parts;
 }
 
+/// Most other cron dialects number the weekdays differently, so advice on the syntax alone would move the day.
+std::string_view weekday_warning(std::string_view text, piece of_week) {
+  const bool is_numeric = text[of_week.begin] >= '0' && text[of_week.begin] <= '9';
+  return is_numeric ? "; weekday 1 is Sunday here, so write the days by name, e.g. MON for Monday" : "";
+}
+
 std::optional<failure> check_count(std::string_view text, const std::vector<piece>& parts) {
   const std::size_t n = parts.size();
   if (n == year || n == field_count) return std::nullopt;
   const piece where = n == 0 ? piece{0, text.size()} : piece{parts[n < year ? 0 : field_count].begin, parts.back().end};
   return failure{errc::bad_cron,
-                 fmt::format("{} {}, not 6 or 7 (second minute hour day-of-month month day-of-week [year])", n,
-                             n == 1 ? "field" : "fields"),
+                 fmt::format("{} {}, not 6 or 7 (second minute hour day-of-month month day-of-week [year]){}", n,
+                             n == 1 ? "field" : "fields", n == 5 ? weekday_warning(text, parts.back()) : ""),
                  where.begin, where.end - where.begin};
 }
 
@@ -217,7 +223,8 @@ std::optional<failure> check_days(std::string_view text, const std::vector<piece
   if ((of_month == "?") != (of_week == "?") || (of_month == "*" && of_week == "*")) return std::nullopt;
   return failure{errc::bad_cron,
                  both_open ? "day of month and day of week are both ?: only one may be"
-                           : "day of month and day of week are both given: put ? in one of them",
+                           : fmt::format("day of month and day of week are both given: put ? in one of them{}",
+                                         weekday_warning(text, parts[day_of_week])),
                  parts[day_of_week].begin, of_week.size()};
 }
 

@@ -174,6 +174,12 @@ TEST_CASE("what is wrong, and where") {
       {"0 0 0 1 * MON", 10, 3, "day of month and day of week are both given: put ? in one of them"},
       {"0 0 0 * * MON-FRI", 10, 7, "day of month and day of week are both given: put ? in one of them"},
       {"0 0 0 1 * *", 10, 1, "day of month and day of week are both given: put ? in one of them"},
+      {"0 0 9 * * 1", 10, 1,
+       "day of month and day of week are both given: put ? in one of them; weekday 1 is Sunday here, so write the days "
+       "by name, e.g. MON for Monday"},
+      {"0 9 ? * 1-5", 0, 11,
+       "5 fields, not 6 or 7 (second minute hour day-of-month month day-of-week [year]); weekday 1 is Sunday here, so "
+       "write the days by name, e.g. MON for Monday"},
       {"", 0, 0, "0 fields, not 6 or 7 (second minute hour day-of-month month day-of-week [year])"},
       {"  ", 0, 2, "0 fields, not 6 or 7 (second minute hour day-of-month month day-of-week [year])"},
       {"@daily", 0, 6, "1 field, not 6 or 7 (second minute hour day-of-month month day-of-week [year])"},
