@@ -101,6 +101,16 @@ def lingering(folder):
     second = Application(single(folder, linger="10m", wait_for_stop=False))
     same("a worker that restarts finds the same node", second.outcome()["pid"], pid)
     second.close()
+    (folder.parent / "shared/plugins").mkdir(parents=True)
+    for change, version in (("settings", "1"), ("manifests", "2")):
+        (folder.parent / "shared/plugins/search.toml").write_text(f'name = "search"\nversion = "{version}"\n')
+        workers = [Application(single(folder, linger="10m", wait_for_stop=False, shared_home=folder.parent / "shared")) for _ in range(4)]
+        pids = {worker.outcome().get("pid") for worker in workers}
+        check(f"racing processes with other {change} restart an unused node once", len(pids) == 1 and not pids & {pid, None}, [w.lines for w in workers])
+        same("the new node has their plugins", [p["version"] for p in json.loads(cli(folder, "plugin", "list", "--json"))], [version])
+        pid, = pids
+        for worker in workers:
+            worker.close()
     os.kill(pid, signal.SIGTERM)
     check("a signal ends the linger time", eventually(lambda: not is_running(pid), PATIENCE))
     third = Application(single(folder, linger="100ms"))

@@ -7,6 +7,7 @@
 
 #include "base/version.hpp"
 #include "net/host_names.hpp"
+#include "run/manifests.hpp"
 #include "run/run_notes.hpp"
 #include "run/settings.hpp"
 
@@ -81,6 +82,20 @@ std::string admission::differences(const std::string& node_version) const {
       if (row.name != "data" && value_of(row, running) != value_of(row, wanted)) all.emplace_back(row.name);
   }
   return fmt::format("{}", fmt::join(all, ", "));
+}
+
+std::string admission::reason_to_restart() const {
+  try {
+    client node(request_.settings.local_home / "control.sock");
+    const auto s = node.ask(wire::get_status{}, status_timeout);
+    if (s.cluster != request_.settings.cluster) return {};
+    if (auto others = differences(s.version); !others.empty()) return others;
+    settings::values wanted = request_.settings;
+    add_manifests(wanted, [](const std::string&) {});
+    return node.ask(wire::get_plugins{}, status_timeout).sets.front().plugins == wanted.plugins ? "" : "its plugins";
+  } catch (const command_error&) {
+    return {};
+  }
 }
 
 }  // namespace coterie::command

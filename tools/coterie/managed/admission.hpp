@@ -19,6 +19,8 @@ class admission {
   std::optional<json> check();
   /// Describes how the running node's version and settings differ from the request, or returns an empty string.
   std::string differences(const std::string& node_version) const;
+  /// The same, including the plugins' manifests. It is empty unless a node of the requested cluster responds.
+  std::string reason_to_restart() const;
 
  private:
   bool has_foreign_seeds(const wire::member_info& self) const;

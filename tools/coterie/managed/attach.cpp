@@ -43,8 +43,13 @@ class attachment {
             errc::timeout);
       return is_attached_after(starting_interval);
     };
+    const lock_file entrance(directory_ / entrance_lock_name);
+    while (!entrance.try_lock(LOCK_EX))
+      if (!pause()) return false;
+    stop_outdated_node();
     while (!users_.try_lock(LOCK_SH))
       if (!pause()) return false;
+    entrance.unlock();
     users_.set_flag(false);
     for (admission rules(request_);;) {
       if (const auto why = launcher_.take_exit())
@@ -76,12 +81,6 @@ class attachment {
     users_.unlock();
     if (users_.is_deleted()) return;
     const lock_file node(directory_ / node_lock_name);
-    // Probes of the lock hold it exclusively for an instant, and so does a node that stops. Users hold it shared.
-    const auto has_users = [&] {
-      if (users_.is_free() || !users_.try_lock(LOCK_SH)) return false;
-      users_.unlock();
-      return !users_.is_free();
-    };
     for (const auto until = in(max_wait_for_stop); !has_users() && !node.is_free() && in(ms(0)) < until;) {
       users_.set_flag(true);
       std::this_thread::sleep_for(starting_interval);
@@ -92,6 +91,22 @@ class attachment {
 
  private:
   std::string data() const { return directory_.parent_path().string(); }
+
+  // Probes of the lock hold it exclusively for an instant, and so does a node that stops. Users hold it shared.
+  bool has_users() const {
+    if (users_.is_free() || !users_.try_lock(LOCK_SH)) return false;
+    users_.unlock();
+    return !users_.is_free();
+  }
+
+  /// A lingering node would otherwise outlive the restart of an application that has new settings or plugins.
+  void stop_outdated_node() {
+    if (has_users() || lock_file(directory_ / node_lock_name).is_free()) return;
+    const auto reason = admission(request_).reason_to_restart();
+    if (reason.empty()) return;
+    log("info", fmt::format("restarting the unused node, which differs from this process's request in {}", reason));
+    stop_unused_node();
+  }
 
   void log(std::string_view level, std::string_view message) {
     out_.add(json_text({{"type", "log"}, {"level", level}, {"message", message}}), line_writer::kind::minor);

@@ -19,6 +19,8 @@ namespace coterie::command {
 /// Each attached process holds it shared. The node holds it exclusively while it stops. Its flag cancels the linger
 /// time.
 inline constexpr const char* users_lock_name = "users.lock";
+/// A process holds it until it has joined the users, so that racing processes do not keep an outdated node alive.
+inline constexpr const char* entrance_lock_name = "entrance.lock";
 /// The process that launches the node takes it, and passes it on to the node. Its flag means that the node has started.
 inline constexpr const char* node_lock_name = "node.lock";
 /// The node's process finds that lock at this descriptor.
