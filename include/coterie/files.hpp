@@ -27,9 +27,9 @@ namespace coterie {
 [[gnu::visibility("default")]] void atomic_write(const std::filesystem::path& path, std::span<const std::byte> content,
                                                  std::error_code&);
 
-/// Returns the content of a file that atomic_write() wrote. Fails with errc::not_found if the file does not exist,
-/// errc::bad_argument if it is truncated, modified or was not written by atomic_write(), and errc::unavailable for
-/// other I/O errors.
+/// Returns the content of a file that atomic_write() or its counterpart in a client library wrote. Fails with
+/// errc::not_found if the file does not exist, errc::bad_argument if it is truncated, modified or was not written by
+/// atomic_write(), and errc::unavailable for other I/O errors.
 [[gnu::visibility("default")]] std::vector<std::byte> atomic_read(const std::filesystem::path& path);
 [[gnu::visibility("default")]] std::vector<std::byte> atomic_read(const std::filesystem::path& path, std::error_code&);
 

@@ -1,5 +1,6 @@
 // Files that are written whole or not at all: the C++ API of coterie/files.hpp. A file is a header of 32 bytes (magic,
-// the content's length, its XXH3-128; numbers big endian) and the content.
+// the content's length, its XXH3-128; numbers big endian) and the content. The client libraries have no XXH3, so their
+// files have another magic and the first half of the SHA-256 instead.
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -17,6 +18,7 @@
 #include "base/hash.hpp"
 #include "coterie/files.hpp"
 #include "runtime/start.hpp"
+#include "secure/tokens.hpp"
 #include "store/directory.hpp"
 
 namespace coterie {
@@ -25,7 +27,7 @@ namespace fs = std::filesystem;
 
 namespace {
 
-constexpr std::string_view magic = "coterie1";
+constexpr std::string_view magic = "coterie1", client_magic = "coterie2";
 constexpr std::size_t header_size = 32;
 constexpr int attempts = 3;  // to read what the server of a network file system throws away meanwhile
 
@@ -47,6 +49,15 @@ bytes header_of(byte_view content) {
   auto b = to_bytes(magic);
   const auto sum = hash128(content);
   for (const std::uint64_t n : {std::uint64_t{content.size()}, sum.hi, sum.lo}) put_big_endian(b, n);
+  return b;
+}
+
+bytes client_header_of(byte_view content) {
+  auto b = to_bytes(client_magic);
+  put_big_endian(b, std::uint64_t{content.size()});
+  const auto sum = secure::sha_256_of(content);
+  b.insert(b.end(), sum.begin(), sum.end());
+  b.resize(header_size);
   return b;
 }
 
@@ -116,7 +127,8 @@ result<bytes> read_once(const fs::path& path) {
   bytes header(header_size);
   const auto begun = read_all(f.get(), header);
   if (begun < 0) return tl::unexpected(trouble(path, "read", errno));
-  if (as_text(header).substr(0, magic.size()) != magic) return wrong("was not written by coterie::atomic_write");
+  const bool is_of_client = as_text(header).starts_with(client_magic);
+  if (!is_of_client && !as_text(header).starts_with(magic)) return wrong("was not written by coterie::atomic_write");
   const auto size = from_big_endian(byte_view(header).subspan(magic.size(), 8)).value_or(0);
   const auto there = static_cast<std::uint64_t>(s.st_size);
   if (begun != std::ssize(header) || there < header_size || there - header_size != size)
@@ -124,7 +136,7 @@ result<bytes> read_once(const fs::path& path) {
   bytes content(size);
   const auto n = read_all(f.get(), content);
   if (n < 0) return tl::unexpected(trouble(path, "read", errno));
-  if (n != std::ssize(content) || header_of(content) != header)
+  if (n != std::ssize(content) || (is_of_client ? client_header_of : header_of)(content) != header)
     return wrong("is damaged: its checksum does not match its content");
   return content;
 }

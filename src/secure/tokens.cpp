@@ -30,6 +30,12 @@ bits_256 sha_256(std::string_view text) {
 
 }  // namespace
 
+bytes sha_256_of(byte_view content) {
+  const auto hash = sha_256(as_text(content));
+  const auto view = std::as_bytes(std::span(hash));
+  return {view.begin(), view.end()};
+}
+
 std::string new_token(std::string_view id) {
   begin_openssl();
   bits_256 secret{};

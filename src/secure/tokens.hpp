@@ -5,7 +5,11 @@
 #include <string>
 #include <string_view>
 
+#include "base/bytes.hpp"
+
 namespace coterie::secure {
+
+bytes sha_256_of(byte_view);
 
 /// With 256 random bits.
 std::string new_token(std::string_view id);

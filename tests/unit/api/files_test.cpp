@@ -40,6 +40,16 @@ TEST_CASE("what was written is read, and replaces what was there") {
   CHECK((s.st_mode & 0777) == 0640);
 }
 
+TEST_CASE("the atomic files of the client libraries are verified with SHA-256") {
+  const temporary_directory d;
+  const auto header =
+      std::string("coterie2\0\0\0\0\0\0\0\3", 16) + "\xba\x78\x16\xbf\x8f\x01\xcf\xea\x41\x41\x40\xde\x5d\xae\x22\x23";
+  put(d.path() / "f", header + "abc");
+  CHECK(atomic_read(d.path() / "f") == to_bytes("abc"));
+  put(d.path() / "f", header + "abd");
+  CHECK_THROWS_WITH(atomic_read(d.path() / "f"), Catch::Contains("checksum"));
+}
+
 TEST_CASE("a file that was cut off, changed or written by others is refused") {
   const temporary_directory d;
   const auto p = d.path() / "f";
