@@ -141,6 +141,8 @@ class kv_transaction {
     keys_.if_revision(key, revision);
     return *this;
   }
+  /// Makes the transaction conditional on the key's existence, whatever its revision. It needs feature level 6.
+  kv_transaction& if_exists(std::string_view key) { return if_revision(key, ~std::uint64_t{0}); }
   /// Makes the transaction conditional on a lock, as returned by cluster_mutex::guard(). If the lock has been released
   /// or lost since then, the commit fails with errc::lock_lost.
   kv_transaction& only_with(held_lock lock) {

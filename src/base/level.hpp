@@ -117,6 +117,12 @@ inline constexpr feature_level absolute_entry_times = 6;
 inline constexpr feature_level limit_kinds = 6;
 /// Queue entries carry the W3C tracestate.
 inline constexpr feature_level trace_states = 6;
+/// Queue entries have their own number of attempts, can be postponed, and record their unsuccessful deliveries.
+inline constexpr feature_level attempt_history = 6;
+/// A transaction can require that a key exists.
+inline constexpr feature_level existence_conditions = 6;
+/// A job run records the instance that runs it.
+inline constexpr feature_level run_instances = 6;
 }  // namespace level_with
 
 }  // namespace coterie

@@ -134,6 +134,12 @@ class hub {
 
   budget_queue memory{options.budget, [this] { admit_.set(now()); }};
   quotas shares{memory, options.max_connections};
+  struct open_view {
+    quotas::slot slot;
+    instant expiry;
+  };
+  /// These are the views in which callers list keys with one request for each page.
+  std::map<std::uint64_t, open_view> views;
   /// Exchanges that are not finished, which may outlive their connections.
   std::map<exchange*, std::shared_ptr<exchange>> exchanges;
   /// Those that other requests can name: holds by their lock and fence, work by its ticket.

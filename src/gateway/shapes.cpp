@@ -43,7 +43,8 @@ std::vector<shape_member> entry_status_members() {
   auto all = members_of("queue_entry");
   const auto more = members_in(
       "state:(ready|blocked|delayed|active|dead|completed|cancelled|expired) stopping:boolean losses:integer due:time? "
-      "started:time? finished:time? worker:string? progress:string? result?:string result_hex?:string");
+      "started:time? finished:time? worker:string? progress:string? result?:string result_hex?:string "
+      "failure?:failure? history?:[entry_attempt]");
   all.insert(all.end(), more.begin(), more.end());
   return all;
 }
@@ -64,7 +65,7 @@ constexpr auto all_shapes = std::to_array<shape>({
      "type:(beat) after?:integer valid_ms?:integer at_ms?:integer"},
 
     // Locks and elections
-    {"holder", "One holder of a lock, with its fencing token. For a single lock, `instance` names a client session.",
+    {"holder", "One holder of a lock, with its fencing token. `instance` names a client session.",
      "node:string fence:fence label:string instance?:string"},
     {"waiter",
      "A request that waits for a lock. `instance` is a client session's APPLICATION/INSTANCE. Consecutive callers of "
@@ -83,7 +84,8 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"ending_line", "The node is stopping or becoming passive. Finish within `left_ms`, and then close the request.",
      "type:(ending) left_ms:integer"},
     {"leader", "The leader of an election. `node` is null if there is no leader.",
-     "name:string node:string? label?:string fence?:fence since?:time candidates?:integer as_of?:as_of"},
+     "name:string node:string? label?:string fence?:fence since?:time candidates?:integer instance?:string "
+     "as_of?:as_of"},
     {"leader_line", "The current leader, sent when the watch starts and after each change.",
      "type:(leader) leader:leader"},
 
@@ -92,12 +94,15 @@ constexpr auto all_shapes = std::to_array<shape>({
      "A key and its value. A value that is not valid UTF-8 is returned as `value_hex`. `ends_in_ms` is the remaining "
      "TTL.",
      "key:string revision:integer size:integer node:string? ends_in_ms?:integer value?:string value_hex?:string"},
-    {"value_list", "A page of keys. Each page is a separate read, so pages can reflect different revisions.",
-     "items:[value] next:string? revision:integer as_of?:as_of"},
+    {"value_list",
+     "A page of keys. Each page is a separate read, so pages can reflect different revisions, unless they share a "
+     "`view`.",
+     "items:[value] next:string? revision:integer view?:string as_of?:as_of"},
     {"value_changed", "The key's new revision.", "key:string revision:integer"},
     {"condition",
-     "A transaction condition: the key must have this revision. Revision 0 means that the key must not exist.",
-     "key:string revision:integer"},
+     "A transaction condition: the key must have this revision. Revision 0 means that the key must not exist. With "
+     "`exists` instead, any revision will do.",
+     "key:string revision?:integer exists?:boolean"},
     {"change",
      "One operation of a transaction. `add` increments a decimal counter by `amount` (default 1), and `touch` replaces "
      "a key's TTL.",
@@ -151,14 +156,23 @@ constexpr auto all_shapes = std::to_array<shape>({
      "places:integer oldest_ms:integer done_per_s:number totals:object warning:string? options:queue_options "
      "cancelled:integer timed_out:integer finished:integer controls:queue_controls workers?:[queue_worker]"},
     {"queue_list", "All queues.", "items:[queue] next:string?"},
-    {"queue_entry", "An entry of a queue. If `binary` is true, `message` consists of hexadecimal digits.",
+    {"queue_entry",
+     "An entry of a queue. If `binary` is true, `message` consists of hexadecimal digits. A delivery has "
+     "`postponements` only from feature level 6 on.",
      "id:integer queue:string created:time type:string message:string key:string? group:string? priority:integer "
      "attempt:integer fence:fence? error:string? binary?:boolean traceparent?:string tracestate?:string "
-     "handler_timeout_ms?:integer"},
+     "handler_timeout_ms?:integer attempts?:integer postponements?:integer"},
+    {"cause", "An exception that caused a failure.", "type?:string message?:string stack?:string"},
+    {"failure", "The exception that a handler raised, and its causes. The node keeps 8 causes and 8 KiB in all.",
+     "type?:string message?:string stack?:string causes?:[cause]"},
+    {"entry_attempt", "An unsuccessful delivery of a queue entry.",
+     "attempt:integer outcome:(failed|rejected|timed_out|lost) started:time? finished:time worker:string? "
+     "error:string? failure:failure?"},
     {.name = "entry_status",
      .help = "An entry in any state. `stopping` means that an active entry was cancelled or has timed out. `losses` "
              "counts crashes of its workers, and `due` is when it became or becomes ready. `started`, `worker` and "
-             "`progress` describe its last delivery.",
+             "`progress` describe its last delivery. Only a single entry has `history`, its last 10 unsuccessful "
+             "deliveries, and `failure`, which belongs to the last of them.",
      .fields = entry_status_members},
     {"entry_list", "A page of entries, which may be short or empty. Only a null `next` ends the list.",
      "items:[entry_status] next:string?"},
@@ -197,7 +211,8 @@ constexpr auto all_shapes = std::to_array<shape>({
     // Messages, questions, caches
     {"message_line",
      "A published message. `seq` is the sender's sequence number, and `boot` changes when the sender restarts.",
-     "type:(message) channel:string sender:string boot:string seq:integer body?:string body_hex?:string"},
+     "type:(message) channel:string sender:string boot:string seq:integer instance?:string body?:string "
+     "body_hex?:string"},
     {"omitted_line", "It stands for a message of this client, so that the sequence numbers have no gap.",
      "type:(omitted) sender:string boot:string seq:integer"},
     {"answer", "One node's or instance's reply to a request, or the reason why it did not reply.",
@@ -214,13 +229,17 @@ constexpr auto all_shapes = std::to_array<shape>({
      "lease:string position:integer"},
     {"cache_poll", "A client cache's poll. docs/reference/session-protocol.md explains the fields.",
      "leases?:[cache_position] max_staleness_ms?:integer release?:boolean"},
-    {"cache_change", "An invalidated key, or a cache tag (`mark`).", "key?:string key_hex?:string mark?:string"},
+    {"cache_change", "An invalidated key, or a cache tag (`mark`). A key with `schema` has been given a new value.",
+     "key?:string key_hex?:string mark?:string schema?:integer value?:string value_hex?:string"},
+    {"cache_settings", "The settings of a client cache. Nodes report it if they differ between the cache's users.",
+     "max_entries?:integer expire_after_access_ms?:integer expire_after_write_ms?:integer "
+     "refresh_after_write_ms?:integer synchronous?:boolean by_copy?:boolean"},
     {"cache_lease",
      "The invalidations to apply before trusting the cache until `valid_ms` after the poll was sent. `reset` "
      "invalidates everything.",
      "lease:string? position:integer valid_ms:integer reset:boolean invalidated:[cache_change]"},
     {"named_cache_poll", "The poll of one cache, with the fields of cache_poll.",
-     "name:string leases?:[cache_position] max_staleness_ms?:integer release?:boolean"},
+     "name:string leases?:[cache_position] max_staleness_ms?:integer release?:boolean settings?:cache_settings"},
     {"cache_polls", "The polls of distinct caches.", "caches:[named_cache_poll]"},
     {"cache_poll_result", "Either the fields of cache_lease, or an error that concerns only this cache.",
      "lease?:string? position?:integer valid_ms?:integer reset?:boolean invalidated?:[cache_change] error?:problem"},
@@ -247,16 +266,19 @@ constexpr auto all_shapes = std::to_array<shape>({
      "The stored job. `changed` is false if an identical job existed, or if If-None-Match preserved an existing job.",
      "id:string version:integer changed:boolean next:time?"},
     {"job_patch", "A request to pause or resume a job.", "paused:boolean"},
-    {"job", "A job. `params` and any excluded dates (`except`) are included only when the job is requested by its ID.",
+    {"job",
+     "A job. `params` and any excluded dates (`except`) are included only when the job is requested by its ID. "
+     "`instance` has the newest active run.",
      "id:string runner:string schedule:string zone:string? mode:(once_per_cluster|local) owner:string? next:time? "
      "last:time? last_outcome:string? paused:boolean runnable:boolean waiting:boolean tags:object after:string? "
-     "on_failure:string? last_success:time? version:integer params?:object except?:[string] as_of?:as_of"},
+     "on_failure:string? last_success:time? version:integer instance?:string params?:object except?:[string] "
+     "as_of?:as_of"},
     {"job_list", "A page of jobs.", "items:[job] next:string? as_of?:as_of"},
     {"run",
      "One run in a job's history. `outcome` is null while the run is active, and `by_hand` marks a manually started "
      "run.",
      "scheduled:time started:time? took_ms:integer? outcome:string? attempt:integer coalesced:integer fence:fence "
-     "node:string? message:string by_hand:boolean output_bytes:integer"},
+     "node:string? message:string by_hand:boolean output_bytes:integer instance?:string"},
     {"run_list", "A job's runs, newest first.", "items:[run] next:string? as_of?:as_of"},
     {"run_output", "A finished run and its output. Output that is not valid UTF-8 is returned as `output_hex`.",
      "run:run output?:string output_hex?:string"},
@@ -269,7 +291,7 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"due_run", "A job run that the worker must start now.",
      "job:string scheduled:time attempt:integer fence:fence params:object"},
     {"question", "A request that the handler must reply to within the timeout `patience_ms`.",
-     "channel:string sender:string patience_ms:integer body?:string body_hex?:string"},
+     "channel:string sender:string patience_ms:integer instance?:string body?:string body_hex?:string"},
     {"work_line", "A work item: a queue entry, a job run, a request, or a batch of journal entries.",
      "type:(work) ticket:string entry?:queue_entry run?:due_run question?:question entries?:[journal_entry] "
      "valid_ms?:integer at_ms?:integer"},
@@ -279,11 +301,13 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"result",
      "The outcome of a work item. For a queue entry, `retry` schedules another attempt after the backoff (`pause_ms` "
      "overrides it), `reject` dead-letters the entry, and `requeue` returns it without counting an attempt. `again`, "
-     "`failed` and `back` are aliases of these three, in that order. `lost` reports interrupted work. `message` is the "
+     "`failed` and `back` are aliases of these three, in that order. `lost` reports interrupted work. From feature "
+     "level 6 on, `postpone` delays the entry by `pause_ms` without counting an attempt, and `failure` is stored in "
+     "its history. `message` is the "
      "reply, the queue entry's result or the error. `upto` is the last journal entry that was processed.",
-     "ticket:string what:(done|again|failed|back|lost|retry|reject|requeue) message?:string message_hex?:string "
-     "pause_ms?:integer "
-     "upto?:integer"},
+     "ticket:string what:(done|again|failed|back|lost|retry|reject|requeue|postpone) message?:string "
+     "message_hex?:string "
+     "pause_ms?:integer upto?:integer failure?:failure"},
 
     // Client sessions
     {"new_session", "A session to open. docs/reference/session-protocol.md explains the fields.",
@@ -338,6 +362,12 @@ constexpr auto all_shapes = std::to_array<shape>({
      "replaceable:boolean may_fail:integer why:string?"},
     {"directories", "Absolute paths on the node's machine. A directory that is not configured is null.",
      "data:string? shared:string?"},
+    {"plugin_set", "The nodes that have the same plugins. `plugins` is null if their names have not arrived yet.",
+     "plugins:object? nodes:[string]"},
+    {"plugins",
+     "The versions of this node's plugins by name, each distinct set of the live nodes, starting with this node's, and "
+     "the nodes that have declared none.",
+     "plugins:object sets:[plugin_set] silent:[string]"},
     {"broken_link",
      "A faulty link to the member `to`. `tcp` and `udp` say whether that protocol works, and `one_way` means that the "
      "opposite direction works.",
@@ -388,6 +418,7 @@ constexpr auto all_options = std::to_array<option>({
     {"application", "string", "Include only the instances of this application."},
     {"at_a_time", "integer",
      "The worker's concurrency: the maximum number of entries that it processes at once. The default is 1."},
+    {"attempts", "integer", "The entry's number of attempts, instead of the queue's."},
     {"batch", "boolean", "Treat the body as a JSON batch of entries."},
     {"beats", "boolean", "Start the response immediately, and send heartbeats while waiting."},
     {"binary", "boolean", "Accept a message that is not UTF-8. Workers receive it as hexadecimal digits."},
@@ -408,9 +439,10 @@ constexpr auto all_options = std::to_array<option>({
     {"handler_timeout_ms", "integer", "The entry's handler timeout, instead of the queue's."},
     {"id", "integer", "The ID of the queue entry. Required, unless `state` selects the entries."},
     {"instance", "string",
-     "The instance that the handler belongs to, as APPLICATION/INSTANCE. The default is `client`."},
+     "The instance that sends, handles or owns the cursor, as APPLICATION/INSTANCE. For a handler, the default is "
+     "`client`."},
     {"instances", "boolean", "Collect one reply from each instance instead of one from each node."},
-    {"key", "string", "The only cache key to invalidate, or the idempotency key to release."},
+    {"key", "string", "The only cache key to invalidate or set, or the idempotency key to release."},
     {"keys_only", "boolean", "Omit the values from the response."},
     {"label", "string", "A description of the holder, shown in lock listings."},
     {"limit", "integer", "The maximum number of items in a page or batch, from 1 to 10000. The default is 100."},
@@ -439,6 +471,8 @@ constexpr auto all_options = std::to_array<option>({
      "before its first attempt. The request fails with `indeterminate` if the cluster may have forgotten the keys "
      "since."},
     {"runner", "string", "List only the jobs of this runner."},
+    {"schema", "integer",
+     "The schema version of a cache whose values are copied. It orders the change with the copies."},
     {"search", "string",
      "Select entries whose type, message, key, group, error or worker contains this text, ignoring ASCII case."},
     {"shared", "boolean", "Acquire the lock in shared mode."},
@@ -451,6 +485,9 @@ constexpr auto all_options = std::to_array<option>({
     {"try", "boolean", "Fail with `held` instead of waiting."},
     {"ttl_ms", "integer", "The key's TTL. Without it, the key does not expire."},
     {"type", "string", "The application-defined type of the entry."},
+    {"view", "string",
+     "List one revision: `new` freezes a view at this node, and the `view` of the previous page continues in it. It "
+     "ends with its last page, or after a minute without use."},
     {"wait", "boolean", "Respond only after all live nodes have applied the invalidation."},
     {"wait_ms", "integer",
      "How long to wait for the lock or leadership. With 0, the request tries once. By default, it waits indefinitely. "

@@ -78,6 +78,11 @@ struct limits {
   std::size_t result_bytes = max_result_bytes;
   /// A queue keeps this many finished entries, with this total size. Beyond that, it evicts the oldest.
   std::uint64_t finished_entries = 1'000'000, finished_bytes = 1u << 30;
+  /// An entry keeps this many unsuccessful deliveries, each with a failure of at most this many parts and bytes.
+  std::uint32_t attempts_kept = 10;
+  std::size_t failure_parts = 9, failure_bytes = 8'192;
+  /// While a queue keeps this many unsuccessful deliveries in all, further ones have only their error string.
+  std::uint64_t detailed_attempts = 100'000;
   std::size_t entries_per_change = 1'000;
   /// A queue remembers this many removed entries for this long, to tell which reads of its disk are still valid.
   std::size_t remembered_removals = 16'384;

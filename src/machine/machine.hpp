@@ -59,6 +59,11 @@ class machine {
   const std::map<session_epoch, session_record>& sessions() const { return registry_.sessions(); }
   const std::map<session_epoch, session_record>& client_sessions() const { return registry_.client_sessions(); }
   const session_record* session(session_epoch e) const { return registry_.session(e); }
+  /// Returns APPLICATION/INSTANCE for a client session, and an empty string for any other.
+  std::string instance_of(session_epoch epoch) const {
+    const auto* s = session(epoch);
+    return s != nullptr && s->is_client ? clients().name_of(epoch) : "";
+  }
   const member_record* member(node_id id) const { return registry_.member(id); }
   bool has_session(node_id id) const { return registry_.has_session(id); }
   const session_record* newest_session(node_id id) const { return registry_.newest_session(id); }

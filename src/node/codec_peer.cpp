@@ -235,6 +235,7 @@ struct put_peer {
     m.setBoot(v.boot.value);
     m.setSeq(v.seq);
     if (!v.client_id.empty()) m.setClientId(text(v.client_id));
+    if (!v.instance.empty()) m.setInstance(text(v.instance));
   }
   void operator()(const user_question& v) {
     auto m = b.initUserQuestion();
@@ -243,6 +244,7 @@ struct put_peer {
     m.setBody(blob(v.body));
     m.setPatienceMs(v.patience.count());
     m.setEachInstance(v.each_instance);
+    if (!v.instance.empty()) m.setInstance(text(v.instance));
   }
   void operator()(const gate_question& v) { b.setGateQuestion(v.id); }
   void operator()(const gate_report& v) {
@@ -430,13 +432,14 @@ peer_message get_message(Peer::Reader r) {
     }
     case Peer::USER_MESSAGE: {
       const auto m = r.getUserMessage();
-      return user_message{get_name(m.getChannel()), get_string(m.getBody()), boot_epoch(m.getBoot()), m.getSeq(),
-                          get_name(m.getClientId())};
+      return user_message{get_name(m.getChannel()),  get_string(m.getBody()),  boot_epoch(m.getBoot()), m.getSeq(),
+                          get_name(m.getClientId()), get_text(m.getInstance())};
     }
     case Peer::USER_QUESTION: {
       const auto m = r.getUserQuestion();
-      return user_question{m.getId(), get_name(m.getChannel()), get_string(m.getBody()),
-                           get_duration(m.getPatienceMs()), m.getEachInstance()};
+      return user_question{
+          m.getId(),           get_name(m.getChannel()), get_string(m.getBody()), get_duration(m.getPatienceMs()),
+          m.getEachInstance(), get_text(m.getInstance())};
     }
     case Peer::USER_ANSWER: {
       const auto m = r.getUserAnswer();

@@ -127,7 +127,7 @@ void overview::add_locks(wire::services_info& out, const machine::machine& m) {
   for (auto l = all.begin(); l != all.end() && shown.size() < max_shown; ++l)
     if (!contended_.contains(l->first)) shown.push_back(&l->second);
   shown.resize(std::min(shown.size(), max_shown));
-  for (const auto* l : shown) out.top_locks.push_back(described(*l, all_.names));
+  for (const auto* l : shown) out.top_locks.push_back(described(*l, all_.names, m));
 }
 
 void overview::add_journals(wire::services_info& out, const machine::machine& m) const {

@@ -20,13 +20,14 @@ json array_of(const List& l, F f) {
 }
 
 json run(const machine::job_run_record& r, const std::string& node) {
-  return {{"job", r.job},
-          {"node", or_null(node)},
-          {"scheduled", rfc3339(r.scheduled)},
-          {"started", json_of(r.started)},
-          {"took_ms", r.took ? json(r.took->count()) : json(nullptr)},
-          {"outcome", r.what ? json(machine::to_string(*r.what)) : json(nullptr)},
-          {"attempt", r.attempt}};
+  json j{{"job", r.job},
+         {"node", or_null(node)},
+         {"scheduled", rfc3339(r.scheduled)},
+         {"started", json_of(r.started)},
+         {"took_ms", r.took ? json(r.took->count()) : json(nullptr)},
+         {"outcome", r.what ? json(machine::to_string(*r.what)) : json(nullptr)},
+         {"attempt", r.attempt}};
+  return with_instance(std::move(j), r.instance);
 }
 
 json journal(const wire::journal_info& j) {

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "render/counter_names.hpp"
+#include "render/items.hpp"
 #include "render/queue_fields.hpp"
 #include "services/jobs/protocol.hpp"
 #include "services/locks/protocol.hpp"
@@ -185,23 +186,24 @@ json to_json(const wire::status_info& s) {
 json to_json(const wire::job_info& i) {
   const auto& j = i.job;
   const auto* cron = std::get_if<0>(&j.config.when);
-  return {{"id", j.id},
-          {"runner", j.config.runner},
-          {"schedule", words_of(j.config)},
-          {"zone", cron != nullptr ? json(cron->zone) : json(nullptr)},
-          {"mode", i.local ? "local" : "once_per_cluster"},
-          {"owner", or_null(i.owner)},
-          {"next", json_of(j.next)},
-          {"last", json_of(j.last)},
-          {"last_outcome", j.last_outcome ? json(machine::to_string(*j.last_outcome)) : json(nullptr)},
-          {"paused", j.paused},
-          {"runnable", i.runnable},
-          {"waiting", i.waiting},
-          {"tags", j.config.tags},
-          {"after", or_null(j.config.after)},
-          {"on_failure", or_null(j.config.on_failure)},
-          {"last_success", json_of(last_success(j))},
-          {"version", j.version}};
+  json out{{"id", j.id},
+           {"runner", j.config.runner},
+           {"schedule", words_of(j.config)},
+           {"zone", cron != nullptr ? json(cron->zone) : json(nullptr)},
+           {"mode", i.local ? "local" : "once_per_cluster"},
+           {"owner", or_null(i.owner)},
+           {"next", json_of(j.next)},
+           {"last", json_of(j.last)},
+           {"last_outcome", j.last_outcome ? json(machine::to_string(*j.last_outcome)) : json(nullptr)},
+           {"paused", j.paused},
+           {"runnable", i.runnable},
+           {"waiting", i.waiting},
+           {"tags", j.config.tags},
+           {"after", or_null(j.config.after)},
+           {"on_failure", or_null(j.config.on_failure)},
+           {"last_success", json_of(last_success(j))},
+           {"version", j.version}};
+  return with_instance(std::move(out), j.running.empty() ? "" : j.running.back().instance);
 }
 
 json to_json(const wire::lock_info& l) {

@@ -22,6 +22,7 @@ struct token_record;
 }  // namespace coterie::machine
 namespace coterie::wire {
 struct client_info;
+struct entry_history;
 struct entry_status;
 struct job_info;
 struct kv_info;

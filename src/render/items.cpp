@@ -12,6 +12,25 @@
 
 namespace coterie::render {
 
+namespace {
+
+json json_of_failure(const std::vector<machine::failure_part>& parts) {
+  if (parts.empty()) return nullptr;
+  auto all = json::array();
+  for (const auto& part : parts) all.push_back({{"type", part.type}, {"message", part.message}, {"stack", part.stack}});
+  auto j = std::move(all.front());
+  all.erase(0);
+  j["causes"] = std::move(all);
+  return j;
+}
+
+}  // namespace
+
+json with_instance(json j, const std::string& instance) {
+  if (!instance.empty()) j["instance"] = instance;
+  return j;
+}
+
 void put_bytes(json& to, const std::string& name, const std::string& bytes) {
   if (points_of(bytes))
     to[name] = bytes;
@@ -51,6 +70,8 @@ json to_json(const std::string& queue, const wire::queue_entry& e) {
   if (!e.item.traceparent.empty()) j["traceparent"] = e.item.traceparent;
   if (!e.item.tracestate.empty()) j["tracestate"] = e.item.tracestate;
   if (e.item.handler_timeout.count() != 0) j["handler_timeout_ms"] = e.item.handler_timeout.count();
+  if (e.item.attempts != 0) j["attempts"] = e.item.attempts;
+  if (e.postponements) j["postponements"] = *e.postponements;
   return j;
 }
 
@@ -67,6 +88,22 @@ json to_json(const std::string& queue, const wire::entry_status& s) {
   return j;
 }
 
+json to_json(const std::string& queue, const wire::entry_status& s, const wire::entry_history& history) {
+  auto j = to_json(queue, s);
+  auto attempts = json::array();
+  for (const auto& a : history.attempts)
+    attempts.push_back({{"attempt", a.attempt},
+                        {"outcome", machine::attempt_outcome_names.at(static_cast<std::size_t>(a.outcome))},
+                        {"started", a.started == wall_time() ? json() : json(rfc3339(a.started))},
+                        {"finished", rfc3339(a.finished)},
+                        {"worker", or_null(a.worker)},
+                        {"error", or_null(a.error)},
+                        {"failure", json_of_failure(a.failure)}});
+  j["failure"] = attempts.empty() ? json() : attempts.back()["failure"];
+  j["history"] = std::move(attempts);
+  return j;
+}
+
 json to_json(const std::vector<wire::worker_info>& workers) {
   auto all = json::array();
   for (const auto& w : workers)
@@ -76,17 +113,18 @@ json to_json(const std::vector<wire::worker_info>& workers) {
 
 json to_json(const wire::run_out& out) {
   const auto& run = out.run;
-  return {{"scheduled", rfc3339(run.scheduled)},
-          {"started", json_of(run.started)},
-          {"took_ms", run.took ? json(run.took->count()) : json(nullptr)},
-          {"outcome", run.what ? json(machine::to_string(*run.what)) : json(nullptr)},
-          {"attempt", run.attempt},
-          {"coalesced", run.coalesced},
-          {"fence", fmt::format("{}", run.fence)},
-          {"node", or_null(out.node)},
-          {"message", run.message},
-          {"by_hand", run.by_hand && !run.follows},
-          {"output_bytes", run.output}};
+  json j{{"scheduled", rfc3339(run.scheduled)},
+         {"started", json_of(run.started)},
+         {"took_ms", run.took ? json(run.took->count()) : json(nullptr)},
+         {"outcome", run.what ? json(machine::to_string(*run.what)) : json(nullptr)},
+         {"attempt", run.attempt},
+         {"coalesced", run.coalesced},
+         {"fence", fmt::format("{}", run.fence)},
+         {"node", or_null(out.node)},
+         {"message", run.message},
+         {"by_hand", run.by_hand && !run.follows},
+         {"output_bytes", run.output}};
+  return with_instance(std::move(j), run.instance);
 }
 
 json to_json(const wire::node_answer& a) {
@@ -126,22 +164,21 @@ json lock_in(const std::string& name, const std::vector<wire::lock_info>& found)
             {"idle", false}, {"delayed", false},    {"waiting", json::array()}};
   auto lock = to_json(found.front());
   auto& waiting = lock["waiting"] = json::array();
-  for (const auto& w : found.front().waiting) {
-    waiting.push_back({{"node", w.node}, {"label", w.label}, {"shared", w.shared}});
-    if (!w.instance.empty()) waiting.back()["instance"] = w.instance;
-  }
+  for (const auto& w : found.front().waiting)
+    waiting.push_back(with_instance({{"node", w.node}, {"label", w.label}, {"shared", w.shared}}, w.instance));
   return lock;
 }
 
 json leader_in(const std::string& election, const std::vector<wire::lock_info>& found) {
   if (found.empty() || found.front().idle) return {{"name", election}, {"node", nullptr}};
   const auto& l = found.front();
-  return {{"name", election},
-          {"node", l.owner},
-          {"label", l.label},
-          {"fence", fmt::format("{}", l.fence)},
-          {"since", rfc3339(l.acquired)},
-          {"candidates", l.waiters}};
+  json j{{"name", election},
+         {"node", l.owner},
+         {"label", l.label},
+         {"fence", fmt::format("{}", l.fence)},
+         {"since", rfc3339(l.acquired)},
+         {"candidates", l.waiters}};
+  return with_instance(std::move(j), l.instances.empty() ? "" : l.instances.front());
 }
 
 }  // namespace coterie::render

@@ -12,12 +12,15 @@ namespace coterie::render {
 
 /// Under `name`. What is not UTF-8 stands under `name_hex`, in hexadecimal digits.
 void put_bytes(json& to, const std::string& name, const std::string& bytes);
+/// Adds the field `instance`, unless it is empty.
+json with_instance(json, const std::string& instance);
 
 json to_json(const wire::as_of&);
 json to_json(const wire::kv_info&, bool with_value);
 json to_json(const std::string& journal, const machine::journal_entry&);
 json to_json(const std::string& queue, const wire::queue_entry&);
 json to_json(const std::string& queue, const wire::entry_status&);
+json to_json(const std::string& queue, const wire::entry_status&, const wire::entry_history&);
 json to_json(const std::vector<wire::worker_info>&);
 json to_json(const wire::run_out&);
 json to_json(const wire::node_answer&);

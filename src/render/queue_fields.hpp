@@ -44,6 +44,7 @@ inline constexpr field<machine::queue_item> queue_item_fields[] = {
     {"expires_ms", &machine::queue_item::expires, "the time after which an undelivered entry is dropped"},
     {"handler_timeout_ms", &machine::queue_item::handler_timeout,
      "the entry's handler timeout, instead of the queue's"},
+    {"attempts", &machine::queue_item::attempts, "the entry's number of attempts, instead of the queue's"},
     {"traceparent", &machine::queue_item::traceparent, "the W3C trace context, instead of the request's"},
     {"tracestate", &machine::queue_item::tracestate, "the vendor-specific part of the W3C trace context"},
     {"binary", &machine::queue_item::binary, "whether `message` holds arbitrary bytes as hexadecimal digits"},

@@ -388,8 +388,7 @@ struct hold_level {
 struct get_plugins {
   using response_type = plugins_info;
   static constexpr operation traits() {
-    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping,
-            "it is a diagnostic of the CLI"};
+    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping};
   }
 };
 

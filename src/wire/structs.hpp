@@ -17,8 +17,10 @@ namespace coterie::wire {
 
 // Those that grew since the first release, with their size of then: tests/unit/wire/first_release_test.cpp.
 namespace schema {
+struct CacheChange;
 struct Command;
 struct EntryCard;
+struct EntryEnd;
 struct FireJob;
 struct Invalidation;
 struct JobRun;
@@ -28,6 +30,7 @@ struct LockInfo;
 struct LockUse;
 struct LockWaiter;
 struct Member;
+struct QueueEntry;
 struct QueueInfo;
 struct QueueItem;
 struct QueueWorker;
@@ -45,6 +48,12 @@ template <>
 struct least_room<schema::LaneRecord> : room_of<6, 0> {};
 template <>
 struct least_room<schema::EntryCard> : room_of<8, 2> {};
+template <>
+struct least_room<schema::EntryEnd> : room_of<4, 1> {};
+template <>
+struct least_room<schema::QueueEntry> : room_of<4, 2> {};
+template <>
+struct least_room<schema::CacheChange> : room_of<1, 1> {};
 template <>
 struct least_room<schema::QueueItem> : room_of<3, 4> {};
 template <>

@@ -8,9 +8,11 @@ import sys
 import tempfile
 import threading
 
+import history_routes
+import instance_routes
 import session_routes
 from api import door
-from nodes import check, cluster, eventually, finish, same
+from nodes import COTERIE, check, cluster, eventually, finish, same
 from ports import free_ports
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -356,9 +358,11 @@ def main():
             nodes.wait(3, seconds="60s")
             check("the cluster has its level", eventually(lambda: all(nodes.json(n, "status")["level"] >= 6 for n in "abc"), 30))
             a, b = (door(nodes.folder / n / "api.sock") for n in "ab")
-            for part in (locks, elections, values, queues, journals, queue_entries, talk, jobs, batches):
+            for part in (locks, elections, values, queues, journals, queue_entries, talk, jobs, batches, history_routes.existence, history_routes.views, instance_routes.caches):
                 part(a, b)
             session_routes.check_all(a, b, port)
+            for part in (history_routes.attempts, instance_routes.reports):
+                part(a, b, lambda *words: subprocess.run([COTERIE, "--node", nodes.folder / "b", *words], capture_output=True, text=True).stdout)
             the_cluster(nodes, a, b)
             described(a)
         finally:

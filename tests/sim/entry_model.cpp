@@ -114,7 +114,8 @@ void entry_model::check_change(const std::string& queue, std::uint64_t id, entry
   if (action != entry_action::retry) return checker_.discarded(queue, id);
   scheduled_.erase(id);
   // An entry that waits for its backoff is still the head of its group. Any other one joins the end.
-  const bool rejoins = sent->place == machine::entry_place::aside || sent->attempt == 1;
+  const bool rejoins =
+      sent->place == machine::entry_place::aside || (sent->attempt == 1 && sent->details.postponements == 0);
   checker_.retried(queue, id, rejoins, log_.state().globals().last_entry_id, sent->fence);
 }
 
@@ -123,7 +124,8 @@ void entry_model::check_times(machine::milliseconds leapt_before) {
     for (auto it = rows->upper_bound(stamped_after_); it != rows->end(); ++it) {
       const auto& [id, card] = *it;
       const auto was = engine::status_of(card, {}, leapt_before), is = engine::status_of(card, {}, leapt_);
-      const bool may_be_postponed = is.state == entry_state::delayed && !(scheduled_.contains(id) && card.attempt == 1);
+      const bool may_be_postponed = is.state == entry_state::delayed &&
+                                    !(scheduled_.contains(id) && card.attempt == 1 && card.details.postponements == 0);
       marks_.add("world.entry_times_outlast_leaps");
       if (std::tie(was.started, was.finished) != std::tie(is.started, is.finished) ||
           (was.due != is.due && !may_be_postponed))

@@ -176,6 +176,8 @@ void workload::end_entry(engine::call_id id, std::uint64_t fence) {
   if (how < 25)
     end.what = how < 20 ? work_outcome::failed : how < 23 ? work_outcome::refused : work_outcome::handed_back;
   if (how < 5) end.pause = milliseconds(how * 500);
+  if (how == 4 && world_.has_controls()) end.what = work_outcome::postponed;
+  if (how == 3 && world_.has_controls()) end.failure = {{"Error", "it failed", "at the handler"}};
   end.message = queues.ended(had.mapped().work, end.what == work_outcome::done);
   world_.call(worker->second.node, wire::end_entry{worker->second.queue, end});
 }
@@ -204,12 +206,13 @@ std::string workload::left_in_queues(const machine::machine& state) {
       return fmt::format("the empty queue {} still has deliveries, {} of them detached", name, r.detached.size());
     if (r.finished.count != 0 || r.finished_bytes != 0)
       return fmt::format("the queue {} still keeps {} results with {} bytes", name, r.finished.count, r.finished_bytes);
+    if (r.kept_attempts != 0) return fmt::format("the empty queue {} counts {} attempts", name, r.kept_attempts);
   }
   if (auto wrong = transfers.unbalanced(state); !wrong.empty()) return wrong;
   if (queues_in(state).next_forget()) return "keys of entries are remembered still";
   for (std::size_t i = 0; i < world_.size(); ++i)
     for (const auto& queue : queues_in_use())
-      for (const char letter : {'L', 'P', 'T', 'd', 'p', 'r', 't'}) {
+      for (const char letter : {'F', 'L', 'P', 'T', 'd', 'p', 'r', 't'}) {
         auto [from, to] = machine::queue_keys(letter, queue);
         if (!world_.disk(i).range(engine::read{.id = {}, .from = std::move(from), .to = std::move(to)}).items.empty())
           return fmt::format("{} has rows '{}' of the empty queue {}", world_.name(i), letter, queue);

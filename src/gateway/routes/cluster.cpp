@@ -173,6 +173,15 @@ void show_directories(exchange& x) {
   });
 }
 
+void list_plugins(exchange& x) {
+  x.ask(wire::get_plugins{}, [&x](const wire::plugins_info& all) {
+    auto sets = json::array();
+    for (const auto& set : all.sets)
+      sets.push_back({{"plugins", set.known ? json(set.plugins) : json()}, {"nodes", set.nodes}});
+    x.reply({{"plugins", all.sets.front().plugins}, {"sets", std::move(sets)}, {"silent", all.silent}});
+  });
+}
+
 void describe(exchange& x) { x.reply("application/json", openapi(), ""); }
 
 void explain(exchange& x) {
@@ -194,6 +203,8 @@ std::span<const route> cluster_routes() {
        .help = "Check whether the cluster can safely lose one node now.", .answer = "replaceable"},
       {.method = "GET", .path = "directories", .needs = role::read, .serve = show_directories,
        .help = "Get the paths of this node's data directory and shared directory.", .answer = "directories"},
+      {.method = "GET", .path = "plugins", .needs = role::read, .serve = list_plugins,
+       .help = "Get the plugins that this node and the other live nodes have declared.", .answer = "plugins"},
       {.method = "GET", .path = "members", .needs = role::read, .serve = list_members,
        .help = "List or watch the members of the cluster.", .options = "watch", .answer = "member_list",
        .lines = "members_line member_line"},

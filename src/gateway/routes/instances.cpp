@@ -4,12 +4,19 @@
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
 #include "gateway/session_headers.hpp"
+#include "machine/check.hpp"
 #include "render/items.hpp"
 #include "services/clients/protocol.hpp"
 
 namespace coterie::gateway {
 
 namespace {
+
+machine::instance_id instance_named(const std::string& text) {
+  const auto slash = text.find('/');
+  if (slash == text.npos) refuse(errc::bad_name, "an instance must be specified as APPLICATION/INSTANCE");
+  return {text.substr(0, slash), text.substr(slash + 1)};
+}
 
 void append_instances(json& items, const caller& who, const wire::client_list& list) {
   for (auto client : list.clients) {
@@ -63,12 +70,18 @@ void list_instances(exchange& x) {
 }
 
 void patch_instance(exchange& x) {
-  const auto slash = x.name.find('/');
-  if (slash == x.name.npos) refuse(errc::bad_name, "an instance must be specified as APPLICATION/INSTANCE");
+  const auto instance = instance_named(x.name);
   const auto a = x.body("instance_patch");
   a.need({"passive"});
-  x.ask(wire::set_instance_state{{{x.name.substr(0, slash), x.name.substr(slash + 1)}, a.flag("passive")}},
-        [&x](const wire::done&) { x.reply(); });
+  x.ask(wire::set_instance_state{{instance, a.flag("passive")}}, [&x](const wire::done&) { x.reply(); });
+}
+
+void show_instance_cursor(exchange& x) {
+  const auto instance = instance_named(x.query.text("instance"));
+  x.check_reach(instance.application);
+  x.ask(wire::get_instance_cursor{instance, x.name, x.query.text("consumer")}, [&x](const wire::cursor_position& c) {
+    x.reply({{"position", c.position}, {"trimmed", c.trimmed}});
+  });
 }
 
 void revoke_session(exchange& x) {
@@ -79,6 +92,15 @@ void revoke_session(exchange& x) {
 
 }  // namespace
 
+// Like a session, a sender must not pose as an instance of an application that its token does not cover.
+std::string sending_instance(const exchange& x) {
+  if (!x.query.has("instance")) return {};
+  const auto [application, name] = instance_named(x.query.text("instance"));
+  for (const auto& ok : {machine::check_name("application", application), machine::check_name("instance", name)})
+    if (!ok) throw problem_of(ok.error());
+  return application + '/' + (reaches(x.who, application) ? name : x.who.id + ':' + name);
+}
+
 std::span<const route> instance_routes() {
   // clang-format off
   static constexpr route rows[] = {
@@ -88,6 +110,9 @@ std::span<const route> instance_routes() {
       {.method = "PATCH", .path = "instances/", .needs = role::operate, .serve = patch_instance,
        .help = "Passivate or activate the instance APPLICATION/INSTANCE.", .required = "body",
        .body = "instance_patch", .status = 204},
+      {.method = "GET", .path = "instance-cursors/", .needs = role::read, .serve = show_instance_cursor,
+       .help = "Get an instance's journal cursor from this node's own state, without a quorum.",
+       .options = "instance consumer", .required = "instance", .answer = "instance_cursor"},
       {.method = "DELETE", .path = "sessions/", .needs = role::operate, .serve = revoke_session,
        .help = "Revoke a client session. What it holds is freed when its lease expires.", .status = 204},
   };

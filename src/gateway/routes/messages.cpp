@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/hash.hpp"
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
 #include "machine/check.hpp"
@@ -35,7 +36,7 @@ class message_lines final : public activity {
                 {"boot", fmt::to_string(m->boot)},
                 {"seq", m->seq}};
       render::put_bytes(line, "body", m->body);
-      x.say(line);
+      x.say(render::with_instance(std::move(line), m->instance));
     });
   }
 };
@@ -67,7 +68,8 @@ class cache_lines final : public activity {
 };
 
 void publish(exchange& x) {
-  x.ask(wire::publish{x.name, std::move(x.asked.body), x.client_id()}, [&x](const wire::done&) { x.reply(); });
+  x.ask(wire::publish{x.name, std::move(x.asked.body), x.client_id(), sending_instance(x)},
+        [&x](const wire::done&) { x.reply(); });
 }
 
 void listen(exchange& x) { x.start<message_lines>(); }
@@ -84,7 +86,7 @@ void keep_one_per_instance(std::vector<wire::node_answer>& all) {
 
 void ask(exchange& x) {
   const bool each_instance = x.query.flag("instances");
-  x.follow(wire::ask_nodes{x.query.text("node"), x.name, std::move(x.asked.body), each_instance},
+  x.follow(wire::ask_nodes{x.query.text("node"), x.name, std::move(x.asked.body), each_instance, sending_instance(x)},
            [&x, each_instance, all = std::vector<wire::node_answer>()](const wire::response& r, bool last) mutable {
              if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
              if (const auto* one = get_if<wire::node_answer>(&r)) all.push_back(*one);
@@ -105,6 +107,17 @@ void ask(exchange& x) {
 
 void follow_cache(exchange& x) { x.start<cache_lines>(); }
 
+// The text is the one that api/caches.cpp hashes, so that a client and an embedded cache can agree.
+std::uint64_t digest_of_settings(const arguments& a) {
+  std::string text = "settings";
+  if (a.has("max_entries")) text += fmt::format(" max_entries={}", a.number("max_entries"));
+  for (const std::string name : {"expire_after_access", "expire_after_write", "refresh_after_write"})
+    if (const auto span = a.span((name + "_ms").c_str())) text += fmt::format(" {}={}", name, span->count());
+  for (const auto* name : {"synchronous", "by_copy"})
+    if (a.flag(name)) text += fmt::format(" {}=1", name);
+  return hash64(text);
+}
+
 wire::poll_cache cache_poll_in(const arguments& body, std::string name) {
   wire::poll_cache poll{
       std::move(name), {}, body.span("max_staleness_ms").value_or(wire::max_cache_lease), body.flag("release")};
@@ -112,6 +125,7 @@ wire::poll_cache cache_poll_in(const arguments& body, std::string name) {
     one.need({"lease", "position"});
     poll.leases.push_back({one.number("lease"), one.number("position")});
   }
+  if (const auto settings = body.object("settings", "cache_settings")) poll.settings = digest_of_settings(*settings);
   return poll;
 }
 
@@ -126,8 +140,13 @@ json lease_document(const wire::cache_lease& l) {
   j["valid_ms"] = l.valid.count();
   j["reset"] = l.reset;
   auto& changes = j["invalidated"] = json::array();
-  for (const auto& change : l.changes)
-    render::put_bytes(changes.emplace_back(json::object()), change.is_tag ? "mark" : "key", change.name);
+  for (const auto& change : l.changes) {
+    auto& item = changes.emplace_back(json::object());
+    render::put_bytes(item, change.is_tag ? "mark" : "key", change.name);
+    if (!change.copy || !change.copy->value) continue;
+    item["schema"] = change.copy->schema;
+    render::put_bytes(item, "value", *change.copy->value);
+  }
   return j;
 }
 
@@ -169,9 +188,14 @@ void renew_cache_leases(exchange& x) {
 void invalidate(exchange& x) {
   if (x.query.has("mark") && x.query.text("mark").empty())
     refuse(errc::bad_name, "the parameter 'mark' is empty: set it to the tag of the cache entries to invalidate");
+  const bool has_value = x.asked.method == "PUT";
+  std::optional<wire::cache_copy> copy;
+  if (has_value || x.query.has("schema")) copy = wire::cache_copy{0, x.query.number<std::uint32_t>("schema")};
+  if (has_value) copy->value = std::move(x.asked.body);
   x.ask(wire::invalidate_cache{.cache = x.name,
                                .key = x.query.bytes("key"),
                                .wait = x.query.flag("wait"),
+                               .copy = std::move(copy),
                                .mark = x.query.text("mark"),
                                .require_quorum = x.requires_quorum()},
         [&x](const wire::done&) { x.reply(); });
@@ -183,15 +207,16 @@ std::span<const route> message_routes() {
   // clang-format off
   static constexpr route rows[] = {
       {.method = "POST", .path = "messages/", .needs = role::write, .serve = publish,
-       .help = "Publish the body to a channel's current subscribers.", .options = "client", .body = "bytes",
-       .status = 202},
+       .help = "Publish the body to a channel's current subscribers.", .options = "client instance",
+       .body = "bytes", .status = 202},
       {.method = "GET", .path = "messages/", .needs = role::read, .serve = listen,
        .help = "Subscribe to a channel. The subscription is active from the first heartbeat.",
        .options = "remote client", .lines = "message_line omitted_line"},
       // This request waits for an application, so its age says nothing about the load of the node.
       {.method = "POST", .path = "questions/", .needs = role::write, .serve = ask,
        .help = "Send the body as a request to one node or all nodes, and collect their replies.",
-       .options = "node instances", .body = "bytes", .answer = "answer_list", .sheddable = false, .may_be_item = false},
+       .options = "node instances instance", .body = "bytes", .answer = "answer_list",
+       .sheddable = false, .may_be_item = false},
       {.method = "GET", .path = "caches/", .needs = role::read, .serve = follow_cache,
        .help = "Subscribe to a cache's invalidations. The subscription is active from the first reset line.",
        .lines = "reset_line invalidated_line verified_line"},
@@ -202,8 +227,11 @@ std::span<const route> message_routes() {
        .help = "Acknowledge and receive the invalidations of a client cache, and renew its lease.",
        .body = "cache_poll", .answer = "cache_lease", .most_body = 8u << 10, .sheddable = false, .may_be_item = false},
       {.method = "DELETE", .path = "caches/", .needs = role::write, .serve = invalidate,
-       .help = "Invalidate a key, a cache tag or the whole cache on all nodes.", .options = "key mark wait",
+       .help = "Invalidate a key, a cache tag or the whole cache on all nodes.", .options = "key mark wait schema",
        .status = 204},
+      {.method = "PUT", .path = "caches/", .needs = role::write, .serve = invalidate,
+       .help = "Invalidate a key on all nodes, and send the body as its new value to caches that copy values.",
+       .options = "key schema wait", .required = "key", .body = "bytes", .status = 204},
   };
   // clang-format on
   return rows;

@@ -68,7 +68,10 @@ void show_entry(exchange& x) {
         refuse(errc::not_found,
                fmt::format("the queue '{}' has no entry {}: it may have been removed, or its result TTL has passed",
                            x.name, id));
-      x.reply(render::to_json(x.name, page.entries.front()));
+      const auto reply = [&x, s = page.entries.front()](const wire::entry_history& history) {
+        x.reply(render::to_json(x.name, s, history));
+      };
+      page.entries.front().has_history ? x.ask(wire::get_entry_history{x.name, id}, reply) : reply({});
     });
   };
   if (const auto wait = x.query.span("wait_ms")) return x.execute(wire::wait_entry{x.name, id, *wait}, look_up);
@@ -107,7 +110,7 @@ std::span<const route> entry_routes() {
        .options = "action id state failed group type search release_keys after", .required = "action",
        .answer = "entries_changed"},
       {.method = "GET", .path = "entry/", .needs = role::read, .serve = show_entry,
-       .help = "Get a queue entry's state, progress, and result or error, or wait until it has finished.",
+       .help = "Get a queue entry's state, progress, result or error, and history, or wait until it has finished.",
        .options = "id wait_ms", .required = "id", .answer = "entry_status"},
       {.method = "PUT", .path = "progress/", .needs = role::write, .serve = put_progress,
        .help = "Set the progress of an active queue entry to the request body.", .options = "id fence",

@@ -20,6 +20,8 @@ machine::queue_item parse_item(const request& r, const arguments& a, machine::qu
   const auto parent = traceparent_to_forward(r.traceparent);
   defaults.traceparent = parent;
   auto item = a.parse(render::queue_item_fields, std::move(defaults));
+  if (a.has("attempts") && item.attempts == 0)
+    refuse(errc::bad_argument, "'attempts' must be at least 1: omit it to use the queue's number of attempts");
   if (!parent.empty() && item.traceparent == parent && item.tracestate.empty())
     item.tracestate = tracestate_to_forward(r.tracestate);
   return item;
@@ -152,7 +154,7 @@ std::span<const route> queue_routes() {
        .help = "Get a queue's statistics and options.", .answer = "queue"},
       {.method = "POST", .path = "queues/", .needs = role::write, .serve = add_entries,
        .help = "Add an entry or a batch to a queue. For a single entry, the body is the message.",
-       .options = "type group priority delay_ms not_before expires_ms handler_timeout_ms binary batch resent_after "
+       .options = "type group priority delay_ms not_before expires_ms handler_timeout_ms attempts binary batch resent_after "
                   "Idempotency-Key Traceparent Tracestate",
        .body = "bytes queue_batch",
        .answer = "added", .status = 201, .most_body = most_batch_bytes, .session = session_use::optional},

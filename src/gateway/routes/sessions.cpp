@@ -162,8 +162,7 @@ void report_entries(exchange& x) {
   machine::queue_end results{x.name};
   for (const auto& a : x.body("entry_results").list("results", "result")) {
     const auto id = delivery_in(a.text("ticket"));
-    auto r = result_in(a);
-    results.ends.push_back({id.entry, id.fence, queue_outcome_of(r.what), std::move(r.message), r.pause});
+    results.ends.push_back(entry_end_of(id.entry, id.fence, result_in(a)));
   }
   write_and_reply(x, wire::client_results{std::move(results)});
 }

@@ -40,4 +40,7 @@ std::span<const route> instance_routes();
 std::span<const route> cluster_routes();
 std::span<const route> batch_routes();
 
+/// Returns the parameter `instance` of a message or a request, or an empty string.
+std::string sending_instance(const exchange&);
+
 }  // namespace coterie::gateway

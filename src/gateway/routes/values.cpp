@@ -67,17 +67,28 @@ void take_step(exchange& x, machine::step_kv step, F then) {
   });
 }
 
-/// Serves `If-Match: *`. The state machine compares only revisions, so this retries when another writer intervenes.
-void change_existing(exchange& x, const machine::kv_op& op, int attempts = 16) {
-  if (x.session.session) refuse(errc::bad_argument, "If-Match: * cannot be combined with a session: use a revision");
+/// Below level 6, the state machine compares only revisions, so this retries when another writer intervenes.
+void change_current_revision(exchange& x, const machine::kv_op& op, int attempts = 16) {
   if (attempts == 0) throw problem{"limit", "the key is changing too often for If-Match: *", nullptr, true};
   x.ask(wire::get_kv{x.name, false, true}, [&x, op, attempts](const wire::kv_list& l) {
     if (l.values.empty()) has_other_revision(x.name, 0);
     x.ask(wire::step_kv{{{{x.name, l.values.front().revision}}, {op}, x.guard()}},
           [&x, op, attempts](const wire::kv_stepped& s) {
-            s.done ? reply_revision(x, s.revision) : change_existing(x, op, attempts - 1);
+            s.done ? reply_revision(x, s.revision) : change_current_revision(x, op, attempts - 1);
           });
   });
+}
+
+/// Serves `If-Match: *`.
+void change_existing(exchange& x, const machine::kv_op& op) {
+  x.ask_any(wire::step_kv{{{{x.name, machine::kv_condition::exists}}, {op}, x.guard()}},
+            [&x, op](const wire::response& r, bool) {
+              if (const auto* f = get_if<failure>(&r))
+                return f->code == errc::not_found && !x.session.session ? change_current_revision(x, op) : x.fail(*f);
+              const auto& s = get<wire::kv_stepped>(r);
+              if (!s.done) has_other_revision(x.name, 0);
+              reply_revision(x, s.revision);
+            });
 }
 
 bool needs_existing(const request& r) { return r.if_match == "*" && !r.if_none_match; }
@@ -102,19 +113,49 @@ machine::kv_op op_of(const arguments& a) {
   return {what, a.text("key"), std::move(value).value_or(""), what == add ? a.integer("amount", 1) : 0, ttl_in(a)};
 }
 
+json page_of_values(const wire::kv_list& l, bool with_values) {
+  json items;
+  for (const auto& v : l.values) items.push_back(render::to_json(v, with_values));
+  auto page = page_of(std::move(items), l.more ? json(l.values.back().key) : json(), l.as_of);
+  page["revision"] = l.revision;
+  return page;
+}
+
+// A view outlives its request, so the hub keeps it in the share of the caller that opened it.
+void list_in_view(exchange& x, const std::string& prefix) {
+  if (x.staleness() || x.query.flag("keys_only"))
+    refuse(errc::bad_argument, "'view' cannot be combined with 'stale', 'max_age_ms' or 'keys_only'");
+  const auto view = x.query.text("view") == "new" ? 0 : x.query.number("view");
+  auto& open = x.all.views;
+  std::erase_if(open, [&](const auto& v) { return v.second.expiry <= x.all.now(); });
+  const auto slot = open.contains(view) ? open.at(view).slot : x.take_slot(shared_table::paged_lists);
+  if (!slot) throw x.all.overloaded_by("this caller has too many open views: finish or close its listings");
+  x.ask(wire::page_kv{prefix, view, {x.query.text("after"), x.limit()}}, [&x, slot](const wire::kv_list& l) {
+    auto page = page_of_values(l, true);
+    if (l.more) {
+      x.all.views[l.view] = {slot, x.all.now() + wire::view_lifetime};
+      page["view"] = fmt::to_string(l.view);
+    } else {
+      x.all.views.erase(l.view);
+    }
+    x.reply(page);
+  });
+}
+
+void close_listing(exchange& x) {
+  const auto view = x.query.number("view");
+  x.all.views.erase(view);
+  x.execute(wire::close_pages{view}, [&x] { x.reply(); });
+}
+
 void list_values(exchange& x) {
   const auto prefix = x.query.text("prefix");
   x.check_reach(prefix);
   if (x.query.flag("watch")) return watch_values(x, prefix, true);
+  if (x.query.has("view")) return list_in_view(x, prefix);
   const bool keys_only = x.query.flag("keys_only");
   x.ask(wire::get_kv{prefix, true, keys_only, x.staleness(), {x.query.text("after"), x.limit()}},
-        [&x, keys_only](const wire::kv_list& l) {
-          json items;
-          for (const auto& v : l.values) items.push_back(render::to_json(v, !keys_only));
-          auto page = page_of(std::move(items), l.more ? json(l.values.back().key) : json(), l.as_of);
-          page["revision"] = l.revision;
-          x.reply(page);
-        });
+        [&x, keys_only](const wire::kv_list& l) { x.reply(page_of_values(l, !keys_only)); });
 }
 
 void get_value(exchange& x) {
@@ -133,7 +174,8 @@ void put_value(exchange& x) {
   if (x.query.flag("ephemeral") && !x.session.session)
     refuse(errc::bad_argument, "an ephemeral key needs a client session: see POST /v1/sessions");
   if (needs_existing(x.asked))
-    return change_existing(x, {machine::kv_action::put, x.name, std::move(x.asked.body), 0, ttl_in(x.query)});
+    return change_existing(
+        x, {machine::kv_action::put, x.name, std::move(x.asked.body), 0, ttl_in(x.query), x.query.flag("ephemeral")});
   if (!x.query.has("ttl_ms")) return change_value(x, std::move(x.asked.body));
   machine::step_kv step{
       {}, {{machine::kv_action::put, x.name, std::move(x.asked.body), 0, ttl_in(x.query)}}, x.guard()};
@@ -172,9 +214,11 @@ void transact(exchange& x) {
   if (!body.has("enqueue") && !body.has("append") && !body.has("delivery")) body.need({"then"});
   machine::step_kv step{{}, {}, x.guard()};
   for (const auto& c : body.list("if", "condition")) {
-    c.need({"key", "revision"});
+    c.has("exists") ? c.need({"key"}) : c.need({"key", "revision"});
+    if (c.has("exists") && c.has("revision"))
+      refuse(errc::bad_argument, "a condition cannot have both 'exists' and 'revision': omit one of them");
     x.check_reach(c.text("key"));
-    step.conditions.push_back({c.text("key"), c.number("revision")});
+    step.conditions.push_back({c.text("key"), c.flag("exists") ? machine::kv_condition::exists : c.number("revision")});
   }
   for (const auto& c : body.list("then", "change")) x.check_reach(step.ops.emplace_back(op_of(c)).key);
   add_other_services(x, body, step);
@@ -193,7 +237,7 @@ std::span<const route> value_routes() {
   static constexpr route rows[] = {
       {.method = "GET", .path = "values", .needs = role::read, .serve = list_values,
        .help = "List or watch the keys that have a prefix.",
-       .options = "prefix after limit keys_only stale max_age_ms watch", .answer = "value_list",
+       .options = "prefix after limit keys_only stale max_age_ms view watch", .answer = "value_list",
        .lines = "reset_line value_line listed_line change_line"},
       {.method = "GET", .path = "values/", .needs = role::read, .serve = get_value,
        .help = "Get or watch a key's value. The ETag header contains its revision.",
@@ -205,6 +249,9 @@ std::span<const route> value_routes() {
       {.method = "DELETE", .path = "values/", .needs = role::write, .serve = remove_value,
        .help = "Delete a key.", .options = "lock fence If-Match", .answer = "value_changed",
        .session = session_use::optional},
+      {.method = "DELETE", .path = "views", .needs = role::read, .serve = close_listing,
+       .help = "Close the view of a key listing before its last page.", .options = "view", .required = "view",
+       .status = 204},
       {.method = "POST", .path = "transactions", .needs = role::write, .serve = transact,
        .help = "Change keys, queues and journals atomically if all conditions are met.", .options = "lock fence",
        .required = "body", .body = "transaction", .answer = "transaction_done", .most_body = most_batch_bytes,

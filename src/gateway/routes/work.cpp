@@ -26,10 +26,33 @@ work_result::kind result_kind_named(std::string_view name) {
   if (name == "retry" || name == "again") return work_result::kind::retry;
   if (name == "reject" || name == "failed") return work_result::kind::reject;
   if (name == "requeue" || name == "back") return work_result::kind::requeue;
+  if (name == "postpone") return work_result::kind::postpone;
   if (name == "lost") return work_result::kind::lost;
   refuse(errc::bad_argument,
-         fmt::format("unknown outcome '{}': 'what' must be one of done, retry, reject, requeue, lost",
+         fmt::format("unknown outcome '{}': 'what' must be one of done, retry, reject, requeue, postpone, lost",
                      name.substr(0, 64)));
+}
+
+machine::work_outcome queue_outcome_of(work_result::kind kind) {
+  switch (kind) {
+    case work_result::kind::done:
+      return machine::work_outcome::done;
+    case work_result::kind::retry:
+      return machine::work_outcome::failed;
+    case work_result::kind::reject:
+      return machine::work_outcome::refused;
+    case work_result::kind::requeue:
+      return machine::work_outcome::handed_back;
+    case work_result::kind::postpone:
+      return machine::work_outcome::postponed;
+    case work_result::kind::lost:
+      break;
+  }
+  return machine::work_outcome::lost;
+}
+
+machine::failure_part failure_part_in(const arguments& a) {
+  return {a.text("type"), a.text("message"), a.text("stack")};
 }
 
 problem node_is_passive() {
@@ -50,23 +73,15 @@ work_result result_in(const arguments& a) {
   work_result r{result_kind_named(outcome_name), a.bytes("message").value_or(""), a.span("pause_ms")};
   if (a.has("upto")) r.upto = a.number("upto");
   r.is_back_with_hex = outcome_name == "back" && a.has("message_hex");
+  if (const auto raised = a.object("failure", "failure")) {
+    r.failure.push_back(failure_part_in(*raised));
+    for (const auto& cause : raised->list("causes", "cause")) r.failure.push_back(failure_part_in(cause));
+  }
   return r;
 }
 
-machine::work_outcome queue_outcome_of(work_result::kind kind) {
-  switch (kind) {
-    case work_result::kind::done:
-      return machine::work_outcome::done;
-    case work_result::kind::retry:
-      return machine::work_outcome::failed;
-    case work_result::kind::reject:
-      return machine::work_outcome::refused;
-    case work_result::kind::requeue:
-      return machine::work_outcome::handed_back;
-    case work_result::kind::lost:
-      break;
-  }
-  return machine::work_outcome::lost;
+machine::entry_end entry_end_of(std::uint64_t id, std::uint64_t fence, work_result r) {
+  return {id, fence, queue_outcome_of(r.what), std::move(r.message), r.pause, std::move(r.failure)};
 }
 
 machine::outcome run_outcome_of(work_result::kind kind, bool is_stopped) {

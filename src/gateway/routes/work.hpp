@@ -15,16 +15,17 @@ namespace coterie::gateway {
 
 /// How a client says that work has ended.
 struct work_result {
-  enum class kind : std::uint8_t { done, retry, reject, requeue, lost };
+  enum class kind : std::uint8_t { done, retry, reject, requeue, lost, postpone };
   kind what = kind::done;
   std::string message{};
   std::optional<milliseconds> pause{};
   std::optional<std::uint64_t> upto{};
   bool is_back_with_hex = false;  ///< The outcome was spelled `back` and came with `message_hex`.
+  std::vector<machine::failure_part> failure{};
 };
 
 work_result result_in(const arguments&);
-machine::work_outcome queue_outcome_of(work_result::kind);
+machine::entry_end entry_end_of(std::uint64_t id, std::uint64_t fence, work_result);
 machine::outcome run_outcome_of(work_result::kind, bool is_stopped);
 
 class work : public activity {

@@ -53,10 +53,7 @@ class queue_worker final : public work {
   }
 
   wire::request on_result(std::uint64_t fence, const piece&, const work_result& r) override {
-    auto e = ended(fence, queue_outcome_of(r.what));
-    e.end.message = r.message;
-    e.end.pause = r.pause;
-    return e;
+    return wire::end_entry{x.name, entry_end_of(0, fence, r)};
   }
 
   void on_enough() override { x.all.tell(wire::end_work{worker_}); }
@@ -156,7 +153,7 @@ class answerer final : public work {
     if (out_.size() >= most_unanswered) out_.erase(out_.begin());
     json what{{"channel", q.channel}, {"sender", q.sender}, {"patience_ms", q.patience.count()}};
     render::put_bytes(what, "body", q.body);
-    give(q.question, {}, "question", std::move(what));
+    give(q.question, {}, "question", render::with_instance(std::move(what), q.instance));
   }
 
   wire::request on_result(std::uint64_t question, const piece&, const work_result& r) override {

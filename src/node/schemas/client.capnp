@@ -10,6 +10,7 @@ using import "/clients.capnp".ClientOpened;
 using import "/clients.capnp".ClientPoll;
 using import "/clients.capnp".ClientState;
 using import "/clients.capnp".CloseClient;
+using import "/clients.capnp".InstanceId;
 using import "/clients.capnp".OpenClient;
 using import "/clients.capnp".PassivateInstance;
 using import "/clients.capnp".UpdateClient;
@@ -42,6 +43,7 @@ using import "/messages.capnp".PollCache;
 using import "/queues.capnp".ChangeEntries;
 using import "/queues.capnp".EndEntry;
 using import "/queues.capnp".EntriesChanged;
+using import "/queues.capnp".EntryAttempt;
 using import "/queues.capnp".EntryGiven;
 using import "/queues.capnp".EntryList;
 using import "/queues.capnp".EntryPage;
@@ -192,6 +194,7 @@ struct Request $C.variant("wire") {
       channel @46 :Text $C.name;
       body @47 :Data;
       clientId @167 :Text $C.name $C.omitEmpty;
+      instance @212 :Text $C.omitEmpty;
     }
     listen :group {
       channel @48 :Text $C.name;
@@ -307,6 +310,7 @@ struct Request $C.variant("wire") {
       channel @127 :Text $C.name;
       body @128 :Data;
       eachInstance @189 :Bool;
+      instance @213 :Text $C.omitEmpty;
     }
     takeQuestions :group {  # this client answers what is asked on the channel
       channel @129 :Text $C.name;
@@ -387,6 +391,14 @@ struct Request $C.variant("wire") {
     followQuorum @205 :Void;
     watchMembers @206 :Void;
     pollCaches @207 :List(PollCache) $C.member("polls");
+    getEntryHistory :group {
+      queue @208 :Text $C.name;
+      id @209 :UInt64;
+    }
+    getInstanceCursor :group {
+      instance @210 :InstanceId;
+      journal @211 :Text $C.name;
+    }
   }
 }
 
@@ -663,6 +675,7 @@ struct Response $C.variant("wire") {
       boot @46 :UInt64;
       seq @47 :UInt64;
       clientId @123 :Text $C.omitEmpty;
+      instance @144 :Text $C.omitEmpty;
     }
     snapshot :group $C.type("snapshot_page") {  # readSnapshot
       view @48 :UInt64;
@@ -734,6 +747,7 @@ struct Response $C.variant("wire") {
       body @104 :Data;
       sender @105 :Text;
       patienceMs @106 :Int64 $C.member("patience");  # so long the sender waits
+      instance @145 :Text $C.omitEmpty;
     }
     replaceable :group $C.type("replaceable_info") {  # getReplaceable
       is @107 :Bool;
@@ -775,5 +789,6 @@ struct Response $C.variant("wire") {
       members @141 :List(Member);
     }
     cacheLeaseList @142 :List(CacheLease) $C.member("leases");
+    entryHistory @143 :List(EntryAttempt) $C.member("attempts");
   }
 }

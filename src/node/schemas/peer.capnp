@@ -149,6 +149,7 @@ struct Peer {
       boot @51 :UInt64;
       seq @52 :UInt64;
       clientId @107 :Text;
+      instance @116 :Text;
     }
     handOver :group {  # asks the leader to let that node lead
       to :group {
@@ -213,6 +214,7 @@ struct Peer {
       body @90 :Data;
       patienceMs @91 :Int64;  # so long the sender waits for the answer
       eachInstance @108 :Bool;
+      instance @117 :Text;
     }
     userAnswer :group {
       id @92 :UInt64;

@@ -57,9 +57,12 @@ void client_lists::list(call_id id, const wire::list_clients& wanted, const mach
 void client_lists::get_cursor(call_id id, const machine::client_header& header, const wire::client_get_cursor& c,
                               const replica& r) {
   if (standing_of(header, r) != client_standing::live) return ctx_.reply(id, wire::client_gone{});
-  const auto& m = r.machine();
+  get_cursor(id, {clients_in(r.machine()).find(header)->instance, c.journal, c.consumer}, r.machine());
+}
+
+void client_lists::get_cursor(call_id id, const wire::get_instance_cursor& c, const machine::machine& m) {
   const auto journal = journals_in(m).all().find(c.journal);
-  const auto stored = clients_in(m).position(clients_in(m).find(header)->instance, c.journal, c.consumer);
+  const auto stored = clients_in(m).position(c.instance, c.journal, c.consumer);
   if (journal == journals_in(m).all().end()) return ctx_.reply(id, wire::cursor_position{stored.value_or(0), 0});
   const auto position = stored.value_or(journal->second.trimmed);
   ctx_.reply(id, wire::cursor_position{position, journal->second.trimmed_for(position)});

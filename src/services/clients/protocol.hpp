@@ -208,6 +208,17 @@ struct client_get_cursor {
 
 // ---- requests about sessions ---------------------------------------------------------------------------------------
 
+/// Reads an instance's cursor from the node's own state, without a session or a quorum.
+struct get_instance_cursor {
+  machine::instance_id instance;
+  std::string journal, consumer;
+
+  using response_type = cursor_position;
+  static constexpr operation traits() {
+    return {access_mode::read, prerequisite::log, first_level, admitted::normally};
+  }
+};
+
 /// Lists the sessions of an application, or of all if it is empty, in the order of their ids.
 struct list_clients {
   std::string application{};
@@ -252,7 +263,7 @@ struct revoke_session {
 using client_requests =
     type_list<client_open, client_renew, client_poll, client_close, client_update, client_acquire, client_release,
               client_work, client_results, client_runner, client_finish, client_use_cursor, client_get_cursor,
-              list_clients, watch_clients, set_instance_state, revoke_session>;
+              list_clients, watch_clients, set_instance_state, revoke_session, get_instance_cursor>;
 template <listed_in<client_requests> T>
 struct request_list<T> : client_requests {};
 

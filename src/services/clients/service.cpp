@@ -42,7 +42,7 @@ void client_service::on_call(const admitted_call& c, wire::request& r) {
                },
                [&](wire::client_work& x) { submit(std::move(x.work)); },
                [&](wire::client_results& x) {
-                 for (auto& end : x.results.ends) machine::fit_to_limits(end, k.opt.limits);
+                 for (auto& end : x.results.ends) machine::fit_to_limits(end, k.opt.limits, k.level());
                  submit(std::move(x.results));
                },
                [&](wire::client_runner& x) {
@@ -60,6 +60,7 @@ void client_service::on_call(const admitted_call& c, wire::request& r) {
                  k.submit(c, std::move(x.use), {respond});
                },
                [&](wire::client_get_cursor& x) { lists.get_cursor(c.id, c.client, x, *k.replica); },
+               [&](wire::get_instance_cursor& x) { lists.get_cursor(c.id, x, k.replica->machine()); },
                [&](wire::list_clients& x) {
                  k.serve(c, [this, x](const ready_read& read) { lists.list(read.id, x, k.replica->machine()); });
                },

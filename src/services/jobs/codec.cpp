@@ -138,6 +138,7 @@ void put(JobRun::Builder b, const machine::job_run_record& v) {
   b.setNotBefore(put_time(v.not_before));
   b.setOutput(v.output);
   b.setApart(v.apart);
+  if (!v.instance.empty()) b.setInstance(text(v.instance));
 }
 
 machine::job_run_record get(JobRun::Reader r) {
@@ -163,6 +164,7 @@ machine::job_run_record get(JobRun::Reader r) {
   v.not_before = get_time(r.getNotBefore());
   v.output = r.getOutput();
   v.apart = r.getApart();
+  v.instance = get_text(r.getInstance());
   return v;
 }
 

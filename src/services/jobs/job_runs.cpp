@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "machine/check.hpp"
+#include "machine/machine.hpp"
 #include "services/jobs/jobs.hpp"
 
 namespace coterie::machine {
@@ -190,6 +191,7 @@ answer job_table::start(turn& t, map::iterator it, const fire_job& f, const regi
     run.fence = t.next_fence();
     run.session = f.owner;
     run.node = who.session(f.owner)->node;
+    if (t.level >= level_with::run_instances) run.instance = t.state.instance_of(f.owner);
     run.apart = t.level >= level_with::job_places && is_apart(*who.session(f.owner), job.config.runner);
     add_run(run);
   }

@@ -125,6 +125,7 @@ void job_service::announce(const machine::happening& h) {
                [&](const machine::run_claimed& x) {
                  k.events.say("job.started", {{"job", x.run.job},
                                               {"node", k.names.of(x.run.node)},
+                                              {"instance", x.run.instance},
                                               {"scheduled", time_text(x.run.scheduled)},
                                               {"attempt", std::to_string(x.run.attempt)},
                                               {"fence", std::to_string(x.run.fence)}});
@@ -149,6 +150,7 @@ void job_service::announce(const machine::happening& h) {
                                                       {"coalesced", std::to_string(x.run.coalesced)},
                                                       {"outcome", x.run.what ? machine::to_string(*x.run.what) : ""},
                                                       {"message", x.run.message},
+                                                      {"instance", x.run.instance},
                                                       {"node", x.run.node ? k.names.of(x.run.node) : ""}};
                  if (x.run.took) f["took_ms"] = std::to_string(static_cast<std::uint64_t>(x.run.took->count()));
                  k.events.say("job.finished", f);

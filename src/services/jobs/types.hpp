@@ -244,6 +244,7 @@ struct job_run_record {
   std::uint32_t output = 0;  ///< bytes of it that were kept, of the newest ones
   bool apart = false;        ///< it takes none of its node's places
   bool follows = false;      ///< beside by_hand: nobody asked for it, but the job that it runs after had a success
+  std::string instance{};    ///< From level 6 on, this is APPLICATION/INSTANCE if a client session has the run.
 
   static constexpr std::string_view key_classes = "H";
   bytes storage_key() const { return history_key(job, number); }

@@ -57,6 +57,8 @@ answer kv_table::change(turn& t, change_kv&& c, std::uint64_t& revision) {
 std::optional<answer> kv_table::unmet(const turn& t, const std::vector<kv_condition>& conditions) const {
   for (std::size_t i = 0; i < conditions.size() && t.max.bug != planted_bug::blind_write; ++i) {
     const auto* v = find(conditions[i].key, t.lived);
+    if (v != nullptr && conditions[i].revision == kv_condition::exists && t.level >= level_with::existence_conditions)
+      continue;
     if (const auto now = v != nullptr ? v->revision : 0; now != conditions[i].revision)
       return answer{errc{}, now, 0, {}, {i}};
   }

@@ -15,7 +15,6 @@ namespace coterie::engine {
 namespace {
 constexpr std::size_t max_key_reads = 4;
 constexpr std::uint32_t most_page_keys = 1'000;
-constexpr duration page_patience = 60s;
 }  // namespace
 
 // ---- the line ------------------------------------------------------------------------------------------------------
@@ -97,7 +96,7 @@ void kv_reads::serve(call_id id, wire::page_kv p) {
   }
   const auto view = views_.find(p.view);
   if (view == views_.end()) return refuse_closed(id);
-  view->second.until = ctx_.now.steady + page_patience;
+  view->second.until = ctx_.now.steady + wire::view_lifetime;
   auto end = machine::kv_record_key(p.prefix);
   end.back() = std::byte{0xff};  // which no text has
   const auto number = ctx_.fresh_read(*this);

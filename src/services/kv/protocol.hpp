@@ -14,6 +14,8 @@ namespace coterie::wire {
 
 /// A node keeps at most this many watch_kv calls, and views of page_kv, open at once.
 inline constexpr std::size_t max_kv_watches = 1'000, max_paged_lists = 32;
+/// A view of page_kv is closed after this long without a request.
+inline constexpr milliseconds view_lifetime{60'000};
 
 struct kv_set {
   std::uint64_t revision = 0;  ///< as of machine::change_kv

@@ -45,8 +45,9 @@ struct change_kv {
   }
 };
 
-/// The key has this revision; 0 = it is not there.
+/// The key must have this revision. Revision 0 means that it must not exist, and `exists` that any revision will do.
 struct kv_condition {
+  static constexpr std::uint64_t exists = ~0ull;
   std::string key;
   std::uint64_t revision = 0;
 };

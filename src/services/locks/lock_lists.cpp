@@ -12,23 +12,11 @@ namespace coterie::engine {
 namespace {
 constexpr std::size_t shown_in_lists = 10;  // of those who share a lock
 
-std::string instance_of(session_epoch session, const machine::machine& m) {
-  const auto* s = m.session(session);
-  return s != nullptr && s->is_client ? m.clients().name_of(session) : "";
-}
-
-std::vector<std::string> holding_instances(const machine::lock_record& l, const machine::machine& m) {
-  std::vector<std::string> out;
-  if (l.holder) out.push_back(instance_of(l.holder->session, m));
-  for (const auto& sharer : l.sharers) out.push_back(instance_of(sharer.session, m));
-  return out;
-}
-
 std::vector<wire::waiter_info> waiters_of(const machine::lock_record& l, const names& n, const machine::machine& m) {
   std::vector<wire::waiter_info> out;
   for (const auto& w : l.waiters) {
     if (out.size() == wire::max_listed_waiters) break;
-    out.push_back({n.of(w.session), instance_of(w.session, m), w.label, w.shared});
+    out.push_back({n.of(w.session), m.instance_of(w.session), w.label, w.shared});
   }
   return out;
 }
@@ -48,11 +36,8 @@ void lock_lists::begin(call_id id, const wire::list_locks& wanted, const std::op
   const auto add = [&](const machine::lock_record& l) {
     const auto* s = l.holder ? m.session(l.holder->session) : nullptr;
     if (l.holder && s == nullptr && !l.holder->until) return false;  // it has ended: the lock is free in a moment
-    out.locks.locks.push_back(described(l, names_, wanted.name.empty() ? shown_in_lists : l.sharers.size()));
-    if (out.names_waiters) {
-      out.locks.locks.back().waiting = waiters_of(l, names_, m);
-      out.locks.locks.back().instances = holding_instances(l, m);
-    }
+    out.locks.locks.push_back(described(l, names_, m, wanted.name.empty() ? shown_in_lists : l.sharers.size()));
+    if (out.names_waiters) out.locks.locks.back().waiting = waiters_of(l, names_, m);
     if (s != nullptr && !s->is_client) where[s->node].push_back({l.name, l.holder->grant});
     return true;
   };

@@ -33,7 +33,8 @@ class lock_lists {
 };
 
 /// A lock that somebody holds, as the log has it; at most so many of those who share it.
-inline wire::lock_info described(const machine::lock_record& l, const names& n, std::size_t owners = 10) {
+inline wire::lock_info described(const machine::lock_record& l, const names& n, const machine::machine& m,
+                                 std::size_t owners = 10) {
   const auto& h = l.holder ? *l.holder : l.sharers.front();
   wire::lock_info out{l.name,
                       n.of(h.session),
@@ -45,11 +46,13 @@ inline wire::lock_info described(const machine::lock_record& l, const names& n, 
                       !l.holder,
                       l.permits};
   out.delayed = h.until.has_value();
+  out.instances.push_back(m.instance_of(h.session));
   if (l.holder) return out;
   out.owners = static_cast<std::uint32_t>(l.sharers.size());
   for (std::size_t i = 1; i < std::min(l.sharers.size(), owners); ++i) {
     const auto& x = l.sharers[i];
     out.others.push_back({n.of(x.session), machine::fence_of(x), x.acquired, x.label});
+    out.instances.push_back(m.instance_of(x.session));
   }
   return out;
 }

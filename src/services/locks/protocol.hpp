@@ -76,7 +76,7 @@ struct lock_info {
   std::vector<lock_owner> others{};      ///< the first of them behind `owner`
   bool delayed = false;                  ///< the owner is gone, and its delay not over
   std::vector<waiter_info> waiting{};    ///< The first waiters, in order; only when the lock was asked for by name.
-  std::vector<std::string> instances{};  ///< Likewise, waiter_info::instance for `owner` and each of `others`.
+  std::vector<std::string> instances{};  ///< This has waiter_info::instance for `owner` and each of `others`.
 };
 
 struct lock_list {

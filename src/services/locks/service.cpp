@@ -48,6 +48,7 @@ void lock_service::announce(const machine::happening& h) {
           [&](const machine::lock_granted& x) {
             k.events.say("lock.granted", {{"lock", x.name},
                                           {"node", k.names.of(x.holder.session)},
+                                          {"instance", k.replica->machine().instance_of(x.holder.session)},
                                           {"fence", std::to_string(machine::fence_of(x.holder))},
                                           {"label", x.holder.label}});
           },

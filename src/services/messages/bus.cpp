@@ -63,9 +63,9 @@ void bus::register_cache(call_id id, const wire::register_cache& r) {
 void bus::deliver(const std::string& cache, const std::optional<std::string>& key, node_id origin, std::uint64_t except,
                   const std::optional<wire::cache_copy>& copy, const std::string& mark) {
   if (seen_.size() < 10'000) seen_.push_back({cache, key, origin});
+  leases_.record(cache, key, mark, copy);
   const auto it = caches_.find(cache);
   if (it == caches_.end()) return;
-  leases_.record(cache, key, mark);
   const auto* m = members_.find(origin);
   for (const auto& [id, is_told] : it->second.streams)
     if (id.value != except)
@@ -95,7 +95,8 @@ void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadli
   if (!own_.contains(i.cache) && own_.size() >= max_caches)
     return ctx_.refuse(id, errc::limit, fmt::format("this node has reached its limit of {} caches in use", max_caches));
   auto& mine = own_[i.cache];
-  const wire::invalidation v{i.cache, ++mine.last, i.key, i.wait, i.copy, i.mark};
+  wire::invalidation v{i.cache, ++mine.last, i.key, i.wait, i.copy, i.mark};
+  if (v.copy && v.copy->time == 0) v.copy->time = leases_.next_copy_time();
   mine.ring.push_back(v);
   if (v.copy) mine.ring.back().copy->value.reset();  // who missed it forgets the key instead
   if (mine.ring.size() > ctx_.opt->invalidation_ring) mine.ring.pop_front();
@@ -107,7 +108,7 @@ void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadli
   const auto& others = live();
   const auto send = [&](node_id to) { links_.send(to, wire::invalidations{ctx_.boot, std::vector(1, v)}); };
   for (const auto n : others) send(n);
-  deliver(i.cache, i.key, ctx_.self, i.except, i.copy, i.mark);
+  deliver(i.cache, i.key, ctx_.self, i.except, v.copy, i.mark);
   if (!i.wait) return ctx_.reply(id, wire::done{});
   std::set<node_id> missing(others.begin(), others.end());
   const bool requires_quorum = i.require_quorum && replica_ && ctx_.opt->bug != planted_bug::minority_confirmation;
@@ -155,7 +156,7 @@ void bus::apply(node_id from, boot_epoch boot, const wire::invalidation& v) {
   }
   const auto c = caches_.find(v.cache);
   if (c == caches_.end()) {
-    if (seen_.size() < 10'000) seen_.push_back({v.cache, v.key, from});
+    deliver(v.cache, v.key, from, 0, v.copy, v.mark);
     if (v.want_ack) acknowledge(from, {boot, v.cache, v.seq});
     progress_.erase({from, v.cache});
     behind_.erase({from, v.cache});
@@ -483,7 +484,8 @@ void bus::publish(call_id id, const wire::publish& p) {
   for (const auto& ok : {check_channel(ctx_.opt->messages, p.channel), check_body(ctx_.opt->messages, p.body)})
     if (!ok) return ctx_.reply(id, ok.error());
   const auto seq = next_seq(p.channel);
-  for (const auto n : live()) links_.send(n, wire::user_message{p.channel, p.body, ctx_.boot, seq, p.client_id});
+  for (const auto n : live())
+    links_.send(n, wire::user_message{p.channel, p.body, ctx_.boot, seq, p.client_id, p.instance});
   if (!hear_own_.empty()) tell_own(p, seq);
   ctx_.reply(id, wire::done{});
 }
@@ -511,8 +513,9 @@ void bus::tell_own(const wire::publish& p, std::uint64_t seq) {
   std::vector<call_id> here;
   std::ranges::copy_if(all->second, std::back_inserter(here), [&](call_id id) { return hear_own_.contains(id); });
   if (here.empty()) return;
-  if (!to_listeners_.add(wire::message_out{p.channel, p.body, ctx_.opt->name, ctx_.boot.value, seq, p.client_id},
-                         p.channel.size() + p.body.size(), std::move(here)))
+  if (!to_listeners_.add(
+          wire::message_out{p.channel, p.body, ctx_.opt->name, ctx_.boot.value, seq, p.client_id, p.instance},
+          p.channel.size() + p.body.size(), std::move(here)))
     ctx_.stats.add("message.unheard");
 }
 
@@ -537,9 +540,9 @@ void bus::on_message(node_id from, const wire::user_message& m) {
   if (std::pair(m.boot, m.seq) <= h) return ctx_.stats.add("message.duplicate");
   h = {m.boot, m.seq};
   const auto* who = members_.find(from);
-  if (!to_listeners_.add(
-          wire::message_out{m.channel, m.body, who ? who->info.name : from.str(), m.boot.value, m.seq, m.client_id},
-          m.channel.size() + m.body.size(), {it->second.begin(), it->second.end()}))
+  if (!to_listeners_.add(wire::message_out{m.channel, m.body, who ? who->info.name : from.str(), m.boot.value, m.seq,
+                                           m.client_id, m.instance},
+                         m.channel.size() + m.body.size(), {it->second.begin(), it->second.end()}))
     ctx_.stats.add("message.unheard");
 }
 

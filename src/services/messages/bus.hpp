@@ -43,11 +43,15 @@ class bus {
   void poll_caches(call_id, std::span<const wire::poll_cache>, bool is_list);
   /// The first so many.
   std::vector<wire::cache_info> caches(std::size_t max) const;
-  /// Calls f(name, digest of its settings) for those whose callers said it.
+  /// Calls f(name, digests) for each cache whose users on this node have stated their settings.
   template <class F>
   void each_settings(F f) const {
-    for (const auto& [name, c] : caches_)
-      if (c.settings != 0) f(name, c.settings);
+    for (const auto& [name, c] : caches_) {
+      auto all = leases_.settings_of(name);
+      all.insert(c.settings);
+      all.erase(0);
+      if (!all.empty()) f(name, all);
+    }
   }
   void on_invalidations(node_id from, const wire::invalidations&);
   void on_ack(node_id from, const wire::invalidation_ack&);

@@ -19,8 +19,8 @@ std::uint32_t short_hash(std::string_view s) { return static_cast<std::uint32_t>
 
 std::vector<cache_agreement::digest> cache_agreement::own() const {
   std::vector<digest> all;
-  all_.bus.each_settings([&](const std::string& name, std::uint64_t settings) {
-    all.push_back({short_hash(name), static_cast<std::uint32_t>(settings)});
+  all_.bus.each_settings([&](const std::string& name, const std::set<std::uint64_t>& settings) {
+    all.push_back({short_hash(name), static_cast<std::uint32_t>(*settings.begin()), settings.size() > 1});
   });
   std::ranges::sort(all);
   if (all.size() > max_told) all.resize(max_told);
@@ -46,11 +46,20 @@ void cache_agreement::chore() {
 }
 
 void cache_agreement::compare() {
-  std::map<std::uint32_t, std::pair<std::string, std::uint32_t>> mine;
-  all_.bus.each_settings([&](const std::string& name, std::uint64_t settings) {
-    mine.emplace(short_hash(name), std::pair(name, static_cast<std::uint32_t>(settings)));
-  });
   std::set<std::pair<node_id, std::uint32_t>> differ;
+  const auto report = [&](node_id where, const std::string& name) {
+    differ.emplace(where, short_hash(name));
+    if (differ_.contains({where, short_hash(name)})) return;
+    const auto node = all_.names.of(where);
+    ctx_.stats.add("cache.other_settings");
+    ctx_.log(log_level::warn, fmt::format("cache {} has different settings on {}", name, node));
+    all_.events.say("cache.settings_differ", {{"cache", name}, {"node", node}});
+  };
+  std::map<std::uint32_t, std::pair<std::string, std::uint32_t>> mine;
+  all_.bus.each_settings([&](const std::string& name, const std::set<std::uint64_t>& settings) {
+    mine.emplace(short_hash(name), std::pair(name, static_cast<std::uint32_t>(*settings.begin())));
+    if (settings.size() > 1) report(ctx_.self, name);
+  });
   for (const auto& m : all_.members.everybody()) {
     if (m.info.id == ctx_.self || !is_living(m.state)) continue;
     if (const auto* told = all_.members.datum(m.info.id, settings_key)) {
@@ -58,14 +67,8 @@ void cache_agreement::compare() {
       for (std::size_t at = 0; at + sizeof(std::uint64_t) <= all.size(); at += sizeof(std::uint64_t)) {
         const auto both = *from_big_endian(all.subspan(at, sizeof(std::uint64_t)));
         const auto it = mine.find(static_cast<std::uint32_t>(both >> 32));
-        if (it == mine.end() || it->second.second == static_cast<std::uint32_t>(both)) continue;
-        differ.emplace(m.info.id, it->first);
-        if (differ_.contains({m.info.id, it->first})) continue;
-        const auto& name = it->second.first;
-        const auto node = all_.names.of(m.info.id);
-        ctx_.stats.add("cache.other_settings");
-        ctx_.log(log_level::warn, fmt::format("cache {} has different settings on {}", name, node));
-        all_.events.say("cache.settings_differ", {{"cache", name}, {"node", node}});
+        if (it != mine.end() && it->second.second != static_cast<std::uint32_t>(both))
+          report(m.info.id, it->second.first);
       }
     }
   }

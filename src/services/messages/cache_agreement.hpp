@@ -33,6 +33,7 @@ class cache_agreement {
  private:
   struct digest {
     std::uint32_t name = 0, settings = 0;
+    bool is_mixed = false;  // The users of this node differ among themselves.
     friend auto operator<=>(const digest&, const digest&) = default;
   };
   std::vector<digest> own() const;

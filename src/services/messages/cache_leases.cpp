@@ -66,7 +66,7 @@ std::string cache_leases::begin(call_id id, const wire::poll_cache& request, boo
   // Behind a load balancer, the client must return to each of its nodes before the lease there expires.
   const auto wait = staleness / (polls_per_lease * std::max<std::ptrdiff_t>(1, std::ssize(request.leases)));
   const auto now = ctx_.now.steady;
-  c.polls.emplace(id, pending_poll{from, staleness, now, at_once ? now : now + wait});
+  c.polls.emplace(id, pending_poll{from, staleness, now, at_once ? now : now + wait, request.settings});
   return {};
 }
 
@@ -78,12 +78,19 @@ bool cache_leases::cancel(call_id id) {
   return true;
 }
 
-void cache_leases::record(const std::string& cache, const std::optional<std::string>& key, const std::string& mark) {
+// Clients keep no times. They get a copy only if it is later than everything before it, and otherwise only invalidate
+// the key, so no client keeps a value that lost against a concurrent change.
+void cache_leases::record(const std::string& cache, const std::optional<std::string>& key, const std::string& mark,
+                          const std::optional<wire::cache_copy>& copy) {
+  const bool is_newest = copy && copy->time > newest_copy_;
+  if (is_newest) newest_copy_ = copy->time;
   const auto found = caches_.find(cache);
   if (found == caches_.end()) return;
   auto& c = found->second;
   ++c.position;
   c.history.push_back({key.value_or(mark), !key});
+  if (!copy) c.invalidated = wall_microseconds();
+  if (is_newest && key && copy->value && copy->time > c.invalidated) c.history.back().copy = copy;
   c.history_bytes += c.history.back().size();
   // A client whose position precedes the history clears its cache.
   const auto kept_bytes = key || !mark.empty() ? max_change_history_bytes : 0;
@@ -92,6 +99,13 @@ void cache_leases::record(const std::string& cache, const std::optional<std::str
     c.history.pop_front();
   }
   touch(c);
+}
+
+std::set<std::uint64_t> cache_leases::settings_of(const std::string& cache) const {
+  std::set<std::uint64_t> all;
+  if (const auto c = caches_.find(cache); c != caches_.end())
+    for (const auto& [id, granted] : c->second.leases) all.insert(granted.settings);
+  return all;
 }
 
 bool cache_leases::hold(const acknowledgement& a) {
@@ -168,6 +182,7 @@ wire::cache_lease cache_leases::grant(leased_cache& c, const pending_poll& p, in
   out.at = {is_new ? ctx_.random.next() | 1 : p.from.lease, c.position};
   auto& granted = c.leases.try_emplace(out.at.lease, lease{c.position, expiry}).first->second;
   granted.expiry = std::max(granted.expiry, expiry);
+  if (p.settings != 0) granted.settings = p.settings;
   if (is_valid)
     out.valid = std::chrono::floor<wire::milliseconds>(scaled(expiry - p.arrived, 1.0 - ctx_.opt->clock_rate_error));
   const auto missed = c.position - p.from.position;

@@ -6,6 +6,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -34,7 +35,11 @@ class cache_leases {
   /// Responds with a cache_lease_list, or without `is_list` with the cache_lease of the only poll.
   void poll(call_id, std::span<const wire::poll_cache>, bool is_list, const admission&);
   bool cancel(call_id);
-  void record(const std::string& cache, const std::optional<std::string>& key, const std::string& mark);
+  void record(const std::string& cache, const std::optional<std::string>& key, const std::string& mark,
+              const std::optional<wire::cache_copy>&);
+  /// Returns a time for a client's copy, which is later than that of every copy that this node has seen.
+  std::uint64_t next_copy_time() const { return std::max(newest_copy_, wall_microseconds()) + 1; }
+  std::set<std::uint64_t> settings_of(const std::string& cache) const;
   /// Returns false if no client can lack a recorded invalidation. Otherwise, settle() returns the acknowledgement
   /// later.
   bool hold(const acknowledgement&);
@@ -48,11 +53,13 @@ class cache_leases {
   struct lease {
     std::uint64_t acknowledged = 0;
     instant expiry;
+    std::uint64_t settings = 0;
   };
   struct pending_poll {
     wire::cache_position from;
     duration max_staleness{};
     instant arrived, due;
+    std::uint64_t settings = 0;
 
     instant expiry(instant verified) const { return std::min(arrived, verified) + max_staleness; }
   };
@@ -74,8 +81,10 @@ class cache_leases {
     std::map<call_id, pending_poll> polls;
     std::deque<held_acknowledgement> held;
     instant wake = never;
+    std::uint64_t invalidated = 0;  // This is the time of the last invalidation that had no time of its own.
   };
 
+  std::uint64_t wall_microseconds() const { return ctx_.now.wall.time_since_epoch().count() * 1'000; }
   void touch(leased_cache& c) { wake_ = c.wake = ctx_.now.steady; }
   result<void> check(std::span<const wire::poll_cache>) const;
   std::string begin(call_id, const wire::poll_cache&, bool at_once);
@@ -89,6 +98,7 @@ class cache_leases {
   std::map<std::string, leased_cache> caches_;
   std::map<call_id, open_call> calls_;
   std::size_t held_count_ = 0;
+  std::uint64_t newest_copy_ = 0;
   instant wake_ = never;
 };
 

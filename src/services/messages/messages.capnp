@@ -31,11 +31,13 @@ struct PollCache {
   leases @1 :List(CachePosition);
   maxStaleness @2 :Int64;  # milliseconds
   release @3 :Bool;
+  settings @4 :UInt64;
 }
 
 struct CacheChange {
   name @0 :Data;
   isTag @1 :Bool;
+  copy @2 :CacheCopy $C.optional;
 }
 
 struct CacheLease {

@@ -19,8 +19,8 @@ namespace coterie::wire {
 /// A cache whose values travel tells what a key has now. The copy with the later time stays, then that of the larger
 /// node id.
 struct cache_copy {
-  std::uint64_t time = 0;              ///< hybrid (local::copy_clock)
-  std::uint32_t schema = 0;            ///< version of how the value is written
+  std::uint64_t time = 0;    ///< This is a hybrid time (local::copy_clock). If a request has 0, the node chooses it.
+  std::uint32_t schema = 0;  ///< version of how the value is written
   std::optional<std::string> value{};  ///< nullopt = none
 };
 
@@ -53,8 +53,9 @@ struct cache_position {
 struct cache_change {
   std::string name;
   bool is_tag = false;
+  std::optional<cache_copy> copy{};  ///< This is the key's new value, unless a later change may have overtaken it.
 
-  std::size_t size() const { return 64 + name.size(); }
+  std::size_t size() const { return 64 + name.size() + (copy && copy->value ? copy->value->size() : 0); }
 };
 
 struct cache_lease {
@@ -96,7 +97,7 @@ struct cache_list {
 struct message_out {
   std::string channel, body, sender;
   std::uint64_t boot = 0, seq = 0;
-  std::string client_id{};
+  std::string client_id{}, instance{};
 
   std::size_t payload_size() const { return body.size(); }
 };
@@ -126,6 +127,7 @@ struct question_out {
   std::uint64_t question = 0;
   std::string channel, body, sender;
   milliseconds patience{0};  ///< so long the asking node waits
+  std::string instance{};
 
   std::size_t payload_size() const { return body.size(); }
 };
@@ -177,7 +179,8 @@ struct poll_cache {
   std::string cache;
   std::vector<cache_position> leases{};  ///< The node ignores those of other nodes.
   milliseconds max_staleness = max_cache_lease;
-  bool release = false;  ///< Ends the lease instead.
+  bool release = false;        ///< Ends the lease instead.
+  std::uint64_t settings = 0;  ///< See register_cache::settings.
 
   using response_type = cache_lease;
   static constexpr operation traits() {
@@ -206,6 +209,7 @@ struct list_caches {
 struct publish {
   std::string channel, body;
   std::string client_id{};  ///< It lets a client ignore its own messages, on whichever node it listens.
+  std::string instance{};   ///< A client names itself as APPLICATION/INSTANCE.
 
   using response_type = done;
   static constexpr operation traits() {
@@ -231,6 +235,7 @@ struct ask_nodes {
   std::string node;  ///< empty = all
   std::string channel, body;
   bool each_instance = false;  ///< Calls one handler of each instance on those nodes.
+  std::string instance{};      ///< See publish::instance.
 
   using response_type = node_answer;
   static constexpr operation traits() {
@@ -311,7 +316,7 @@ struct user_message {
   std::string channel, body;
   boot_epoch boot;
   std::uint64_t seq = 0;
-  std::string client_id{};
+  std::string client_id{}, instance{};
 
   static constexpr delivery sent_as = delivery::bulk_awaiting_dial;
 };
@@ -322,6 +327,7 @@ struct user_question {
   std::string channel, body;
   std::chrono::milliseconds patience{0};  ///< so long the asking node waits
   bool each_instance = false;             ///< Earlier versions ignore this, and answer once for the node.
+  std::string instance{};
 
   static constexpr delivery sent_as = delivery::bulk;
 };

@@ -41,7 +41,8 @@ void questions::ask(call_id call, const wire::ask_nodes& a, duration patience) {
 
   const auto id = ctx_.random.next();
   const auto deadline = ctx_.now.steady + patience;
-  const auto q = asked_.emplace(id, question{call, a.channel, a.body, deadline, patience, a.each_instance}).first;
+  const auto q =
+      asked_.emplace(id, question{call, a.channel, a.body, deadline, patience, a.each_instance, a.instance}).first;
   asked_by_.emplace(call, id);
   deadlines_.emplace(deadline, id);
   asked_bytes_ += a.body.size();
@@ -70,8 +71,8 @@ void questions::send(std::uint64_t id, question& q) {
   for (auto& [who, a] : q.open) {
     if (a.sent) continue;
     own |= who == ctx_.self;
-    a.sent = who == ctx_.self ||
-             links_.send(who, wire::user_question{id, q.channel, q.body, left, q.each_instance});  // else it dials
+    a.sent = who == ctx_.self || links_.send(who, wire::user_question{id, q.channel, q.body, left, q.each_instance,
+                                                                      q.instance});  // else it dials
     if (!a.sent) ++waiting;
   }
   if (waiting > 0)
@@ -79,7 +80,7 @@ void questions::send(std::uint64_t id, question& q) {
   else
     unsent_.erase(id);
   // It may be answered at once, and over then.
-  if (own) on_question(ctx_.self, {id, q.channel, q.body, left, q.each_instance});
+  if (own) on_question(ctx_.self, {id, q.channel, q.body, left, q.each_instance, q.instance});
 }
 
 void questions::tell(question_map::iterator q, node_id who, wire::answer_kind what, std::string body) {
@@ -181,7 +182,7 @@ void questions::on_question(node_id from, const wire::user_question& q) {
     roster.push_back(instance);
     ctx_.reply(by,
                wire::question_out{number, q.channel, q.body, names_.of(from),
-                                  std::chrono::ceil<std::chrono::milliseconds>(patience)},
+                                  std::chrono::ceil<std::chrono::milliseconds>(patience), q.instance},
                false);
   }
   if (q.each_instance) reply(from, {.id = q.id, .body = {}, .roster = std::move(roster)});

@@ -54,6 +54,7 @@ class questions {
     instant deadline;
     duration patience{};
     bool each_instance = false;
+    std::string instance;  // This is the sender.
     std::map<node_id, asked> open{};
   };
   using question_map = std::map<std::uint64_t, question>;

@@ -18,10 +18,32 @@ result<void> check_span(std::string_view what, milliseconds span, const limits& 
   return fail(errc::bad_argument, fmt::format("{} must be between 0 and {} ms", what, max.queue_span_max.count()));
 }
 
+result<void> check_attempts(std::uint32_t attempts, const limits& max) {
+  if (attempts != 0 && attempts <= max.queue_attempts) return {};
+  return fail(errc::bad_argument,
+              fmt::format("the number of attempts must be 1 to {}, not {}", max.queue_attempts, attempts));
+}
+
+/// The stacks share the room that the types and messages leave, and a short stack leaves its share to the others.
+void fit_failure(std::vector<failure_part>& parts, const limits& max) {
+  parts.resize(std::min(parts.size(), max.failure_parts));
+  auto left = max.failure_bytes;
+  const auto cut = [&](std::string& text, std::size_t size) {
+    text = cut_text(text, std::min(size, left));
+    left -= text.size();
+  };
+  std::vector<std::string*> stacks;
+  for (auto& part : parts) {
+    cut(part.type, max.message_bytes);
+    cut(part.message, max.error_bytes);
+    stacks.push_back(&part.stack);
+  }
+  std::ranges::stable_sort(stacks, {}, [](const std::string* stack) { return stack->size(); });
+  for (std::size_t i = 0; i < stacks.size(); ++i) cut(*stacks[i], left / (stacks.size() - i));
+}
+
 result<void> check_options(const queue_options& o, const limits& max) {
-  if (o.attempts == 0 || o.attempts > max.queue_attempts)
-    return fail(errc::bad_argument,
-                fmt::format("the number of attempts must be 1 to {}, not {}", max.queue_attempts, o.attempts));
+  if (const auto r = check_attempts(o.attempts, max); !r) return r;
   if (o.most_entries == 0 || o.most_bytes == 0)
     return fail(errc::bad_argument, "the queue's size limits must allow at least one entry and one byte");
   for (const auto& [what, span] :
@@ -148,6 +170,8 @@ result<void> check_item(const queue_item& item, const limits& max) {
   if (!is_tracestate(item.tracestate))
     return fail(errc::bad_argument, "the tracestate is not valid: use the W3C format, e.g. congo=t61rcWkgMzE");
   if (const auto r = check_span("the handler timeout", item.handler_timeout, max); !r) return r;
+  if (item.attempts != 0)
+    if (const auto r = check_attempts(item.attempts, max); !r) return r;
   if (!item.key.empty())
     if (const auto r = check_name("key", item.key); !r) return r;
   if (!item.group.empty())
@@ -177,7 +201,11 @@ result<void> check_backoff(const queue_options& o) {
           o.pause.count(), o.longest_pause.count()));
 }
 
-void fit_to_limits(entry_end& e, const limits& max) {
+void fit_to_limits(entry_end& e, const limits& max, feature_level level) {
+  const bool has_history = level >= level_with::attempt_history;
+  if (!has_history || (e.what != work_outcome::failed && e.what != work_outcome::refused)) e.failure.clear();
+  if (!has_history && e.what == work_outcome::postponed) e.what = work_outcome::failed;
+  fit_failure(e.failure, max);
   if (e.pause) e.pause = std::clamp(*e.pause, milliseconds(0), max.queue_span_max);
   if (e.what != work_outcome::done)
     e.message = cut_text(e.message, max.error_bytes);

@@ -33,5 +33,7 @@ template <>
 struct stored_as<machine::entry_text> : root<EntryText> {
   static std::size_t size_of(const machine::entry_text& v) { return 512 + v.message.size(); }
 };
+template <>
+struct stored_as<machine::entry_attempt> : root<EntryAttempt> {};
 
 }  // namespace coterie::wire::schema

@@ -21,6 +21,8 @@ struct queue_entry {
   std::uint32_t attempt = 1;  ///< of one that is aside: its last
   wall_time created{};
   std::string error{};  ///< the last one
+  /// This is set if the last delivery was at level 6 or above, so a worker knows that it may postpone the entry.
+  std::optional<std::uint32_t> postponements{};
 };
 
 /// Begin it now, and end it by end_entry. Epoch and deadlines are as of lock_granted.
@@ -118,6 +120,13 @@ struct entry_status {
   std::uint32_t losses = 0;
   wall_time due{}, started{}, finished{};
   std::string worker{}, progress{}, result{};
+  bool has_history = false;  ///< get_entry_history has something to return.
+};
+
+struct entry_history {
+  std::vector<machine::entry_attempt> attempts{};  ///< The oldest one is first.
+
+  std::size_t payload_size() const { return attempts.size() * machine::limits().failure_bytes; }
 };
 
 /// A page may be short or empty although more entries match. The listing is complete when `rest` is empty.
@@ -139,8 +148,8 @@ struct entries_changed {
   static constexpr std::size_t payload_size() { return 0; }
 };
 
-using queue_responses =
-    type_list<working, entry_given, stop_entry, queue_list, entry_list, queue_changed, entry_page, entries_changed>;
+using queue_responses = type_list<working, entry_given, stop_entry, queue_list, entry_list, queue_changed, entry_page,
+                                  entries_changed, entry_history>;
 template <listed_in<queue_responses> T>
 struct response_list<T> : queue_responses {};
 
@@ -301,6 +310,21 @@ struct list_entries {
   std::size_t response_limit() const { return page_size_of(max, largest_item); }
 };
 
+/// Returns the last unsuccessful deliveries of an entry. It reads the node's own state, so list_entries must precede
+/// it.
+struct get_entry_history {
+  std::string queue;
+  std::uint64_t id = 0;
+
+  using response_type = entry_history;
+  static constexpr operation traits() {
+    return {access_mode::read, prerequisite::log, first_level, admitted::normally};
+  }
+  static constexpr std::size_t response_limit() {
+    return machine::limits().attempts_kept * machine::limits().failure_bytes;
+  }
+};
+
 /// Responds when the entry is in a final state or does not exist, or after `wait`, which the call's timeout does not
 /// limit. Fails with errc::bad_argument if the queue keeps no results.
 struct wait_entry {
@@ -351,7 +375,7 @@ struct set_progress {
 
 using queue_requests = type_list<set_queue, drop_queue, add_entries, work_queue, add_credit, end_work, end_entry,
                                  tell_progress, list_queues, list_aside, order_entry, control_queue, list_entries,
-                                 wait_entry, change_entries, release_queue_key, set_progress>;
+                                 wait_entry, change_entries, release_queue_key, set_progress, get_entry_history>;
 template <listed_in<queue_requests> T>
 struct request_list<T> : queue_requests {};
 

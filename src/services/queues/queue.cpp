@@ -50,6 +50,7 @@ void queue::add(turn& t, std::uint64_t id, queue_item&& item) {
   entry_card c{.id = id, .priority = item.priority, .size = static_cast<std::uint32_t>(bytes_of(item)), .due = t.lived};
   c.group = std::move(item.group);
   c.details.handler_timeout = item.handler_timeout;
+  c.details.attempts = item.attempts;
   if (item.expires > milliseconds(0)) c.ends = elapsed_at(t.lived, item.expires);
   if (t.level >= level_with::queue_quotas) r.last_expiry = std::max(r.last_expiry, c.ends);
   ++r.entries;
@@ -134,7 +135,8 @@ void queue::end_session(turn& t, session_epoch session, const std::vector<std::u
 /// A cancellation or a timeout overrides the outcome that the worker reports.
 void queue::end_delivery(turn& t, const entry_card& c, entry_end&& e, std::string_view why_lost) {
   deliveries_.remove(c, deadline_of(c, t.max));
-  if (c.details.fate == entry_fate::timed_out) e = {.what = work_outcome::failed, .message = c.error};
+  if (c.details.fate == entry_fate::timed_out)
+    e = {.what = work_outcome::failed, .message = c.error, .failure = std::move(e.failure)};
   const bool has_outcome = e.what != work_outcome::handed_back && e.what != work_outcome::lost;
   if (t.is_measured && has_outcome && c.details.started != wall_time())
     handler_time_.observe(t.lived - c.details.started);
@@ -146,8 +148,10 @@ void queue::end_delivery(turn& t, const entry_card& c, entry_end&& e, std::strin
     lose(t, c.id, why_lost);
   else if (e.what == work_outcome::done)
     succeed(t, lanes_.extract(c.id), std::move(e.message));
+  else if (e.what == work_outcome::postponed)
+    postpone(t, lanes_.extract(c.id), e);
   else
-    fail(t, lanes_.extract(c.id), e);
+    fail(t, lanes_.extract(c.id), std::move(e));
 }
 
 void queue::detach(const turn& t, const entry_card& c) {
@@ -175,23 +179,54 @@ void queue::succeed(turn& t, entry_card c, std::string result) {
   finish(t, std::move(c), entry_fate::completed);
 }
 
-void queue::fail(turn& t, entry_card c, const entry_end& e) {
+void queue::fail(turn& t, entry_card c, entry_end&& e) {
+  const bool is_rejected = e.what == work_outcome::refused;
+  const auto outcome = is_rejected ? attempt_outcome::rejected : attempt_outcome::failed;
   c.error = cut_text(e.message, t.max.error_bytes);
+  record_attempt(t, c, c.details.fate == entry_fate::timed_out ? attempt_outcome::timed_out : outcome,
+                 std::move(e.failure));
   c.details.fate = entry_fate::none;
   ++lanes_.record.totals.failed;
-  if (t.level >= level_with::queue_control) remember_failure(c.details.failed_by, c.session);
-  if (e.what == work_outcome::refused || c.attempt >= record().options.attempts) return put_aside(t, std::move(c));
-  if (t.max.bug == planted_bug::open_group) lanes_.leave_group(c);
-  c.due = elapsed_at(t.lived, e.pause.value_or(pause_after(record().options, c.id, c.attempt)));
-  c.session = {};
+  const auto attempts = c.details.attempts != 0 ? c.details.attempts : record().options.attempts;
+  if (is_rejected || c.attempt >= attempts) return put_aside(t, std::move(c));
+  const auto backoff = e.pause.value_or(pause_after(record().options, c.id, c.attempt));
   ++c.attempt;
+  retry_after(t, std::move(c), backoff);
+}
+
+void queue::postpone(turn& t, entry_card c, const entry_end& e) {
+  if (!e.message.empty()) c.error = cut_text(e.message, t.max.error_bytes);
+  const auto delay = e.pause.value_or(pause_after(record().options, c.id, c.attempt));
+  ++c.details.postponements;
+  retry_after(t, std::move(c), delay);
+}
+
+void queue::retry_after(turn& t, entry_card c, milliseconds delay) {
+  if (t.level >= level_with::queue_control) remember_failure(c.details.failed_by, c.session);
+  if (t.max.bug == planted_bug::open_group) lanes_.leave_group(c);
+  c.due = elapsed_at(t.lived, delay);
+  c.session = {};
   lanes_.postpone(t, std::move(c));
+}
+
+void queue::record_attempt(turn& t, entry_card& c, attempt_outcome outcome, std::vector<failure_part> parts) {
+  if (t.level < level_with::attempt_history) return;
+  auto& r = lanes_.record;
+  const auto number = c.details.failures++;
+  if (r.kept_attempts >= t.max.detailed_attempts) parts.clear();
+  if (number < t.max.attempts_kept)
+    ++r.kept_attempts;
+  else
+    t.data.emplace_back(erase{attempt_key(r.name, c.id, number - t.max.attempts_kept), queue_row_bytes});
+  t.data.emplace_back(put{entry_attempt{r.name, c.id, number, c.attempt, outcome, c.details.started_stamp, t.stamp,
+                                        c.details.worker, c.error, std::move(parts)}});
 }
 
 // The entry may be what kills its workers. queue_dispatch.cpp ensures that it was alone the last time.
 void queue::lose(turn& t, std::uint64_t id, std::string_view why) {
   auto& c = lanes_.give_back(id);
   c.error = why;
+  record_attempt(t, c, attempt_outcome::lost, {});
   if (++c.losses < t.max.losses) return;
   c.error += fmt::format(", {} times", c.losses);
   put_aside(t, lanes_.extract(id));
@@ -227,6 +262,10 @@ void queue::finish(turn& t, entry_card c, entry_fate fate) {
 void queue::forget(turn& t, const entry_card& c) {
   auto& r = lanes_.record;
   if (texts_.erase(c.id) == 0) t.data.emplace_back(erase{text_key(r.name, c.id), c.size + queue_row_bytes});
+  const auto kept = std::min(c.details.failures, t.max.attempts_kept);
+  r.kept_attempts -= kept;
+  for (auto number = c.details.failures - kept; number < c.details.failures; ++number)
+    t.data.emplace_back(erase{attempt_key(r.name, c.id, number), queue_row_bytes});
   if (c.place == entry_place::finished) return void(r.finished_bytes -= c.size);
   --r.entries;
   r.bytes -= c.size;
@@ -283,7 +322,7 @@ void queue::erase_rows(turn& t) {
     while (!cards.empty()) forget(t, lanes_.extract(cards.begin()->first));
     lanes_.collect(t.data);
   } else {
-    for (const char letter : {'L', 'P', 'T', 'p', 'r', 't'}) {
+    for (const char letter : {'F', 'L', 'P', 'T', 'p', 'r', 't'}) {
       auto [from, to] = queue_keys(letter, record().name);
       t.data.emplace_back(erase_range{std::move(from), std::move(to)});
     }

@@ -110,7 +110,10 @@ class queue {
   void detach(const turn&, const entry_card&);
   bool end_detached(std::uint64_t fence);
   void succeed(turn&, entry_card, std::string result);
-  void fail(turn&, entry_card, const entry_end&);
+  void fail(turn&, entry_card, entry_end&&);
+  void postpone(turn&, entry_card, const entry_end&);
+  void retry_after(turn&, entry_card, milliseconds);
+  void record_attempt(turn&, entry_card&, attempt_outcome, std::vector<failure_part>);
   void lose(turn&, std::uint64_t id, std::string_view why);
   void finish(turn&, entry_card, entry_fate);
   void put_aside(turn&, entry_card);

@@ -87,7 +87,7 @@ void queue::act_on(turn& t, entry_card c, entry_action action) {
   if (action == entry_action::cancel) return finish(t, std::move(c), entry_fate::cancelled);
   if (c.place == entry_place::aside) {
     c.attempt = 1;
-    c.losses = 0;
+    c.losses = c.details.postponements = 0;
     c.ends = {};  // a person wants it done
   }
   c.due = t.lived;

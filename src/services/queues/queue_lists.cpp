@@ -40,6 +40,19 @@ void queue_lists::begin_aside(call_id id, const wire::list_aside& wanted, replic
         std::min<std::size_t>(wanted.max, max_page_entries));
 }
 
+void queue_lists::begin_history(call_id id, const wire::get_entry_history& wanted, replica& r) {
+  if (auto ok = machine::check_queue(wanted.queue); !ok) return ctx_.reply(id, ok.error());
+  if (history_reads_.size() >= ctx_.opt->max_calls)
+    return ctx_.refuse(id, errc::limit, "too many reads are pending on this node: try again later");
+  r.save_state();
+  const auto number = ctx_.fresh_read(*this);
+  history_reads_[number] = id;
+  ctx_.emit(read{.id = number,
+                 .from = machine::attempt_key(wanted.queue, wanted.id, 0),
+                 .to = machine::attempt_key(wanted.queue, wanted.id, ~0u),
+                 .max_items = ctx_.opt->limits.attempts_kept});
+}
+
 read_id queue_lists::begin(call_id id, bytes from, bytes to, std::size_t max) {
   const auto number = ctx_.fresh_read(*this);
   reads_[number] = id;
@@ -63,6 +76,12 @@ void queue_lists::read_texts(call_id id, page& p, const read_done& cards) {
 }
 
 void queue_lists::on_read(const read_done& r) {
+  if (const auto asked = history_reads_.extract(r.id)) {
+    wire::entry_history out;
+    for (const auto& row : r.items)
+      if (auto attempt = record_in<machine::entry_attempt>(row)) out.attempts.push_back(std::move(*attempt));
+    return ctx_.reply(asked.mapped(), std::move(out));
+  }
   const auto call = reads_.extract(r.id);
   if (!call) return;
   const auto it = pages_.find(call.mapped());

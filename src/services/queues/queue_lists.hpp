@@ -1,4 +1,4 @@
-// What callers are told of queues: their numbers, and the entries that are aside, which it reads from the disk.
+// Describes queues to callers, and reads their dead letters and the histories of entries from the disk.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +17,7 @@ class queue_lists final : public disk_reader {
 
   void list(call_id, const wire::list_queues&, const replica&);
   void begin_aside(call_id, const wire::list_aside&, replica&);
+  void begin_history(call_id, const wire::get_entry_history&, replica&);
   void on_read(const read_done&) override;
   bool cancel(call_id id) { return pages_.erase(id) != 0; }
 
@@ -33,7 +34,7 @@ class queue_lists final : public disk_reader {
   context& ctx_;
   const queue_work& work_;
   std::map<call_id, page> pages_;
-  std::map<read_id, call_id> reads_;
+  std::map<read_id, call_id> reads_, history_reads_;
 };
 
 }  // namespace coterie::engine

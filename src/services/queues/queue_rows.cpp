@@ -62,12 +62,14 @@ wire::queue_entry entry_of(const machine::entry_card& c, machine::entry_text t) 
            std::move(t.traceparent),
            t.binary,
            {},
-           std::move(t.tracestate)},
+           std::move(t.tracestate),
+           c.details.attempts},
           c.id,
           c.fence,
           c.attempt,
           t.created,
-          c.error};
+          c.error,
+          c.details.started_stamp != wall_time() ? std::optional(c.details.postponements) : std::nullopt};
 }
 
 wire::entry_status status_of(machine::entry_card c, machine::entry_text t, machine::milliseconds leapt) {
@@ -86,7 +88,8 @@ wire::entry_status status_of(machine::entry_card c, machine::entry_text t, machi
           .finished = is_final(state) ? time_of_day(d.decided, d.decided_stamp) : wall_time(),
           .worker = std::move(d.worker),
           .progress = std::move(d.progress),
-          .result = std::move(d.result)};
+          .result = std::move(d.result),
+          .has_history = d.failures != 0};
 }
 
 std::vector<wire::worker_info> workers_of(const machine::queue& q) {

@@ -72,7 +72,7 @@ void queue_work::end(call_id id, const wire::end_entry& e) {
   auto& q = look_at(e.queue);
   if (const auto it = q.held.find(fence); it != q.held.end() && it->second.is == holding::stage::runs) {
     auto end = e.end;
-    machine::fit_to_limits(end, ctx_.opt->limits);
+    machine::fit_to_limits(end, ctx_.opt->limits, replica_->machine().globals().level);
     if (end.what == work_outcome::failed && (it->second.cut_off || q.workers.is_retired(fence)))
       end = {.what = work_outcome::handed_back};
     finish(e.queue, q, it->second, std::move(end));
@@ -279,7 +279,7 @@ void queue_work::tell_ends(const std::string& name, queue& q) {
   for (auto next = q.ends.begin(); next != q.ends.end();) {
     word said{name};
     const auto first = next;
-    for (std::size_t size = 0; next != q.ends.end() && size < command_bytes; size += (next++)->message.size())
+    for (std::size_t size = 0; next != q.ends.end() && size < command_bytes; size += bytes_of(*next++))
       said.ended.push_back(next->fence);
     machine::queue_end command{name, {std::make_move_iterator(first), std::make_move_iterator(next)}};
     words_[outbox_.submit_in_any_case(this, std::move(command))] = std::move(said);

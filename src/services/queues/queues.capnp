@@ -38,6 +38,7 @@ struct QueueItem {
   binary @9 :Bool;
   notBefore @10 :Int64;
   tracestate @11 :Text $C.omitEmpty;
+  attempts @12 :UInt32;
 }
 
 struct EntryDetails {
@@ -52,6 +53,9 @@ struct EntryDetails {
   startedStamp @8 :Int64;
   decidedStamp @9 :Int64;
   keepsTimeout @10 :Bool;
+  attempts @11 :UInt32;
+  postponements @12 :UInt32;
+  failures @13 :UInt32;
 }
 
 struct EntryCard {
@@ -72,15 +76,22 @@ struct EntryCard {
   dueStamp @14 :Int64;
 }
 
+struct FailurePart {
+  type @0 :Text $C.omitEmpty;
+  message @1 :Text $C.omitEmpty;
+  stack @2 :Text $C.omitEmpty;
+}
+
 struct EntryEnd {
   id @0 :UInt64;
   fence @1 :UInt64;
-  outcome @2 :UInt8 $C.member("what") $C.last("lost");
+  outcome @2 :UInt8 $C.member("what") $C.last("postponed");
   message @3 :Text $C.omitEmpty;
   pause :union {
     none @4 :Void;
     some @5 :Int64;
   }
+  failure @6 :List(FailurePart) $C.omitEmpty;
 }
 
 struct QueueSet {
@@ -251,6 +262,7 @@ struct QueueRecord {  # u, queue
   scheduledLowest @26 :UInt64 = 0xffffffffffffffff;
   forgottenRemoval @27 :UInt64;
   forgottenKey @28 :UInt64;
+  keptAttempts @29 :UInt64;
 }
 
 struct QueueRemoval {  # r, queue, clock
@@ -297,6 +309,19 @@ struct EntryText {  # T, queue, id
   tracestate @10 :Text $C.omitEmpty;
 }
 
+struct EntryAttempt {  # F, queue, id, number
+  queue @0 :Text $C.name;
+  id @1 :UInt64;
+  number @2 :UInt32;
+  attempt @3 :UInt32;
+  outcome @4 :UInt8 $C.last("lost");
+  started @5 :Int64;
+  finished @6 :Int64;
+  worker @7 :Text $C.omitEmpty;
+  error @8 :Text $C.omitEmpty;
+  failure @9 :List(FailurePart) $C.omitEmpty;
+}
+
 struct WorkQueue {
   queue @0 :Text $C.name;
   atATime @1 :UInt32;
@@ -334,6 +359,10 @@ struct QueueEntry {
   attempt @3 :UInt32;
   created @4 :Int64;
   error @5 :Text $C.omitEmpty;
+  postponements :union {
+    none @6 :Void;
+    some @7 :UInt32;
+  }
 }
 
 struct EntryGiven {
@@ -408,6 +437,7 @@ struct EntryStatus {
   worker @7 :Text $C.omitEmpty;
   progress @8 :Text $C.omitEmpty;
   result @9 :Data $C.omitEmpty;
+  hasHistory @10 :Bool;
 }
 
 struct EntryPage {

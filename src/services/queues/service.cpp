@@ -61,6 +61,7 @@ void queue_service::on_call(const admitted_call& c, wire::request& r) {
                },
                [&](const wire::control_queue& x) { k.submit(c, x.change, respond_done()); },
                [&](const wire::list_entries& x) { scan(x); },
+               [&](const wire::get_entry_history& x) { lists.begin_history(c.id, x, *k.replica); },
                [&](const wire::wait_entry& x) { scan(x); },
                [&](const wire::change_entries& x) { scan(x); },
                [&](const wire::release_queue_key& x) {

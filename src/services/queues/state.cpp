@@ -55,7 +55,8 @@ std::optional<wall_time> queue_table::next_duty(const machine& m, wall_time now)
 }
 
 void queue_table::load(const machine&, const record& r) {
-  visit_in(records(), r, overloaded{[](const entry_text&) {}, [&](const auto& x) { this->restore(x); }});
+  visit_in(records(), r,
+           overloaded{[](const entry_text&) {}, [](const entry_attempt&) {}, [&](const auto& x) { this->restore(x); }});
 }
 
 void queue_table::loaded(machine& m) { restored(m.max()); }
@@ -80,6 +81,7 @@ void add_fields(digest_builder& d, const queue_record& r) {
   for (const auto& [fence, x] : r.detached) d.add(fence, x.session, x.id, x.timed_out, x.since);
   if (r.scheduled_grown != 0) d.add(r.scheduled, r.scheduled_grown, r.scheduled_lowest);
   if (r.forgotten_removal != 0 || r.forgotten_key) d.add(r.forgotten_removal, r.forgotten_key);
+  if (r.kept_attempts != 0) d.add('F', r.kept_attempts);
 }
 
 void add_fields(digest_builder& d, const queue_removal& r) {
@@ -101,6 +103,8 @@ void add_fields(digest_builder& d, const entry_card& c) {
   d.add(details.handler_timeout, details.started, details.fate, details.decided, details.worker, details.progress);
   for (const auto session : details.failed_by) d.add(session);
   if (details.keeps_timeout) d.add('k');
+  if (details.attempts != 0 || details.postponements != 0 || details.failures != 0)
+    d.add(details.attempts, details.postponements, details.failures);
   for (const auto stamp : {c.due_stamp, details.started_stamp, details.decided_stamp})
     if (stamp != wall_time()) d.add(stamp);
 }

@@ -67,6 +67,12 @@ bytes card_key(std::string_view queue, std::uint64_t id) { return name_number_ke
 
 bytes text_key(std::string_view queue, std::uint64_t id) { return name_number_key('T', queue, id); }
 
+bytes attempt_key(std::string_view queue, std::uint64_t id, std::uint32_t number) {
+  auto key = name_number_key('F', queue, id);
+  put_big_endian(key, std::uint64_t{number});
+  return key;
+}
+
 std::pair<bytes, bytes> queue_keys(char letter, std::string_view queue) {
   auto first = name_key(letter, queue), behind = first;
   behind.back() = std::byte{1};

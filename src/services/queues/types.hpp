@@ -53,6 +53,7 @@ struct queue_item {
   bool binary = false;     ///< The message need not be UTF-8.
   wall_time not_before{};  ///< If it is not 0, it takes the place of `delay`.
   std::string tracestate{};
+  std::uint32_t attempts = 0;  ///< If it is not 0, it overrides the queue's.
 };
 /// What counts for queue_options::most_bytes.
 inline std::size_t bytes_of(const queue_item& i) {
@@ -86,6 +87,8 @@ struct entry_details {
   std::string result{};                        ///< Only the row that is filed by id has it.
   wall_time started_stamp{}, decided_stamp{};  ///< These are set from level 6 on.
   bool keeps_timeout = false;  ///< The entry was cancelled at level 6 or above, so its handler timeout still applies.
+  /// These are set from level 6 on. `failures` is the number of the next entry_attempt.
+  std::uint32_t attempts = 0, postponements = 0, failures = 0;
   friend bool operator==(const entry_details&, const entry_details&) = default;
   bool empty() const { return *this == entry_details{}; }
 };
@@ -158,7 +161,8 @@ inline feature_level level_of(const queue_item& i) {
   return std::max(
       {level_if(i.handler_timeout.count() != 0 || !i.traceparent.empty() || i.binary, level_with::queue_control),
        level_if(i.not_before != wall_time(), level_with::absolute_entry_times),
-       level_if(!i.tracestate.empty(), level_with::trace_states)});
+       level_if(!i.tracestate.empty(), level_with::trace_states),
+       level_if(i.attempts != 0, level_with::attempt_history)});
 }
 
 inline feature_level level_for_add(std::string_view queue, const std::vector<queue_item>& items,
@@ -213,6 +217,12 @@ enum class work_outcome : std::uint8_t {
   refused,
   handed_back,  ///< it was not begun, or asked to stop: no attempt
   lost,         ///< its worker is gone without a word
+  postponed,    ///< It is delayed without using an attempt.
+};
+
+/// An exception. A failure consists of the one that the handler raised, followed by its causes.
+struct failure_part {
+  std::string type{}, message{}, stack{};
 };
 
 struct entry_end {
@@ -220,10 +230,17 @@ struct entry_end {
   work_outcome what = work_outcome::done;
   std::string message{};                ///< The error, or the result if the entry is done.
   std::optional<milliseconds> pause{};  ///< after a failure; nullopt = as the queue says
+  std::vector<failure_part> failure{};
 };
 
-/// Shortens the message and the backoff of a worker's outcome, which must never be refused.
-void fit_to_limits(entry_end&, const limits&);
+inline std::size_t bytes_of(const entry_end& e) {
+  auto size = e.message.size();
+  for (const auto& part : e.failure) size += part.type.size() + part.message.size() + part.stack.size();
+  return size;
+}
+
+/// Reduces a worker's outcome, which must never be refused, to what the limits and the feature level allow.
+void fit_to_limits(entry_end&, const limits&, feature_level);
 
 /// Each counts only with the session and the fence of the delivery. Any session may end a detached_delivery.
 struct queue_end {
@@ -231,9 +248,12 @@ struct queue_end {
   std::vector<entry_end> ends{};
   command_traits traits() const {
     auto size = queue.size();
-    for (const auto& e : ends) size += e.message.size();
-    return {queue_level(queue), sender::any_node, effect::changes_data, resubmit::if_asked,
-            shared_entry(size, ends.size(), {})};
+    auto level = queue_level(queue);
+    for (const auto& e : ends) {
+      size += bytes_of(e);
+      if (e.what == work_outcome::postponed || !e.failure.empty()) level = level_with::attempt_history;
+    }
+    return {level, sender::any_node, effect::changes_data, resubmit::if_asked, shared_entry(size, ends.size(), {})};
   }
 };
 
@@ -375,6 +395,7 @@ bytes lane_key(std::string_view queue, const lane_name&, std::uint64_t order);
 bytes lane_key(std::string_view queue, const entry_card&);  ///< filing::in_lane
 bytes card_key(std::string_view queue, std::uint64_t id);   ///< filing::by_id
 bytes text_key(std::string_view queue, std::uint64_t id);
+bytes attempt_key(std::string_view queue, std::uint64_t id, std::uint32_t number);
 /// All keys of a queue with that class letter are in [first, second).
 std::pair<bytes, bytes> queue_keys(char letter, std::string_view queue);
 
@@ -446,6 +467,7 @@ struct queue_record {
   std::uint64_t scheduled_grown = 0, scheduled_lowest = ~0ull;  ///< These work like later_grown and later_lowest.
   std::uint64_t forgotten_removal = 0;  ///< The clock of the newest queue_removal that is no longer stored.
   log_index forgotten_key{};            ///< See journal_record::forgotten_key.
+  std::uint64_t kept_attempts = 0;      ///< The number of entry_attempt records.
 
   static constexpr std::string_view key_classes = "u";
   coterie::bytes storage_key() const { return name_key('u', name); }
@@ -511,7 +533,25 @@ struct entry_text {
   bytes storage_key() const { return text_key(queue, id); }
 };
 
-using queue_records = type_list<queue_record, queue_group, queue_key, queue_removal, filed_card, entry_text>;
+enum class attempt_outcome : std::uint8_t { failed, rejected, timed_out, lost };
+inline constexpr std::array<std::string_view, 4> attempt_outcome_names{"failed", "rejected", "timed_out", "lost"};
+
+/// An unsuccessful delivery. It is not part of the card, because cards are kept in memory and pass through the log.
+struct entry_attempt {
+  std::string queue;
+  std::uint64_t id = 0;
+  std::uint32_t number = 0, attempt = 1;
+  attempt_outcome outcome = attempt_outcome::failed;
+  wall_time started{}, finished{};  ///< These go by turn::stamp.
+  std::string worker{}, error{};
+  std::vector<failure_part> failure{};
+
+  static constexpr std::string_view key_classes = "F";
+  bytes storage_key() const { return attempt_key(queue, id, number); }
+};
+
+using queue_records =
+    type_list<queue_record, queue_group, queue_key, queue_removal, filed_card, entry_text, entry_attempt>;
 template <listed_in<queue_records> T>
 struct record_list<T> : queue_records {};
 

@@ -48,6 +48,26 @@ TEST_CASE("an invalidation waits for the acknowledgement of a client cache") {
   CHECK(w.completes(id, 20ms));
 }
 
+TEST_CASE("a client cache gets a copy only if no later change has overtaken it") {
+  leased_cluster w(2);
+  auto at = w.subscribe(1);
+  const auto copied = [&](std::size_t origin, wire::cache_copy copy) {
+    w.ask(origin, wire::invalidate_cache{.cache = "c", .key = "k", .copy = std::move(copy)});
+    const auto news = w.poll(1, {at});
+    at = news.at;
+    REQUIRE(news.changes.size() == 1);
+    return news.changes[0].copy;
+  };
+  const auto first = copied(0, {0, 7, "new"});
+  REQUIRE(first);
+  CHECK(first->schema == 7);
+  CHECK(first->value == "new");
+  CHECK_FALSE(copied(1, {first->time, 7, "concurrent"}));
+  CHECK_FALSE(copied(1, {0, 7}));
+  CHECK_FALSE(copied(0, {first->time + 1, 7, "before the removal"}));
+  CHECK(copied(1, {0, 7, "newer"}));
+}
+
 TEST_CASE("an invalidation waits until the cache lease of a silent client expires") {
   leased_cluster w(2);
   const auto at = w.subscribe(1);

@@ -115,7 +115,8 @@ struct queue_world : world {
   answer send(command_body command) { return noted(ask(c, std::move(command))); }
   order_outcome order(const queue_order& o) { return static_cast<order_outcome>(noted(ask(c, o)).value); }
   std::size_t rows() const {
-    return disk.all<filed_card>().size() + disk.all<entry_text>().size() + disk.all<queue_group>().size();
+    return disk.all<filed_card>().size() + disk.all<entry_text>().size() + disk.all<queue_group>().size() +
+           disk.all<entry_attempt>().size();
   }
   /// Goes on with what the disk has.
   void restart() {

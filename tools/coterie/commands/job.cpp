@@ -311,11 +311,14 @@ int job_history(const common& c, const std::string& id, std::uint32_t max, const
     print_list("runs", std::move(r), l.as_of);
     return ok;
   }
-  table t({zone == "UTC" ? "SCHEDULED" : "SCHEDULED, " + zone, "STARTED", "TOOK", "NODE", "OUTCOME", "MESSAGE"});
+  const bool has_instances = std::ranges::any_of(l.runs, [](const auto& r) { return !r.run.instance.empty(); });
+  table t({zone == "UTC" ? "SCHEDULED" : "SCHEDULED, " + zone, "STARTED", "TOOK", has_instances ? "INSTANCE" : "NODE",
+           "OUTCOME", "MESSAGE"});
   for (const auto& [run, node] : l.runs) {
     const std::string outcome = run.what ? machine::to_string(*run.what) : "running";
+    const auto& where = run.instance.empty() ? node : run.instance;
     t.add({times.human(run.scheduled), run.started ? after(*run.started - run.scheduled) : "-",
-           run.took && run.started ? human(*run.took) : "-", node.empty() ? "-" : node, table::state(outcome),
+           run.took && run.started ? human(*run.took) : "-", where.empty() ? "-" : where, table::state(outcome),
            run.message});
   }
   print_text(t.text() + (l.as_of ? words(*l.as_of) + "\n" : ""));

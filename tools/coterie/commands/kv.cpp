@@ -49,9 +49,9 @@ wire::kv_set change(const common& c, const std::string& key, std::optional<std::
 }
 
 wire::kv_stepped take_step(const common& c, const machine::step_kv& step) {
-  const bool is_scheduled =
-      std::ranges::any_of(step.entries, [](const auto& e) { return e.item.not_before != wall_time(); });
-  auto node = is_scheduled ? connect_for_not_before(c)
+  const bool has_newer_options = std::ranges::any_of(
+      step.entries, [](const auto& e) { return e.item.not_before != wall_time() || e.item.attempts != 0; });
+  auto node = has_newer_options ? connect_for_entry_options(c)
               : step.traits().level < level_with::cross_service_transactions
                   ? c.connect()
                   : c.connect_since(level_with::cross_service_transactions,

@@ -51,11 +51,15 @@ int lock_list(const common& c, const std::string& name, const stale_options& o) 
   table t({"LOCK", "MODE", "HOLDER", "FENCE", "SINCE", "WAITING", "LABEL"});
   for (const auto& x : l.locks) {
     const auto mode = x.permits != 0 ? fmt::format("{} of {}", x.owners, x.permits) : x.shared ? "shared" : "alone";
-    const auto holder = x.idle ? x.owner + " (idle)" : x.delayed ? "gone (delay)" : x.owner;
+    const auto name_of = [&](std::size_t i, const std::string& node) {
+      return i < x.instances.size() && !x.instances[i].empty() ? x.instances[i] : node;
+    };
+    const auto holder = x.idle ? x.owner + " (idle)" : x.delayed ? "gone (delay)" : name_of(0, x.owner);
     t.add({x.name, mode, holder, fmt::format("{}", x.fence), human(wall_now() - x.acquired),
            fmt::format("{}", x.waiters), x.label});
-    for (const auto& other : x.others)
-      t.add({"", "", other.node, fmt::format("{}", other.fence), human(wall_now() - other.acquired), "", other.label});
+    for (std::size_t i = 0; const auto& other : x.others)
+      t.add({"", "", name_of(++i, other.node), fmt::format("{}", other.fence), human(wall_now() - other.acquired), "",
+             other.label});
     if (const auto left = x.owners - 1 - x.others.size(); left > 0)
       t.add({"", "", fmt::format("and {} more", left), "", "", "", ""});
   }

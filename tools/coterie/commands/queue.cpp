@@ -123,10 +123,10 @@ client connect_for_queue_control(const common& c) {
       "this node's version does not support this queue command or one of its options: upgrade it to 0.4.0 or later");
 }
 
-client connect_for_not_before(const common& c) {
+client connect_for_entry_options(const common& c) {
   return c.connect_since(
       level_with::absolute_entry_times,
-      "this node's version does not support --not-before: upgrade it to 0.5.0 or later, or use --delay");
+      "this node's version does not support --not-before or --attempts: upgrade it to 0.5.0 or later, or use --delay");
 }
 
 wire::queue_info existing_queue(const common& c, client& node, const std::string& name) {
@@ -163,9 +163,9 @@ int queue_add(const common& c, const std::string& name, const queue_add_options&
   if (item.binary && item.message == "-")
     item.message = read_standard_input("message", machine::max_queue_message_bytes);
   inherit_traceparent(item);
-  auto node = item.not_before != wall_time() ? connect_for_not_before(c)
-              : needs_control                ? connect_for_queue_control(c)
-                                             : connect_for_queues(c);
+  auto node = item.not_before != wall_time() || item.attempts != 0 ? connect_for_entry_options(c)
+              : needs_control                                      ? connect_for_queue_control(c)
+                                                                   : connect_for_queues(c);
   if (o.wait) return add_and_wait(c, node, {name, {item}}, o.max_wait);
   std::ptrdiff_t empty_lines = 0;
   const auto add = [&](const std::vector<std::string>& messages) {

@@ -71,7 +71,9 @@ std::string text_of_entry(const wire::entry_status& s) {
   add("key", e.item.key);
   add("group", e.item.group);
   add("priority", std::to_string(e.item.priority));
-  add("attempt", std::to_string(e.attempt));
+  add("attempt",
+      e.item.attempts != 0 ? fmt::format("{} of {}", e.attempt, e.item.attempts) : std::to_string(e.attempt));
+  if (const auto times = e.postponements.value_or(0)) add("postponed", std::to_string(times));
   if (s.losses != 0) add("workers lost", std::to_string(s.losses));
   if (e.item.handler_timeout != ms(0)) add("timeout", human(e.item.handler_timeout));
   for (const auto& [label, time] :
@@ -84,6 +86,25 @@ std::string text_of_entry(const wire::entry_status& s) {
   add("error", e.error);
   add("result", s.result);
   return text;
+}
+
+/// Lists the unsuccessful deliveries, and then the stack and the causes of the last one that has them.
+std::string text_of_history(const wire::entry_history& history) {
+  if (history.attempts.empty()) return {};
+  table t({"ATTEMPT", "OUTCOME", "FINISHED", "TOOK", "WORKER", "ERROR"});
+  std::string details;
+  for (const auto& a : history.attempts) {
+    t.add({std::to_string(a.attempt),
+           std::string(machine::attempt_outcome_names.at(static_cast<std::size_t>(a.outcome))), human(a.finished),
+           a.started == wall_time() ? "-" : human(a.finished - a.started), a.worker, beginning_of(a.error, 100)});
+    if (!a.failure.empty()) details.clear();
+    for (const auto& part : a.failure) {
+      const auto heading = details.empty() ? fmt::format("attempt {} raised", a.attempt) : "caused by";
+      details += fmt::format("\n{} {}: {}\n", heading, visible(part.type), visible(part.message));
+      details += visible(part.stack, "\n\t") + (part.stack.empty() || part.stack.ends_with('\n') ? "" : "\n");
+    }
+  }
+  return "\n" + t.text() + details;
 }
 
 }  // namespace
@@ -152,7 +173,9 @@ int queue_entries(const common& c, const std::string& name, const entry_listing&
 int queue_entry(const common& c, const std::string& name, std::uint64_t id) {
   auto node = connect_for_queue_control(c);
   const auto s = existing_entry(c, node, name, id);
-  c.as_json ? print(to_json(name, s)) : print_text(text_of_entry(s));
+  const auto history =
+      s.has_history ? node.ask(wire::get_entry_history{name, id}, c.patience()) : wire::entry_history();
+  c.as_json ? print(to_json(name, s, history)) : print_text(text_of_entry(s) + text_of_history(history));
   return ok;
 }
 

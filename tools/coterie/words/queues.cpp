@@ -338,6 +338,10 @@ std::vector<CLI::Option*> add_entry_options(CLI::App* s, machine::queue_item& to
                "[default: never]"),
       add_span(s, "--handler-timeout", to.handler_timeout,
                "Stop the entry's handler after this long, and count a failed attempt [default: the queue's timeout]"),
+      s->add_option("--attempts", to.attempts,
+                    "Dead-letter the entry after this many failed attempts [default: the queue's number]")
+          ->check(not_empty())
+          ->check(CLI::Range(std::size_t{1}, machine::limits().queue_attempts)),
       s->add_option("--traceparent", to.traceparent,
                     "Pass this W3C trace context to the worker [default: $TRACEPARENT]"),
   };
