@@ -102,6 +102,7 @@ def use(folder, site, examples, word):
     sys.path.insert(0, str(site))
     from python_cases import caches, failures, instances, processes, scripted, servers, services
     from python_cases import batches, concurrency, direct, fallbacks, queues, session_races, support
+    from python_cases import middleware
     from python_cases import bursts, cache_polls, lanes, layers, managed, native, network
 
     with support.live_cluster(folder) as nodes:
@@ -111,6 +112,7 @@ def use(folder, site, examples, word):
         for module in (layers, session_races, caches, cache_polls, queues, batches, lanes, direct,
                        fallbacks, managed):
             run_cases(module, word, folder)
+        run_cases(middleware, word, folder)
         if not check("three nodes are ready", nodes.is_ready(), nodes.logs()):
             return
         for path, prints in examples if word in "readme" else []:

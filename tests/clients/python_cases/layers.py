@@ -8,8 +8,8 @@ import coterie
 
 from .support import equal, raises
 
-LAYERS = ["errors", "records", "_core.common", "_core.compat", "_core.managed", "_core.transport",
-          "_core.session", "_core.services", "aio", "_blocking"]
+LAYERS = ["errors", "_outcomes", "records", "_core.common", "_core.compat", "_core.managed",
+          "_core.transport", "_core.session", "_core.services", "aio", "_blocking"]
 
 
 def imports_in(package):

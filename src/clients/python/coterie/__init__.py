@@ -12,6 +12,7 @@ from ._blocking.instance import Instance, Subscription
 from ._blocking.jobs import Jobs, LocalJob
 from ._blocking.streams import Watch, Worker
 from ._blocking.work import Batch, Question, Run, Task, Work
+from ._outcomes import Failure, FailureCause, Handled, PastAttempt
 from .errors import (
     BadArgument, Busy, Closed, Error, Exists, Indeterminate, Limit, LockLost, NotAllowed, NotFound,
     OtherRevision, StartFailed, Timeout, Unavailable)
@@ -26,6 +27,7 @@ from .records import (
 
 __version__ = "0.5.0"
 __all__ = [
+    "Failure", "FailureCause", "Handled", "PastAttempt",
     "Add", "Admin", "Answer", "Append", "Asked", "BadArgument", "Batch", "BrokenLink", "Busy",
     "Cache", "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster", "Committed",
     "Complete", "Consumer", "DueRun", "Duration", "Enqueue", "Entries", "Entry", "EntryFilter",

@@ -99,7 +99,7 @@ class Indeterminate(Error):
     key: str | None = None
 
 
-class Timeout(Error):
+class Timeout(Error, TimeoutError):
     """A queue entry did not finish within the time given to `Queue.wait`. It may finish later."""
 
     code = "timeout"

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Literal, Optional, Sequence, Union
+
+from ._outcomes import Failure, PastAttempt
 
 # An argument that is a duration takes a number of seconds or a timedelta.
 Duration = Union[float, timedelta]
@@ -231,6 +233,7 @@ class NewTask:
     handler_timeout: Optional[Duration] = None
     traceparent: Optional[str] = None
     not_before: Optional[datetime] = None
+    attempts: Optional[int] = None
 
 
 @dataclass(frozen=True)
@@ -264,6 +267,17 @@ class QueueEntry:
         return bytes.fromhex(self.message) if self.binary else self.message.encode()
 
 
+@dataclass(frozen=True)
+class Delivery(QueueEntry):
+    """A queue entry as a worker receives it.
+
+    `attempts` is its own limit, if it has one. `postponements` is None below feature level 6.
+    """
+
+    attempts: Optional[int] = None
+    postponements: Optional[int] = None
+
+
 EntryState = Literal[
     "ready", "blocked", "delayed", "active", "dead", "completed", "cancelled", "expired"]
 
@@ -276,6 +290,10 @@ class EntryStatus(QueueEntry):
     that an active entry was cancelled or has timed out. `losses` counts crashes of its workers, and
     `due` is when it became or becomes ready. `started`, `worker` and `progress` describe its last
     delivery.
+
+    `attempts` is the entry's own limit, if it has one. From feature level 6, `Queue.entry` and
+    `Queue.wait` fill in `history`, which lists the last ten unsuccessful deliveries from the oldest
+    to the newest, and `failure`, which is that of the newest.
     """
 
     state: EntryState = "ready"
@@ -287,6 +305,9 @@ class EntryStatus(QueueEntry):
     worker: Optional[str] = None
     progress: Optional[str] = None
     result: bytes = b""
+    attempts: Optional[int] = None
+    failure: Optional[Failure] = field(default=None, hash=False)
+    history: Optional[list[PastAttempt]] = field(default=None, hash=False)
 
 
 class _Omitted(Enum):

@@ -15,7 +15,7 @@ from .._core.services.finding import Addresses, Trust
 from ..aio._caches import MAX_ENTRIES, K, V
 from ..errors import Error
 from ..records import Duration, Value
-from . import lifetime
+from . import adding, lifetime
 from .caches import CachedReference, LoadingCache
 from .direct import direct_call
 from .facade import Facade, call, listing
@@ -29,6 +29,7 @@ from .work import Question, Task, batch_or_gap
 
 def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = None,
             timeout: Duration = 30, application: str | None = None, instance: str | None = None,
+            middleware: Iterable[object] = (),
             tags: Mapping[str, str] | None = None, advertise: str | None = None,
             session_ttl: Duration = 15, sessions: bool | None = None,
             job_concurrency: int | None = None, follow_node: bool = False,
@@ -55,6 +56,11 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
     With `start_offline`, watches, workers, local jobs and the instance's registration start even if
     the cluster is unreachable, and attach when it returns. Calls still raise Unavailable.
 
+    `middleware` lists objects, outermost first, whose generator methods enclose the adding and the
+    handling of each queue entry. `add(queue, entry)` yields the NewTask to send, and receives its
+    id. `handle(delivery)` yields while the handler runs, and receives a Handled. An error is raised
+    at the `yield`.
+
     `on_error` receives errors that keep recurring in the background, at most one of each code in
     ten seconds. It runs in its own thread. By default, they are logged.
 
@@ -64,6 +70,7 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
     """
     return _open(aio.connect(
         nodes, token=token, ca=ca, timeout=timeout, application=application, instance=instance,
+        middleware=middleware,
         tags=tags, advertise=advertise, session_ttl=session_ttl, sessions=sessions,
         job_concurrency=job_concurrency, follow_node=follow_node, start_offline=start_offline,
         on_error=None if on_error is None else _in_own_thread(on_error)))
@@ -135,8 +142,8 @@ class Values(Facade[aio.Values]):
 
 class Queue(Facade[aio.Queue]):
     __doc__ = aio.Queue.__doc__
-    add = call(aio.Queue.add)
-    add_all = call(aio.Queue.add_all)
+    add = adding.adding_one(aio.Queue.add)
+    add_all = adding.add_all
     work = working(aio.Queue.work, Task)
     info = call(aio.Queue.info)
     configure = call(aio.Queue.configure)

@@ -8,11 +8,12 @@ import threading
 from typing import Any, TypeVar
 
 from .. import aio
+from .._core.services.handling import begin_handling, end_handling, leave_block
 from .._core.services.progress import Progress
 from .._core.services.work import Piece
 from .._core.session import handlers
 from ..errors import Closed, Error
-from ..records import Asked, DueRun, Duration, Entries, Gap, QueueEntry
+from ..records import Asked, Delivery, DueRun, Duration, Entries, Gap
 from .facade import Facade, call
 from .thread import LoopThread
 
@@ -68,20 +69,32 @@ class Work(Facade[aio.Work]):
                 with contextlib.suppress(Error):
                     self.requeue()
             raise
+        try:
+            self._hooks = begin_handling(self._piece, self)
+        except BaseException as error:
+            self._end(error)
+            raise
         return self
 
     def __exit__(self, kind: Any, error: BaseException | None, trace: Any) -> bool:
+        remaining = end_handling(self._piece, self._hooks, error)
+        return leave_block(error, remaining, self._end(remaining))
+
+    def _end(self, error: BaseException | None) -> bool:
         try:
             return self._thread.run(lambda: self._piece.end(error))
         except Closed:
             return False
 
 
-class Task(Work, QueueEntry):
+class Task(Work, Delivery):
     """A queue entry delivered to a worker.
 
     It has the fields of QueueEntry. Process it inside a `with` block, which reports success or
     failure to the cluster. See Work for details.
+
+    `attempts` is the entry's own limit, if it has one. `postponements` counts the calls of
+    `postpone`, and is None below feature level 6.
     """
 
     def __init__(self, thread: LoopThread, piece: Piece) -> None:
@@ -96,6 +109,11 @@ class Task(Work, QueueEntry):
         if self._progress.update(text):
             with contextlib.suppress(Closed):
                 self._thread.soon(self._progress.start)
+
+    def postpone(self, delay: Duration, reason: str = "") -> None:
+        self._thread.run(lambda: aio.Task(self._piece).postpone(delay, reason))
+
+    postpone.__doc__ = aio.Task.postpone.__doc__
 
 
 class Run(Work, DueRun):

@@ -72,6 +72,22 @@ def requires(feature: str, since: str = "0.4.0") -> Iterator[None]:
         raise
 
 
+class BelowLevel6(Unavailable):
+    """The cluster has refused an option that needs feature level 6. The call had no effect."""
+
+
+@contextlib.contextmanager
+def requires_level_6(feature: str, is_used: bool) -> Iterator[None]:
+    """Encloses a write. An old node does not know the option, and a new one responds with 404."""
+    try:
+        yield
+    except (BadArgument, NotFound) as error:
+        if is_used and (isinstance(error, NotFound) or is_unsupported(error, "0.5.0")):
+            raise BelowLevel6(f"the cluster does not support {feature}: upgrade all nodes to 0.5.0 "
+                              "or later, which raises the feature level to 6") from error
+        raise
+
+
 async def with_client_id(fallbacks: Fallbacks[Any], node: object,
                          send: Callable[[R], Awaitable[T]], request: R, without_id: R, *,
                          is_stream: bool) -> T:

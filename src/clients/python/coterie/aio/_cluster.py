@@ -6,6 +6,7 @@ import asyncio
 from pathlib import Path
 from typing import AsyncIterator, Awaitable, Callable, Iterable, Literal, Mapping
 
+from .._core.common.middleware import checked_middleware
 from .._core.common.runtime import ErrorHandler
 from .._core.common.shapes import Json, as_bytes, in_seconds, ms, parse
 from .._core.services.cache_feed import MAX_STALENESS
@@ -33,6 +34,7 @@ from ._values import Values
 
 def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = None,
             timeout: Duration = 30, application: str | None = None, instance: str | None = None,
+            middleware: Iterable[object] = (),
             tags: Mapping[str, str] | None = None, advertise: str | None = None,
             session_ttl: Duration = 15, sessions: bool | None = None,
             job_concurrency: int | None = None, follow_node: bool = False,
@@ -59,6 +61,11 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
     With `start_offline`, watches, workers, local jobs and the instance's registration start even if
     the cluster is unreachable, and attach when it returns. Calls still raise Unavailable.
 
+    `middleware` lists objects, outermost first, whose generator methods enclose the adding and the
+    handling of each queue entry. `add(queue, entry)` yields the NewTask to send, and receives its
+    id. `handle(delivery)` yields while the handler runs, and receives a Handled. An error is raised
+    at the `yield`.
+
     `on_error` receives errors that keep recurring in the background, at most one of each code in
     ten seconds. It may be a coroutine function. By default, they are logged.
 
@@ -72,6 +79,7 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
             advertise=advertise, job_concurrency=job_concurrency, follow_node=follow_node,
             ttl=in_seconds(session_ttl), start_offline=start_offline)
         client = await client_for(nodes, token, ca, in_seconds(timeout), options, on_error)
+        client.middleware = checked_middleware(middleware)
         return Cluster(Owner(client))
     return Opening(make)
 

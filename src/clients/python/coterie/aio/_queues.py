@@ -7,6 +7,7 @@ import time
 from datetime import datetime
 from typing import AsyncIterator, Iterable
 
+from .._core.common.middleware import Adding
 from .._core.common.shapes import (
     Json, as_bytes, as_text, encoded, in_seconds, json_of, ms, parse, rfc3339)
 from .._core.compat import Convert, requires, with_longest_pause, with_start_times
@@ -14,7 +15,8 @@ from .._core.services.adds import Adds
 from .._core.services.deliveries import Source
 from .._core.services.owner import Owner, Service
 from .._core.services.queue_codec import (
-    check_start, entry_json, filter_query, is_binary, valid_traceparent)
+    check_start, entry_json, filter_query, is_binary, key_text, requires_attempts,
+    valid_traceparent)
 from .._core.services.session_work import DeliveryFeed
 from .._core.transport.http import Path, Reply, Request, key_or_new
 from .._core.transport.retries import Tries
@@ -40,7 +42,7 @@ class Queue(Service):
                   group: str | None = None, priority: int | None = None,
                   delay: Duration | None = None, expires: Duration | None = None,
                   handler_timeout: Duration | None = None, traceparent: str | None = None,
-                  not_before: datetime | None = None) -> int:
+                  not_before: datetime | None = None, attempts: int | None = None) -> int:
         """Adds an entry and returns its id once it is durable. Raises Limit if the queue is full.
 
         `key` is an idempotency key: within the deduplication window, a second call with the same
@@ -53,20 +55,32 @@ class Queue(Service):
         The entry is discarded if it has not started within `expires` seconds.
 
         `handler_timeout` replaces the queue's handler timeout. `traceparent` is a W3C trace context
-        to pass to the worker; an invalid one is ignored.
+        to pass to the worker; an invalid one is ignored. `attempts` replaces the queue's maximum
+        number of attempts, and raises Unavailable below feature level 6.
 
         Concurrent calls share requests, but keep their own outcomes. Calls with the same kind of
         key (generated, explicit or none) also keep their order.
         """
-        check_start(delay, not_before)
-        body, trace = as_bytes(message), valid_traceparent(traceparent)
-        query = {"type": type, "group": group, "priority": priority, "delay_ms": ms(delay),
-                 "expires_ms": ms(expires), "handler_timeout_ms": ms(handler_timeout),
-                 "not_before": rfc3339(not_before), "binary": is_binary(body)}
+        entry = NewTask(message, type, key, group, priority, delay, expires, handler_timeout,
+                        traceparent, not_before, attempts)
+        with self._adding([entry]) as adding:
+            adding.ids = [await self._add(adding.entries[0])]
+        return adding.ids[0]
+
+    def _adding(self, entries: Iterable[NewTask | str | bytes]) -> Adding:
+        return Adding(self._client.middleware, ((self.name, one) for one in entries))
+
+    async def _add(self, entry: NewTask) -> int:
+        check_start(entry.delay, entry.not_before)
+        body, trace = as_bytes(entry.message), valid_traceparent(entry.traceparent)
+        query = {"type": entry.type, "group": entry.group, "priority": entry.priority,
+                 "delay_ms": ms(entry.delay), "expires_ms": ms(entry.expires),
+                 "handler_timeout_ms": ms(entry.handler_timeout), "attempts": entry.attempts,
+                 "not_before": rfc3339(entry.not_before), "binary": is_binary(body)}
         request = Request("POST", "queues", self.name, query, body,
                           {"Traceparent": trace} if trace else {},
-                          key=key, is_key_automatic=key is None)
-        with requires("binary messages and handler timeouts"):
+                          key=key_text(entry.key), is_key_automatic=entry.key is None)
+        with requires("binary messages and handler timeouts"), requires_attempts([entry]):
             return await self._client.part(Adds).add(request)
 
     async def add_all(self, entries: Iterable[NewTask | str | bytes], *,
@@ -78,13 +92,19 @@ class Queue(Service):
         An entry without its own idempotency key gets one derived from `key` and its index. By
         default the client generates a key so that it can retry safely; pass "" to send none.
         """
+        with self._adding(entries) as adding:
+            adding.ids = await self._add_all(adding.entries, key)
+        return list(adding.ids)
+
+    async def _add_all(self, entries: list[NewTask], key: str | None) -> list[int]:
         def build(convert: Convert) -> Request:
             body = encoded({"entries": [convert(one) for one in tasks]})
             return Request("POST", "queues", self.name, {"batch": True}, body, key=key_or_new(key),
                            is_key_automatic=key is None and not any("key" in one for one in tasks))
 
-        tasks = [entry_json(one) for one in entries]
-        with requires("binary messages, handler timeouts and trace contexts"):
+        tasks, key = [entry_json(one) for one in entries], key_text(key)
+        features = "binary messages, handler timeouts and trace contexts"
+        with requires(features), requires_attempts(entries):
             reply: Reply = await self._client.perform(
                 with_start_times(self._client.transport.fallbacks, build))
         return list(reply.json["ids"])

@@ -103,6 +103,7 @@ class Values(Service):
             yield item.key
 
     async def transact(self, *steps: Step, if_revisions: Mapping[str, int] | None = None,
+                       if_exists: str | Iterable[str] = (),
                        guard: Guard | None = None) -> Committed:
         """Applies the operations in one atomic transaction.
 
@@ -114,10 +115,13 @@ class Values(Service):
         changes nothing, unless each key in `if_revisions` has the given revision; 0 means that the
         key must not exist. If you pass a lock's `guard`, the call raises LockLost if you no longer
         hold that lock.
+
+        `if_exists` names one or more keys that must exist at any revision. For a missing one, the
+        call raises OtherRevision. Below feature level 6, this option raises Unavailable.
         """
         client = self._client
-        return await client.perform(
-            values.transact(client, *steps, if_revisions=if_revisions, guard=guard))
+        return await client.perform(values.transact(
+            client, *steps, if_revisions=if_revisions, if_exists=if_exists, guard=guard))
 
     def watch(self, prefix: str = "", *,
               after: int | Literal["now"] | None = None) -> Watch[Change]:

@@ -5,11 +5,13 @@ from __future__ import annotations
 from typing import Any, TypeVar
 
 from .._core.common.waiting import Interruption
+from .._core.services.handling import begin_handling, end_handling, leave_block
 from .._core.services.progress import Progress
 from .._core.services.work import Piece
 from .._core.session import handlers
+from .._outcomes import Failure
 from ..errors import BadArgument
-from ..records import Asked, DueRun, Duration, Entries, QueueEntry
+from ..records import Asked, Delivery, DueRun, Duration, Entries
 
 S = TypeVar("S", bound="Work")
 
@@ -44,21 +46,25 @@ class Work:
         """
         await self._piece.settle("done", message)
 
-    async def retry(self, message: str = "", *, backoff: Duration | None = None) -> None:
+    async def retry(self, message: str = "", *, backoff: Duration | None = None,
+                    error: BaseException | Failure | None = None) -> None:
         """Reports a failure that should be retried, with `message` as the reason.
 
         A queue entry or journal batch is redelivered after `backoff` seconds, or after the default
         backoff. A queue entry with no attempts left is dead-lettered. A job run fails, and is
         retried only if the job was configured with `retries`. A request gets an error reply.
-        """
-        await self._piece.settle("again", message, backoff)
 
-    async def reject(self, message: str = "") -> None:
+        From feature level 6, a queue entry stores `error` as its failure, with stack and causes.
+        """
+        await self._piece.settle("again", message, backoff, error=error)
+
+    async def reject(self, message: str = "", *,
+                     error: BaseException | Failure | None = None) -> None:
         """Dead-letters a queue entry without further attempts, with `message` as the reason.
 
         For a job run, journal batch or request, this has the same effect as `retry`.
         """
-        await self._piece.settle("failed", message)
+        await self._piece.settle("failed", message, error=error)
 
     async def requeue(self) -> None:
         """Hands the item back to be delivered again, without counting a failed attempt.
@@ -79,19 +85,28 @@ class Work:
         self._piece.begin()
         self._piece.may_see_stop = True  # as a cancellation
         handlers.enter(self._piece)
+        try:
+            self._hooks = begin_handling(self._piece, self)
+        except BaseException as error:
+            await self._piece.end(error)
+            raise
         self._interruption = Interruption(self.stop)
         return self
 
     async def __aexit__(self, kind: Any, error: BaseException | None, trace: Any) -> bool:
         is_own = self._interruption.end(error)
-        return await self._piece.end(error) or is_own
+        remaining = end_handling(self._piece, self._hooks, error)
+        return leave_block(error, remaining, await self._piece.end(remaining) or is_own)
 
 
-class Task(Work, QueueEntry):
+class Task(Work, Delivery):
     """A queue entry delivered to a worker.
 
     It has the fields of QueueEntry. Process it inside an `async with` block, which reports success
     or failure to the cluster. See Work for details.
+
+    `attempts` is the entry's own limit, if it has one. `postponements` counts the calls of
+    `postpone`, and is None below feature level 6.
     """
 
     def __init__(self, piece: Piece) -> None:
@@ -105,6 +120,14 @@ class Task(Work, QueueEntry):
         """
         if self._progress.update(text):
             self._progress.start()
+
+    async def postpone(self, delay: Duration, reason: str = "") -> None:
+        """Delivers the entry again after `delay` seconds, without using an attempt.
+
+        The entry keeps its place in its group, and `reason` becomes its `error`. Below feature
+        level 6, this is a `retry` with that backoff, which does use an attempt.
+        """
+        await self._piece.settle("postpone", reason, delay or 0)
 
 
 class Run(Work, DueRun):

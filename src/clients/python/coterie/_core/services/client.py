@@ -42,6 +42,7 @@ class Client:
     def __init__(self, runtime: Runtime, settings: Settings, options: SessionOptions) -> None:
         self.runtime = runtime
         self.options = options
+        self.middleware: tuple[object, ...] = ()
         self.transport = Transport(runtime, settings)
         self.sessions = Sessions(self.transport, options)
         self.lifecycle = Lifecycle(self.sessions, self._clear_caches)
@@ -128,6 +129,7 @@ class Client:
     def for_child(self) -> Client:
         """Returns a client with the same settings and a new identity, for use after a fork."""
         child = Client(self.runtime.for_child(), self.transport.settings, self.options)
+        child.middleware = self.middleware
         if self._attachment and not self._closing:
             # Calls are retried until the node responds, so the child need not wait for it.
             child.adopt(Attachment(self._attachment.invocation, child.runtime.report_from_thread))

@@ -151,7 +151,7 @@ class Deliveries:
             raise LockLost(f"the work item was lost: {self._session.end_reason}") from error
         if error and not is_committed(error):
             # Without a result, the delivery would stay active for as long as the session.
-            plain = {**result, "what": "lost", "message": None, "pause_ms": None}
+            plain = {**result, "what": "lost", "message": None, "pause_ms": None, "failure": None}
             if plain.pop("message_hex", None):  # A refused result must not repeat completed work.
                 plain["what"] = "done"
             refusal = await self._send(source, encoded(plain))

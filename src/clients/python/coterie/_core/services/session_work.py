@@ -28,7 +28,7 @@ _RESULTS = {"again": "retry", "failed": "reject", "back": "requeue"}
 class SessionShift(Shift):
     """A worker's registration in one session."""
 
-    counts_exits = True
+    is_session = True
 
     def __init__(self, feed: WorkFeed, session: Session, source: Source, concurrency: int) -> None:
         super().__init__()
@@ -55,7 +55,7 @@ class SessionShift(Shift):
         elif outcome.what == "done" and outcome.message:
             result.update(message=None, message_hex=as_bytes(outcome.message).hex())
         else:
-            result.update(pause_ms=outcome.pause_ms)
+            result.update(pause_ms=outcome.pause_ms, failure=outcome.failure)
         self.unsettled -= 1
         return deliveries_of(self._session).report(self.source, result)
 

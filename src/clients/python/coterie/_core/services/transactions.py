@@ -6,7 +6,7 @@ from typing import Iterable, Mapping
 
 from ...errors import BadArgument
 from ...records import (
-    Add, Append, Complete, Enqueue, IfCurrent, Put, Remove, RemovePrefix, Step, Touch)
+    Add, Append, Complete, Enqueue, IfCurrent, NewTask, Put, Remove, RemovePrefix, Step, Touch)
 from ..common.shapes import Json, bytes_member, encoded, json_of
 from ..compat import Convert
 from .queue_codec import entry_json
@@ -14,14 +14,20 @@ from .queue_codec import entry_json
 _OPS = {Put: "put", Remove: "remove", RemovePrefix: "remove_prefix", Add: "add", Touch: "touch"}
 
 
-def transaction_body(steps: Iterable[Step], if_revisions: Mapping[str, int],
+def transaction_body(steps: Iterable[Step], entries: Iterable[NewTask],
+                     if_revisions: Mapping[str, int], if_exists: Iterable[str],
                      convert: Convert) -> bytes:
-    """Omits the unused fields for queues and journals, because nodes before 0.4.0 refuse them."""
-    body: Json = {"if": [{"key": key, "revision": n} for key, n in if_revisions.items()],
+    """Omits the unused fields for queues and journals, because nodes before 0.4.0 refuse them.
+
+    `entries` has the item of each Enqueue, as the middleware has left it.
+    """
+    items = iter(entries)
+    body: Json = {"if": [*({"key": key, "revision": n} for key, n in if_revisions.items()),
+                         *({"key": key, "exists": True} for key in if_exists)],
                   "then": []}
     for step in steps:
         if isinstance(step, Enqueue):
-            entry = convert(entry_json(step.item))
+            entry = convert(entry_json(next(items)))
             body.setdefault("enqueue", []).append({"queue": step.queue, **entry})
         elif isinstance(step, Append):
             body.setdefault("append", []).append(json_of(step))

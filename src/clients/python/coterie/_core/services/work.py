@@ -8,8 +8,9 @@ import time
 from dataclasses import dataclass
 from typing import Any, Awaitable, Union
 
+from ..._outcomes import Failure
 from ...errors import Error, LockLost
-from ...records import Asked, DueRun, Duration, Entries, Gap, QueueEntry
+from ...records import Asked, Delivery, DueRun, Duration, Entries, Gap, QueueEntry
 from ..common.runtime import log
 from ..common.shapes import Json, bytes_member, encoded, ms, parse
 from ..common.validity import Timeline, Validity
@@ -18,6 +19,7 @@ from ..session import handlers
 from ..transport.connections import Connection
 from ..transport.http import Request
 from .client import Client
+from .failures import failure_json, message_of
 from .feed import Feed
 from .queue_codec import bounded_result
 
@@ -31,12 +33,13 @@ class Outcome:
     message: bytes | str = ""
     pause_ms: int | None = None
     upto: int | None = None
+    failure: Json | None = None
 
 
 class Shift:
     """The time during which one connection or session delivers work to a worker."""
 
-    counts_exits = False  # An entry whose handler exits with a failure is reported as lost.
+    is_session = False  # Only a session can report an entry whose handler exits as lost.
     has_epilogue = False  # The shift ends by itself after its last result, and closing waits.
 
     def __init__(self) -> None:
@@ -71,7 +74,8 @@ class StreamShift(Shift):
     def report(self, piece: Piece, outcome: Outcome) -> Awaitable[None]:
         return self._send(encoded({
             "ticket": piece.ticket, "what": outcome.what, "pause_ms": outcome.pause_ms,
-            "upto": outcome.upto, **bytes_member("message", outcome.message)}),
+            "upto": outcome.upto, "failure": outcome.failure,
+            **bytes_member("message", outcome.message)}),
             must_arrive=isinstance(piece.record, DueRun))
 
     async def stop_deliveries(self) -> None:
@@ -112,6 +116,8 @@ class Piece:
         self.is_settled = False
         self.may_see_stop = False  # otherwise a handler that returns has completed its work
         self.is_stopped_by_node = False
+        self.outcome: Outcome | None = None
+        self.middleware = worker.client.middleware
         self.closes_client = False  # its handler is blocked until the client has closed
         self.timer: asyncio.TimerHandle | None = None
         self._worker = worker
@@ -122,6 +128,16 @@ class Piece:
 
     def _has_run_out(self) -> bool:
         return not self.is_settled and self.validity is not None and self.validity.is_over()
+
+    def is_revoked(self) -> bool:
+        """Returns whether the node has stopped the piece or its lease is over, from any thread."""
+        return not self.is_settled and (
+            self.is_stopped_by_node or self._shift.is_over or self._has_run_out())
+
+    @property
+    def has_level_6(self) -> bool:
+        """Whether the cluster accepts a failure or a postponement for this piece."""
+        return isinstance(self.record, Delivery) and self.record.postponements is not None
 
     @property
     def has_begun(self) -> bool:
@@ -168,19 +184,19 @@ class Piece:
             return False
         is_failure = isinstance(error, Exception)
         if is_failure:
-            log.error("the handler for %s raised an exception", self._worker.name, exc_info=error)
+            log.error("the handler for %s raised an exception", self._label(), exc_info=error)
         try:
             if self.is_settled:
                 pass
-            elif (isinstance(error, SystemExit) and error.code and self._shift.counts_exits
+            elif (isinstance(error, SystemExit) and error.code and self._shift.is_session
                   and not self.stop.is_set()):
                 await self.settle("lost")
             elif (self.stop.is_set() and (error or self.may_see_stop)) or (
                     error and not is_failure):
-                await self.settle(self._result_of_interruption())
+                await self.interrupt(error)
             elif error:
-                reason = f"{type(error).__name__}: {error}"[:MOST_REASON]
-                await self.settle("again", reason.encode(errors="replace").decode())
+                reason = f"{type(error).__name__}: {message_of(error)}"[:MOST_REASON]
+                await self.settle("again", reason.encode(errors="replace").decode(), error=error)
             else:
                 await self.settle("done")
         except Error as failure:
@@ -188,15 +204,35 @@ class Piece:
                         self._worker.name, failure)
         return is_failure
 
+    def _label(self) -> str:
+        if not isinstance(entry := self.record, QueueEntry):
+            return str(self._worker.name)
+        return (f"entry {entry.id} of queue {entry.queue} (type {entry.type!r}, attempt "
+                f"{entry.attempt})")
+
+    async def interrupt(self, error: BaseException | Failure | None) -> None:
+        """Reports that the handler has ended because of `stop`.
+
+        In a session, the cluster stops an entry only if it has timed out or was cancelled. It then
+        ignores the outcome, but keeps the failure, which shows where the handler was.
+        """
+        if error and self.has_level_6 and self.is_stopped_by_node and self._shift.is_session:
+            await self.settle("again", error=error)
+        else:
+            await self.settle(self._result_of_interruption())
+
     async def settle(self, what: str, message: bytes | str = "", pause: Duration | None = None,
-                     upto: int | None = None) -> None:
+                     upto: int | None = None, error: BaseException | Failure | None = None) -> None:
         if self.is_settled:
             raise LockLost("an outcome has already been reported for this work item")
         if what == "back" and self.stop.is_set():
             what = self._result_of_interruption()
         if what == "done" and message != "" and isinstance(self.record, QueueEntry):
             message = bounded_result(message)
-        await asyncio.shield(self.send(Outcome(what, message, ms(pause), upto)))
+        if what == "postpone" and not self.has_level_6:
+            what = "again"
+        failure = failure_json(error) if error is not None and self.has_level_6 else None
+        await asyncio.shield(self.send(Outcome(what, message, ms(pause), upto, failure)))
 
     def send(self, outcome: Outcome) -> asyncio.Task[None]:
         """It goes on when the caller is cancelled."""
@@ -207,7 +243,7 @@ class Piece:
         self._is_requeued = outcome.what == "back" and not self._has_run_out()
         if self.stop.is_set():
             self.stop._set()  # for good
-        self.is_settled = True
+        self.is_settled, self.outcome = True, outcome
         if self.timer:
             self.timer.cancel()
         return sending
@@ -222,7 +258,7 @@ def _record_in(line: Json) -> Any:
     if "entries" in line:
         return parse(Entries, line)
     if "entry" in line:
-        return parse(QueueEntry, line["entry"])
+        return parse(Delivery, line["entry"])
     return parse(DueRun, line["run"]) if "run" in line else parse(Asked, line["question"])
 
 

@@ -1,0 +1,35 @@
+"""The blocking forms of `add` and `add_all`, which run the middleware in the caller's thread."""
+
+from __future__ import annotations
+
+import functools
+from typing import TYPE_CHECKING, Any, Awaitable, Callable, Iterable
+
+from .. import aio
+from ..records import NewTask
+from .facade import Facade
+
+if TYPE_CHECKING:
+    from typing_extensions import Concatenate
+
+    from .facade import P
+
+
+def adding_one(method: Callable[Concatenate[aio.Queue, P], Awaitable[int]]
+               ) -> Callable[Concatenate[Facade[aio.Queue], P], int]:
+    def blocking(self: Facade[aio.Queue], /, message: str | bytes, **options: Any) -> int:
+        with self._inner._adding([NewTask(message, **options)]) as adding:
+            adding.ids = [self._thread.run(lambda: self._inner._add(adding.entries[0]))]
+        return adding.ids[0]
+    functools.update_wrapper(blocking, method)
+    return blocking  # type: ignore[return-value]
+
+
+def add_all(self: Facade[aio.Queue], entries: Iterable[NewTask | str | bytes], *,
+            key: str | None = None) -> list[int]:
+    with self._inner._adding(entries) as adding:
+        adding.ids = self._thread.run(lambda: self._inner._add_all(adding.entries, key))
+    return list(adding.ids)
+
+
+add_all.__doc__ = aio.Queue.add_all.__doc__
