@@ -3,7 +3,9 @@
 
 usage: COTERIE=path/to/coterie python.py [--long] [PYTEST_OPTION...]
 
---long adds the expensive cases. To test another Django version, run this script with a Python that has it and pytest.
+--long adds the expensive cases, and those for Django 6 and OpenTelemetry, which it installs temporarily from conda-forge.
+To test another Django version, run this script with a Python that has it and pytest.
+The cases with version 0.4.0 take its client from git, and its node from COTERIE_RELEASED.
 tests/clients/python.py runs the linter and the type checker on the package itself.
 """
 
@@ -17,11 +19,40 @@ import tempfile
 HERE = pathlib.Path(__file__).resolve().parent
 CASES = HERE / "python_cases"
 SOURCE = HERE.parents[1] / "src/clients/python"
+RELEASE = "5a01cdf"  # 0.4.0
+CONDA_CASES = ["test_django_tasks.py", "test_django_results.py", "test_tracing.py"]
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(HERE.parent / "integration"))
+
+from released import released  # noqa: E402
 
 
 def has_pytest(python):
     probe = "import importlib.util, sys; sys.exit(not importlib.util.find_spec('pytest'))"
     return shutil.which(python) and subprocess.run([python, "-c", probe]).returncode == 0
+
+
+def released_parts(folder: pathlib.Path) -> dict[str, str]:
+    """Returns variables with the paths of the released client and node, as far as they are available."""
+    folder.mkdir()
+    parts = {}
+    archive = subprocess.run(["git", "-C", HERE.parents[1], "archive", f"{RELEASE}:src/clients/python"], capture_output=True)
+    if archive.returncode == 0:
+        subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+        parts["RELEASED_CLIENT"] = str(folder)
+    if RELEASE in os.environ.get("COTERIE_RELEASED", ""):
+        parts["RELEASED_NODE"] = released(folder / "nodes", "coterie").get(RELEASE, "")
+    return parts
+
+
+def run_with_conda_packages(folder: str, cases: pathlib.Path, env: dict[str, str]) -> int:
+    if not shutil.which("micromamba"):
+        print("skipped: the cases for Django 6 and OpenTelemetry need micromamba")
+        return 0
+    subprocess.run(["micromamba", "create", "--yes", "--quiet", "--prefix", f"{folder}/conda", "--override-channels", "--channel", "conda-forge",
+                    "python=3.13", "django>=6", "opentelemetry-sdk", "pytest"], check=True)
+    return subprocess.run([f"{folder}/conda/bin/python", "-m", "pytest", f"--basetemp={folder}/tmp", *CONDA_CASES], cwd=cases, env=env).returncode
 
 
 def main():
@@ -37,11 +68,13 @@ def main():
         cases = shutil.copytree(CASES, pathlib.Path(folder, "cases"))
         shutil.copytree(SOURCE / "coterie", cases / "coterie")
         shutil.copy(HERE.parents[1] / "docs/how-to/python-applications.md", cases)
+        shutil.copy(HERE.parents[1] / "docs/examples/python_tracing.py", cases)
         env = {**os.environ, "COTERIE_BIN": os.path.abspath(os.environ["COTERIE"]), "PYTHONDONTWRITEBYTECODE": "", "XDG_STATE_HOME": f"{folder}/state",
                "PYTHONPATH": os.pathsep.join(filter(None, [str(cases), os.environ.get("PYTHONPATH")])),
-               "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_PLUGINS": "coterie.testing.pytest_plugin"}
+               "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_PLUGINS": "coterie.testing.pytest_plugin", **released_parts(pathlib.Path(folder, "released"))}
         tests = subprocess.run([python, "-m", "pytest", f"--basetemp={folder}/tmp", *selection, *options], cwd=cases, env=env)
-    return lint.returncode or tests.returncode
+        conda = run_with_conda_packages(folder, cases, env) if sys.argv[1:] == ["--long"] else 0
+    return lint.returncode or tests.returncode or conda
 
 
 if __name__ == "__main__":

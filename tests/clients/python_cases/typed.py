@@ -1,6 +1,25 @@
 """Only for mypy, which reports an `ignore` that is not needed: blocking calls keep their types."""
 
 import coterie
+from coterie import tasks
+
+
+@tasks.task
+def count(text: str) -> int:
+    tasks.running_task().delivery.progress(text)
+    return len(text)
+
+
+@tasks.task(retries=1)
+async def count_later(text: str) -> int:
+    return len(text)
+
+
+async def results() -> int:
+    count.enqueue(1)  # type: ignore[arg-type]
+    count.using(key=17).enqueue("").get().upper()  # type: ignore[attr-defined]
+    (await count_later.enqueue("")).upper()  # type: ignore[attr-defined]
+    return await (await count_later.aenqueue("")).aget(1)
 
 
 def wrong(cluster: coterie.Cluster) -> None:

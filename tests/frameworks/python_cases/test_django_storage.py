@@ -224,15 +224,14 @@ def test_an_unknown_cookie_gets_a_new_session():
 
 
 def test_a_logout_during_save_is_not_undone(client, session, monkeypatch):
-    get = client.values.get
+    transact = client.values.transact
 
-    def get_and_log_out(key):
-        found = get(key)
+    def log_out_and_transact(*steps, **conditions):
         SessionStore(session.session_key).flush()
-        return found
+        return transact(*steps, **conditions)
 
     with monkeypatch.context() as patch, pytest.raises(UpdateError):
-        patch.setattr(client.values, "get", get_and_log_out)
+        patch.setattr(client.values, "transact", log_out_and_transact)
         session.save()
     assert not session.exists(session.session_key)
 

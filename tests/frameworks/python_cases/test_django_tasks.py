@@ -83,5 +83,5 @@ def test_a_function_that_is_not_yet_a_task_is_postponed(app, queue, monkeypatch)
     with monkeypatch.context() as old_code:
         old_code.setattr(app, "add", task.func)
         result = task.enqueue(1, 2)
-        until(lambda: TaskResult(result.id).status().attempt > 1)
+        until(lambda: TaskResult(result.id).status().error)
     assert finished(result).return_value == 3

@@ -12,6 +12,7 @@ from unittest import mock
 import pytest
 
 import coterie
+from coterie import _workarounds
 from coterie.tasks import TaskFailed, TaskResult, TaskWorker, _entries, _execution, current_task, task
 from support import PATIENCE, until
 
@@ -53,14 +54,15 @@ def test_invalid_calls_and_definitions(queue):
             single.enqueue(*args)
     with pytest.raises(TypeError, match="task test_tasks.echo: .*UUID.* to strings"):
         echo.enqueue(uuid.uuid4())
-    for options in [{"retries": -1}, {"backoff": -1}, {"retry_on": [OSError]}, {"zone": "UTC"}, {"cron": "* * * * *", "every": 1}, {"name": echo.name}]:
+    for options in [{"retries": -1}, {"backoff": -1}, {"retry_on": [OSError]}, {"zone": "UTC"}, {"cron": "often"},
+                    {"cron": "* * * * *", "every": 1}, {"name": echo.name}]:
         with pytest.raises(coterie.BadArgument):
             task(**options)(lambda: None)
     with pytest.raises(TypeError, match="value"):
         task(every=1)(lambda value: None)
     with pytest.raises(coterie.BadArgument, match="time zone"):
         single.using(at=datetime.now())
-    task(queue=queue, name="bad.cron", cron="often")(lambda: None)
+    task(queue=queue, name="bad.cron", cron="61 * * * *")(lambda: None)
     with pytest.raises(coterie.BadArgument, match="cannot schedule bad.cron"), TaskWorker(queue):
         pass
 
@@ -151,7 +153,7 @@ def test_permanently_unknown_and_malformed_tasks_are_dead_lettered(client, queue
     monkeypatch.setattr(_execution, "MAX_POSTPONEMENTS", 3)
     monkeypatch.setattr(_execution, "MAX_POSTPONEMENT_DELAY", 0)
     with TaskWorker(queue):
-        for message, attempt, reason in [("{}", 4, "does not know"), (b"\xff", 1, "not a task"), ("[" * 100_000, 1, "not a task")]:
+        for message, attempt, reason in [("{}", 1, "does not know"), (b"\xff", 1, "not a task"), ("[" * 100_000, 1, "not a task")]:
             status = client.queue(queue).wait(client.queue(queue).add(message, type="removed"), PATIENCE)
             assert (status.state, status.attempt) == ("dead", attempt) and reason in status.error
 
@@ -232,14 +234,14 @@ def test_waiting_until_idle_follows_tasks_across_queues(queue):
 
 
 def test_fuzzed_entries(queue):
-    entry, generator = echo.using(queue=queue).enqueue().status(), random.Random(1)
+    entry, generator = dataclasses.replace(echo.using(queue=queue).enqueue().status(), attempts=None), random.Random(1)
     parts = ["{", "}", "[", "]", '{"args":', '{"kwargs":', "[]", "{}", "null", "7", "[attempts: ", "] ", "\n", "²", "\0", "é" * 400]
     for _ in range(2000):
         text = "".join(generator.choices(parts, k=generator.randrange(5)))
-        assert 1 <= _entries.current_attempt(dataclasses.replace(entry, error=text, attempt=5)) <= 5
+        assert 1 <= _workarounds.current_attempt(dataclasses.replace(entry, error=text, attempt=5)) <= 5
         reason = _entries.describe(ValueError(text))
-        stored = _entries.failure_text(999_999, reason)
-        assert len(stored.encode()) <= 1000 and _entries.last_failure(dataclasses.replace(entry, error=stored)) == (999_999, reason)
+        stored = _workarounds.counted_error(entry, 999_999, reason)
+        assert len(stored.encode()) <= 1000 and _workarounds.last_failure(dataclasses.replace(entry, error=stored)) == (999_999, reason)
         try:
             message = _entries.parse_message(dataclasses.replace(entry, message=text))
         except ValueError:

@@ -33,7 +33,7 @@ def test_a_postponed_task_without_retries_survives_a_forced_exit(start_worker, q
     result = read_line.using(queue=queue).enqueue()
     monkeypatch.delitem(_definition.registry, read_line.name)
     with TaskWorker(queue):
-        until(lambda: result.status().attempt > 1)
+        until(lambda: result.status().error)
     worker = start_worker()
     read_until(worker, "reading")
     worker.send_signal(signal.SIGINT)

@@ -61,8 +61,7 @@ def checkout(request: HttpRequest, order_id: UUID) -> HttpResponse:
         email = form.cleaned_data["email"]
         Order.objects.get_or_create(
             id=order_id, defaults={"email": email, "cart": cart, "total": price_of(cart)})
-        # The order is committed here. Inside a transaction, use transaction.on_commit().
-        send_receipt.enqueue(str(order_id))
+        send_receipt.enqueue_on_commit(str(order_id))
         cache.delete("order_count")
         request.session.update({"cart": {}, "email": email})
     elif not Order.objects.filter(id=order_id).exists():

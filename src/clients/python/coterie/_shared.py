@@ -8,6 +8,7 @@ import sys
 from typing import Any, Iterator, Mapping
 
 from ._blocking.cluster import Cluster, connect, start
+from ._core.common.middleware import checked_middleware
 from .errors import BadArgument
 
 _configured: dict[str, Any] | None = None
@@ -34,7 +35,14 @@ def require_node() -> None:
 
 def has_node() -> bool:
     """Returns whether the shared client uses a managed node."""
-    return _is_node_required or _options().get("start") not in (None, False)
+    return _is_node_required or options().get("start") not in (None, False)
+
+
+def middleware() -> tuple[object, ...]:
+    """Returns the shared client's middleware, without creating the client."""
+    if _overrides:
+        return _overrides[-1]._inner._client.middleware
+    return checked_middleware(options().get("middleware", ()))
 
 
 def cluster() -> Cluster:
@@ -46,11 +54,11 @@ def cluster() -> Cluster:
     global _connected
     if _overrides:
         return _overrides[-1]
-    options = _options()
-    if _connected is None or _connected[0] != options:
+    wanted = options()
+    if _connected is None or _connected[0] != wanted:
         # A forked child could inherit a held lock, so threads race instead. A client that is
         # replaced closes itself when its last user has dropped it.
-        _connected = dict(options), _create(**options)
+        _connected = dict(wanted), _create(**wanted)
     return _connected[1]
 
 
@@ -76,7 +84,8 @@ def override(client: Cluster) -> Iterator[None]:
         _overrides.remove(client)
 
 
-def _options() -> dict[str, Any]:
+def options() -> dict[str, Any]:
+    """Returns the shared client's configuration."""
     if _configured is not None:
         return _configured
     settings = getattr(sys.modules.get("django.conf"), "settings", None)

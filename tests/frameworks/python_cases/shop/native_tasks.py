@@ -1,6 +1,11 @@
 """Tasks for django.tasks."""
 
+import asyncio
+from decimal import Decimal
+
 from django.tasks import task
+
+calls = []
 
 
 @task
@@ -13,3 +18,15 @@ def fail(context, times):
     if context.attempt <= times:
         raise KeyError(f"attempt {context.attempt}")
     return context.task_result.id
+
+
+@task
+def convert(kind):
+    calls.append(kind)
+    return {"decimal": Decimal("9.99"), "nan": float("nan")}[kind]
+
+
+@task
+async def wait_forever():
+    calls.append("waiting")
+    await asyncio.Event().wait()

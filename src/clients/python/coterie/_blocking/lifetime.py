@@ -30,10 +30,14 @@ class _Exit:
 
     def __del__(self) -> None:
         if self._is_exiting:
-            for reference in _threads.keyrefs():
-                if client := reference():
-                    _threads[client].end(client.close_session_at_exit)
-            detach_all()
+            close_at_exit()
+
+
+def close_at_exit() -> None:
+    for reference in _threads.keyrefs():
+        if client := reference():
+            _threads[client].end(client.close_session_at_exit)
+    detach_all()
 
 
 atexit.register(_Exit())

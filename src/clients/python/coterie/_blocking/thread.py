@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import concurrent.futures
 import contextlib
 import os
 import sys
 import threading
-from typing import Any, Awaitable, Callable, TypeVar
+from typing import Any, Awaitable, Callable, Coroutine, TypeVar
 
 from .._core.common import native
 from .._core.common.process import INHERITED
@@ -128,6 +129,14 @@ class LoopThread:
                 self.soon(abandon)
             raise
         raise errors.pop() if errors else Closed("the client is closed")
+
+    def submit(self, coroutine: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
+        """Starts the coroutine without waiting for it. Cancelling the future cancels it."""
+        with self._gate:
+            if self.is_stopped:
+                coroutine.close()
+                raise Closed("the client is closed")
+            return asyncio.run_coroutine_threadsafe(coroutine, self._loop)
 
     def _start(self, what: Awaitable[T]) -> asyncio.Future[T]:
         task = asyncio.ensure_future(what)

@@ -12,6 +12,7 @@ from .._core.services.handling import begin_handling, end_handling, leave_block
 from .._core.services.progress import Progress
 from .._core.services.work import Piece
 from .._core.session import handlers
+from .._outcomes import Failure
 from ..errors import Closed, Error
 from ..records import Asked, Delivery, DueRun, Duration, Entries, Gap
 from .facade import Facade, call
@@ -114,6 +115,12 @@ class Task(Work, Delivery):
         self._thread.run(lambda: aio.Task(self._piece).postpone(delay, reason))
 
     postpone.__doc__ = aio.Task.postpone.__doc__
+
+    def _is_revoked(self) -> bool:
+        return self._piece.is_revoked()
+
+    def _interrupt(self, *, error: BaseException | Failure) -> None:
+        self._thread.run(lambda: self._piece.interrupt(error))
 
 
 class Run(Work, DueRun):

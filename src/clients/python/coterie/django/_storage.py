@@ -4,25 +4,26 @@ from __future__ import annotations
 
 import hashlib
 import math
-import random
-import time
-from typing import Callable, ContextManager
+from typing import ContextManager
 
 from django.conf import settings
 
-from .. import Committed, OtherRevision, Put, Remove, Step, Value
+from .. import Add, Committed, OtherRevision, Put, Remove
 from .._core.common.shapes import in_seconds
 from .._core.transport.retries import time_limit
 from .._shared import cluster
+from .._workarounds import at_level_6, compare_and_set
 
 MAX_TTL = 10 * 365 * 24 * 3600
-_CONFLICT_TIMEOUT = 30
-_MAX_CONFLICT_BACKOFF = 0.1
 
 
 def limited() -> ContextManager[None]:
     """Applies the setting COTERIE_STORAGE_TIMEOUT to each call inside the block."""
     return time_limit(in_seconds(getattr(settings, "COTERIE_STORAGE_TIMEOUT", None) or math.inf))
+
+
+def session_prefix() -> str:
+    return str(getattr(settings, "COTERIE_SESSION_PREFIX", "django/sessions/"))
 
 
 def digest(key: str) -> str:
@@ -53,19 +54,13 @@ def apply_if_absent(step: Put | Remove) -> bool:
     return True
 
 
-def apply_if_present(key: str, step_for: Callable[[Value], Step]) -> Committed | None:
-    """Changes an existing key with compare-and-set, or returns None if it does not exist.
-
-    Raises OtherRevision if concurrent writers win every attempt for 30 s.
-    """
-    values, backoff = cluster().values, 0.002
-    deadline = time.monotonic() + _CONFLICT_TIMEOUT
-    while current := values.get(key):
+def apply_if_present(step: Put | Remove | Add) -> Committed | None:
+    """Applies the operation, or returns None if its key does not exist."""
+    def apply_directly() -> Committed | None:
         try:
-            return values.transact(step_for(current), if_revisions={key: current.revision})
+            return client.values.transact(step, if_exists=step.key)
         except OtherRevision:
-            if time.monotonic() > deadline:
-                raise
-        time.sleep(random.SystemRandom().uniform(0, backoff))
-        backoff = min(2 * backoff, _MAX_CONFLICT_BACKOFF)
-    return None
+            return None
+
+    client = cluster()
+    return at_level_6(client, apply_directly, lambda: compare_and_set(client, step))

@@ -15,7 +15,7 @@ from asgiref.sync import sync_to_async
 from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache
 from django.core.exceptions import ImproperlyConfigured
 
-from .. import Add, Limit, Put, Remove, RemovePrefix, Touch, Value
+from .. import Add, BadArgument, Limit, Put, Remove, RemovePrefix, Touch
 from .._core.common.shapes import in_seconds
 from .._core.services.cache_feed import MAX_STALENESS
 from .._core.services.cache_store import Bounds, bounds_of
@@ -45,13 +45,7 @@ class CoterieCache(BaseCache):
         super().__init__(params)
         if isinstance(params.get("TIMEOUT"), timedelta):  # Django would replace it with 300.
             self.default_timeout = params["TIMEOUT"].total_seconds()
-        location = location or "django/cache"
-        if not isinstance(location, str) or not _LOCATION.fullmatch(location):
-            # The value is not repeated, because a leftover Redis URL can contain a password.
-            raise ImproperlyConfigured(
-                "the LOCATION of a CoterieCache must be a key prefix such as 'shop/cache', with at "
-                "most 128 characters: put the nodes' addresses in the setting COTERIE")
-        self._prefix = location.rstrip("/") + "/"
+        self._prefix = key_prefix(location)
         options = params.get("OPTIONS", {})
         try:
             self._near = _near_bounds(options.get("near_cache"))
@@ -110,17 +104,14 @@ class CoterieCache(BaseCache):
 
     def incr(self, key: Any, delta: int = 1, version: int | None = None) -> int:
         """Adds to a 64-bit integer and keeps its expiry. Raises ValueError for a missing key."""
-        def increment(current: Value) -> Add:
-            value = _decode(current.value)
-            if not _is_counter(value):
-                raise TypeError(f"cannot increment {key!r}: its value is not a 64-bit integer")
-            if not _is_counter(value + amount):
-                raise OverflowError(f"cannot add {amount} to {key!r}: the sum exceeds 64 bits")
-            return Add(current.key, amount)
-
         name, amount = self._key(key, version), int(operator.index(delta))
         with self._changing([name]):
-            committed = apply_if_present(name, increment)
+            try:
+                committed = apply_if_present(Add(name, amount))
+            except (BadArgument, Limit):
+                if current := cluster().values.get(name):
+                    _check_increment(key, _decode(current.value), amount)
+                raise
         if committed is None:
             raise ValueError(f"Key '{key}' not found")
         return committed.result
@@ -199,6 +190,23 @@ class CoterieCache(BaseCache):
                         self._max_value)
             return None
         return write_step(name, data, self._ttl(timeout))
+
+
+def key_prefix(location: object) -> str:
+    location = location or "django/cache"
+    if not isinstance(location, str) or not _LOCATION.fullmatch(location):
+        # The value is not repeated, because a leftover Redis URL can contain a password.
+        raise ImproperlyConfigured(
+            "the LOCATION of a CoterieCache must be a key prefix such as 'shop/cache', with at "
+            "most 128 characters: put the nodes' addresses in the setting COTERIE")
+    return location.rstrip("/") + "/"
+
+
+def _check_increment(key: object, value: Any, amount: int) -> None:
+    if not _is_counter(value):
+        raise TypeError(f"cannot increment {key!r}: its value is not a 64-bit integer")
+    if not _is_counter(value + amount):
+        raise OverflowError(f"cannot add {amount} to {key!r}: the sum exceeds 64 bits")
 
 
 def _is_counter(value: object) -> bool:

@@ -7,12 +7,11 @@ import math
 import time
 from typing import Any
 
-from django.conf import settings
 from django.contrib.sessions.backends.base import CreateError, SessionBase, UpdateError
 
 from .. import Value
 from .._shared import cluster
-from ._storage import apply_if_absent, apply_if_present, digest, limited, write_step
+from ._storage import apply_if_absent, apply_if_present, digest, limited, session_prefix, write_step
 
 # The stored data has this extra key, which holds a Unix time. Version 0.4.0 did not write it.
 _EXPIRES = "_coterie_expires"
@@ -58,7 +57,7 @@ class SessionStore(SessionBase):
             if must_create:
                 if not apply_if_absent(step):
                     raise CreateError
-            elif not apply_if_present(step.key, lambda _: step):
+            elif not apply_if_present(step):
                 raise UpdateError
 
     def delete(self, session_key: str | None = None) -> None:
@@ -78,4 +77,4 @@ def _read(session_key: str | None) -> Value | None:
 
 def _storage_key(session_key: str) -> str:
     """Hashes the cookie, which can be any text, and must not appear in key listings or logs."""
-    return getattr(settings, "COTERIE_SESSION_PREFIX", "django/sessions/") + digest(session_key)
+    return session_prefix() + digest(session_key)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import inspect
 import json
 import math
 import os
@@ -17,15 +18,16 @@ from django.core.exceptions import ImproperlyConfigured
 from django.tasks import Task, TaskContext, TaskResult, TaskResultStatus, signals, task_backends
 from django.tasks.backends.base import BaseTaskBackend
 from django.tasks.base import DEFAULT_TASK_QUEUE_NAME, TaskError
-from django.tasks.exceptions import TaskResultDoesNotExist
+from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist
 from django.utils import timezone
 from django.utils.json import normalize_json
 from django.utils.module_loading import import_string
 
 from .. import EntryStatus, tasks
-from .._shared import cluster
-from ..tasks._entries import current_attempt, last_failure, parse_message, to_json
-from ..tasks._execution import Handler, RetryPolicy, log
+from .._workarounds import current_attempt, last_failure
+from ..tasks._entries import add_entry, parse_message, to_json
+from ..tasks._execution import (
+    UNKNOWN_TASK, Handler, RetryPolicy, RunCoroutine, UnstorableResult, log, result_json)
 
 _STATUS_BY_STATE = {
     "active": TaskResultStatus.RUNNING, "completed": TaskResultStatus.SUCCESSFUL,
@@ -58,8 +60,9 @@ class CoterieBackend(BaseTaskBackend):
             "backend": self.alias, "queue_name": task.queue_name, "priority": task.priority,
             "run_after": run_after and run_after.isoformat(),
             "enqueued_at": timezone.now().isoformat()}})
-        entry = cluster().queue(task.queue_name).add(
-            to_json(message), type=task.module_path, priority=_queue_priority(task.priority),
+        entry = add_entry(
+            task.queue_name, task.module_path, to_json(message), self._policy.retries,
+            priority=_queue_priority(task.priority),
             not_before=run_after and run_after.astimezone())  # It is naive without USE_TZ.
         result = self._ready_result(task, f"{task.queue_name}:{entry}", message)
         signals.task_enqueued.send(type(self), task_result=result)
@@ -75,15 +78,22 @@ class CoterieBackend(BaseTaskBackend):
             raise TaskResultDoesNotExist(result_id)
         status = _STATUS_BY_STATE.get(entry.state, TaskResultStatus.READY)
         has_failed = status == TaskResultStatus.FAILED
-        failures = last_failure(entry)[0]
-        attempts = current_attempt(entry) if entry.state in ("active", "completed") else failures
+        attempts = _started_attempts(entry)
         started = _local(entry.started) if attempts else None
         result = replace(
-            self._ready_result(_load_task(entry.type, message), result_id, message),
+            self._ready_result(self._task_of(entry, message), result_id, message),
             status=status, started_at=started, last_attempted_at=started,
             finished_at=_local(entry.finished), worker_ids=[entry.worker or ""] * attempts,
             errors=[_task_error(entry)] if has_failed or (entry.error and attempts) else [])
         return _with_value(result, json.loads(entry.result or "null"))
+
+    def _task_of(self, entry: EntryStatus, message: Mapping[str, Any]) -> Task:
+        """A result can outlive the code of its task, which a placeholder then stands in for."""
+        try:
+            return _load_task(entry.type, message)
+        except (ImportError, ImproperlyConfigured, InvalidTask):
+            return Task(func=missing_task, backend=self.alias, run_after=None, priority=0,
+                        queue_name=min(self.queues, default=entry.queue))
 
     def _ready_result(self, task: Task, id: str, message: Mapping[str, Any]) -> TaskResult:
         enqueued = datetime.fromisoformat(message["django"]["enqueued_at"])
@@ -92,7 +102,8 @@ class CoterieBackend(BaseTaskBackend):
             status=TaskResultStatus.READY, enqueued_at=enqueued, started_at=None,
             last_attempted_at=None, finished_at=None, errors=[], worker_ids=[])
 
-    def _run(self, task: Task, context: tasks.TaskContext, message: dict[str, Any]) -> object:
+    def _run(self, task: Task, run_coroutine: RunCoroutine, context: tasks.TaskContext,
+             message: dict[str, Any]) -> str:
         now, worker = timezone.now(), f"{socket.gethostname()}/{os.getpid()}"
         result = replace(self._ready_result(task, context.id, message),
                          status=TaskResultStatus.RUNNING, started_at=now, last_attempted_at=now,
@@ -102,19 +113,31 @@ class CoterieBackend(BaseTaskBackend):
             finished = _with_value(replace(result, finished_at=timezone.now(), **changes), value)
             signals.task_finished.send_robust(type(self), task_result=finished)
 
+        def fail(error: BaseException) -> None:
+            path = f"{type(error).__module__}.{type(error).__qualname__}"
+            finish(None, status=TaskResultStatus.FAILED, errors=[
+                TaskError(exception_class_path=path, traceback=traceback.format_exc())])
+
         signals.task_started.send_robust(type(self), task_result=result)
         leading = [TaskContext(task_result=result)] if task.takes_context else []
         try:
-            value = normalize_json(task.call(*leading, *result.args, **result.kwargs))
-        except BaseException as error:
-            if not (context.delivery.stop.is_set()
-                    or self._policy.allows_retry(context.attempt, error)):
-                path = f"{type(error).__module__}.{type(error).__qualname__}"
-                finish(None, status=TaskResultStatus.FAILED, errors=[
-                    TaskError(exception_class_path=path, traceback=traceback.format_exc())])
+            value = task.func(*leading, *result.args, **result.kwargs)
+            stored = result_json(run_coroutine(value) if inspect.iscoroutine(value) else value,
+                                 normalize_json)
+        except UnstorableResult as unstorable:
+            fail(unstorable.error)
             raise
-        finish(value, status=TaskResultStatus.SUCCESSFUL)
-        return value
+        except BaseException as error:
+            if not (context.delivery.stop.is_set() or self._policy.allows_retry(context, error)):
+                fail(error)
+            raise
+        finish(json.loads(stored), status=TaskResultStatus.SUCCESSFUL)
+        return stored
+
+
+def missing_task(*args: object, **kwargs: object) -> None:
+    """Is the function of a result's `task` if this process cannot load the real one."""
+    raise InvalidTask("the task's function was removed or renamed")
 
 
 def configured_queues() -> set[str]:
@@ -123,7 +146,8 @@ def configured_queues() -> set[str]:
             for queue in backend.queues or [DEFAULT_TASK_QUEUE_NAME]}
 
 
-def find_handler(path: str, message: Mapping[str, Any]) -> Handler | None:
+def find_handler(path: str, message: Mapping[str, Any],
+                 run_coroutine: RunCoroutine) -> Handler | None:
     """Returns the handler for an enqueued task, or None if this process cannot load the task."""
     try:
         task = _load_task(path, message)
@@ -133,7 +157,7 @@ def find_handler(path: str, message: Mapping[str, Any]) -> Handler | None:
     backend = task.get_backend()
     if not isinstance(backend, CoterieBackend):
         return None
-    return Handler(functools.partial(backend._run, task), backend._policy)
+    return Handler(functools.partial(backend._run, task, run_coroutine), backend._policy)
 
 
 def _load_task(path: str, message: Mapping[str, Any]) -> Task:
@@ -148,6 +172,12 @@ def _load_task(path: str, message: Mapping[str, Any]) -> Task:
 def _queue_priority(priority: int) -> int:
     """Maps -100 to 100 onto 0 to 9. Only Django's default maps to the queue's default of 4."""
     return 4 + (math.ceil(priority / 20) if priority > 0 else math.floor(priority / 25))
+
+
+def _started_attempts(entry: EntryStatus) -> int:
+    failures, reason = last_failure(entry)
+    has_run = entry.state == "dead" and entry.attempts is not None and reason != UNKNOWN_TASK
+    return current_attempt(entry) if has_run or entry.state in ("active", "completed") else failures
 
 
 def _task_error(entry: EntryStatus) -> TaskError:

@@ -11,14 +11,24 @@ from django import db
 from django.apps import apps
 from django.utils.module_loading import module_has_submodule
 
-from .. import Task
-from ..tasks import TaskWorker
-from ..tasks._execution import Handler
+from ..tasks import TaskContext, TaskWorker
+from ..tasks._definition import registry
+from ..tasks._execution import Handler, cancellable
 
 _HAS_DJANGO_TASKS = django.VERSION >= (6, 0)
 
 if _HAS_DJANGO_TASKS:
     from .tasks import configured_queues, find_handler
+
+
+def discover_queues() -> set[str]:
+    """Imports each application's `tasks` module, and returns the queues of the project's tasks."""
+    for app in apps.get_app_configs():
+        # This package's own `tasks` module cannot be imported before Django 6.0.
+        if app.name != __package__ and module_has_submodule(app.module, "tasks"):
+            import_module(f"{app.name}.tasks")
+    queues = {function.queue for function in registry.values()}
+    return queues | (configured_queues() if _HAS_DJANGO_TASKS else set())
 
 
 class DjangoWorker(TaskWorker):
@@ -28,36 +38,34 @@ class DjangoWorker(TaskWorker):
     """
 
     def __init__(self, *args: Any, **options: Any) -> None:
-        for app in apps.get_app_configs():
-            # This package's own `tasks` module cannot be imported before Django 6.0.
-            if app.name != __package__ and module_has_submodule(app.module, "tasks"):
-                import_module(f"{app.name}.tasks")
+        self._discovered_queues = discover_queues()
         super().__init__(*args, **options)
 
     def _default_queues(self) -> set[str]:
-        return super()._default_queues() | (configured_queues() if _HAS_DJANGO_TASKS else set())
+        return self._discovered_queues
 
     def _find_handler(self, name: str, message: dict[str, Any]) -> Handler | None:
         if _HAS_DJANGO_TASKS and "django" in message:
-            return find_handler(name, message)
+            return find_handler(name, message, self._run_coroutine)
         return super()._find_handler(name, message)
 
     def _run_coroutine(self, coroutine: Coroutine[Any, Any, object]) -> object:
-        async def run() -> object:
-            return await coroutine
         # Unlike asyncio.run, this runs ORM calls in this thread, whose connections are recycled.
-        return async_to_sync(run)()
+        return async_to_sync(cancellable)(coroutine)
 
-    def _execute(self, delivery: Task) -> None:
+    def _run_task(self, context: TaskContext, handler: Handler, message: dict[str, Any]) -> None:
         db.reset_queries()
         db.close_old_connections()
         try:
-            super()._execute(delivery)
+            super()._run_task(context, handler, message)
         finally:
             db.close_old_connections()
 
-    def _serve(self, *args: Any, **options: Any) -> None:
-        try:
-            super()._serve(*args, **options)
-        finally:
-            db.connections.close_all()
+    def _before_fork(self) -> None:
+        for connection in db.connections.all():
+            connection.close()
+            if hasattr(connection, "close_pool"):
+                connection.close_pool()
+
+    def _after_last_task(self) -> None:
+        db.connections.close_all()

@@ -5,9 +5,10 @@ Tasks need version 0.4.0 on all nodes. All durations are in seconds.
 
 from .._shared import cluster, configure
 from ._definition import TaskFunction, task
-from ._execution import TaskContext, current_task
+from ._execution import TaskContext, current_task, running_task
+from ._pool import ProcessPool
 from ._results import TaskFailed, TaskResult
 from ._worker import TaskWorker
 
-__all__ = ["TaskContext", "TaskFailed", "TaskFunction", "TaskResult", "TaskWorker", "cluster",
-           "configure", "current_task", "task"]
+__all__ = ["ProcessPool", "TaskContext", "TaskFailed", "TaskFunction", "TaskResult", "TaskWorker",
+           "cluster", "configure", "current_task", "running_task", "task"]

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import argparse
+import dataclasses
 import importlib
 import logging
 import os
+import re
 import sys
 from typing import Any, Mapping
 
-from .. import Error
+from .. import BadArgument, Error
 from .._shared import require_node
 from ._execution import log
+from ._pool import ProcessPool
 from ._signals import handling_stop_signals
 from ._worker import DEFAULT_CONCURRENCY, TaskWorker
 
@@ -24,6 +27,18 @@ def add_options(parser: argparse.ArgumentParser) -> None:
                         help="Process this queue; repeat for several. Default: all tasks' queues.")
     parser.add_argument("--concurrency", type=int, default=DEFAULT_CONCURRENCY, metavar="N",
                         help="Run this many tasks of each queue at once. Default: %(default)s.")
+    parser.add_argument("--pool", choices=("threads", "processes"), default="threads",
+                        help="Run tasks in threads, or in child processes, which can be killed and "
+                        "recycled. Default: %(default)s.")
+    limits = parser.add_argument_group("limits of --pool processes, which are off by default")
+    limits.add_argument("--time-limit", type=float, metavar="SECONDS",
+                        help="Kill a task that has run for this long.")
+    limits.add_argument("--memory-limit", type=size, metavar="SIZE",
+                        help="Kill a task whose process uses more memory than this, e.g. 2GiB.")
+    limits.add_argument("--max-tasks-per-child", type=int, metavar="N",
+                        help="Replace a process after this many tasks.")
+    limits.add_argument("--max-memory-per-child", type=size, metavar="SIZE",
+                        help="Replace a process that uses more memory than this after a task.")
     parser.add_argument("--start", action="store_true",
                         help="Start or share a managed node instead of connecting to a cluster. "
                         "The COTERIE_NODE_* variables configure it. Default: as the application "
@@ -33,13 +48,33 @@ def add_options(parser: argparse.ArgumentParser) -> None:
                         "this affects only coterie's messages. Default: its level, or else info.")
 
 
+def size(text: str) -> int:
+    """Parses a number of bytes. It requires a unit, because Celery's sizes are in kilobytes."""
+    if match := re.fullmatch(r"([0-9]{1,15}) ?([kmg])(i?)b", text.lower()):
+        return int(int(match[1]) * (1024 if match[3] else 1000) ** ("kmg".index(match[2]) + 1))
+    raise argparse.ArgumentTypeError(f"invalid size {text!r}: use a whole number with a unit, "
+                                     "e.g. 500MB or 2GiB")
+
+
+def _pool_of(options: Mapping[str, Any]) -> ProcessPool | None:
+    limits = {field.name: options[field.name] for field in dataclasses.fields(ProcessPool)
+              if options[field.name] is not None}
+    if options["pool"] == "processes":
+        return ProcessPool(**limits)
+    if limits:
+        raise BadArgument(f"--{min(limits).replace('_', '-')} does not apply to threads: add "
+                          "--pool processes")
+    return None
+
+
 def run(worker_class: type[TaskWorker], options: Mapping[str, Any]) -> None:
     """Imports the modules, and runs a worker until a signal or a permanent error stops it."""
     if options["start"]:
         require_node()
     for module in options["modules"]:
         importlib.import_module(module)
-    worker = worker_class(options["queue"], concurrency=options["concurrency"])
+    worker = worker_class(options["queue"], concurrency=options["concurrency"],
+                          pool=_pool_of(options))
     level = options["log_level"] and options["log_level"].upper()
     if level:
         logging.getLogger("coterie").setLevel(level)

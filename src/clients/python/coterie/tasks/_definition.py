@@ -8,16 +8,18 @@ import functools
 import inspect
 import os
 import sys
-from datetime import datetime
+from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generic, TypeVar, overload
+from uuid import UUID
 
-from .. import BadArgument, Duration
-from .._shared import cluster
-from ._entries import to_json
-from ._execution import Handler, RetryPolicy, TaskContext
+from .. import BadArgument, Duration, Exists, Indeterminate, Unavailable
+from .._core.services.queue_codec import key_text
+from ._entries import add_entry, to_json
+from ._execution import Handler, RetryPolicy, RunCoroutine, TaskContext, result_json
 from ._results import TaskResult
 
 R = TypeVar("R")
+T = TypeVar("T")
 
 if TYPE_CHECKING:
     from typing_extensions import ParamSpec
@@ -47,45 +49,99 @@ class TaskFunction(Generic[P, R]):
         self._policy = policy
         self._schedule = schedule
         self._entry_options = entry_options
+        self._database: str | None = None
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
         return self._function(*args, **kwargs)
 
-    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskResult:
+    @overload
+    def enqueue(self: TaskFunction[P, Coroutine[Any, Any, T]], /, *args: P.args,
+                **kwargs: P.kwargs) -> TaskResult[T]:
+        ...
+
+    @overload
+    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskResult[R]:
+        ...
+
+    def enqueue(self, /, *args: Any, **kwargs: Any) -> TaskResult[Any]:
         """Adds a call of the function to its queue, and returns once that is durable.
 
         Raises TypeError if the arguments do not fit the function or are not JSON-serializable, and
-        Limit if they exceed 1 MiB or the queue is full.
+        Limit if they exceed 1 MiB or the queue is full. Raises Exists if another task of the queue
+        has used the idempotency key.
         """
-        self._check_arguments(args, kwargs)
-        try:
-            message = to_json({"args": args, "kwargs": kwargs})
-        except TypeError as error:
-            raise TypeError(f"invalid arguments for task {self.name}: {error}; convert UUIDs, "
-                            "decimals and dates to strings, and pass a model's id") from None
-        entry = cluster().queue(self.queue).add(message, type=self.name, **self._entry_options)
-        return TaskResult(f"{self.queue}:{entry}")
+        return self._add(self._message(args, kwargs))
 
-    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskResult:
+    @overload
+    async def aenqueue(self: TaskFunction[P, Coroutine[Any, Any, T]], /, *args: P.args,
+                       **kwargs: P.kwargs) -> TaskResult[T]:
+        ...
+
+    @overload
+    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskResult[R]:
+        ...
+
+    async def aenqueue(self, /, *args: Any, **kwargs: Any) -> TaskResult[Any]:
         """Calls `enqueue` without blocking the event loop. Cancelling it may still add the task."""
         return await asyncio.to_thread(lambda: self.enqueue(*args, **kwargs))
 
+    def enqueue_on_commit(self, /, *args: P.args, **kwargs: P.kwargs) -> None:
+        """Enqueues the task once Django's current transaction has committed, or now without one.
+
+        The arguments are checked and copied immediately. A rollback enqueues nothing.
+        """
+        from django.db import transaction
+
+        message = self._message(args, kwargs)
+        transaction.on_commit(lambda: self._add(message), using=self._database)
+
     def using(self, *, delay: Duration | None = None, at: datetime | None = None,
-              queue: str | None = None, priority: int | None = None, key: str | None = None,
-              group: str | None = None, expires: Duration | None = None,
-              traceparent: str | None = None) -> TaskFunction[P, R]:
+              queue: str | None = None, priority: int | None = None,
+              key: str | int | UUID | None = None, group: str | None = None,
+              expires: Duration | None = None, traceparent: str | None = None,
+              database: str | None = None) -> TaskFunction[P, R]:
         """Returns a copy whose `enqueue` uses these options. See `Queue.add` for their meaning.
 
-        `at` is the entry's `not_before`: a timezone-aware alternative to `delay`.
+        `at` is the entry's `not_before`: a timezone-aware alternative to `delay`. `database` is the
+        alias of the Django database whose transaction `enqueue_on_commit` waits for.
         """
         if at and (delay is not None or at.utcoffset() is None):
             raise BadArgument(f"invalid time {at}: give it a time zone, and do not pass `delay`")
         changed = copy.copy(self)
         changed.queue = queue or self.queue
+        changed._database = database or self._database
         start = {"delay": delay, "not_before": at} if at or delay is not None else {}
         changed._entry_options = {**self._entry_options, **start, **_given(
-            priority=priority, key=key, group=group, expires=expires, traceparent=traceparent)}
+            priority=priority, key=key_text(key), group=group, expires=expires,
+            traceparent=traceparent)}
         return changed
+
+    def _message(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:
+        self._check_arguments(args, kwargs)
+        try:
+            return to_json({"args": args, "kwargs": kwargs})
+        except TypeError as error:
+            raise TypeError(f"invalid arguments for task {self.name}: {error}; convert UUIDs, "
+                            "decimals and dates to strings, and pass a model's id") from None
+
+    def _add(self, message: str) -> TaskResult[Any]:
+        id = add_entry(self.queue, self.name, message, self._policy.retries, **self._entry_options)
+        result: TaskResult[Any] = TaskResult(f"{self.queue}:{id}")
+        if key := self._entry_options.get("key"):
+            self._check_key(key, result)
+        return result
+
+    def _check_key(self, key: str, result: TaskResult[Any]) -> None:
+        """Keys belong to the queue, so the add may have returned another task's entry."""
+        try:
+            entry = result.status()
+        except Unavailable as error:
+            doubt = Indeterminate(f"cannot check whether task {self.name} was enqueued: {error}")
+            doubt.key = key
+            raise doubt from error
+        if entry and entry.type != self.name:
+            raise Exists(f"cannot enqueue {self.name}: task {entry.type} ({result.id}) has used "
+                         f"the key {key!r} in the same queue; add the task's name to the key")
 
     def _check_arguments(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         try:
@@ -93,10 +149,10 @@ class TaskFunction(Generic[P, R]):
         except TypeError as error:
             raise TypeError(f"invalid arguments for task {self.name}: {error}") from None
 
-    def _handler(self, run_coroutine: Callable[[Coroutine[Any, Any, object]], object]) -> Handler:
-        def call(context: TaskContext, message: dict[str, Any]) -> object:
+    def _handler(self, run_coroutine: RunCoroutine) -> Handler:
+        def call(context: TaskContext, message: dict[str, Any]) -> str:
             value = self._function(*message["args"], **message["kwargs"])
-            return run_coroutine(value) if inspect.iscoroutine(value) else value
+            return result_json(run_coroutine(value) if inspect.iscoroutine(value) else value)
         return Handler(call, self._policy)
 
 
@@ -110,7 +166,7 @@ def task(*, name: str | None = ..., queue: str = ..., retries: int = ..., backof
          max_backoff: Duration = ...,
          retry_on: type[BaseException] | tuple[type[BaseException], ...] = ...,
          priority: int | None = ..., timeout: Duration | None = ..., cron: str | None = ...,
-         zone: str | None = ..., every: Duration | None = ...,
+         zone: str | tzinfo | None = ..., every: Duration | None = ...,
          ) -> Callable[[Callable[P, R]], TaskFunction[P, R]]:
     ...
 
@@ -119,21 +175,25 @@ def task(function: Any = None, /, *, name: str | None = None, queue: str = "defa
          retries: int = 0, backoff: Duration = 10, max_backoff: Duration = 3600,
          retry_on: type[BaseException] | tuple[type[BaseException], ...] = Exception,
          priority: int | None = None, timeout: Duration | None = None, cron: str | None = None,
-         zone: str | None = None, every: Duration | None = None) -> Any:
+         zone: str | tzinfo | None = None, every: Duration | None = None) -> Any:
     """Makes a function or coroutine function a background task, which runs at least once.
 
     `name` identifies the task in its `queue`, and defaults to MODULE.FUNCTION. An exception of the
     class `retry_on` causes up to `retries` more attempts. The wait doubles from `backoff` to
-    `max_backoff`. An attempt fails after `timeout` seconds, but its thread is only asked to stop.
+    `max_backoff`. An attempt fails after `timeout` seconds: a coroutine is then cancelled, and a
+    process of a ProcessPool is killed, but a thread is only asked to stop.
 
     With `cron` (in `zone` or UTC) or the interval `every`, the workers also enqueue the task on
     that schedule, without arguments.
     """
     policy = RetryPolicy(retries, backoff, max_backoff, retry_on)
-    schedule = _given(cron=cron, zone=zone, every=every)
+    schedule = _given(cron=cron, zone=None if zone is None else str(zone), every=every)
     if set(schedule) not in (set(), {"cron"}, {"cron", "zone"}, {"every"}):
         raise BadArgument(f"invalid schedule {schedule}: pass `cron` with an optional `zone`, "
                           "or pass `every`")
+    if cron is not None and not 5 <= len(str(cron).split()) <= 7:  # A node checks the fields.
+        raise BadArgument(f"invalid cron expression {cron!r}: use five fields as in a crontab, or "
+                          "six or seven as in Quartz")
 
     def register(function: Callable[P, R]) -> TaskFunction[P, R]:
         defined = TaskFunction(function, name or _path_of(function), queue, policy, schedule,

@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import random
 import time
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Any, Callable
+from typing import Any, Callable, Coroutine, Optional, Sequence
 
-from .. import BadArgument, Duration, Task
+from .. import BadArgument, Duration, Failure, Handled, LockLost, Task
+from .._core.common.middleware import Hooks, enter_handle_hooks
 from .._core.common.shapes import in_seconds
-from ._entries import (
-    current_attempt, describe, failure_text, has_timed_out, last_failure, parse_message, to_json)
+from .._workarounds import (
+    counted_error, current_attempt, has_timed_out, last_failure, postponements)
+from ._entries import describe, parse_message, to_json
+
+POLL_INTERVAL = 0.1  # A running task's delivery and limits are checked this often.
+UNKNOWN_TASK = "the worker does not know this task; start a worker that imports its module"
 
 # An unknown task waits for about an hour for a worker with newer code.
 MAX_POSTPONEMENTS = 125
@@ -43,6 +49,13 @@ def current_task() -> TaskContext | None:
     return _current.get()
 
 
+def running_task() -> TaskContext:
+    """Returns the task that the caller runs in. Raises RuntimeError outside a worker."""
+    if context := _current.get():
+        return context
+    raise RuntimeError("no task is running: enqueue the function, or use current_task()")
+
+
 @dataclass(frozen=True)
 class RetryPolicy:
     retries: int = 0
@@ -61,8 +74,10 @@ class RetryPolicy:
             raise BadArgument(f"invalid retry_on {self.retry_on!r}: use an exception class or a "
                               "tuple of them")
 
-    def allows_retry(self, attempt: int, error: BaseException) -> bool:
-        return attempt <= self.retries and isinstance(error, self.retry_on)
+    def allows_retry(self, context: TaskContext, error: BaseException | Failure) -> bool:
+        """A Failure stands for the death of the task's process, which `retry_on` does not cover."""
+        retries = min(self.retries, (context.delivery.attempts or self.retries + 1) - 1)
+        return context.attempt <= retries and isinstance(error, (Failure, self.retry_on))
 
     def delay_after(self, attempt: int) -> float:
         first, longest = in_seconds(self.backoff), in_seconds(self.max_backoff)
@@ -72,15 +87,67 @@ class RetryPolicy:
 
 @dataclass(frozen=True)
 class Handler:
-    """The code of a task. `call` receives the context and the entry's parsed message."""
+    """The code of a task. `call` receives the context and the entry's parsed message.
 
-    call: Callable[[TaskContext, dict[str, Any]], object]
+    It returns the value of `result_json`.
+    """
+
+    call: Callable[[TaskContext, dict[str, Any]], str]
     policy: RetryPolicy
 
 
-def execute(delivery: Task, find_handler: Callable[[str, dict[str, Any]], Handler | None]) -> None:
-    """Runs the task and reports its outcome. Raises only if that report fails."""
+FindHandler = Callable[[str, dict[str, Any]], Optional[Handler]]
+Runner = Callable[[TaskContext, Handler, dict[str, Any]], None]
+RunCoroutine = Callable[[Coroutine[Any, Any, object]], object]
+
+
+class UnstorableResult(Exception):
+    """A task has done its work, so a retry would repeat its effects and fail again."""
+
+    def __init__(self, error: Exception) -> None:
+        super().__init__(f"cannot store the task's result: {error}")
+        self.error = error
+
+
+def result_json(value: object, normalize: Callable[[object], object] = lambda value: value) -> str:
+    try:
+        return to_json(normalize(value))
+    except Exception as error:
+        raise UnstorableResult(error) from error
+
+
+async def cancellable(coroutine: Coroutine[Any, Any, object]) -> object:
+    """Awaits the current task's coroutine, and cancels it once the worker has lost its delivery."""
+    delivery, waiter = running_task().delivery, asyncio.current_task()
+
+    async def watch() -> None:
+        while not delivery._is_revoked():
+            await asyncio.sleep(POLL_INTERVAL)
+        if waiter:
+            waiter.cancel()
+
+    watcher = asyncio.ensure_future(watch())
+    try:
+        return await coroutine
+    except asyncio.CancelledError as error:
+        if watcher.done():
+            raise InterruptedError("the task's coroutine was cancelled") from error
+        raise
+    finally:
+        watcher.cancel()
+
+
+def execute(delivery: Task, find_handler: FindHandler, run: Runner) -> None:
+    """Passes the task to `run`, unless it is malformed, is unknown or has no attempts left."""
     context = TaskContext(f"{delivery.queue}:{delivery.id}", current_attempt(delivery), delivery)
+    try:
+        _dispatch(context, find_handler, run)
+    except LockLost as error:
+        log.warning("the outcome of %s was ignored: %s", label(delivery), error)
+
+
+def _dispatch(context: TaskContext, find_handler: FindHandler, run: Runner) -> None:
+    delivery = context.delivery
     try:
         message = parse_message(delivery)
     except ValueError as error:
@@ -92,55 +159,78 @@ def execute(delivery: Task, find_handler: Callable[[str, dict[str, Any]], Handle
     elif has_timed_out(delivery) and context.attempt > handler.policy.retries + 1:
         _dead_letter(context, *last_failure(delivery))
     else:
-        _run(context, handler, message)
+        run(context, handler, message)
 
 
-def _run(context: TaskContext, handler: Handler, message: dict[str, Any]) -> None:
+def run_task(context: TaskContext, handler: Handler, message: dict[str, Any],
+             middleware: Sequence[object]) -> None:
+    """Runs the task in this thread and reports its outcome. Raises only if that report fails."""
     started, token = time.monotonic(), _current.set(context)
+    hooks, result = Hooks(), "null"
     try:
-        value = handler.call(context, message)
-    except BaseException as error:  # A task's sys.exit() must not end the worker's thread.
-        _fail(context, handler.policy, error)
-        return
+        hooks = enter_handle_hooks(middleware, context.delivery)
+        result = handler.call(context, message)
+    except BaseException as raised:  # A task's sys.exit() must not end the worker's thread.
+        error = hooks.leave(Handled("done", result), raised)
+    else:
+        error = hooks.leave(Handled("done", result), None)
     finally:
         _current.reset(token)
-    try:
-        result = to_json(value)
-    except Exception as error:  # A retry would repeat the task's effects and fail again.
-        _dead_letter(context, context.attempt, describe(error), error)
-        return
-    context.delivery.done(result)
-    log.info("%s returned after %.3f s", _label(context), time.monotonic() - started)
+    if error is None:
+        context.delivery.done(result)
+        log.info("%s returned after %.3f s", label(context.delivery), time.monotonic() - started)
+    elif isinstance(error, UnstorableResult):
+        _dead_letter(context, context.attempt, describe(error.error), error.error)
+    elif context.delivery.stop.is_set():
+        report_interruption(context, error)
+    else:
+        report_failure(context, handler.policy, error)
 
 
-def _fail(context: TaskContext, policy: RetryPolicy, error: BaseException) -> None:
-    if context.delivery.stop.is_set():
-        log.warning("%s was interrupted", _label(context), exc_info=error)
-        context.delivery.requeue()
-    elif policy.allows_retry(context.attempt, error):
+def report_interruption(context: TaskContext, error: BaseException | Failure) -> None:
+    _log(logging.WARNING, context, "was interrupted", error)
+    context.delivery._interrupt(error=error)
+
+
+def report_failure(context: TaskContext, policy: RetryPolicy,
+                   error: BaseException | Failure) -> None:
+    if policy.allows_retry(context, error):
         delay = policy.delay_after(context.attempt)
-        log.warning("%s failed, and is retried in %.1f s", _label(context), delay, exc_info=error)
-        context.delivery.retry(failure_text(context.attempt, describe(error)), backoff=delay)
+        _log(logging.WARNING, context, f"failed, and is retried in {delay:.1f} s", error)
+        reason = counted_error(context.delivery, context.attempt, describe(error))
+        context.delivery.retry(reason, backoff=delay, error=error)
     else:
         _dead_letter(context, context.attempt, describe(error), error)
 
 
 def _postpone(context: TaskContext) -> None:
-    reason = "the worker does not know this task; start a worker that imports its module"
-    postponements = context.delivery.attempt - context.attempt
-    if postponements >= MAX_POSTPONEMENTS:
-        _dead_letter(context, context.attempt - 1, reason)
+    delivery, count = context.delivery, postponements(context.delivery)
+    if count >= MAX_POSTPONEMENTS:
+        _dead_letter(context, context.attempt - 1, UNKNOWN_TASK)
     else:
-        delay = min(1 << postponements, MAX_POSTPONEMENT_DELAY)
-        log.warning("%s is postponed by %d s: %s", _label(context), delay, reason)
-        context.delivery.retry(failure_text(context.attempt - 1, reason), backoff=delay)
+        delay = min(1 << count, MAX_POSTPONEMENT_DELAY)
+        log.warning("%s is postponed by %d s: %s", label(delivery), delay, UNKNOWN_TASK)
+        delivery.postpone(delay, counted_error(delivery, context.attempt - 1, UNKNOWN_TASK))
 
 
 def _dead_letter(context: TaskContext, attempts: int, reason: str,
-                 error: BaseException | None = None) -> None:
-    log.error("%s is dead-lettered: %s", _label(context), reason.partition("\n")[0], exc_info=error)
-    context.delivery.reject(failure_text(attempts, reason))
+                 error: BaseException | Failure | None = None) -> None:
+    delivery = context.delivery
+    summary = "" if isinstance(error, Failure) else ": " + reason.partition("\n")[0]
+    _log(logging.ERROR, context, f"is dead-lettered{summary}", error)
+    # After its last attempt, an entry's history should say "failed" rather than "rejected".
+    if error is not None and delivery.attempt == delivery.attempts:
+        delivery.retry(reason, error=error)
+    else:
+        delivery.reject(counted_error(delivery, attempts, reason), error=error)
 
 
-def _label(context: TaskContext) -> str:
-    return f"task {context.delivery.type} ({context.id})"
+def _log(level: int, context: TaskContext, text: str,
+         error: BaseException | Failure | None) -> None:
+    if isinstance(error, Failure):
+        text, error = f"{text}: {error.message}\n{error.stack}".rstrip(), None
+    log.log(level, "%s %s", label(context.delivery), text, exc_info=error)
+
+
+def label(delivery: Task) -> str:
+    return f"task {delivery.type} ({delivery.queue}:{delivery.id})"

@@ -1,72 +1,97 @@
-"""The threads that receive tasks and scheduled runs."""
+"""The worker, which declares the queues and schedules and supervises their slots."""
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import functools
-import hashlib
 import threading
 import time
-from datetime import datetime
-from typing import Any, Callable, Coroutine, Iterable, TypeVar
+from typing import Any, Callable, Coroutine, Iterable, Iterator
 
 from .. import (
-    BadArgument, Duration, Indeterminate, LockLost, Run, Task, Timeout, Unavailable, Work, Worker)
+    BadArgument, Closed, Duration, Error, Indeterminate, Task, Timeout, Unavailable, Worker)
 from .._blocking.thread import start_handler
 from .._core.common.shapes import in_seconds
-from .._shared import cluster
+from .._shared import cluster, middleware
+from .._workarounds import needed_queue_attempts, raise_queue_attempts
+from ._child import serve_tasks
 from ._definition import TaskFunction, registry
 from ._entries import prepare_queue
-from ._execution import Handler, execute, log
-
-W = TypeVar("W", bound=Work)
+from ._execution import (
+    POLL_INTERVAL, Handler, Runner, TaskContext, cancellable, execute, log, run_task)
+from ._fork_server import ForkServer
+from ._pool import PoolFailed, PoolRunner, ProcessPool
+from ._schedules import declare_schedule, enqueue_run, job_name, scheduled_tasks
+from ._slots import OpenHandler, Slot
 
 DEFAULT_CONCURRENCY = 4
-_CATCH_UP = 24 * 3600
+MAX_STUCK_THREADS = 32
 _IDLE_POLL_INTERVAL = 0.02
 _START_RETRY = 1.0
 
 
 class TaskWorker:
-    """Runs tasks in background threads for the duration of a `with` block.
+    """Runs tasks in the background for the duration of a `with` block.
 
-    `queues` defaults to the queues of all imported tasks, and each gets `concurrency` threads. With
+    `queues` defaults to the queues of all imported tasks, and each runs `concurrency` at once. With
     `schedules`, the worker also creates and serves the jobs of those queues' scheduled tasks.
     Leaving the block stops new deliveries, and waits for the running tasks.
+
+    With a `pool`, tasks run in child processes, which are copies of this process as it is when the
+    block is entered. Otherwise, they run in threads. A thread that is stuck after its task's
+    timeout is replaced, and the worker stops with an Error once 32 threads are stuck.
 
     The worker uses the shared client, so `configure(start=...)` gives it a managed node.
     If the client has `start_offline`, entering the block never waits for the cluster.
     """
 
     def __init__(self, queues: Iterable[str] = (), *, concurrency: int = DEFAULT_CONCURRENCY,
-                 schedules: bool = True) -> None:
+                 schedules: bool = True, pool: ProcessPool | None = None) -> None:
         named = {queues} if isinstance(queues, str) else set(queues)
         self.queues = sorted(named or self._default_queues())
         if not self.queues:
             raise BadArgument("no tasks are defined: import a module that uses @task")
+        if pool is not None and not isinstance(pool, ProcessPool):
+            raise BadArgument(f"invalid pool {pool!r}: pass a ProcessPool, or None for threads")
         self._concurrency = concurrency
         self._has_schedules = schedules
+        self._pool = pool
+        self._fork_server: ForkServer | None = None
+        self._middleware: tuple[object, ...] = ()
         self._streams: list[Worker[Any]] = []
-        self._threads: list[threading.Thread] = []
+        self._slots: list[Slot] = []
+        self._supervisor: threading.Thread | None = None
         self._is_finishing = False
         self._failure: BaseException | None = None
+        # For each queue, these hold its stream, the session or connection in which it was last
+        # declared, and its limit of attempts if a task has depended on that.
+        self._queue_streams: dict[str, Worker[Task]] = {}
+        self._declared_in: dict[str, object] = {}
+        self._queue_attempts: dict[str, int] = {}
+        self._declaring = threading.Lock()
 
     def __enter__(self) -> TaskWorker:
-        if self._threads:
+        if self._supervisor:
             raise RuntimeError("cannot start a TaskWorker twice: create a new one")
         steps: list[Callable[[], None]] = [
-            functools.partial(self._start_schedule, function) for function in registry.values()
-            if self._has_schedules and function._schedule and function.queue in self.queues]
+            functools.partial(self._start_schedule, function)
+            for function in self._scheduled_tasks(self.queues)]
         steps += [functools.partial(self._start_queue, name) for name in self.queues]
+        self._middleware = middleware()
+        if self._pool:  # This precedes the first use of the client, which starts threads.
+            self._before_fork()
+            self._fork_server = ForkServer(self._serve_in_child)
         try:
-            if cluster()._inner._client.options.start_offline:
-                self._threads.append(start_handler("coterie-start", lambda: self._insist(steps)))
-            else:
-                for step in steps:
-                    step()
+            if not cluster()._inner._client.options.start_offline:
+                while steps:
+                    steps.pop(0)()
         except BaseException:
-            self.__exit__()
+            self.finish()
+            self._supervisor = start_handler("coterie-supervisor", lambda: self._supervise([]))
+            self.wait()
             raise
+        self._supervisor = start_handler("coterie-supervisor", lambda: self._supervise(steps))
         return self
 
     def __exit__(self, *error: object) -> None:
@@ -84,8 +109,8 @@ class TaskWorker:
 
         If a permanent error stopped it, such as NotAllowed for a revoked token, raises that error.
         """
-        for thread in self._threads:
-            thread.join()
+        if self._supervisor:
+            self._supervisor.join()
         for stream in self._streams:
             stream.close()
         failure, self._failure = self._failure, None
@@ -119,13 +144,41 @@ class TaskWorker:
         return registry[name]._handler(self._run_coroutine) if name in registry else None
 
     def _run_coroutine(self, coroutine: Coroutine[Any, Any, object]) -> object:
-        return asyncio.run(coroutine)
+        return asyncio.run(cancellable(coroutine))
 
-    def _execute(self, delivery: Task) -> None:
-        try:
-            execute(delivery, self._find_handler)
-        except LockLost as error:
-            log.warning("the outcome of task %s was ignored: %s", delivery.type, error)
+    def _run_task(self, context: TaskContext, handler: Handler, message: dict[str, Any]) -> None:
+        run_task(context, handler, message, self._middleware)
+
+    def _before_fork(self) -> None:
+        """Closes the resources that child processes must not share with this one."""
+
+    def _after_last_task(self) -> None:
+        """Closes the resources that tasks have opened in the calling thread or child process."""
+
+    # ---- starting
+
+    def _scheduled_tasks(self, queues: list[str]) -> list[TaskFunction[..., Any]]:
+        return scheduled_tasks(queues) if self._has_schedules else []
+
+    def _start_queue(self, name: str) -> None:
+        queue = cluster().queue(name)
+        prepare_queue(queue)
+        stream = queue.work(self._concurrency)
+        self._declared_in[name] = stream._feed.latest_shift()
+        self._queue_streams[name] = stream
+        self._start(stream, self._open_task_handler, int(self._concurrency))
+
+    def _start_schedule(self, function: TaskFunction[..., Any]) -> None:
+        declare_schedule(function, replace=True)
+        self._start(cluster().jobs.runner(job_name(function)),
+                    lambda: contextlib.nullcontext(functools.partial(enqueue_run, function)), 1)
+
+    def _start(self, stream: Worker[Any], open_handler: OpenHandler, slots: int) -> None:
+        self._streams.append(stream.__enter__())
+        if self._is_finishing:
+            stream.finish()
+        for _ in range(slots):
+            self._slots.append(Slot(stream, open_handler, self._stop))
 
     def _insist(self, steps: list[Callable[[], None]]) -> None:
         """Takes the steps of the start, and repeats each while the cluster is unreachable."""
@@ -137,66 +190,97 @@ class TaskWorker:
                 log.warning("cannot start the worker yet: %s", error)
                 time.sleep(_START_RETRY)
             except BaseException as error:
-                self._failure = self._failure or error
-                self.finish()
+                self._stop(error)
 
-    def _start_queue(self, name: str) -> None:
-        queue = cluster().queue(name)
-        prepare_queue(queue)
-        self._start(queue.work(self._concurrency), self._execute, self._concurrency)
+    # ---- running tasks
 
-    def _start_schedule(self, function: TaskFunction[..., Any]) -> None:
-        # Each schedule has its own runner, so it stops firing once no worker's code declares it.
-        jobs, name = cluster().jobs, f"{function.queue}/{function.name}"
+    @contextlib.contextmanager
+    def _open_task_handler(self) -> Iterator[Callable[[Task], None]]:
+        with contextlib.ExitStack() as cleanup:
+            run: Runner = self._run_task
+            if self._pool and self._fork_server:
+                run = cleanup.enter_context(
+                    contextlib.closing(PoolRunner(self._pool, self._fork_server))).run
+            else:
+                cleanup.callback(self._after_last_task)
+            yield functools.partial(self._execute, run)
+
+    def _execute(self, run: Runner, delivery: Task) -> None:
+        def find_handler(name: str, message: dict[str, Any]) -> Handler | None:
+            handler = self._find_handler(name, message)
+            self._allow_attempts(delivery, handler.policy.retries if handler else 0)
+            return handler
+
+        self._declare_again(delivery.queue)  # Otherwise, this task's result might not be kept.
+        execute(delivery, find_handler, run)
+
+    def _allow_attempts(self, delivery: Task, retries: int) -> None:
+        name, needed = delivery.queue, needed_queue_attempts(delivery, retries)
+        if needed > self._queue_attempts.get(name, 1):
+            try:
+                self._queue_attempts[name] = raise_queue_attempts(cluster(), name, needed)
+            except Error as error:
+                log.warning("cannot raise the attempts of queue %s: %s", name, error)
+
+    def _serve_in_child(self, channel: int, stack_file: int) -> None:
         try:
-            # A run waits only a minute for a worker, but its failure notification waits a day.
-            jobs.put(name, runner=name, rerun_if_lost=True, retries=5, retry_pause=5,
-                     on_overlap="allow", on_failure=name, catch_up=_CATCH_UP, **function._schedule)
-        except BadArgument as error:
-            raise BadArgument(f"cannot schedule {function.name}: {error}", error.problem) from None
-        self._start(jobs.runner(name), functools.partial(_enqueue_run, function), 1)
-
-    def _start(self, stream: Worker[W], handle: Callable[[W], None], threads: int) -> None:
-        self._streams.append(stream.__enter__())
-        if self._is_finishing:
-            stream.finish()
-        for _ in range(threads):
-            self._threads.append(start_handler("coterie-task", lambda: self._serve(stream, handle)))
-
-    def _serve(self, stream: Worker[W], handle: Callable[[W], None]) -> None:
-        try:
-            for item in stream:
-                try:
-                    with item:
-                        handle(item)
-                except LockLost:  # The shutdown requeued the item before it started.
-                    continue
-        except BaseException as error:
-            self._failure = self._failure or error
+            serve_tasks(channel, stack_file,
+                        lambda delivery: execute(delivery, self._find_handler, self._run_task))
         finally:
-            self.finish()
+            self._after_last_task()
 
+    # ---- supervising
 
-def _enqueue_run(function: TaskFunction[..., Any], run: Run) -> None:
-    """The key deduplicates a repeated run, and the group keeps the tasks from overlapping."""
-    job, scheduled = run.job, _unix_ms(run.scheduled)
-    if run.params:  # Only a failure notification has parameters.
-        job, scheduled = run.params["job"], run.params["scheduled"]
-        if not _should_catch_up(job, scheduled):
-            run.done("skipped: the job has a later run, is paused or was removed")
+    def _supervise(self, steps: list[Callable[[], None]]) -> None:
+        self._insist(steps)
+        while serving := [slot.thread for slot in self._slots
+                          if slot.thread.is_alive() and not slot.is_abandoned]:
+            serving[0].join(POLL_INTERVAL)
+            try:
+                if not self._pool:
+                    self._replace_stuck_threads()
+                for name in self._queue_streams:
+                    self._declare_again(name)
+            except Exception as error:
+                self._stop(error)
+        if self._fork_server:
+            self._fork_server.close()
+
+    def _replace_stuck_threads(self) -> None:
+        self._slots = [slot for slot in self._slots if slot.thread.is_alive()]
+        for slot in [slot for slot in self._slots if slot.abandon_if_stuck()]:
+            stuck = sum(one.is_abandoned for one in self._slots)
+            if stuck >= MAX_STUCK_THREADS:
+                self._stop(Error(f"{stuck} threads are stuck in tasks: restart the worker, and run "
+                                 "such tasks in a process pool"))
+            elif not self._is_finishing:
+                log.warning("replacing a stuck thread; the worker stops when %d more are stuck",
+                            MAX_STUCK_THREADS - stuck)
+                self._slots.append(slot.replacement())
+
+    def _declare_again(self, name: str) -> None:
+        """Restores the queue and its jobs in a new session, since the cluster may have lost them.
+
+        An existing job stays as it is, because a worker with newer code may have declared it.
+        """
+        shift = self._queue_streams[name]._feed.latest_shift()
+        if shift in (None, self._declared_in[name]) or self._is_finishing:
             return
-        log.warning("task %s missed its scheduled time, and is enqueued now", function.name)
-    key = hashlib.sha256(f"{job} {scheduled}".encode()).hexdigest()
-    run.done(f"enqueued {function.using(key=key, group=function.name).enqueue().id}")
+        with self._declaring:
+            try:
+                if shift is not self._declared_in[name]:
+                    self._queue_attempts.pop(name, None)
+                    prepare_queue(cluster().queue(name))
+                    for function in self._scheduled_tasks([name]):
+                        declare_schedule(function, replace=False)
+                    self._declared_in[name] = shift
+            except (Unavailable, Indeterminate, Closed) as error:
+                log.warning("cannot declare queue %s and its schedules again yet: %s", name, error)
+            except Error as error:
+                self._stop(error)
 
-
-def _should_catch_up(name: str, scheduled: int) -> bool:
-    jobs = cluster().jobs
-    job = jobs.get(name)
-    if job is None or job.paused:
-        return False
-    return all(_unix_ms(run.scheduled) <= scheduled for run in jobs.history(name))
-
-
-def _unix_ms(moment: datetime) -> int:
-    return round(moment.timestamp() * 1000)
+    def _stop(self, error: BaseException | None) -> None:
+        if isinstance(error, PoolFailed):
+            error = Error(str(error))
+        self._failure = self._failure or error
+        self.finish()

@@ -107,11 +107,12 @@ class LocalCluster:
     def as_default(self) -> Iterator[LocalCluster]:
         """Makes this the process's default cluster for the duration of a `with` block.
 
-        Tasks and the Django back ends use it regardless of their configuration. So do calls of
-        `coterie.connect` without addresses, also in child processes. Existing clients do not.
+        Tasks and the Django back ends use it regardless of their configuration, of which only the
+        middleware applies. So do calls of `coterie.connect` without addresses, also in child
+        processes. Existing clients do not.
         """
         saved = dict(os.environ)
-        client = self.connect()
+        client = self.connect(middleware=_shared.middleware())
         _replace_settings(self.env)
         try:
             with _shared.override(client):

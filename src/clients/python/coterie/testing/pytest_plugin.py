@@ -9,6 +9,7 @@ import pytest
 
 from .. import Cluster
 from ..tasks import TaskWorker
+from ..tasks._schedules import check_schedule, scheduled_tasks
 from ._cluster import LocalCluster
 
 
@@ -37,10 +38,15 @@ def coterie_client(coterie_cluster: LocalCluster) -> Cluster:
 
 @pytest.fixture
 def coterie_worker(coterie_cluster: LocalCluster) -> Iterator[TaskWorker]:
-    """A worker that runs the imported tasks in background threads, without their schedules."""
+    """A worker that runs the imported tasks in background threads, without their schedules.
+
+    It raises BadArgument for an invalid schedule, which would keep a real worker from starting.
+    """
     worker_class = TaskWorker
     if (django := sys.modules.get("django.apps")) and django.apps.ready:
         from ..django.worker import DjangoWorker
         worker_class = DjangoWorker
     with worker_class(schedules=False) as worker:
+        for function in scheduled_tasks(worker.queues):
+            check_schedule(function)
         yield worker

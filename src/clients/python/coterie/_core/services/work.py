@@ -216,7 +216,8 @@ class Piece:
         In a session, the cluster stops an entry only if it has timed out or was cancelled. It then
         ignores the outcome, but keeps the failure, which shows where the handler was.
         """
-        if error and self.has_level_6 and self.is_stopped_by_node and self._shift.is_session:
+        is_ignored = self.is_stopped_by_node and self._shift.is_session
+        if error is not None and is_ignored and self.has_level_6:
             await self.settle("again", error=error)
         else:
             await self.settle(self._result_of_interruption())
@@ -291,6 +292,10 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         self._bell.ring()
         if self._is_closed:
             self._halt(piece)
+
+    def latest_shift(self) -> Shift | None:
+        """Returns the session or connection that now delivers work. This method is thread-safe."""
+        return next(iter(self._shifts[-1:]), None)
 
     def _on_ready(self) -> None:
         self.client.workers.add(self._drain)

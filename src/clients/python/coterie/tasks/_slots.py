@@ -1,0 +1,113 @@
+"""The threads of a worker, and how one that is stuck in a task is given up."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import sys
+import threading
+import time
+import traceback
+from typing import Any, Callable, ContextManager
+
+from .. import Error, LockLost, Task, Work, Worker
+from .._blocking.thread import start_handler
+from .._shared import cluster
+from ._execution import label, log
+
+STUCK_AFTER = 5.0  # The cluster also gives a handler this long to return after its timeout.
+_LOOKUP_INTERVAL = 1.0
+
+# It provides the function that handles a slot's items, and cleans up when the slot ends.
+OpenHandler = Callable[[], ContextManager[Callable[[Any], None]]]
+
+
+class Slot:
+    """A thread that handles the items of a stream one at a time.
+
+    `on_end` receives the error that has ended it, if any. An abandoned slot does not call it.
+    """
+
+    def __init__(self, stream: Worker[Any], open_handler: OpenHandler,
+                 on_end: Callable[[BaseException | None], None]) -> None:
+        self.is_abandoned = False
+        self._stream = stream
+        self._open_handler = open_handler
+        self._on_end = on_end
+        self._lock = threading.Lock()
+        self._item: Work | None = None
+        self._revoked: Task | None = None
+        self._logged: Task | None = None
+        self._check_at = math.inf
+        self.thread = start_handler("coterie-task", self._serve)
+
+    def _serve(self) -> None:
+        failure = None
+        try:
+            with self._open_handler() as handle:
+                for item in self._stream:
+                    if not self._handle(item, handle):
+                        break
+        except BaseException as error:
+            failure = error
+        if not self.is_abandoned:
+            self._on_end(failure)
+
+    def _handle(self, item: Work, handle: Callable[[Any], None]) -> bool:
+        """Returns whether the slot goes on."""
+        item._piece.middleware = ()  # It encloses the task itself, which may be in another process.
+        self._item = item
+        # LockLost means that the shutdown has requeued the item before it started.
+        with contextlib.suppress(LockLost), item:
+            handle(item)
+        with self._lock:
+            self._item = None
+            return not self.is_abandoned
+
+    def abandon_if_stuck(self) -> bool:
+        """Logs a task that ignores the end of its delivery. Only one thread may call this.
+
+        Returns True if it has also freed the task's place in the cluster. The slot then takes no
+        more items.
+        """
+        task = self._item
+        if self.is_abandoned or not isinstance(task, Task):
+            return False
+        if task is not self._revoked:
+            if task._is_revoked():
+                self._revoked, self._check_at = task, time.monotonic() + STUCK_AFTER
+            return False
+        if time.monotonic() < self._check_at:
+            return False
+        self._check_at = time.monotonic() + _LOOKUP_INTERVAL
+        if task is not self._logged:
+            self._logged = task
+            log.error("%s is stuck: it has timed out, was cancelled or has lost its session, but "
+                      "still runs. Only a process pool can kill it.\n%s",
+                      label(task), self._stack())
+        if _is_still_active(task):
+            return False
+        with self._lock:
+            self.is_abandoned = self._item is task
+        if self.is_abandoned:
+            with contextlib.suppress(Error):
+                task.requeue()
+        return self.is_abandoned
+
+    def replacement(self) -> Slot:
+        return Slot(self._stream, self._open_handler, self._on_end)
+
+    def _stack(self) -> str:
+        frame = sys._current_frames().get(self.thread.ident or 0)
+        return "".join(traceback.format_stack(frame)).rstrip() if frame else ""
+
+
+def _is_still_active(task: Task) -> bool:
+    """A cancelled entry must block its group until its handler has returned or timed out."""
+    if task._piece._shift.is_over:
+        return False
+    try:
+        entry = cluster().queue(task.queue).entry(task.id)
+    except Error:
+        return True
+    return entry is not None and entry.state == "active" and entry.fence == task.fence

@@ -1,0 +1,122 @@
+"""Tasks and the Django back ends beside the client of version 0.4.0, and on its node."""
+
+import os
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+import pytest
+
+import coterie
+from coterie.tasks import TaskFailed, TaskResult, TaskWorker, _definition, _execution
+from coterie.testing import LocalCluster
+from shop import pool_tasks
+from shop.versioned_tasks import succeed_in
+from support import PATIENCE, read_until, until
+
+
+@pytest.fixture
+def released_python(python, tmp_path):
+    if not (path := os.environ.get("RELEASED_CLIENT")):
+        pytest.skip("git does not have version 0.4.0")
+    return lambda *args: python(*args, cwd=tmp_path, env={**os.environ, "PYTHONPATH": os.pathsep.join([path, os.getcwd()])})
+
+
+@pytest.fixture
+def released_node(client):
+    if not (program := os.environ.get("RELEASED_NODE")):
+        pytest.skip("COTERIE_RELEASED does not name version 0.4.0")
+    with mock.patch.dict(os.environ, COTERIE_BIN=program):
+        local = LocalCluster(timeout=PATIENCE)
+    with local, local.as_default():
+        yield local.connect()
+
+
+def assert_retry_policy(queue):
+    """The task has twelve attempts, which is more than a queue allows by default."""
+    saved, doomed = (succeed_in.using(queue=queue).enqueue(attempt) for attempt in (12, 13))
+    assert saved.get(PATIENCE) == 12
+    with pytest.raises(TaskFailed, match="'dead': builtins.OSError: attempt 12\n"):
+        doomed.get(PATIENCE)
+
+
+def test_a_released_producer_with_a_new_worker(released_python, queue):
+    with TaskWorker(queue):
+        producer = released_python("-c", f"""if True:
+            import coterie, coterie.tasks
+            from shop.versioned_tasks import succeed_in
+            saved, doomed = (succeed_in.using(queue={queue!r}).enqueue(attempt) for attempt in (12, 13))
+            print(coterie.__version__, saved.get({PATIENCE}))
+            doomed.get({PATIENCE})""")
+        output = producer.communicate(timeout=PATIENCE)[0]
+    assert output.startswith("0.4.0 12\n") and "'dead': builtins.OSError: attempt 12\n" in output, output
+
+
+def test_a_new_producer_with_a_released_worker_and_with_both(released_python, queue):
+    worker = released_python("-c", f"""if True:
+        import logging, coterie.tasks, shop.versioned_tasks
+        logging.disable()
+        with coterie.tasks.TaskWorker({queue!r}, concurrency=1):
+            print(coterie.__version__)
+            input()""")
+    read_until(worker, "0.4.0")
+    assert_retry_policy(queue)
+    with TaskWorker(queue, concurrency=1):
+        assert_retry_policy(queue)
+
+
+def test_an_entry_that_a_released_worker_has_postponed_keeps_its_retries(released_python, client, queue):
+    entry = client.queue(queue).add('{"args": [12]}', type=succeed_in.name)
+    result = TaskResult(f"{queue}:{entry}")
+    worker = released_python("-m", "coterie.tasks", "shop.tasks", "--queue", queue)
+    until(lambda: result.status().attempt > 1)
+    worker.terminate()
+    worker.wait(PATIENCE)
+    with TaskWorker(queue):
+        assert result.get(PATIENCE) == 12
+
+
+def test_tasks_below_level_6(released_node, queue, monkeypatch):
+    monkeypatch.setattr(_execution, "MAX_POSTPONEMENT_DELAY", 0.01)
+    monkeypatch.setattr(_execution, "MAX_POSTPONEMENTS", 1_000_000)
+    with pytest.raises(coterie.Unavailable, match="0.5.0"):
+        released_node.queue(queue).add("", attempts=1)
+    with TaskWorker(queue):
+        with mock.patch.dict(_definition.registry, clear=True):
+            postponed = succeed_in.using(queue=queue).enqueue(12)
+            until(lambda: postponed.status().attempt > 12)
+        assert postponed.get(PATIENCE) == 12
+        assert_retry_policy(queue)
+
+
+def test_django_storage_below_level_6(django_project, released_node):
+    from django.contrib.sessions.backends.base import UpdateError
+
+    from coterie.django.cache import CoterieCache
+    from coterie.django.sessions import SessionStore
+
+    cache, session = CoterieCache("", {}), SessionStore()
+    cache.set_many({"count": 0, "text": "1"})
+    with ThreadPoolExecutor(4) as pool:
+        assert sorted(pool.map(lambda _: cache.incr("count"), range(12))) == list(range(1, 13))
+    for key, error in (("missing", ValueError), ("text", TypeError)):
+        with pytest.raises(error, match=key):
+            cache.incr(key)
+    session.save()
+    session.save()
+    SessionStore(session.session_key).flush()
+    with pytest.raises(UpdateError):
+        session.save()
+
+
+def test_a_pool_below_level_6(released_node, python, queue):
+    released_node.queue(queue).configure(coterie.QueueOptions(pause=0.01, longest_pause=0.01))
+    errors = {"hang": "timed out", "spin": "timed out", "hang_in_coroutine": "timed out", "leak": "memory limit", "crash": "(?s)SIGSEGV.*in crash",
+              "exit_abruptly": "exited with status 3"}
+    worker = python("-m", "coterie.tasks", "shop.pool_tasks", "--queue", queue, "--pool=processes", "--memory-limit=200MiB", "--concurrency=6")
+    for result, error in [(getattr(pool_tasks, name).using(queue=queue).enqueue(), error) for name, error in errors.items()]:
+        with pytest.raises(TaskFailed, match=error):
+            result.get(PATIENCE)
+    assert pool_tasks.process_id.using(queue=queue).enqueue().get(PATIENCE) != worker.pid
+    worker.terminate()
+    worker.communicate(timeout=PATIENCE)
+    assert worker.returncode == 0

@@ -1,0 +1,62 @@
+"""Tasks that outlast their deliveries in a worker with threads."""
+
+import asyncio
+import threading
+
+import pytest
+
+import coterie
+from coterie.tasks import TaskFailed, TaskWorker, _slots, _worker, task
+from support import PATIENCE, until
+
+
+@pytest.fixture
+def released():
+    event = threading.Event()
+    yield event
+    event.set()
+
+
+def test_a_coroutine_is_cancelled_at_its_timeout(queue):
+    ended = []
+
+    @task(queue=queue, timeout=1)
+    async def fetch():
+        try:
+            await asyncio.Event().wait()
+        finally:
+            ended.append(None)
+
+    with TaskWorker(queue, concurrency=1):
+        with pytest.raises(TaskFailed, match="timed out"):
+            fetch.enqueue().get(PATIENCE)
+        assert task(queue=queue)(lambda: len(ended)).enqueue().get(PATIENCE) == 1
+
+
+def test_stuck_threads_are_logged_and_replaced_up_to_a_limit(queue, released, monkeypatch, caplog):
+    @task(queue=queue, timeout=1)
+    def hang():
+        released.wait()
+
+    monkeypatch.setattr(_worker, "MAX_STUCK_THREADS", 2)
+    healthy = task(queue=f"{queue}-healthy")(lambda: "ran").using(queue=queue)
+    with pytest.raises(coterie.Error, match="2 threads are stuck"), TaskWorker(queue, concurrency=1) as worker:
+        first = hang.enqueue()
+        assert healthy.enqueue().get(PATIENCE) == "ran"
+        assert "timed out" in first.status().error and f"({first.id}) is stuck" in caplog.text and "in hang" in caplog.text
+        hang.enqueue()
+        worker.wait()
+
+
+def test_a_cancelled_task_that_still_runs_blocks_its_group(queue, released, monkeypatch, caplog):
+    lookups, started, is_still_active = [], threading.Event(), _slots._is_still_active
+    monkeypatch.setattr(_slots, "STUCK_AFTER", 0)
+    monkeypatch.setattr(_slots, "_is_still_active", lambda task: lookups.append(task) or is_still_active(task))
+    hang = task(queue=queue)(lambda: started.set() or released.wait()).using(group="g")
+    with TaskWorker(queue):
+        first, second = hang.enqueue(), hang.enqueue()
+        assert started.wait(PATIENCE) and first.cancel()
+        until(lambda: len(lookups) > 1)
+        states = first.status().state, second.status().state
+        released.set()
+        assert states == ("active", "blocked") and second.get(PATIENCE) and caplog.text.count("is stuck") == 1
