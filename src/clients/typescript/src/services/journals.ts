@@ -11,13 +11,12 @@ import type { CallLimits } from "../common/waiting.js";
 import { guardQuery, headerOf, toJson, type Request } from "../common/wire.js";
 import { NodeProgress } from "../compat/node-progress.js";
 import { Feed, type Cut } from "../transport/feed.js";
-import type { Transport } from "../transport/transport.js";
-import type { Sessions } from "../session/sessions.js";
 import { Cursor, CursorWorker } from "./cursor.js";
 import type {
   AppendOptions, BatchContext, ConsumerInfo, Gap, JournalEntry, JournalEvent, JournalPage,
   NewJournalEntry, Position, ProcessOptions,
 } from "./journal-types.js";
+import { NamedService } from "./named-service.js";
 import type { Trade } from "./shift.js";
 import { streamConnector, Worker } from "./worker.js";
 
@@ -32,18 +31,7 @@ function refuseGap({ first, last }: Gap): never {
 }
 
 /** A durable, append-only log. Every reader receives every entry in the same order. */
-export class Journal {
-  readonly name: string;
-  readonly #sessions: Sessions;
-  readonly #transport: Transport;
-
-  /** @internal */
-  constructor(sessions: Sessions, name: string) {
-    this.name = name;
-    this.#sessions = sessions;
-    this.#transport = sessions.transport;
-  }
-
+export class Journal extends NamedService {
   /** Appends an entry and resolves to its id once it is durable. */
   async append(entry: string | NewJournalEntry, options: AppendOptions = {}): Promise<number> {
     const [id] = await this.appendAll([entry], options);
@@ -59,7 +47,7 @@ export class Journal {
     warnUnknown("journal.append", options, [...GUARDED, "key"]);
     const entries = all.map((one) => (typeof one === "string" ? { message: one } : one));
     const key = options.key ?? randomUUID();
-    const { ids } = await namingKey(key, this.#sessions.json<{ ids: number[] }>({
+    const { ids } = await namingKey(key, this.sessions.json<{ ids: number[] }>({
       method: "POST",
       path: "journals",
       name: this.name,
@@ -77,7 +65,7 @@ export class Journal {
     const { name } = this;
     const query = { after: options.after, limit: options.limit };
     const request = { method: "GET", path: "journals", name, query, returns: ["items"] } as const;
-    return this.#transport.json(request, options);
+    return this.transport.json(request, options);
   }
 
   /**
@@ -87,7 +75,7 @@ export class Journal {
   follow(options: FeedOptions & Position = {}): Feed<JournalEvent> {
     warnUnknown("journal.follow", options, [...FEED, "after"]);
     let { after } = options;
-    return Feed.open(this.#transport, options, {
+    return Feed.open(this.transport, options, {
       isReplicated: true,
       request: () => ({ path: "journals", name: this.name, query: { watch: true, after } }),
       *hear(line: JournalLine | Cut): Iterable<JournalEvent> {
@@ -113,7 +101,7 @@ export class Journal {
     warnUnknown("journal.process", options, [...WORKER, "limit", "onGap"]);
     const limit = numberOf(options.limit);
     checkInteger("limit", limit, 1, 10_000);
-    const newQuery = { client: this.#sessions.identity.clientId };
+    const newQuery = { client: this.sessions.identity.clientId };
     const consume = inCurrentContext(handler);
     let atNode: NodeProgress | undefined;
     const trade: Trade<{ entries: JournalEntry[] }> = {
@@ -130,8 +118,8 @@ export class Journal {
         delete result.upto;
       },
     };
-    const { identity, fallback } = this.#sessions;
-    const connectToNode = streamConnector<{ entries: JournalEntry[] }>(this.#transport, {
+    const { identity, fallback } = this.sessions;
+    const connectToNode = streamConnector<{ entries: JournalEntry[] }>(this.transport, {
       ...trade,
       async perform(batch, stop, result) {
         try {
@@ -142,7 +130,7 @@ export class Journal {
         }
       },
     });
-    return Worker.start(this.#transport, options, (course, report) =>
+    return Worker.start(this.transport, options, (course, report) =>
       this.#withCursor(consumer, course, async (cursor, left) => {
         if (!cursor) {
           if (identity.fields.named) atNode ??= new NodeProgress();
@@ -212,7 +200,7 @@ export class Journal {
 
   #patch(change: object, options: CallOptions): Promise<unknown> {
     const [name, body] = [this.name, toJson(change)];
-    return this.#sessions.write({ method: "PATCH", path: "journals", name, body }, options);
+    return this.sessions.write({ method: "PATCH", path: "journals", name, body }, options);
   }
 
   /** Calls `action` with the instance's cursor, or without one if the node's cursor applies. */
@@ -221,15 +209,15 @@ export class Journal {
     options: CallLimits,
     action: (cursor: Cursor | undefined, remaining: CallLimits) => Promise<T>,
   ): Promise<T> {
-    if (!this.#sessions.identity.fields.named) return action(undefined, options);
-    return this.#sessions.use(options, (session, remaining) =>
+    if (!this.sessions.identity.fields.named) return action(undefined, options);
+    return this.sessions.use(options, (session, remaining) =>
       action(session && new Cursor(session, this, consumer), remaining));
   }
 
   #readAtNode<T>(path: string, query: Request["query"], options: CallLimits): Promise<T> {
     const returns = [path === "cursors" ? "count" : "items"];
     const request = { method: "GET", path, name: this.name, query, returns } as const;
-    return this.#transport.json(request, { ...options, endpoint: this.#transport.first });
+    return this.transport.json(request, { ...options, endpoint: this.transport.first });
   }
 
   async #writeAtNode(
@@ -240,6 +228,6 @@ export class Journal {
   ): Promise<void> {
     // A reset waits for the consumer's running batch.
     const request = { method, path, name: this.name, query: { consumer }, hasOwnConnection: true };
-    await this.#transport.send(request, { ...options, endpoint: this.#transport.first });
+    await this.transport.send(request, { ...options, endpoint: this.transport.first });
   }
 }

@@ -9,6 +9,7 @@ import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
 import type { Hold } from "./hold.js";
 import type { Leader, LockInfo, WaitLimits, WaitOptions } from "./lock-types.js";
+import { NamedService } from "./named-service.js";
 import { Acquisition } from "./session-hold.js";
 import { StreamHold, type HoldLine } from "./stream-hold.js";
 
@@ -70,18 +71,7 @@ export class Locks {
 }
 
 /** A leader election, in which at most one candidate is the leader at a time. */
-export class Election {
-  readonly name: string;
-  readonly #sessions: Sessions;
-  readonly #transport: Transport;
-
-  /** @internal */
-  constructor(sessions: Sessions, name: string) {
-    this.name = name;
-    this.#sessions = sessions;
-    this.#transport = sessions.transport;
-  }
-
+export class Election extends NamedService {
   /**
    * Joins the election and resolves to a `Hold` once the caller is elected. Release the `Hold` to
    * resign. Throws a `CoterieError` with the code `held` if the caller is not elected within
@@ -92,8 +82,8 @@ export class Election {
     const { name } = this;
     const request = { method: "POST", path: "elections", name, body: options.label } as const;
     const { signal, timeoutMs, waitMs, label } = options;
-    return new Acquisition(this.#sessions, name, { signal, timeoutMs, waitMs, label, permits: 1 })
-      .run((remaining) => acquire(this.#sessions, request, remaining));
+    return new Acquisition(this.sessions, name, { signal, timeoutMs, waitMs, label, permits: 1 })
+      .run((remaining) => acquire(this.sessions, request, remaining));
   }
 
   /** Alias of `campaign`. */
@@ -104,7 +94,7 @@ export class Election {
   /** Returns the current leader. Its `node` is null if there is no leader. */
   leader(options: ReadOptions = {}): Promise<Leader> {
     warnUnknown("election.leader", options, READ);
-    return this.#transport.read({ path: "elections", name: this.name, returns: ["node"] }, options);
+    return this.transport.read({ path: "elections", name: this.name, returns: ["node"] }, options);
   }
 
   /**
@@ -114,7 +104,7 @@ export class Election {
   watch(options: FeedOptions = {}): Feed<Leader> {
     warnUnknown("election.watch", options, FEED);
     let told: Leader | undefined;
-    return Feed.open(this.#transport, options, {
+    return Feed.open(this.transport, options, {
       isReplicated: true,
       request: () => ({ path: "elections", name: this.name, query: { watch: true } }),
       *hear(line: { type: "leader"; leader: Leader } | Cut) {

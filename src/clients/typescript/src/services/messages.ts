@@ -6,8 +6,7 @@ import type { CallOptions, Content, Data, FeedOptions } from "../common/types.js
 import { later } from "../common/waiting.js";
 import { contentOf } from "../common/wire.js";
 import { Feed, type Cut } from "../transport/feed.js";
-import type { Transport } from "../transport/transport.js";
-import type { Sessions } from "../session/sessions.js";
+import { NamedService } from "./named-service.js";
 import { streamConnector, Worker, type WorkContext, type WorkerOptions } from "./worker.js";
 
 /** A listener remembers the last number of so many senders. */
@@ -81,24 +80,13 @@ function received<T>({ body, bodyHex, ...rest }: Sent<T>): T {
 }
 
 /** A named channel for publish/subscribe and request/reply. Messages are not stored. */
-export class Channel {
-  readonly name: string;
-  readonly #sessions: Sessions;
-  readonly #transport: Transport;
-
-  /** @internal */
-  constructor(sessions: Sessions, name: string) {
-    this.name = name;
-    this.#sessions = sessions;
-    this.#transport = sessions.transport;
-  }
-
+export class Channel extends NamedService {
   /** Sends a message to the channel's current subscribers, with at-most-once delivery. */
   async publish(body: Data, options: CallOptions = {}): Promise<void> {
     warnUnknown("channel.publish", options, CALL);
     const { name } = this;
-    const newQuery = { client: this.#sessions.identity.clientId };
-    await this.#transport.send({ method: "POST", path: "messages", name, body, newQuery }, options);
+    const newQuery = { client: this.sessions.identity.clientId };
+    await this.transport.send({ method: "POST", path: "messages", name, body, newQuery }, options);
   }
 
   /**
@@ -107,10 +95,10 @@ export class Channel {
    */
   listen(options: ListenOptions = {}): Feed<MessageEvent> {
     warnUnknown("channel.listen", options, [...FEED, "remote"]);
-    const newQuery = { client: this.#sessions.identity.clientId };
+    const newQuery = { client: this.sessions.identity.clientId };
     const query = { remote: options.remote };
     const last = new Map<string, { boot: string; seq: number }>();
-    return Feed.open(this.#transport, options, {
+    return Feed.open(this.transport, options, {
       request: () => ({ path: "messages", name: this.name, query, newQuery }),
       *hear(line: Sent<Message> | Omitted | Cut): Iterable<MessageEvent> {
         if (line.type === "cut here" || last.size > MOST_SENDERS) last.clear();
@@ -142,9 +130,9 @@ export class Channel {
   }
 
   async #ask(body: Data, options: AskOptions, instances?: true): Promise<Answer[]> {
-    const { node, signal, patienceMs = 5_000, timeoutMs = this.#transport.timeoutMs } = options;
+    const { node, signal, patienceMs = 5_000, timeoutMs = this.transport.timeoutMs } = options;
     const query = { node, timeoutMs: patienceMs };
-    const { items } = await this.#transport.json<{ items: Sent<Answer>[] }>(
+    const { items } = await this.transport.json<{ items: Sent<Answer>[] }>(
       { ...ASK, name: this.name, query, newQuery: { instances }, body },
       { signal, timeoutMs: timeoutMs + patienceMs },
     );
@@ -164,10 +152,10 @@ export class Channel {
     options: WorkerOptions = {},
   ): Promise<Worker> {
     warnUnknown("channel.answer", options, WORKER);
-    const { clientId: client, fields } = this.#sessions.identity;
+    const { clientId: client, fields } = this.sessions.identity;
     const newQuery = client ? { client, instance: `${fields.application}/${fields.instance}` } : {};
     const respond = inCurrentContext(handler);
-    const connect = streamConnector<{ question: Sent<Question> }>(this.#transport, {
+    const connect = streamConnector<{ question: Sent<Question> }>(this.transport, {
       request: { path: "work/questions", name: this.name, newQuery },
       most: 100,
       async perform({ question }, stop, result) {
@@ -181,6 +169,6 @@ export class Channel {
         }
       },
     });
-    return Worker.start(this.#transport, options, connect);
+    return Worker.start(this.transport, options, connect);
   }
 }
