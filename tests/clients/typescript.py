@@ -224,6 +224,7 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
             suite(user, "fallbacks", world)
             suite(user, "sharing", world)
             suite(user, "managed", world)
+            suite(user, "failures", world)
             services.result()
             suite(user, "instances", world, one)
         for task in tasks:

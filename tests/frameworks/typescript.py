@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Tests the npm package: its module formats, the Keyv and Express stores, the test fixture and the how-to page.
+"""Tests the npm package: its module formats, the Keyv and Express stores, the test fixture, tracing and the how-to pages.
 
 usage: COTERIE=path/to/coterie [NODE=another/node] typescript.py [--long]
-NODE runs the cases. --long uses the result of `npm pack`, and adds the slow cases, the how-to page and the type declarations.
+NODE runs the cases. --long uses the result of `npm pack`, and adds the slow cases, the how-to pages and the type declarations.
 """
 
 import os
@@ -20,7 +20,7 @@ from clients.typescript import NODE, NPM, SOURCE, quicken_tools, run, skip as sk
 from nodes import COTERIE, check, finish, skip  # noqa: E402
 
 CASES = ROOT / "tests/frameworks/typescript_cases"
-PAGE = ROOT / "docs/how-to/nodejs-applications.md"
+PAGES = [ROOT / "docs/how-to" / name for name in ("nodejs-applications.md",)]
 GENERATED = shutil.ignore_patterns("node_modules", "dist", "*.tgz")
 LONG = "--long" in sys.argv[1:]
 
@@ -55,8 +55,10 @@ def install(build: pathlib.Path, app: pathlib.Path) -> None:
                 *run(build, "node_modules/.bin/tsc", "--noCheck", "--noResolve", "--declaration", "false", "--outDir", package / "dist"))
         shutil.copy(build / "package.json", package)
     shutil.copytree(build / "node_modules/undici", app / "node_modules/undici")
-    for name, code in re.findall(r"\bas\s`([\w.]+)`:\n\n```js\n(.*?)^```", PAGE.read_text(), re.M | re.S):
-        (app / name).write_text(code)
+    shutil.copy(ROOT / "docs/examples/opentelemetry.mjs", app)
+    for page in PAGES:
+        for name, code in re.findall(r"\bas\s`([\w.]+)`:\n\n```js\n(.*?)^```", page.read_text(), re.M | re.S):
+            (app / name).write_text(code)
 
 
 def check_types(build: pathlib.Path, app: pathlib.Path) -> None:
@@ -89,7 +91,7 @@ def main() -> None:
         install(build, app)
         check("ESLint accepts the cases and examples",
               *run(app, build / "node_modules/.bin/eslint", "--max-warnings", "0", "--config", build / "eslint.config.mjs", "."))
-        for cases in ("package.js", "fixture.js", "keyv.js", "express.js"):
+        for cases in ("package.js", "fixture.js", "keyv.js", "express.js", "tracing.js"):
             run_cases(app, cases)
         if LONG:
             run_cases(app, "examples.js")

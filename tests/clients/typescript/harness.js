@@ -100,6 +100,18 @@ process.removeAllListeners("warning").on("warning", (warning) => {
   else console.error(warning);
 });
 
+/** Returns the arguments of each process warning during `action`, which is not emitted. */
+export async function warningsOf(action) {
+  const [warnings, { emitWarning }] = [[], process];
+  process.emitWarning = (...words) => warnings.push(words);
+  try {
+    await action();
+  } finally {
+    process.emitWarning = emitWarning;
+  }
+  return warnings;
+}
+
 /** The actions of the clients' timers that check their fallbacks. */
 const checks = new Map();
 const { setInterval, clearInterval } = globalThis;

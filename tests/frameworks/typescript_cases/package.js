@@ -7,7 +7,9 @@ import { LONG, outputOf } from "./support.js";
 
 const require = createRequire(import.meta.url);
 const EXPORTS = {
-  "coterie": ["CoterieError", "Reject", "Retry", "connect", "start"],
+  "coterie": [
+    "CoterieError", "Postpone", "Reject", "Retry", "connect", "start",
+  ],
   "coterie/express-session": ["CoterieStore"],
   "coterie/keyv": ["KeyvCoterie"],
   "coterie/testing": ["LocalCluster", "localCluster"],

@@ -1,4 +1,5 @@
 // What the client throws, and what handlers throw to say how their work has ended.
+import { inspect } from "node:util";
 
 /**
  * A stable code that identifies an error. Newer nodes may return additional codes. The codes
@@ -85,6 +86,24 @@ export class Reject extends Error {
   override readonly name = "Reject";
 }
 
+/**
+ * Throw this from a queue handler to delay the entry without using an attempt. The entry keeps its
+ * place in its group. Until all nodes run 0.5.0, and in other handlers, it acts like `Retry`.
+ */
+export class Postpone extends Error {
+  override readonly name = "Postpone";
+  readonly delayMs: number;
+
+  /** A negative delay counts as 0. `reason` becomes the entry's `error`. */
+  constructor(delayMs: number, reason = "") {
+    super(reason);
+    if (!Number.isFinite(delayMs)) {
+      throw new CoterieError("bad_argument", `delayMs must be a finite number, but is ${delayMs}`);
+    }
+    this.delayMs = Math.max(Math.ceil(delayMs), 0);
+  }
+}
+
 /** @internal Problem details, as a node sends them. */
 export interface Problem extends Details {
   code: string;
@@ -141,10 +160,15 @@ export async function unless<T>(code: ErrorCode, call: Promise<T>): Promise<T | 
   }
 }
 
-/** @internal */
+/** @internal Returns a string for any thrown value. */
 export function messageOf(error: unknown): string {
   try {
-    return error instanceof Error ? error.message || error.name : String(error);
+    const value: unknown = error instanceof Error ? error.message || error.name : error;
+    const text = String(value);
+    if (typeof value !== "object" || !text.includes("[object ")) return text;
+    const { message } = value as { message?: unknown };
+    if (typeof message === "string" && message) return message;
+    return inspect(value, { depth: 1, breakLength: Infinity, maxStringLength: 200 });
   } catch {
     return "the thrown value cannot be converted to a string";
   }

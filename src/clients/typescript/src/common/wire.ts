@@ -52,7 +52,9 @@ function renamed(value: unknown, rename: (key: string) => string): unknown {
   if (typeof value !== "object" || value === null || value instanceof Date) return value;
   const copy: Record<string, unknown> = {};
   for (const key of Object.keys(value)) {
-    const one = (value as Record<string, unknown>)[key];
+    let one = (value as Record<string, unknown>)[key];
+    // A node accepts only whole milliseconds.
+    if (typeof one === "number" && one % 1 > 0 && key.endsWith("Ms")) one = Math.ceil(one);
     if (one !== undefined) copy[rename(key)] = OPAQUE.has(key) ? one : renamed(one, rename);
   }
   return copy;

@@ -1,6 +1,19 @@
 // The interface between a worker and its source of work.
 
-export type Report = (error: unknown) => void;
+/** Identifies the work whose handler has failed. Only the fields for its kind of work are set. */
+export interface WorkSource {
+  queue?: string;
+  /** The id of the queue entry. */
+  id?: number;
+  job?: string;
+  /** The attempt of the queue entry or job run. */
+  attempt?: number;
+  journal?: string;
+  consumer?: string;
+  channel?: string;
+}
+
+export type Report = (error: unknown, source?: WorkSource) => void;
 
 /** Receives and handles work for as long as one stream or session lasts. */
 export interface WorkLoop {

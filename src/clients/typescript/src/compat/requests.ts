@@ -5,6 +5,8 @@ import type { Fallbacks, Subject } from "./fallbacks.js";
 
 /** Nodes before 0.4.0 refuse these fields of a queue entry. */
 const NEW_FIELDS = ["binary", "handlerTimeoutMs", "traceparent"] as const;
+/** The refusal of a field or parameter of version 0.5.0 by a node of 0.4.0. */
+const LACKS_LATEST = /^unknown parameter or field '(attempts|exists|not_before|view|watch)'/;
 /** The default of the queue setting `longestPauseMs`. */
 const MAX_BACKOFF_MS = 3_600_000;
 
@@ -40,7 +42,7 @@ export class NewParameters {
 function isUnsupported({ code, message }: CoterieError, since: Request["since"]): boolean {
   // The second wording is that of 0.4.0 and later, which have all features of that version.
   const lacksField = /^'\w+' is not known here/.test(message) ||
-    (since !== undefined && message.startsWith("unknown parameter or field"));
+    (since !== undefined && LACKS_LATEST.test(message));
   return code === "other_method" ||
     (code === "not_found" && message.startsWith("there is no such route")) ||
     (code === "bad_argument" && lacksField);
@@ -61,12 +63,15 @@ export function awaitsUpgrade(error: unknown): boolean {
   return hasCode(error, "unavailable") && error.message.includes("until all nodes run a version");
 }
 
-/** Returns `feature` for a request that adds these queue entries. */
+/** Returns `feature` and `since` for a request that adds these queue entries. */
 export function featureOf(
-  entries: Partial<Record<(typeof NEW_FIELDS)[number], unknown>>[],
-): string | undefined {
+  entries: Partial<Record<(typeof NEW_FIELDS)[number] | "attempts", unknown>>[],
+): Pick<Request, "feature" | "since"> | undefined {
+  if (entries.some((entry) => entry.attempts !== undefined)) {
+    return { feature: "'attempts' on a queue entry", since: "0.5.0" };
+  }
   const newField = NEW_FIELDS.find((field) => entries.some((entry) => entry[field] !== undefined));
-  return newField && `'${newField}' on a queue entry`;
+  return newField && { feature: `'${newField}' on a queue entry` };
 }
 
 /** Returns the maximum that keeps nodes before 0.5.0 from shortening a long backoff. */

@@ -27,6 +27,7 @@ import type { LockOptions } from "./lock-types.js";
 import { acquire, Election, Locks } from "./locks.js";
 import { memberSource, type Member, type MemberEvent } from "./members.js";
 import { Channel } from "./messages.js";
+import { Chain, type Middleware } from "./middleware.js";
 import { NearCache, type NearCacheLimits } from "./near-cache.js";
 import { QueueAdds } from "./queue-adds.js";
 import type { QueueInfo } from "./queue-types.js";
@@ -65,6 +66,8 @@ export interface ConnectOptions extends SessionOptions {
    * with those that disable a cache. By default, they are emitted as rate-limited process warnings.
    */
   onError?: ((error: unknown) => void) | undefined;
+  /** Hooks around each add of a queue entry and each queue handler, outermost first. */
+  middleware?: readonly Middleware[] | undefined;
   /** Abort this signal to cancel `connect`. Aborting has no effect once the client is connected. */
   signal?: AbortSignal | undefined;
 }
@@ -73,6 +76,7 @@ export interface ConnectOptions extends SessionOptions {
 export const CONNECT = [
   ...CALL, "addresses", "token", "caFile", "application", "instance", "tags", "advertise",
   "sessionTtlMs", "sessions", "jobConcurrency", "followNode", "lazyConnect", "onError",
+  "middleware",
 ];
 
 async function credentialsOf(options: ConnectOptions, env: Environment): Promise<Credentials> {
@@ -130,6 +134,7 @@ export async function connectWith(
 ): Promise<Cluster> {
   warnUnknown("connect", options, CONNECT);
   const identity = identityOf(options, env);
+  const chain = new Chain(options.middleware);
   const credentials = await credentialsOf(options, env);
   const fallbacks = new Fallbacks();
   const addresses = await addressesOf(options, env);
@@ -142,7 +147,7 @@ export async function connectWith(
   });
   prepare?.(transport);
   const sessions = new Sessions(transport, identity);
-  const cluster = new Cluster(sessions);
+  const cluster = new Cluster(sessions, chain);
   try {
     options.signal?.throwIfAborted();
     if (!transport.isLazy) await cluster.status({ signal: options.signal });
@@ -171,18 +176,20 @@ export class Cluster implements AsyncDisposable {
   readonly instance: Instance;
   readonly admin: Admin;
   readonly #adds: QueueAdds;
+  readonly #chain: Chain;
   readonly #trusts: CacheTrusts;
   readonly #sessions: Sessions;
   readonly #transport: Transport;
 
   /** @internal */
-  constructor(sessions: Sessions) {
+  constructor(sessions: Sessions, chain: Chain) {
     const { transport } = sessions;
     this.#adds = new QueueAdds(sessions);
+    this.#chain = chain;
     this.#trusts = new CacheTrusts(transport);
     this.#sessions = sessions;
     this.#transport = transport;
-    this.values = new Values(sessions);
+    this.values = new Values(sessions, chain);
     this.locks = new Locks(transport);
     this.instance = new Instance(sessions);
     this.jobs = new Jobs(sessions, this.instance);
@@ -217,7 +224,7 @@ export class Cluster implements AsyncDisposable {
 
   /** Returns a handle for the named work queue, without contacting a node. */
   queue(name: string): Queue {
-    return new Queue(this.#sessions, this.#adds, name);
+    return new Queue(this.#sessions, this.#adds, this.#chain, name);
   }
 
   /** Returns a handle for the named journal, without contacting a node. */

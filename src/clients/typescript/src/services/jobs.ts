@@ -142,6 +142,7 @@ export class Jobs {
     const connect = runnerConnector<{ run: DueRun }>(this.#sessions, name, {
       request: { path: "work/jobs", name },
       startsOnce: true,
+      sourceOf: ({ run: { job, attempt } }) => ({ job, attempt }),
       async perform({ run }, { signal }, result) {
         const said = await execute(run, { signal });
         if (typeof said === "string") result.message = said.slice(0, 10_000);

@@ -107,6 +107,7 @@ export class Journal extends NamedService {
     const trade: Trade<{ entries: JournalEntry[] }> = {
       request: { path: "work/journals", name: this.name, query: { consumer, limit }, newQuery },
       stays: true,
+      sourceOf: () => ({ journal: this.name, consumer }),
       onGap: inCurrentContext(options.onGap ?? refuseGap),
       async perform({ entries }, { signal }, result) {
         const ids = new Set(entries.map((entry) => entry.id));

@@ -158,6 +158,7 @@ export class Channel extends NamedService {
     const connect = streamConnector<{ question: Sent<Question> }>(this.transport, {
       request: { path: "work/questions", name: this.name, newQuery },
       most: 100,
+      sourceOf: () => ({ channel: this.name }),
       async perform({ question }, stop, result) {
         const late = later(question.patienceMs, () => {
           stop.abort(new CoterieError("timeout", "the requester timed out waiting for this reply"));

@@ -29,7 +29,7 @@ export function addRequest(
     query: { batch: true },
     returns: ["ids"],
     headers: { "Idempotency-Key": headerOf(key), ...(traceparent && { Traceparent: traceparent }) },
-    feature: featureOf(entries),
+    ...featureOf(entries),
     hasAutomaticKey: isGenerated && entries.every((entry) => !entry.key),
     body,
     withDelays: delayedBody(entries, (delayed) => ({ entries: delayed })),

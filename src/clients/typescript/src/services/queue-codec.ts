@@ -51,6 +51,8 @@ function encodeNotBefore({ notBefore, delayMs }: Timing): string | undefined {
 export function encodeEntry({ message, ...given }: NewQueueEntry<Data>): EncodedEntry {
   const traceparent = validTraceparent(given.traceparent);
   const fields = { ...given, traceparent, notBefore: encodeNotBefore(given) };
+  // A delay that was computed from a target time is negative once that time has passed.
+  if (fields.delayMs !== undefined && fields.delayMs < 0) fields.delayMs = 0;
   if (!types.isUint8Array(message)) return { message, ...fields };
   const bytes = Buffer.from(message);
   if (isUtf8(bytes)) return { ...fields, message: bytes.toString() };

@@ -2,7 +2,7 @@
 import { types } from "node:util";
 
 import { CoterieError, messageOf } from "../common/errors.js";
-import type { Report } from "../common/work-loop.js";
+import type { Report, WorkSource } from "../common/work-loop.js";
 import type { Transport } from "../transport/transport.js";
 import { decodeEntry } from "./queue-codec.js";
 import { Progress } from "./queue-progress.js";
@@ -24,6 +24,10 @@ function copyResult(value: unknown, report: Report): Uint8Array | undefined {
   return undefined;
 }
 
+export function sourceOf({ entry: { queue, id, attempt } }: { entry: QueueEntry }): WorkSource {
+  return { queue, id, attempt };
+}
+
 /** Returns the function that a worker calls for each delivery. */
 export function adaptHandler(
   transport: Transport,
@@ -32,8 +36,8 @@ export function adaptHandler(
 ): Trade<{ entry: QueueEntry }>["perform"] {
   // A cluster that lacks progress reports refuses every one of them with the same error.
   let lastMessage: string | undefined;
-  const reportOnce: Report = (error) => {
-    if (messageOf(error) !== lastMessage) report(error);
+  const reportOnce: Report = (error, source) => {
+    if (messageOf(error) !== lastMessage) report(error, source);
     lastMessage = messageOf(error);
   };
   return async ({ entry }, stop, outcome) => {
@@ -47,10 +51,15 @@ export function adaptHandler(
           return stop.signal;
         },
         progress(text) {
-          if (isRunning) (progress ??= new Progress(transport, entry, reportOnce)).set(text);
+          if (!isRunning) return;
+          progress ??= new Progress(transport, entry, (error) => {
+            reportOnce(error, sourceOf({ entry }));
+          });
+          progress.set(text);
         },
         setResult(result) {
-          if (isRunning) outcome.message = copyResult(result, report);
+          if (!isRunning) return;
+          outcome.message = copyResult(result, (error) => { report(error, sourceOf({ entry })); });
         },
       });
     } finally {

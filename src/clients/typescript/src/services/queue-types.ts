@@ -1,4 +1,5 @@
 // The public types of work queues.
+import type { Failure } from "../common/failure.js";
 import type { CallOptions, Content, Data } from "../common/types.js";
 import type { WorkContext, WorkerOptions } from "./worker.js";
 
@@ -14,7 +15,7 @@ export interface NewQueueEntry<Message extends Data = string> {
   group?: string;
   /** The priority, from 0 to 9. Higher priorities are delivered first. Defaults to 4. */
   priority?: number;
-  /** How long to wait before the entry becomes ready for delivery. */
+  /** How long to wait before the entry becomes ready. A negative delay counts as 0. */
   delayMs?: number;
   /**
    * The time at which the entry becomes ready. Unlike `delayMs`, which it excludes, an outage of
@@ -28,6 +29,8 @@ export interface NewQueueEntry<Message extends Data = string> {
   expiresMs?: number;
   /** The handler timeout for this entry, which overrides that of the queue. */
   handlerTimeoutMs?: number;
+  /** The number of attempts for this entry, from 1 to 1,000,000. It requires version 0.5.0. */
+  attempts?: number | undefined;
   /** The W3C trace context to pass to the worker. An invalid value is ignored. */
   traceparent?: string | undefined;
 }
@@ -66,6 +69,10 @@ export interface QueueEntry {
   traceparent?: string;
   /** The entry's own handler timeout. */
   handlerTimeoutMs?: number;
+  /** The entry's own number of attempts. */
+  attempts?: number;
+  /** How often a handler has thrown `Postpone`. It is absent until all nodes run 0.5.0. */
+  postponements?: number;
 }
 
 export interface ReceivedEntry extends QueueEntry {
@@ -83,6 +90,17 @@ export type QueueDelivery = Pick<QueueEntry, "queue" | "id" | "fence">;
 export type EntryState =
   | "ready" | "blocked" | "delayed" | "active" | "dead" | "completed" | "cancelled" | "expired";
 
+/** A delivery that has not completed its entry. */
+export interface FailedAttempt {
+  attempt: number;
+  outcome: "failed" | "rejected" | "timed_out" | "lost";
+  started: string | null;
+  finished: string | null;
+  worker: string | null;
+  error: string | null;
+  failure: Failure | null;
+}
+
 /** An entry in any state. `started`, `worker` and `progress` describe its last delivery. */
 export interface EntryStatus extends ReceivedEntry {
   state: EntryState;
@@ -98,6 +116,13 @@ export interface EntryStatus extends ReceivedEntry {
   progress: string | null;
   /** The result of a completed entry, which is empty if none was set. Otherwise, it is null. */
   result: Content | null;
+  /**
+   * The last ten unsuccessful deliveries, oldest first. Only `entry` and `wait` return this field
+   * and `failure`, and only from nodes of version 0.5.0 or later.
+   */
+  history?: FailedAttempt[];
+  /** The exception of the last unsuccessful delivery, if its worker has reported one. */
+  failure?: Failure | null;
 }
 
 /**

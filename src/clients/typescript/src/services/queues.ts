@@ -13,12 +13,13 @@ import { maxBackoffFor } from "../compat/requests.js";
 import { preferQuorum } from "../transport/quorum.js";
 import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
+import type { Chain } from "./middleware.js";
 import { addRequest, type QueueAdds } from "./queue-adds.js";
 import {
   decodeEntry, decodeStatus, encodeEntry, encodeFilter, entryOf, validTraceparent,
   type EncodedStatus,
 } from "./queue-codec.js";
-import { adaptHandler } from "./queue-handler.js";
+import { adaptHandler, sourceOf } from "./queue-handler.js";
 import type {
   AddAllOptions, AddOptions, EntryFilter, EntryState, EntryStatus, NewQueueEntry, PurgeOptions,
   QueueControls, QueueEntry, QueueHandler, QueueInfo, QueueSettings, QueueWorkerOptions,
@@ -30,7 +31,7 @@ import { reporterOf, Worker } from "./worker.js";
 
 const ENTRY_FIELDS = [
   "type", "key", "group", "priority", "delayMs", "notBefore", "expiresMs", "handlerTimeoutMs",
-  "traceparent",
+  "traceparent", "attempts",
 ] as const;
 const ADD = [...CALL, ...ENTRY_FIELDS];
 const CONTROLS = ["maxConcurrency", "rateLimit", "ratePeriodMs", "handlerTimeoutMs", "resultTtlMs"];
@@ -47,17 +48,37 @@ interface Counted {
   count: number;
 }
 
+/**
+ * Warns each time that `add` ignores an argument, which is lost data if the caller means BullMQ's
+ * `add(name, data, options)`. Version 0.3.0 accepts such a call, so it must not fail.
+ */
+function warnIgnored(queue: string, options: unknown, third: unknown): void {
+  // `messages.map(queue.add, queue)` passes an index and the array.
+  if (typeof options === "number" && Array.isArray(third)) return;
+  const isObject = typeof options === "object" && !Array.isArray(options);
+  const unknown = isObject ? Object.keys(options ?? {}).filter((key) => !ADD.includes(key)) : [];
+  if (isObject && unknown.length === 0 && third === undefined) return;
+  const what = unknown.length > 0
+    ? `the unknown options ${JSON.stringify(unknown.slice(0, 10))}`
+    : `its ${isObject ? "third" : "second"} argument`;
+  process.emitWarning(`queue.add on ${JSON.stringify(queue)} has ignored ${what}: to pass data, ` +
+    "call add({ type: name, message: JSON.stringify(data) }, options), where the options are " +
+    ADD.join(", "), "CoterieOption");
+}
+
 /** A durable work queue. Each entry is delivered at least once, to one worker at a time. */
 export class Queue {
   readonly name: string;
   readonly #adds: QueueAdds;
+  readonly #chain: Chain;
   readonly #sessions: Sessions;
   readonly #transport: Transport;
 
   /** @internal */
-  constructor(sessions: Sessions, adds: QueueAdds, name: string) {
+  constructor(sessions: Sessions, adds: QueueAdds, chain: Chain, name: string) {
     this.name = name;
     this.#adds = adds;
+    this.#chain = chain;
     this.#sessions = sessions;
     this.#transport = sessions.transport;
   }
@@ -70,13 +91,17 @@ export class Queue {
    * the queue is full, the calls with a `key` keep their order, and so do the calls without one.
    */
   async add(entry: Data | NewQueueEntry<Data>, options: AddOptions = {}): Promise<number> {
-    warnUnknown("queue.add", options, ADD);
+    // eslint-disable-next-line prefer-rest-params -- A rest parameter would change the type.
+    warnIgnored(this.name, options, arguments[2]);
     const own = entryOf(entry);
     const given = ENTRY_FIELDS
       .filter((field) => own[field] !== undefined || options[field] !== undefined);
     const fields = given.map((field) => [field, own[field] ?? options[field]] as const);
     const merged = fields.length > 0 ? entryOf({ ...own, ...Object.fromEntries(fields) }) : own;
-    return this.#adds.add(this.name, encodeEntry(merged), options);
+    if (!this.#chain.interceptsAdds) return this.#adds.add(this.name, encodeEntry(merged), options);
+    const send = ([changed = merged]: NewQueueEntry<Data>[]): Promise<number> =>
+      this.#adds.add(this.name, encodeEntry(entryOf(changed)), options);
+    return this.#chain.add([[this.name, merged]], send, (id) => [id]);
   }
 
   /**
@@ -89,10 +114,17 @@ export class Queue {
   ): Promise<number[]> {
     warnUnknown("queue.addAll", options, [...CALL, "key", "traceparent"]);
     const key = options.key || randomUUID();
-    const entries = all.map(entryOf).map(encodeEntry);
     const traceparent = validTraceparent(options.traceparent);
-    const request = addRequest(this.name, entries, { key, isGenerated: !options.key, traceparent });
-    return (await namingKey(key, this.#sessions.json<{ ids: number[] }>(request, options))).ids;
+    const send = async (entries: typeof all): Promise<number[]> => {
+      const encoded = entries.map(entryOf).map(encodeEntry);
+      const terms = { key, isGenerated: !options.key, traceparent };
+      const request = addRequest(this.name, encoded, terms);
+      return (await namingKey(key, this.#sessions.json<{ ids: number[] }>(request, options))).ids;
+    };
+    if (!this.#chain.interceptsAdds) return send(all);
+    const traced = all.map(entryOf).map((entry) =>
+      [this.name, { ...entry, traceparent: entry.traceparent ?? traceparent }] as const);
+    return this.#chain.add(traced, send, (ids) => ids);
   }
 
   /**
@@ -100,19 +132,22 @@ export class Queue {
    *
    * If the handler returns, the entry is complete. If it throws, the entry is retried after a
    * backoff, and dead-lettered after its last attempt. Throw `Reject` to dead-letter it
-   * immediately. Once the handler's `signal` is aborted, errors other than `Reject` requeue the
-   * entry without counting a failed attempt. If the entry was cancelled, has timed out or was
-   * completed by a transaction, the handler's outcome is ignored.
+   * immediately, or `Postpone` to delay it without using an attempt. Once the handler's `signal` is
+   * aborted, other errors requeue the entry without counting a failed attempt. If the entry was
+   * cancelled, has timed out or was completed by a transaction, the handler's outcome is ignored.
    */
   async work(handler: QueueHandler, options: QueueWorkerOptions = {}): Promise<Worker> {
     warnUnknown("queue.work", options, [...WORKER, "concurrency", "atATime"]);
     const atATime = numberOf(options.concurrency ?? options.atATime);
     checkInteger("concurrency", atATime, 1);
     const { name } = this;
+    const handle = inCurrentContext(this.#chain.around(handler));
     const trade: Trade<{ entry: QueueEntry }> = {
       request: { path: "work/queues", name, query: { atATime } },
       isReplicated: true,
-      perform: adaptHandler(this.#transport, inCurrentContext(handler), reporterOf(options)),
+      perform: adaptHandler(this.#transport, handle, reporterOf(options)),
+      sourceOf,
+      acceptsDetails: ({ entry }) => entry.postponements !== undefined,
     };
     const subscription = { kind: "queues", name, concurrency: atATime ?? 1, trade } as const;
     return Worker.start(this.#transport, options, sessionConnector(this.#sessions, subscription));

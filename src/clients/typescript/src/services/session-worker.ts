@@ -9,16 +9,15 @@ import {
 } from "../session/registration.js";
 import type { Delivery, Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
-import { perform, type Shift, type Trade } from "./shift.js";
+import { MAX_PAUSE_MS, perform, type Shift, type Trade } from "./shift.js";
 import { streamConnector, type ConnectLimits, type Connector } from "./worker.js";
 
 /** How long a passivation waits for the handlers that it has asked to stop. */
 export const STOP_MS = 2_000;
-/** The longest duration that a node accepts, which is about ten years. */
-const MAX_PAUSE_MS = 316_224_000_000;
 
 const OUTCOMES = {
   done: "done", again: "retry", failed: "reject", back: "requeue", lost: "lost",
+  postpone: "postpone",
 } as const;
 
 export interface Subscription<W> {
@@ -182,11 +181,12 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
       await within(updated, STOP_MS).catch(ignore);
       return;
     }
-    try {
-      await session.drainTo(await updated);
-    } catch (error) {
+    const left = updated.then((index) => session.drainTo(index)).catch((error: unknown) => {
       session.lapse(`a worker could not unregister: ${messageOf(error)}`, error);
-    }
+    });
+    // While the cluster is unavailable, this continues in the background.
+    const hasLeft = (): Promise<boolean> => within(left, STOP_MS).then(() => true, () => false);
+    while (!await hasLeft()) if (this.#registration.lastError) break;
   }
 
   async #handle(task: Task): Promise<void> {
@@ -218,11 +218,14 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     const stopped = isCancelled();
     let what: Outcome["what"] = OUTCOMES[result.what];
     if (what === "requeue" && this.#trade.startsOnce) what = stopped ? "reject" : "lost";
+    // After a timeout, the cluster ignores the outcome, but keeps the failure of a retry.
+    if (what === "requeue" && stopped && result.failure) what = "retry";
+    const failure = what === "requeue" ? undefined : result.failure;
     // One invalid field would make the node refuse the results of other handlers in the same batch.
     let { message } = result;
     if (typeof message === "string") message = Buffer.from(message).toString();
     const pauseMs = Math.min(result.pauseMs ?? NaN, MAX_PAUSE_MS);
-    return { what, message, stopped, pauseMs: pauseMs >= 0 ? pauseMs : undefined };
+    return { what, message, failure, stopped, pauseMs: pauseMs >= 0 ? pauseMs : undefined };
   }
 
   async #settle(task: Task, outcome: Outcome): Promise<void> {

@@ -1,12 +1,16 @@
 // One stream of work at one node: its tickets, their handlers and their results.
-import { CoterieError, hasCode, messageOf, Reject, Retry } from "../common/errors.js";
+import { CoterieError, hasCode, messageOf, Postpone, Reject, Retry } from "../common/errors.js";
+import { failureOf, type Failure } from "../common/failure.js";
 import type { Data } from "../common/types.js";
 import { Condition, onAbort, pause, Scope, type Signal } from "../common/waiting.js";
 import { hexOf, toJson, type Request } from "../common/wire.js";
+import type { Report, WorkSource } from "../common/work-loop.js";
 import { isFinal, type Opened, type Transport } from "../transport/transport.js";
 import { Validity, type Timed } from "./validity.js";
 
 const MAX_RESULT_TRIES = 30;
+/** The longest duration that a node accepts, which is about ten years. */
+export const MAX_PAUSE_MS = 316_224_000_000;
 
 export type WorkLine<W> = Timed & (
   | { type: "ready"; ticket: string }
@@ -17,10 +21,11 @@ export type WorkLine<W> = Timed & (
 );
 
 export interface Result {
-  what: "done" | "again" | "failed" | "back" | "lost";
+  what: "done" | "again" | "failed" | "back" | "lost" | "postpone";
   message?: Data | undefined;
   pauseMs?: number | undefined;
   upto?: number | undefined;
+  failure?: Failure | undefined;
 }
 
 /** A kind of work. `W` is what its `work` lines have. */
@@ -36,6 +41,10 @@ export interface Trade<W> {
   most?: number;
   /** Calls the handler, and notes in `result` what the node is told beside the outcome. */
   perform(work: W, stop: Scope, result: Omit<Result, "what">): Promise<void>;
+  /** Identifies the work in the report of its handler's error. */
+  sourceOf(work: W): WorkSource;
+  /** Returns whether the result for this work may be a postponement or have a failure. */
+  acceptsDetails?(work: W): boolean;
   /** What it throws ends the worker. */
   onGap?(gap: { first: number; last: number }): unknown;
 }
@@ -54,7 +63,7 @@ export async function perform<W>(
   trade: Trade<W>,
   work: W,
   stop: Scope,
-  report: (error: unknown) => void,
+  report: Report,
 ): Promise<Result> {
   const result: Omit<Result, "what"> = {};
   try {
@@ -62,10 +71,20 @@ export async function perform<W>(
     return { what: "done", ...result };
   } catch (error) {
     result.message = messageOf(error).slice(0, 1_000);
+    const hasDetails = trade.acceptsDetails?.(work);
+    if (error instanceof Postpone) {
+      const delayed = { ...result, message: error.message && result.message };
+      const pauseMs = Math.min(error.delayMs, MAX_PAUSE_MS);
+      if (hasDetails) return { ...delayed, what: "postpone", pauseMs };
+      if (!stop.aborted) return { ...delayed, what: "again", pauseMs };
+    }
+    if (hasDetails && !(error instanceof Retry) && (!stop.aborted || error !== stop.reason)) {
+      result.failure = failureOf(error);
+    }
     if (error instanceof Reject) return { ...result, what: "failed" };
     if (stop.aborted) return { ...result, what: "back" };
     if (error instanceof Retry) return { ...result, what: "again", pauseMs: error.pauseMs };
-    report(error);
+    report(error, trade.sourceOf(work));
     return { ...result, what: "again" };
   }
 }
@@ -198,6 +217,7 @@ export class Shift<W> {
       // A node of 0.3.0 refuses `lost`. The stream is then closed, which has the same effect.
       result.what = piece.isStoppedByNode ? "failed" : "lost";
     }
+    if (result.what === "back") delete result.failure;
     this.#pieces.delete(line.ticket);
     await this.#enoughTold;
     await this.#tell(line.ticket, result);

@@ -2,7 +2,7 @@
 import { CoterieError } from "../common/errors.js";
 import { rejectUnknown } from "../common/options.js";
 import { hexOf, toJson, type Request } from "../common/wire.js";
-import { delayedBody } from "../compat/requests.js";
+import { delayedBody, featureOf } from "../compat/requests.js";
 import { encodeEntry } from "./queue-codec.js";
 import type { QueueDelivery } from "./queue-types.js";
 import type { Change, Transaction } from "./transaction-types.js";
@@ -31,7 +31,8 @@ function encodeDelivery({ ifCurrent, complete }: Partial<Transaction>): object |
 
 /** Omits the parts for queues and journals if they are empty, since older nodes refuse them. */
 export function transactionRequest(transaction: Partial<Transaction>): Request {
-  const { then = [], enqueue = [], append = [], ifCurrent, complete, ...rest } = transaction;
+  const { then = [], enqueue = [], append = [], ifCurrent, complete, ...others } = transaction;
+  const { ifExists = [], ...rest } = others;
   if (!Array.isArray(enqueue) || !Array.isArray(append)) {
     throw new CoterieError("bad_argument",
       "'enqueue' and 'append' must be arrays, even for a single entry");
@@ -43,7 +44,9 @@ export function transactionRequest(transaction: Partial<Transaction>): Request {
     ...(append.length > 0 && { append }),
     ...(delivery && { delivery }),
   };
-  const body = { ...rest, then: then.map(encodeChange), ...parts };
+  const existing = [ifExists].flat().map((key) => ({ key, exists: true }));
+  const conditions = existing.length > 0 ? [...rest.if ?? [], ...existing] : rest.if;
+  const body = { ...rest, if: conditions, then: then.map(encodeChange), ...parts };
   return {
     method: "POST",
     path: "transactions",
@@ -51,5 +54,7 @@ export function transactionRequest(transaction: Partial<Transaction>): Request {
     returns: ["revision"],
     withDelays: delayedBody(entries, (delayed) => ({ ...body, enqueue: delayed })),
     feature: Object.keys(parts).length > 0 ? "queues and journals in a transaction" : undefined,
+    ...featureOf(entries),
+    ...(existing.length > 0 && { feature: "'ifExists' in a transaction", since: "0.5.0" }),
   };
 }

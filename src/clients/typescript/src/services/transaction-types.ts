@@ -19,6 +19,11 @@ export interface Transaction {
    * a key does not exist.
    */
   if?: { key: string; revision: number }[];
+  /**
+   * The keys that must exist, with any revision. If one is missing, the transaction fails with the
+   * code `other_revision` and the revision 0. It requires version 0.5.0.
+   */
+  ifExists?: string | readonly string[] | undefined;
   /** The operations to apply, in order. */
   then: Change[];
   /** The entries to add to queues. */

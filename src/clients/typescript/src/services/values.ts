@@ -10,6 +10,7 @@ import { contentOf, guardQuery, MOST_BYTES, type Request } from "../common/wire.
 import { Feed, type Cut } from "../transport/feed.js";
 import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
+import type { Chain } from "./middleware.js";
 import { transactionRequest } from "./transaction-codec.js";
 import type { Transaction, TransactionOutcome } from "./transaction-types.js";
 
@@ -112,11 +113,13 @@ async function callEach<T, O extends CallOptions, R>(
 
 /** The cluster's replicated key-value store. Reads are linearizable by default. */
 export class Values {
+  readonly #chain: Chain;
   readonly #sessions: Sessions;
   readonly #transport: Transport;
 
   /** @internal */
-  constructor(sessions: Sessions) {
+  constructor(sessions: Sessions, chain: Chain) {
+    this.#chain = chain;
     this.#sessions = sessions;
     this.#transport = sessions.transport;
   }
@@ -231,11 +234,14 @@ export class Values {
     options: GuardedOptions = {},
   ): Promise<TransactionOutcome> {
     warnUnknown("values.transact", options, GUARDED);
-    const request = { ...transactionRequest(transaction), query: guardQuery(options.guard) };
-    const answer = await this.#sessions.write(request, options);
-    const done = answer.json as TransactionOutcome;
-    if (Number.isSafeInteger(done.result)) return done;
-    return { ...done, exactResult: /"result":\s*(-?\d+)/.exec(answer.body.toString())?.[1] };
+    const { enqueue } = transaction;
+    if (!this.#chain.interceptsAdds || !Array.isArray(enqueue)) {
+      return this.#commit(transaction, options);
+    }
+    return this.#chain.add(enqueue.map(({ queue, ...entry }) => [queue, entry]), (entries) => {
+      const changed = enqueue.map((one, i) => ({ ...entries[i] ?? one, queue: one.queue }));
+      return this.#commit({ ...transaction, enqueue: changed }, options);
+    }, (outcome) => outcome.enqueued);
   }
 
   /**
@@ -252,6 +258,14 @@ export class Values {
    */
   watchKey(key: string, options: WatchOptions = {}): Feed<ValueEvent> {
     return this.#watch({ name: key }, options);
+  }
+
+  async #commit(given: Partial<Transaction>, options: GuardedOptions): Promise<TransactionOutcome> {
+    const request = { ...transactionRequest(given), query: guardQuery(options.guard) };
+    const answer = await this.#sessions.write(request, options);
+    const done = answer.json as TransactionOutcome;
+    if (Number.isSafeInteger(done.result)) return done;
+    return { ...done, exactResult: /"result":\s*(-?\d+)/.exec(answer.body.toString())?.[1] };
   }
 
   #watch(what: Pick<Request, "name" | "query">, options: WatchOptions): Feed<ValueEvent> {

@@ -1,12 +1,15 @@
 // A worker of any kind: one shift after the other, until it is closed.
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, hasCode, ignore, messageOf } from "../common/errors.js";
+import { warnWithStack } from "../common/failure.js";
 import type { CallOptions } from "../common/types.js";
 import { later, Scope, type CallLimits, type Signal } from "../common/waiting.js";
-import type { Report, WorkLoop } from "../common/work-loop.js";
+import type { Report, WorkLoop, WorkSource } from "../common/work-loop.js";
 import { preferQuorum } from "../transport/quorum.js";
 import { isFinal, openStream, Pacing, type Transport } from "../transport/transport.js";
 import { Fatal, Shift, type Trade, type WorkLine } from "./shift.js";
+
+const WARNING = "CoterieWorker";
 
 export interface WorkContext {
   /**
@@ -25,10 +28,11 @@ export interface WorkerOptions extends CallOptions {
    */
   graceMs?: number | undefined;
   /**
-   * Called with errors thrown by handlers, and with errors that disconnect or stop the worker. By
-   * default, they are emitted as process warnings.
+   * Called with errors thrown by handlers, and with errors that disconnect or stop the worker. For
+   * a handler's error, `source` identifies the work. By default, they are emitted as process
+   * warnings, and a handler's error has its stack and causes.
    */
-  onError?: ((error: unknown) => void) | undefined;
+  onError?: ((error: unknown, source?: WorkSource) => void) | undefined;
 }
 
 /** @internal `lasting` is set when the worker reconnects. */
@@ -55,15 +59,16 @@ export function streamConnector<W>(
   };
 }
 
-function warn(error: unknown): void {
-  process.emitWarning(messageOf(error), "CoterieWorker");
+function warn(error: unknown, source?: WorkSource): void {
+  if (source) warnWithStack(`error in the handler for ${JSON.stringify(source)}`, error, WARNING);
+  else process.emitWarning(messageOf(error), WARNING);
 }
 
 /** @internal */
 export function reporterOf(options: WorkerOptions): Report {
-  return inCurrentContext((error) => {
+  return inCurrentContext((...report) => {
     try {
-      (options.onError ?? warn)(error);
+      (options.onError ?? warn)(...report);
     } catch (another) {
       warn(another);
     }

@@ -1,5 +1,6 @@
 // The queue workers and job runners of one session: their registrations, deliveries and results.
 import { hasCode, ignore } from "../common/errors.js";
+import type { Failure } from "../common/failure.js";
 import type { Data } from "../common/types.js";
 import { nextTurn, pause } from "../common/waiting.js";
 import { hexOf, MAX_BATCH_BYTES, toJson, type Request } from "../common/wire.js";
@@ -12,8 +13,9 @@ const REFUSED_PAUSE_MS = 1_000;
 export type WorkKind = "queues" | "runners";
 
 export interface Outcome {
-  what: "done" | "retry" | "reject" | "requeue" | "lost";
+  what: "done" | "retry" | "reject" | "requeue" | "lost" | "postpone";
   message?: Data | undefined;
+  failure?: Failure | undefined;
   pauseMs?: number | undefined;
   tookMs?: number;
   stopped?: boolean;
@@ -73,13 +75,13 @@ export class Registration {
 
   /** Reports an outcome, and resolves once it is committed. */
   async report({ ticket, run }: Delivery, outcome: Outcome): Promise<void> {
-    const { what, message, pauseMs, tookMs = 0, stopped } = outcome;
+    const { what, message, failure, pauseMs, tookMs = 0, stopped } = outcome;
     const content = typeof message === "object" ? { messageHex: hexOf(message) } : { message };
     if (run) {
       const body = toJson({ ticket, job: run.job, what, ...content, tookMs, stopped });
       await this.#session.settle({ method: "POST", path: "session/runs", body });
     } else {
-      await this.#addToBatch(toJson({ ticket, what, ...content, pauseMs }));
+      await this.#addToBatch(toJson({ ticket, what, ...content, pauseMs, failure }));
     }
     this.#session.started.delete(ticket);
   }
