@@ -129,6 +129,11 @@ export function hasCode(error: unknown, ...codes: ErrorCode[]): error is Coterie
   return error instanceof CoterieError && codes.includes(error.code);
 }
 
+/** @internal Returns whether a call without effects has failed because no quorum has responded. */
+export function isOutage(error: unknown): boolean {
+  return hasCode(error, "unavailable", "no_quorum", "timeout");
+}
+
 const committed = new WeakSet<CoterieError>();
 
 /** @internal Marks an error as the final outcome of a session's write, not of one attempt. */

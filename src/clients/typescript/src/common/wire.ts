@@ -15,6 +15,8 @@ export interface Request {
   hasAutomaticKey?: boolean;
   /** Parameters that are omitted for nodes before 0.4.0, which refuse them. */
   newQuery?: Request["query"];
+  /** Parameters that are omitted for nodes before 0.5.0. */
+  latestQuery?: Request["query"];
   /** Returns the body with delays in place of absolute times. It is set if there are any. */
   withDelays?: (() => string) | undefined;
   /** Names the feature for the error message, if nodes before `since` refuse this request. */
@@ -45,7 +47,7 @@ export interface Request {
 export type JsonRequest = Request & { returns: readonly string[] };
 
 /** The keys in these members are the user's. */
-const OPAQUE = new Set(["params", "tags", "counters"]);
+const OPAQUE = new Set(["params", "tags", "counters", "plugins"]);
 
 function renamed(value: unknown, rename: (key: string) => string): unknown {
   if (Array.isArray(value)) return value.map((one) => renamed(one, rename));

@@ -10,6 +10,8 @@ const WARNINGS = {
     "and journal consumers use their node's cursor, until all nodes run version 0.4.0",
   leases: "the node does not support cache leases: loading caches rely on its invalidation stream",
   parameters: "a node is older than version 0.4.0, and cannot tell its clients apart",
+  latest_parameters: "a node is older than version 0.5.0, so messages and requests do not name " +
+    "their instance, and invalidations are not ordered with copies",
   not_before: "notBefore is sent as a delay until all nodes run version 0.5.0",
   batches: "a node is older than version 0.5.0, so each call to it needs its own request",
   shared_polls: "a node is older than version 0.5.0, so each cache needs its own connection",

@@ -15,26 +15,33 @@ interface TimedEntry {
   delayMs?: number;
 }
 
-/** Sends requests to one node with their `newQuery`, and without it if the node refuses that. */
+type Send<T> = (request: Request) => Promise<T>;
+
+/** Sends requests to one node with their `newQuery` and `latestQuery`, unless it refuses them. */
 export class NewParameters {
   readonly #fallbacks: Fallbacks;
   readonly #subject: Subject = { kind: "parameters" };
+  readonly #latestSubject: Subject = { kind: "latest_parameters" };
 
   constructor(fallbacks: Fallbacks) {
     this.#fallbacks = fallbacks;
   }
 
-  negotiate<T>(request: Request, send: (request: Request) => Promise<T>): Promise<T> {
-    const { newQuery = {}, query } = request;
-    if (Object.values(newQuery).every((value) => value === undefined)) return send(request);
-    return this.#fallbacks.negotiate(this.#subject, ["bad_argument"],
-      () => send({ ...request, query: { ...query, ...newQuery } }), () => send(request));
+  negotiate<T>(request: Request, send: Send<T>): Promise<T> {
+    return this.#offer(this.#latestSubject, request.latestQuery, request, (adapted) =>
+      this.#offer(this.#subject, request.newQuery, adapted, send));
   }
 
   /** The node may have been upgraded, and a stream would keep the older parameters indefinitely. */
-  negotiateAfresh<T>(request: Request, send: (request: Request) => Promise<T>): Promise<T> {
+  negotiateAfresh<T>(request: Request, send: Send<T>): Promise<T> {
     if (request.newQuery) this.#fallbacks.end(this.#subject);
     return this.negotiate(request, send);
+  }
+
+  #offer<T>(subject: Subject, more: Request["query"], request: Request, send: Send<T>): Promise<T> {
+    if (Object.values(more ?? {}).every((value) => value === undefined)) return send(request);
+    return this.#fallbacks.negotiate(subject, ["bad_argument"],
+      () => send({ ...request, query: { ...request.query, ...more } }), () => send(request));
   }
 }
 

@@ -8,7 +8,7 @@ import { Fallbacks } from "../compat/fallbacks.js";
 import type { Credentials } from "../transport/address.js";
 import { controlDirectories, discover } from "../transport/discovery.js";
 import { Endpoint } from "../transport/endpoint.js";
-import { Feed, type Cut } from "../transport/feed.js";
+import { Feed } from "../transport/feed.js";
 import { Transport } from "../transport/transport.js";
 import { identityOf, type Environment, type SessionOptions } from "../session/identity.js";
 import { Sessions } from "../session/sessions.js";
@@ -17,7 +17,8 @@ import { CacheTrusts } from "./cache-trust.js";
 import { Cache } from "./caches.js";
 import { directoryOf, type DataFolder, type SharedFolder } from "./directories.js";
 import type { Hold } from "./hold.js";
-import { Instance, type InstanceInfo } from "./instance.js";
+import { instanceSource, type InstanceInfo } from "./instance-list.js";
+import { Instance } from "./instance.js";
 import { Jobs } from "./jobs.js";
 import { Journal } from "./journals.js";
 import {
@@ -25,7 +26,7 @@ import {
 } from "./loading-cache.js";
 import type { LockOptions } from "./lock-types.js";
 import { acquire, Election, Locks } from "./locks.js";
-import { memberSource, type Member, type MemberEvent } from "./members.js";
+import { memberSource, type Member, type MemberEvent, type Plugins } from "./members.js";
 import { Channel } from "./messages.js";
 import { Chain, type Middleware } from "./middleware.js";
 import { NearCache, type NearCacheLimits } from "./near-cache.js";
@@ -76,7 +77,7 @@ export interface ConnectOptions extends SessionOptions {
 export const CONNECT = [
   ...CALL, "addresses", "token", "caFile", "application", "instance", "tags", "advertise",
   "sessionTtlMs", "sessions", "jobConcurrency", "followNode", "lazyConnect", "onError",
-  "middleware",
+  "middleware", "drainDelayMs",
 ];
 
 async function credentialsOf(options: ConnectOptions, env: Environment): Promise<Credentials> {
@@ -305,19 +306,17 @@ export class Cluster implements AsyncDisposable {
   /** Returns a feed that yields the whole list of `instances`, first and after each change. */
   watchInstances(application?: string, options: FeedOptions = {}): Feed<InstanceInfo[]> {
     rejectUnknown("watchInstances", options, FEED);
-    let previous: string | undefined;
-    return Feed.open(this.#transport, options, {
-      isReplicated: true,
-      request: () => ({ path: "instances", query: { application, watch: true } }),
-      *hear(line: { type: "instances"; items: InstanceInfo[] } | Cut) {
-        if (line.type !== "instances") return;
-        // Each stream starts with the whole list, which is no change after a reconnection.
-        const list = JSON.stringify(line.items);
-        if (list === previous) return;
-        previous = list;
-        yield line.items;
-      },
-    });
+    return Feed.open(this.#transport, options, instanceSource(application));
+  }
+
+  /**
+   * Returns the plugin set of the node that handles the call, which for a managed node is that of
+   * this instance, and each distinct set in the cluster. It requires version 0.5.0.
+   */
+  async plugins(options: CallOptions = {}): Promise<Plugins> {
+    rejectUnknown("plugins", options, CALL);
+    const request = { path: "plugins", returns: ["sets"], feature: "plugins" };
+    return this.#transport.read({ ...request, since: "0.5.0" }, options);
   }
 
   /** Returns the status of the node that the client is currently using. */
@@ -348,9 +347,12 @@ export class Cluster implements AsyncDisposable {
    * timers. If you still hold a lock, its `lost` signal is aborted. The lock is released
    * automatically if you do not release it within one second. The session then ends, which deletes
    * its ephemeral keys. Finally, a client from `start` detaches from its node.
+   *
+   * If the application reports its health with `instance.ready()`, the drain delay comes first.
    */
   close(): Promise<void> {
-    return this.#transport.close();
+    const close = (): Promise<void> => this.#transport.close();
+    return this.#transport.closing.aborted ? close() : this.#sessions.lifecycle.leave(close);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -7,6 +7,7 @@ import type { JsonRequest, Request } from "../common/wire.js";
 import type { Report, WorkLoop } from "../common/work-loop.js";
 import type { NodeProgress } from "../compat/node-progress.js";
 import type { Feed } from "../transport/feed.js";
+import type { Transport } from "../transport/transport.js";
 import type { Session } from "../session/session.js";
 import type { JournalEntry, JournalEvent, JournalPage } from "./journal-types.js";
 import { lostWork } from "./session-worker.js";
@@ -29,6 +30,37 @@ interface CursorState {
 /** The cluster excludes only other sessions, so the callers within one session take turns here. */
 const taken = new WeakMap<Session, Set<string>>();
 
+const MAX_SEEN_CURSORS = 10_000;
+/** The positions that each client has seen, least recently used first. */
+const seen = new WeakMap<Transport, Map<string, number>>();
+
+/** Records a position of a cursor, and returns the highest one that this client has seen. */
+export function highestSeen(
+  transport: Transport,
+  journal: string,
+  consumer: string,
+  position: number,
+): number {
+  const positions = seen.get(transport) ?? new Map<string, number>();
+  const key = `${journal}/${consumer}`;
+  const highest = Math.max(positions.get(key) ?? 0, position);
+  positions.delete(key);
+  seen.set(transport, positions.set(key, highest));
+  const [oldest = key] = positions.keys();
+  if (positions.size > MAX_SEEN_CURSORS) positions.delete(oldest);
+  return highest;
+}
+
+/** Returns the entries after a position. `behind` counts the entries after the page. */
+export function pageAfter(
+  transport: Transport,
+  name: string,
+  query: { after: number; limit: number | undefined },
+  options: CallLimits,
+): Promise<JournalPage & { behind: number }> {
+  return transport.read({ path: "journals", name, query, returns: ["items"] }, options);
+}
+
 export class Cursor {
   readonly session: Session;
   readonly journal: Journal;
@@ -40,18 +72,8 @@ export class Cursor {
     this.#consumer = consumer;
   }
 
-  read(options: CallLimits): Promise<CursorState> {
-    return this.session.call(this.#request("GET"), options);
-  }
-
-  /** Returns the entries after a position. `behind` counts the entries after the page. */
-  page(
-    after: number,
-    limit: number | undefined,
-    options: CallLimits,
-  ): Promise<JournalPage & { behind: number }> {
-    const request = { path: "journals", name: this.journal.name, query: { after, limit } };
-    return this.session.transport.read({ ...request, returns: ["items"] }, options);
+  async read(options: CallLimits): Promise<CursorState> {
+    return this.#note(await this.session.call(this.#request("GET"), options));
   }
 
   /**
@@ -75,7 +97,7 @@ export class Cursor {
         position = await action(state);
       } finally {
         const answer = await this.session.settle(this.#request("PUT", { position, release: true }));
-        state = answer.json as CursorState;
+        state = this.#note(answer.json as CursorState);
       }
       return state.position;
     } finally {
@@ -105,9 +127,14 @@ export class Cursor {
     for (let tries = 0; ; ++tries) {
       const write = this.session.write(this.#request("POST"), { timeoutMs: Infinity });
       const answer = await unless("held", write);
-      if (answer) return answer.json as CursorState;
+      if (answer) return this.#note(answer.json as CursorState);
       await pause(backoffMs(tries), signal);
     }
+  }
+
+  #note(state: CursorState): CursorState {
+    highestSeen(this.session.transport, this.journal.name, this.#consumer, state.position);
+    return state;
   }
 
   #request(method: Request["method"], more?: Request["query"]): JsonRequest {
@@ -178,7 +205,8 @@ export class CursorWorker implements WorkLoop {
   async #process({ position, trimmed }: CursorState): Promise<number> {
     const { signal } = this.#finished;
     const options = { signal, timeoutMs: Infinity };
-    const page = await this.#cursor.page(position, this.#limit, options);
+    const { session: { transport }, journal: { name } } = this.#cursor;
+    const page = await pageAfter(transport, name, { after: position, limit: this.#limit }, options);
     if (page.gap) ({ trimmed } = await this.#cursor.read(options));
     this.#pauseMs = 0;
     if (trimmed > position) {

@@ -15,6 +15,11 @@ const FOLDERS = {
 export type DataFolder = (typeof FOLDERS.data)[number];
 export type SharedFolder = (typeof FOLDERS.shared)[number];
 
+type Roots = Record<keyof typeof FOLDERS, string | null>;
+
+/** The directories do not change while the node runs, so each client asks only once. */
+const known = new WeakMap<Transport, Roots>();
+
 /** @internal */
 export async function directoryOf(
   transport: Transport,
@@ -23,14 +28,16 @@ export async function directoryOf(
   options: CallOptions,
 ): Promise<string> {
   rejectUnknown(`${kind}Directory`, options, CALL);
-  if (folder !== undefined && !FOLDERS[kind].some((known) => known === folder)) {
+  if (folder !== undefined && !FOLDERS[kind].some((one) => one === folder)) {
     const message = `unknown folder '${folder}': expected one of ${FOLDERS[kind].join(", ")}`;
     throw new CoterieError("bad_argument", message);
   }
-  const { [kind]: root } = await transport.json<Record<typeof kind, string | null>>(
-    { method: "GET", path: "directories", returns: [kind] },
+  const roots = known.get(transport) ?? await transport.json<Roots>(
+    { method: "GET", path: "directories", returns: ["data", "shared"] },
     { ...options, endpoint: transport.first },
   );
+  known.set(transport, roots);
+  const root = roots[kind];
   if (root === null) {
     const code = kind === "shared" ? "no_shared_home" : "unavailable";
     throw new CoterieError(code, `the first node has no ${kind} directory`);

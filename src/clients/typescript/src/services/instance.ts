@@ -3,32 +3,17 @@ import { CoterieError, ignore, messageOf } from "../common/errors.js";
 import { CALL, checkInteger, rejectUnknown } from "../common/options.js";
 import type { CallOptions, InstanceState } from "../common/types.js";
 import { pause, Scope } from "../common/waiting.js";
+import { Feed } from "../transport/feed.js";
 import { isFinal } from "../transport/transport.js";
 import { DRAIN_MS } from "../session/lifecycle.js";
 import { patchSession } from "../session/pausing.js";
 import type { Sessions } from "../session/sessions.js";
+import { runBound } from "./bound-work.js";
+import { activeNames, instanceSource, ownerAmong } from "./instance-list.js";
+import { Mirror } from "./mirror.js";
+import type { WorkContext } from "./worker.js";
 
-/** One open session of an application's instance. Processes that share a name have one each. */
-export interface InstanceInfo {
-  session: number;
-  application: string;
-  instance: string;
-  /** The instance's `advertise` option. */
-  address: string;
-  tags: Record<string, string>;
-  state: "active" | "passive" | "revoked";
-  /** The node through which the session was opened. */
-  node: string;
-  ttlMs: number;
-  opened: string;
-  locks: string[];
-  queues: string[];
-  runners: string[];
-  /** The number of queue entries that the session is processing. */
-  entries: number;
-  /** The number of job runs that the session is executing. */
-  runs: number;
-}
+const HEALTH_INTERVAL_MS = 1_000;
 
 export interface PassivateOptions extends CallOptions {
   /**
@@ -38,22 +23,34 @@ export interface PassivateOptions extends CallOptions {
   drainMs?: number | undefined;
 }
 
+export interface RunOptions extends CallOptions {
+  /** How long `close()` waits for the function before it aborts its signal. Defaults to 10 s. */
+  graceMs?: number | undefined;
+}
+
 /**
- * The instance of your application that this client represents. `register`, `activate` and
- * `passivate` throw a `CoterieError` with the code `bad_argument` if sessions are turned off, and
- * with `not_found` if the cluster does not support them.
+ * The instance of your application that this client represents. `register`, `ownerOf`, `activate`
+ * and `passivate` throw a `CoterieError` with the code `bad_argument` if sessions are turned off,
+ * and with `not_found` if the cluster does not support them.
  */
 export class Instance {
   readonly application: string;
   readonly name: string;
   readonly #sessions: Sessions;
+  readonly #owners: Mirror<Set<string>>;
   #keepsOpen = false;
+  #reportsHealth = false;
+  /** Whether a node is active and has a quorum. It replaces the session's poll if there is none. */
+  #isNodeReady = false;
 
   /** @internal */
   constructor(sessions: Sessions) {
     this.application = sessions.identity.fields.application;
     this.name = sessions.identity.fields.instance;
     this.#sessions = sessions;
+    const { transport } = sessions;
+    this.#owners = new Mirror(transport, "the list of instances", (options) =>
+      activeNames(Feed.open(transport, options, instanceSource(this.application)), this.name));
   }
 
   /**
@@ -62,6 +59,77 @@ export class Instance {
    */
   get active(): boolean {
     return this.#sessions.lifecycle.state === "active";
+  }
+
+  /**
+   * Returns whether a load balancer should send requests to this instance: it is active, and its
+   * session has just reached a quorum. The result is false until that is known, and from the start
+   * of a passivation or `close()`. Without sessions, it follows the status of the client's node.
+   *
+   * It never blocks or throws. The first call registers the instance in the background.
+   */
+  ready(): boolean {
+    if (!this.acceptingRequests() || this.#sessions.lifecycle.isLeaving) return false;
+    const { current, fallsBack } = this.#sessions;
+    return current ? current.hasQuorum && current.state.active : fallsBack && this.#isNodeReady;
+  }
+
+  /**
+   * Returns whether the application should serve a request. Unlike `ready`, it needs no quorum, and
+   * stays true for `drainDelayMs` after a passivation or `close()` has begun.
+   *
+   * It never blocks or throws. The first call registers the instance in the background.
+   */
+  acceptingRequests(): boolean {
+    const { lifecycle, identity, transport } = this.#sessions;
+    if (transport.closing.aborted) return false;
+    if (!this.#reportsHealth) {
+      this.#reportsHealth = true;
+      lifecycle.drainDelayMs = identity.drainDelayMs;
+      this.keepOpen();
+      transport.detach(() => this.#watchNode()).catch(ignore);
+    }
+    return lifecycle.isActive;
+  }
+
+  /**
+   * Maps a key to the name of an active instance of this application, or to null if there is none.
+   * Instances that see the same list agree, and only the keys of an instance that leaves move.
+   *
+   * The first call registers the instance and waits for the list. Later calls answer from memory,
+   * also during an outage. Two instances can briefly disagree, so use a lock for mutual exclusion.
+   */
+  async ownerOf(key: string, options: CallOptions = {}): Promise<string | null> {
+    rejectUnknown("instance.ownerOf", options, CALL);
+    const names = this.#owners.current ??
+      await this.#sessions.require("instance.ownerOf", options, (_, left) => {
+        this.keepOpen();
+        return this.#owners.load(left);
+      });
+    return ownerAmong(names, key);
+  }
+
+  /**
+   * Calls `work` and returns its result, if the instance is active. Otherwise, it throws a
+   * `CoterieError` with the code `passive` or `closed`. A passivation and `close()` wait for the
+   * function, and abort its signal if it takes too long, so do not await them inside it.
+   *
+   * It registers the instance. `signal` and `timeoutMs` apply only while a named instance waits
+   * for its first session, which reports its state.
+   */
+  async run<T>(
+    work: (context: WorkContext) => T | Promise<T>,
+    options: RunOptions = {},
+  ): Promise<T> {
+    rejectUnknown("instance.run", options, [...CALL, "graceMs"]);
+    const { lifecycle, transport } = this.#sessions;
+    options.signal?.throwIfAborted();
+    this.keepOpen();
+    if (!lifecycle.isKnown) await this.#sessions.get(options);
+    transport.closing.throwIfAborted();
+    if (lifecycle.isActive) return runBound(this.#sessions, work, options.graceMs);
+    const message = `cannot run the function: this instance is ${lifecycle.state}`;
+    throw new CoterieError("passive", message, { repeat: "safe" });
   }
 
   /**
@@ -80,12 +148,19 @@ export class Instance {
    */
   async activate(options: CallOptions = {}): Promise<void> {
     rejectUnknown("instance.activate", options, CALL);
+    const { lifecycle, transport } = this.#sessions;
+    // This call must not overtake an earlier passivation that is still in its drain delay.
+    const hasNoDelay = (): boolean => !(lifecycle.isLeaving && lifecycle.isActive);
+    if (!hasNoDelay()) {
+      await lifecycle.changed.until(hasNoDelay, transport.timeoutOf(options), options.signal);
+    }
     await this.#change(false, options);
   }
 
   /**
    * Passivates all clients with this instance name, and resolves when this client has drained its
-   * queue and job handlers and given up its locks. `timeoutMs` does not limit the drain.
+   * queue and job handlers and given up its locks. `timeoutMs` limits neither the drain delay nor
+   * the drain.
    */
   async passivate(options: PassivateOptions = {}): Promise<void> {
     rejectUnknown("instance.passivate", options, [...CALL, "drainMs"]);
@@ -93,7 +168,8 @@ export class Instance {
     const { lifecycle } = this.#sessions;
     lifecycle.drainMs = options.drainMs ?? DRAIN_MS;
     try {
-      await this.#change(true, options);
+      // The delay comes first, so that the requests which arrive during it can still take locks.
+      await lifecycle.leave(() => this.#change(true, options), options.signal);
     } finally {
       lifecycle.drainMs = DRAIN_MS;
     }
@@ -133,6 +209,19 @@ export class Instance {
         }
       }
       await pause(1_000, signal, { background: true });
+    }
+  }
+
+  /** Reads the node's status whenever the client has fallen back, until it has a session. */
+  async #watchNode(): Promise<void> {
+    const { transport, fallback } = this.#sessions;
+    const course = { background: true, singleAttempt: true };
+    while (!fallback.aborted) {
+      if (this.#sessions.fallsBack) {
+        const status = await transport.status(course).catch(() => undefined);
+        this.#isNodeReady = status?.state === "active" && status.quorum;
+      }
+      await pause(HEALTH_INTERVAL_MS, transport.closing, course);
     }
   }
 

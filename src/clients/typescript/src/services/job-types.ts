@@ -94,6 +94,8 @@ export interface Job {
   zone: string | null;
   mode: "once_per_cluster" | "local";
   owner: string | null;
+  /** The instance of the newest active run, as in `Run`. */
+  instance?: string;
   next: string | null;
   last: string | null;
   lastOutcome: string | null;
@@ -123,6 +125,8 @@ export interface Run {
   coalesced: number;
   fence: string;
   node: string | null;
+  /** The runner as "APPLICATION/INSTANCE". Nodes set it for client sessions since 0.5.0. */
+  instance?: string;
   message: string;
   /** Whether the run was triggered manually. */
   byHand: boolean;

@@ -2,16 +2,16 @@
 import { randomUUID } from "node:crypto";
 
 import { inCurrentContext } from "../common/context.js";
-import { CoterieError, namingKey } from "../common/errors.js";
+import { CoterieError, isOutage, namingKey, unless } from "../common/errors.js";
 import {
   CALL, checkInteger, FEED, GUARDED, numberOf, rejectUnknown, warnUnknown, WORKER,
 } from "../common/options.js";
 import type { CallOptions, FeedOptions } from "../common/types.js";
-import type { CallLimits } from "../common/waiting.js";
+import { now, type CallLimits } from "../common/waiting.js";
 import { guardQuery, headerOf, toJson, type Request } from "../common/wire.js";
 import { NodeProgress } from "../compat/node-progress.js";
 import { Feed, type Cut } from "../transport/feed.js";
-import { Cursor, CursorWorker } from "./cursor.js";
+import { Cursor, CursorWorker, highestSeen, pageAfter } from "./cursor.js";
 import type {
   AppendOptions, BatchContext, ConsumerInfo, Gap, JournalEntry, JournalEvent, JournalPage,
   NewJournalEntry, Position, ProcessOptions,
@@ -19,6 +19,9 @@ import type {
 import { NamedService } from "./named-service.js";
 import type { Trade } from "./shift.js";
 import { streamConnector, Worker } from "./worker.js";
+
+/** How long `peek` and `count` first wait for a quorum, before they ask whether there is one. */
+const QUORUM_WAIT_MS = 2_000;
 
 type JournalLine =
   | { type: "entry"; after: number; entry: JournalEntry }
@@ -66,6 +69,23 @@ export class Journal extends NamedService {
     const query = { after: options.after, limit: options.limit };
     const request = { method: "GET", path: "journals", name, query, returns: ["items"] } as const;
     return this.transport.json(request, options);
+  }
+
+  /**
+   * Waits until `read` returns every entry that anyone has appended before this call, for as long
+   * as the client stays at the same node. Returns false if `timeoutMs` passes without a quorum.
+   */
+  async waitVisible(options: CallOptions = {}): Promise<boolean> {
+    rejectUnknown("journal.waitVisible", options, CALL);
+    try {
+      // The read of a cursor is linearizable, so the node must catch up first.
+      await this.transport.read({ path: "cursors", name: this.name, returns: ["count"] }, options);
+      return true;
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      if (isOutage(error)) return false;
+      throw error;
+    }
   }
 
   /**
@@ -143,28 +163,32 @@ export class Journal extends NamedService {
       }));
   }
 
-  /** Returns the consumer's next `limit` (default: 100) entries, without moving its cursor. */
+  /**
+   * Returns the consumer's next `limit` (default: 100) entries, without moving its cursor. Without
+   * a quorum, this call and `count` read a named instance's cursor from the node's own replica.
+   */
   async peek(
     consumer: string,
     options: CallOptions & { limit?: number } = {},
   ): Promise<JournalEntry[]> {
     rejectUnknown("journal.peek", options, [...CALL, "limit"]);
     const { limit } = options;
-    const { items } = await this.#withCursor(consumer, options, async (cursor, left) => cursor
-      ? cursor.page((await cursor.read(left)).position, limit, left)
-      : this.#readAtNode<{ items: JournalEntry[] }>("pending", { consumer, limit }, left));
+    const { items } = await this.#withPosition(consumer, options, (after, left) =>
+      after === undefined
+        ? this.#readAtNode<{ items: JournalEntry[] }>("pending", { consumer, limit }, left)
+        : pageAfter(this.transport, this.name, { after, limit }, left));
     return items;
   }
 
   /** Returns the number of entries that the consumer has not processed yet. */
   async count(consumer: string, options: CallOptions = {}): Promise<number> {
     rejectUnknown("journal.count", options, CALL);
-    return this.#withCursor(consumer, options, async (cursor, left) => {
-      if (!cursor) {
+    return this.#withPosition(consumer, options, async (after, left) => {
+      if (after === undefined) {
         return (await this.#readAtNode<{ count: number }>("cursors", { consumer }, left)).count;
       }
-      const { items, behind } = await cursor.page((await cursor.read(left)).position, 1, left);
-      return items.length + behind;
+      const page = await pageAfter(this.transport, this.name, { after, limit: 1 }, left);
+      return page.items.length + page.behind;
     });
   }
 
@@ -213,6 +237,41 @@ export class Journal extends NamedService {
     if (!this.sessions.identity.fields.named) return action(undefined, options);
     return this.sessions.use(options, (session, remaining) =>
       action(session && new Cursor(session, this, consumer), remaining));
+  }
+
+  /** Like `#withCursor`, but passes only the cursor's position, which needs no quorum. */
+  async #withPosition<T>(
+    consumer: string,
+    options: CallLimits,
+    action: (position: number | undefined, remaining: CallLimits) => Promise<T>,
+  ): Promise<T> {
+    const deadline = now() + this.transport.timeoutOf(options);
+    const left = (maxMs = Infinity): CallLimits =>
+      ({ signal: options.signal, timeoutMs: Math.min(Math.max(deadline - now(), 1), maxMs) });
+    let position: number | undefined;
+    for (let waitMs = Math.min(QUORUM_WAIT_MS, (deadline - now()) / 2); ; waitMs *= 2) {
+      const isLast = now() + waitMs >= deadline;
+      try {
+        position = await this.#withCursor(consumer, left(Math.max(waitMs, 1)),
+          async (cursor, limits) => (await cursor?.read(limits))?.position);
+        break;
+      } catch (error) {
+        if (isLast || !isOutage(error)) throw error;
+      }
+      position = await this.#positionWithoutQuorum(consumer, left());
+      if (position !== undefined) break;
+    }
+    return action(position, left());
+  }
+
+  /** Returns `undefined` if the node has a quorum, or is older than 0.5.0. */
+  async #positionWithoutQuorum(consumer: string, limits: CallLimits): Promise<number | undefined> {
+    const { name, transport, sessions: { identity: { fields } } } = this;
+    if ((await transport.status(limits)).quorum) return undefined;
+    const query = { instance: `${fields.application}/${fields.instance}`, consumer };
+    const request = { path: "instance-cursors", name, query, returns: ["position"] };
+    const found = await unless("not_found", transport.read<{ position: number }>(request, limits));
+    return found && highestSeen(transport, name, consumer, found.position);
   }
 
   #readAtNode<T>(path: string, query: Request["query"], options: CallLimits): Promise<T> {

@@ -40,7 +40,8 @@ export interface LockOptions extends WaitOptions {
 export interface LockInfo {
   name: string;
   mode: "exclusive" | "shared" | "semaphore";
-  holders: { node: string; fence: string; label: string }[];
+  /** `instance` is "APPLICATION/INSTANCE". Nodes set it for client sessions since 0.5.0. */
+  holders: { node: string; fence: string; label: string; instance?: string }[];
   /** The number of callers that currently hold the lock. */
   held: number;
   waiters: number;
@@ -55,10 +56,13 @@ export interface LockInfo {
   permits?: number;
 }
 
-/** The leader of an election. `node` is null if there is no leader. */
+/** The leader of an election. `node` is null if there is none. `instance` is as for a lock. */
 export type Leader =
-  | { name: string; node: string; label: string; fence: string; since: string; candidates: number }
-  | { name: string; node: null; label?: undefined; fence?: undefined };
+  | {
+    name: string; node: string; label: string; fence: string; since: string; candidates: number;
+    instance?: string;
+  }
+  | { name: string; node: null; label?: undefined; fence?: undefined; instance?: undefined };
 
 /** @internal */
 export type WaitLimits = CallLimits & Pick<WaitOptions, "waitMs">;

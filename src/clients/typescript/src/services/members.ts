@@ -73,6 +73,16 @@ export type MemberEvent =
   | { type: "snapshot"; members: TypedMember[] }
   | { type: MemberChange; member: TypedMember };
 
+/** The plugin sets of a cluster. Each set maps the names of plugins to their versions. */
+export interface Plugins {
+  /** The set of the node that has responded. */
+  plugins: Record<string, string>;
+  /** Each distinct set of the live nodes, that node's first. It is null until it is received. */
+  sets: { plugins: Record<string, string> | null; nodes: string[] }[];
+  /** The nodes that have declared no plugins. */
+  silent: string[];
+}
+
 /** @internal */
 export type MemberLine =
   | { type: "members"; items: TypedMember[] }

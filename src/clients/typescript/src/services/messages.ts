@@ -19,6 +19,8 @@ export interface Message extends Content {
   readonly channel: string;
   /** The name of the node on which the message was published. */
   readonly sender: string;
+  /** The publisher as "APPLICATION/INSTANCE", if it is a client with sessions at a 0.5.0 node. */
+  readonly instance?: string;
   /** An identifier that changes whenever the sending node restarts. */
   readonly boot: string;
   /** The sending node's sequence number for this message. */
@@ -43,6 +45,8 @@ export interface ListenOptions extends FeedOptions {
 export interface Question extends Content {
   readonly channel: string;
   readonly sender: string;
+  /** The requester as "APPLICATION/INSTANCE", if it is a client with sessions at a 0.5.0 node. */
+  readonly instance?: string;
   readonly patienceMs: number;
 }
 
@@ -86,7 +90,8 @@ export class Channel extends NamedService {
     warnUnknown("channel.publish", options, CALL);
     const { name } = this;
     const newQuery = { client: this.sessions.identity.clientId };
-    await this.transport.send({ method: "POST", path: "messages", name, body, newQuery }, options);
+    const request = { method: "POST", path: "messages", name, body, newQuery } as const;
+    await this.transport.send({ ...request, latestQuery: this.#sender }, options);
   }
 
   /**
@@ -133,7 +138,7 @@ export class Channel extends NamedService {
     const { node, signal, patienceMs = 5_000, timeoutMs = this.transport.timeoutMs } = options;
     const query = { node, timeoutMs: patienceMs };
     const { items } = await this.transport.json<{ items: Sent<Answer>[] }>(
-      { ...ASK, name: this.name, query, newQuery: { instances }, body },
+      { ...ASK, name: this.name, query, newQuery: { instances }, latestQuery: this.#sender, body },
       { signal, timeoutMs: timeoutMs + patienceMs },
     );
     return items.map(received<Answer>);
@@ -152,8 +157,7 @@ export class Channel extends NamedService {
     options: WorkerOptions = {},
   ): Promise<Worker> {
     warnUnknown("channel.answer", options, WORKER);
-    const { clientId: client, fields } = this.sessions.identity;
-    const newQuery = client ? { client, instance: `${fields.application}/${fields.instance}` } : {};
+    const newQuery = { client: this.sessions.identity.clientId, ...this.#sender };
     const respond = inCurrentContext(handler);
     const connect = streamConnector<{ question: Sent<Question> }>(this.transport, {
       request: { path: "work/questions", name: this.name, newQuery },
@@ -171,5 +175,10 @@ export class Channel extends NamedService {
       },
     });
     return Worker.start(this.transport, options, connect);
+  }
+
+  get #sender(): { instance?: string } {
+    const { usesSessions, fields } = this.sessions.identity;
+    return usesSessions ? { instance: `${fields.application}/${fields.instance}` } : {};
   }
 }

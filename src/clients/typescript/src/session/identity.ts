@@ -32,12 +32,19 @@ export interface SessionOptions {
   jobConcurrency?: number | undefined;
   /** If true, the client is passive while the first node in its address list is passive. */
   followNode?: boolean | undefined;
+  /**
+   * How long the instance keeps accepting requests after `instance.ready()` has become false for a
+   * passivation or `close()`. It applies only once the application has called `ready` or
+   * `acceptingRequests`. Defaults to 2 seconds.
+   */
+  drainDelayMs?: number | undefined;
 }
 
 /** @internal */
 export interface Identity {
   usesSessions: boolean;
   followsNode: boolean;
+  drainDelayMs: number;
   /** Identifies the client in requests that need no session. */
   clientId: string | undefined;
   /** The fields of the request that opens a session. */
@@ -88,6 +95,7 @@ export function identityOf(options: SessionOptions, env: Environment): Identity 
   const usesSessions = options.sessions ?? sessionsByDefault(env);
   checkInteger("sessionTtlMs", ttlMs, 2_000, 600_000);
   checkInteger("jobConcurrency", jobConcurrency, 1);
+  checkInteger("drainDelayMs", options.drainDelayMs, 0);
   if (!/^[^/]+$/.test(application)) {
     throw new CoterieError("bad_argument",
       `invalid application name '${application}': use a non-empty name without '/'`);
@@ -100,6 +108,7 @@ export function identityOf(options: SessionOptions, env: Environment): Identity 
   return {
     usesSessions,
     followsNode: followNode,
+    drainDelayMs: options.drainDelayMs ?? 2_000,
     clientId: usesSessions ? random : undefined,
     fields: {
       application,

@@ -2,7 +2,7 @@
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, messageOf } from "../common/errors.js";
 import type { InstanceState } from "../common/types.js";
-import { Condition, Silence, within } from "../common/waiting.js";
+import { Condition, now, pause, Scope, Silence, within, type Signal } from "../common/waiting.js";
 import type { Session } from "./session.js";
 
 export const DRAIN_MS = 30_000;
@@ -28,8 +28,35 @@ export class Lifecycle {
   isKnown = false;
   isChanging = false;
   drainMs = DRAIN_MS;
+  /** It stays 0 until the application reports its health, because nobody would notice the delay. */
+  drainDelayMs = 0;
   readonly #listeners = new Set<Listener>();
   #wantsActive = true;
+  /** The number of calls of `leave` in progress, and the end of the drain delay that they share. */
+  #leaving = 0;
+  #delayEnd = 0;
+
+  /** Whether the instance is known to be active. This remains true during the drain delay. */
+  get isActive(): boolean {
+    return this.isKnown && this.state === "active";
+  }
+
+  /** Whether a passivation or the closing of the client is in progress. */
+  get isLeaving(): boolean {
+    return this.#leaving > 0;
+  }
+
+  /** Calls `action` after the drain delay, or synchronously if none applies. */
+  async leave(action: () => Promise<void>, signal: Signal = new Scope()): Promise<void> {
+    if (this.#leaving++ === 0) this.#delayEnd = this.isActive ? now() + this.drainDelayMs : 0;
+    try {
+      while (now() < this.#delayEnd) await pause(this.#delayEnd - now(), signal);
+      await action();
+    } finally {
+      --this.#leaving;
+      this.changed.notify();
+    }
+  }
 
   /** Adds a listener, and returns a function that removes it. */
   listen(listener: Listener): () => void {
@@ -62,7 +89,9 @@ export class Lifecycle {
 
   async #transition(): Promise<void> {
     this.isChanging = true;
-    while (!this.#isSettled()) await (this.#wantsActive ? this.#activate() : this.#passivate());
+    while (!this.#isSettled()) {
+      await (this.#wantsActive ? this.#activate() : this.leave(() => this.#passivate()));
+    }
     this.isChanging = false;
     this.changed.notify();
   }
@@ -74,6 +103,8 @@ export class Lifecycle {
   }
 
   async #passivate(): Promise<void> {
+    // The instance may have been activated again during the drain delay.
+    if (this.#wantsActive) return;
     const why = new CoterieError("passive", "this instance is becoming passive");
     const { drainMs, participants } = this;
     await this.#enter("passivating");

@@ -72,6 +72,8 @@ export class Session {
   state: { index: number; locks: Map<number, string | null>; stop: Set<string>; active: boolean };
   /** Whether the node that responded last is active. */
   nodeActive = true;
+  /** Whether the latest poll has reached a node with a quorum. */
+  hasQuorum = false;
 
   readonly #grant: Grant;
   readonly #process: string | undefined;
@@ -325,10 +327,12 @@ export class Session {
       try {
         await this.#poll(streak);
       } catch {
-        if (!this.#longPoll?.aborted) await this.#backOff();
+        if (this.#longPoll?.aborted) continue;
+        this.hasQuorum = false;
+        await this.#backOff();
       }
     }
-    this.#isPolling = false;
+    this.#isPolling = this.hasQuorum = false;
   }
 
   async #poll(streak: FailureStreak): Promise<void> {
@@ -341,6 +345,7 @@ export class Session {
       { signal: this.#longPoll, streak, ...HEARTBEAT },
     );
     this.#accept(response);
+    this.hasQuorum = true;
     this.#known = response.tickets;
     if (response.work.length === 0) this.#drainedIndex = response.index;
     this.changed.notify();

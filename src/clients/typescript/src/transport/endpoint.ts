@@ -54,7 +54,7 @@ export class Endpoint {
 
   /** Sends a request once. `headers` are added to those of the request. */
   call(request: Request, attempt: Attempt, headers?: Request["headers"]): Promise<Answer> {
-    if (!request.newQuery) return this.#call(request, attempt, headers);
+    if (!request.newQuery && !request.latestQuery) return this.#call(request, attempt, headers);
     return this.#parameters.negotiate(request, (adapted) => this.#call(adapted, attempt, headers));
   }
 
@@ -142,7 +142,7 @@ export class Endpoint {
       connection.watchSilence(0);
       if (!attempt.background) connection.ref();
       const [body, reader] = streamOf(connection);
-      call.settle(new Stream<L>(body, sentAt, this.#address.name));
+      call.settle(new Stream<L>(body, sentAt, this.#address.name, attempt));
       return reader;
     });
   }

@@ -2,7 +2,7 @@
 // lines mean.
 import { hasCode, ignore } from "../common/errors.js";
 import type { FeedOptions } from "../common/types.js";
-import { onAbort, Scope, type Listening, type Signal } from "../common/waiting.js";
+import { onAbort, Scope, type Listening, type Priority, type Signal } from "../common/waiting.js";
 import type { Request } from "../common/wire.js";
 import type { Endpoint } from "./endpoint.js";
 import { preferQuorum } from "./quorum.js";
@@ -45,11 +45,12 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
   /** @internal */
   static open<L extends Line, T>(
     transport: Transport,
-    options: FeedOptions,
+    options: FeedOptions & Priority,
     source: Source<L, T>,
   ): Feed<T> {
     const scope = new Scope(options.signal, transport.closed);
     const { signal } = scope;
+    const { background } = options;
     let current: Opened<L> | undefined;
     /** Aborts when the current stream, which has no quorum, can move to a node that has one. */
     let fallback: Signal | undefined;
@@ -67,7 +68,7 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
     const connect = async (lasting: boolean): Promise<Opened<L>> => {
       try {
         const request = { ...source.request(), method: "GET" } as const;
-        const course = { signal, lasting, start };
+        const course = { signal, lasting, start, background };
         ({ result: current, fallback } = source.isReplicated
           ? await preferQuorum(transport, request, course, openStream<L>)
           : { result: await transport.open<L>(request, course) });
@@ -82,7 +83,7 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
     };
     signal.addEventListener("abort", end);
     const wasClosed = transport.closed.aborted;
-    const begun = connect(transport.isLazy);
+    const begun = connect(background ?? transport.isLazy);
 
     async function* eventsOf({ endpoint, stream, first }: Opened<L>): AsyncGenerator<T, void> {
       start = undefined;
@@ -105,7 +106,7 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
       try {
         for (let opened = await begun; ; opened = await connect(true)) {
           yield* eventsOf(opened);
-          await pacing.wait(signal);
+          await pacing.wait(signal, { background });
         }
       } catch (error) {
         options.signal?.throwIfAborted();

@@ -3,7 +3,7 @@
 import type { Readable } from "node:stream";
 
 import { CoterieError, errorOf, ignore, messageOf, type Problem } from "../common/errors.js";
-import { within, type Signal } from "../common/waiting.js";
+import { within, type Priority, type Signal } from "../common/waiting.js";
 import { fromJson, MOST_BYTES } from "../common/wire.js";
 
 /** A node says something at least every 10 s. */
@@ -22,9 +22,11 @@ export class Stream<L extends Line> {
   readonly #response: Readable;
   readonly #chunks: AsyncIterator<Buffer, undefined>;
   readonly #address: string;
+  readonly #priority: Priority;
   #rest: Buffer = Buffer.alloc(0);
 
-  constructor(response: Readable, sentAt: number, address: string) {
+  constructor(response: Readable, sentAt: number, address: string, { background }: Priority) {
+    this.#priority = { background };
     this.sentAt = sentAt;
     this.#response = response;
     this.#chunks = response[Symbol.asyncIterator]() as AsyncIterator<Buffer, undefined>;
@@ -74,7 +76,7 @@ export class Stream<L extends Line> {
 
   async #nextChunk(signal?: Signal): Promise<Buffer> {
     try {
-      const { value } = await within(this.#chunks.next(), SILENCE_MS, signal);
+      const { value } = await within(this.#chunks.next(), SILENCE_MS, signal, this.#priority);
       if (value === undefined) throw new Error("the connection closed unexpectedly");
       return value;
     } catch (cause) {

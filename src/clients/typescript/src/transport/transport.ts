@@ -298,9 +298,9 @@ export class Pacing {
   #failures = 0;
   #last = now();
 
-  async wait(signal: Signal): Promise<void> {
+  async wait(signal: Signal, priority?: Priority): Promise<void> {
     this.#failures = now() - this.#last > 10_000 ? 0 : this.#failures + 1;
-    await pause(backoffMs(this.#failures), signal);
+    await pause(backoffMs(this.#failures), signal, priority);
     this.#last = now();
   }
 }
