@@ -8,7 +8,7 @@ import { LONG, outputOf } from "./support.js";
 const require = createRequire(import.meta.url);
 const EXPORTS = {
   "coterie": [
-    "CoterieError", "Postpone", "Reject", "Retry", "connect", "start",
+    "CoterieError", "Postpone", "Reject", "Retry", "atomicRead", "atomicWrite", "connect", "start",
   ],
   "coterie/express-session": ["CoterieStore"],
   "coterie/keyv": ["KeyvCoterie"],

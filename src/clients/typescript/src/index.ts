@@ -3,10 +3,13 @@
 export { connect } from "./services/cluster.js";
 export { start } from "./managed/start.js";
 export { CoterieError, Postpone, Reject, Retry } from "./common/errors.js";
+export { atomicRead, atomicWrite } from "./common/files.js";
 
 export type * from "./services/admin.js";
 export type { Cache, CacheEvent, InvalidateOptions } from "./services/caches.js";
 export type { Cluster, ConnectOptions } from "./services/cluster.js";
+export type { Codec } from "./common/codec.js";
+export type { Config } from "./services/config.js";
 export type { DataFolder, SharedFolder } from "./services/directories.js";
 export type { ErrorCode, Repeat } from "./common/errors.js";
 export type { Failure, FailureCause } from "./common/failure.js";

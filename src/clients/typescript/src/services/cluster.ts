@@ -1,6 +1,7 @@
 // The way in: `connect`, and the object that leads to each service.
 import { readFile } from "node:fs/promises";
 
+import { jsonCodec, type Codec } from "../common/codec.js";
 import { CoterieError, messageOf, unless } from "../common/errors.js";
 import { CALL, FEED, rejectUnknown, WAIT, warnUnknown } from "../common/options.js";
 import type { CallOptions, FeedOptions, Status } from "../common/types.js";
@@ -15,6 +16,7 @@ import { Sessions } from "../session/sessions.js";
 import { Admin } from "./admin.js";
 import { CacheTrusts } from "./cache-trust.js";
 import { Cache } from "./caches.js";
+import { Config } from "./config.js";
 import { directoryOf, type DataFolder, type SharedFolder } from "./directories.js";
 import type { Hold } from "./hold.js";
 import { instanceSource, type InstanceInfo } from "./instance-list.js";
@@ -268,6 +270,14 @@ export class Cluster implements AsyncDisposable {
   ): Promise<CachedReference<V>> {
     rejectUnknown("cachedReference", options, EXPIRY);
     return new CachedReference(await this.loadingCache<string, V>(name, () => loader(), options));
+  }
+
+  /**
+   * Returns a typed setting in the key `name`, without contacting a node. It is stored as JSON
+   * unless you pass a codec. Create it once and share it: each object has its own watch.
+   */
+  config<T>(name: string, initial: T, codec: Codec<T> = jsonCodec()): Config<T> {
+    return new Config(this.#transport, this.values, name, initial, codec);
   }
 
   /**

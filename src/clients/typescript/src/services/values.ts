@@ -1,20 +1,22 @@
 // Values by key: single ones, lists, transactions and watches.
 import { mapConcurrently } from "../common/concurrency.js";
 import { CoterieError, unless } from "../common/errors.js";
-import { FEED, GUARDED, READ, rejectUnknown, warnUnknown } from "../common/options.js";
+import { CALL, FEED, GUARDED, READ, rejectUnknown, warnUnknown } from "../common/options.js";
 import type {
   CallOptions, Content, Data, FeedOptions, GuardedOptions, ReadOptions,
 } from "../common/types.js";
-import { Scope } from "../common/waiting.js";
+import { Scope, type Priority } from "../common/waiting.js";
 import { contentOf, guardQuery, MOST_BYTES, type Request } from "../common/wire.js";
 import { Feed, type Cut } from "../transport/feed.js";
 import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
 import type { Chain } from "./middleware.js";
+import { listSnapshot } from "./snapshot.js";
 import { transactionRequest } from "./transaction-codec.js";
 import type { Transaction, TransactionOutcome } from "./transaction-types.js";
 
 const PUT = [...GUARDED, "ifRevision", "ttlMs", "ephemeral"];
+const WATCH = [...FEED, "after"];
 const REVISION = ["revision"];
 
 /** A key with its value and the revision at which it was last written. */
@@ -214,6 +216,18 @@ export class Values {
     for await (const one of this.#transport.list<Listed>(request, options)) yield valueOf(one);
   }
 
+  /**
+   * Like `list`, but all values are those of one revision. It requires version 0.5.0, and stays at
+   * one node. It throws a `CoterieError` with the code `retention_gap` if that node has restarted,
+   * or if a page of 1,000 values takes you more than a minute. Start again in that case.
+   */
+  async *snapshot(prefix = "", options: CallOptions = {}): AsyncIterableIterator<Value> {
+    rejectUnknown("values.snapshot", options, CALL);
+    for await (const one of listSnapshot<Listed>(this.#transport, prefix, options)) {
+      yield valueOf(one);
+    }
+  }
+
   /** Iterates in order over the keys that start with `prefix`, without fetching values. */
   async *keys(prefix = "", options: ReadOptions = {}): AsyncIterableIterator<string> {
     warnUnknown("values.keys", options, READ);
@@ -249,7 +263,8 @@ export class Values {
    * change under the prefix. No change is reported twice.
    */
   watch(prefix = "", options: WatchOptions = {}): Feed<ValueEvent> {
-    return this.#watch({ query: { prefix } }, options);
+    warnUnknown("values.watch", options, WATCH);
+    return this.openWatch({ query: { prefix } }, options);
   }
 
   /**
@@ -257,7 +272,8 @@ export class Values {
    * change is reported twice.
    */
   watchKey(key: string, options: WatchOptions = {}): Feed<ValueEvent> {
-    return this.#watch({ name: key }, options);
+    warnUnknown("values.watch", options, WATCH);
+    return this.openWatch({ name: key }, options);
   }
 
   async #commit(given: Partial<Transaction>, options: GuardedOptions): Promise<TransactionOutcome> {
@@ -268,8 +284,11 @@ export class Values {
     return { ...done, exactResult: /"result":\s*(-?\d+)/.exec(answer.body.toString())?.[1] };
   }
 
-  #watch(what: Pick<Request, "name" | "query">, options: WatchOptions): Feed<ValueEvent> {
-    warnUnknown("values.watch", options, [...FEED, "after"]);
+  /** @internal */
+  openWatch(
+    what: Pick<Request, "name" | "query">,
+    options: WatchOptions & Priority,
+  ): Feed<ValueEvent> {
     let { after } = options;
     // The changes of a revision whose last has not come: the next stream would tell them again.
     let heldBack: ChangeLine[] = [];
