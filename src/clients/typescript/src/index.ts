@@ -6,6 +6,7 @@ export { CoterieError, Postpone, Reject, Retry } from "./common/errors.js";
 export { atomicRead, atomicWrite } from "./common/files.js";
 
 export type * from "./services/admin.js";
+export type * from "./services/cache-types.js";
 export type { Cache, CacheEvent, InvalidateOptions } from "./services/caches.js";
 export type { Cluster, ConnectOptions } from "./services/cluster.js";
 export type { Codec } from "./common/codec.js";

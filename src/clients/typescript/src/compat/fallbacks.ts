@@ -15,6 +15,7 @@ const WARNINGS = {
   not_before: "notBefore is sent as a delay until all nodes run version 0.5.0",
   batches: "a node is older than version 0.5.0, so each call to it needs its own request",
   shared_polls: "a node is older than version 0.5.0, so each cache needs its own connection",
+  copies: "a node is older than version 0.5.0, so a put only invalidates the key of other caches",
   quorum: "no address has a quorum: feeds and workers may miss changes until one has",
 };
 

@@ -1,12 +1,19 @@
 // The leases of one cache, which say until when it may be used. It performs no I/O.
 import { leaseTime } from "../common/clock.js";
 import { CoterieError } from "../common/errors.js";
+import type { Content } from "../common/types.js";
 import { contentOf } from "../common/wire.js";
 
 const MAX_LEASES = 64;
 
-/** Evicts a key, the entries that have a tag, or everything. */
-export type Evict = (what?: { key?: string; mark?: string }) => void;
+/** Selects a key, the entries that have a tag, or everything. A key may come with a new value. */
+export interface Invalidation {
+  key?: string;
+  mark?: string;
+  copy?: Content & { schema: number };
+}
+
+export type Evict = (what?: Invalidation) => void;
 
 export interface Poll {
   leases: { lease: string; position: number }[];
@@ -19,7 +26,18 @@ export interface Renewal {
   position: number;
   validMs: number;
   reset: boolean;
-  invalidated: { key?: string; keyHex?: string; mark?: string; markHex?: string }[];
+  invalidated: Item[];
+}
+
+type Item = { schema?: number } &
+  Partial<Record<"key" | "keyHex" | "mark" | "markHex" | "value" | "valueHex", string>>;
+
+function invalidationOf(item: Item, acceptsCopy: boolean): Invalidation {
+  const { key, keyHex, mark, markHex, value, valueHex, schema = 0 } = item;
+  if ((key ?? keyHex) === undefined) return { mark: contentOf(mark, markHex).text };
+  const hasCopy = acceptsCopy && (value ?? valueHex) !== undefined;
+  const copy = hasCopy ? { ...contentOf(value, valueHex), schema } : undefined;
+  return { key: contentOf(key, keyHex).text, copy };
 }
 
 export function noLease(): CoterieError {
@@ -29,11 +47,14 @@ export function noLease(): CoterieError {
 export class CacheLease {
   readonly name: string;
   readonly maxStalenessMs: number;
+  /** The settings that the cluster compares with those of other caches of this name. */
+  readonly settings: object | undefined;
   readonly #evict: Evict;
   readonly #leases = new Map<string, { position: number; until: number }>();
   #validUntil = 0;
 
-  constructor(name: string, maxStalenessMs: number, evict: Evict) {
+  constructor(name: string, maxStalenessMs: number, evict: Evict, settings?: object) {
+    this.settings = settings;
     this.name = name;
     this.maxStalenessMs = maxStalenessMs;
     this.#evict = evict;
@@ -58,10 +79,11 @@ export class CacheLease {
     if (lease === null) return false;
     const before = this.#leases.get(lease)?.until ?? 0;
     if (reset || before <= leaseTime()) this.#evict();
-    for (const { key, keyHex, mark, markHex } of invalidated) {
-      if ((key ?? keyHex) === undefined) this.#evict({ mark: contentOf(mark, markHex).text });
-      else this.#evict({ key: contentOf(key, keyHex).text });
-    }
+    // Each node orders only its own copies, so one from a second node could replace a newer value.
+    const isOnlyLease = (): boolean =>
+      [...this.#leases].every(([other, { until }]) => other === lease || until <= leaseTime());
+    const acceptsCopies = invalidated.length > 0 && isOnlyLease();
+    for (const item of invalidated) this.#evict(invalidationOf(item, acceptsCopies));
     const until = Math.max(before, sentAt + validMs);
     this.#leases.set(lease, { position, until });
     this.#validUntil = Math.max(this.#validUntil, until);

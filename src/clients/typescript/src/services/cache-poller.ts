@@ -13,14 +13,14 @@ import { noLease, type CacheLease, type Poll, type Renewal } from "./cache-lease
 
 const MAX_CACHES = 1_024;
 /** A request has at most 1 MiB. A cache and each of its leases need at most this much of that. */
-const [MAX_BYTES, CACHE_BYTES, LEASE_BYTES] = [1 << 20, 600, 70];
+const [MAX_BYTES, CACHE_BYTES, LEASE_BYTES] = [1 << 20, 800, 70];
 export const RETRY_MS = 100;
 export const RELEASE_MS = 500;
 /** A poll that lacks a new cache is restarted after this time, in which more caches may open. */
 const JOIN_MS = 20;
 
 type Item = Renewal | { error: Problem };
-type Element = Poll & { name: string };
+type Element = Poll & { name: string; settings?: object };
 
 interface Member {
   lease: CacheLease;
@@ -138,7 +138,8 @@ export class CachePoller {
   /** Polls once for these caches, and returns whether the node has served them. */
   async #renew(members: Member[], signal: Signal | undefined): Promise<boolean> {
     const maxLeases = Math.floor((MAX_BYTES / members.length - CACHE_BYTES) / LEASE_BYTES);
-    const elements = members.map(({ lease }) => ({ name: lease.name, ...lease.poll(maxLeases) }));
+    const elements = members.map(({ lease }) =>
+      ({ name: lease.name, settings: lease.settings, ...lease.poll(maxLeases) }));
     const course = { signal, background: true, timeoutMs: Infinity, streak: this.#streak };
     try {
       await this.#send(elements, course, (items, sentAt) => {

@@ -10,11 +10,13 @@ export interface Limits {
   expireAfterAccessMs: number;
 }
 
-interface Entry<V> {
+export interface Entry<V> {
   value: V;
   tags: readonly string[];
   writtenAt: number;
   usedAt: number;
+  /** When the value was written, or its latest refresh began. */
+  refreshedAt: number;
 }
 
 export class CacheStore<V> {
@@ -32,7 +34,7 @@ export class CacheStore<V> {
     return this.#byUse.size;
   }
 
-  get(key: string): { value: V } | undefined {
+  get(key: string): Entry<V> | undefined {
     const [entry, time] = [this.#byUse.get(key), now()];
     if (!entry || this.#expiryOf(entry) <= time) return undefined;
     entry.usedAt = time;
@@ -43,7 +45,7 @@ export class CacheStore<V> {
 
   /** The value's age counts from `writtenAt`. */
   set(key: string, value: V, tags: readonly string[], writtenAt = now()): void {
-    const entry = { value, tags, writtenAt, usedAt: now() };
+    const entry = { value, tags, writtenAt, usedAt: now(), refreshedAt: writtenAt };
     this.delete(key);
     this.#byWrite.set(key, entry);
     this.#byUse.set(key, entry);

@@ -1,7 +1,7 @@
 // Receives the invalidations of a client's caches, and knows until when each may be used.
 import { leaseTime } from "../common/clock.js";
 import { CoterieError, hasCode, ignore, messageOf } from "../common/errors.js";
-import { pause, Scope, type Priority, type Signal } from "../common/waiting.js";
+import { onAbort, pause, Scope, type Priority, type Signal } from "../common/waiting.js";
 import { toJson, type Request } from "../common/wire.js";
 import { CacheFallbacks, type CacheSource } from "../compat/caches.js";
 import { FailureStreak } from "../transport/background-errors.js";
@@ -28,6 +28,23 @@ export interface Trust {
 
 interface Terms extends Priority {
   maxStalenessMs?: number;
+  settings?: object | undefined;
+}
+
+/** Returns the trust of a cache that no invalidation concerns. It is valid until it is closed. */
+function localTrust(transport: Transport, evict: Evict): Trust {
+  transport.closed.throwIfAborted();
+  const closed = new Scope(transport.closed);
+  const done = new Promise<void>((resolve) => onAbort(closed, () => {
+    closed.leave();
+    evict();
+    resolve();
+  }));
+  const close = (): Promise<void> => {
+    closed.abort();
+    return done;
+  };
+  return { ready: Promise.resolve(), done, isValid: () => !closed.aborted, close };
 }
 
 /** The lease that the caches with the same name and options share. */
@@ -52,13 +69,13 @@ class SharedTrust implements CacheSource {
     transport: Transport,
     pollerFor: (name: string) => CachePoller,
     name: string,
-    { maxStalenessMs, background }: Required<Terms>,
+    { maxStalenessMs, background, settings }: Terms & { maxStalenessMs: number },
   ) {
     this.scope = new Scope(transport.closed);
     this.#transport = transport;
     this.#pollerFor = pollerFor;
     this.#priority = { background };
-    this.#lease = new CacheLease(name, maxStalenessMs, this.#evict);
+    this.#lease = new CacheLease(name, maxStalenessMs, this.#evict, settings);
     this.#fallbacks = new CacheFallbacks(transport.fallbacks, this);
     this.#streak = new FailureStreak(transport.errors);
     const responded = new Promise<void>((resolve) => (this.#onReady = resolve));
@@ -170,19 +187,25 @@ class SharedTrust implements CacheSource {
 }
 
 export class CacheTrusts {
+  /** Whether all loading caches are local. */
+  readonly isLocalOnly: boolean;
+  /** Clears each open loading cache that `flushAll` includes. */
+  readonly flushable = new Set<() => void>();
   readonly #transport: Transport;
   readonly #shared = new Map<string, SharedTrust>();
   readonly #pollers: CachePoller[] = [];
 
-  constructor(transport: Transport) {
+  constructor(transport: Transport, isLocalOnly: boolean) {
+    this.isLocalOnly = isLocalOnly;
     this.#transport = transport;
   }
 
   /** Subscribes an empty cache. Throws `bad_name` for a name that could fail a whole poll. */
-  open(name: string, evict: Evict, terms: Terms): Trust {
+  open(name: string, evict: Evict, terms: Terms | "local"): Trust {
     if (!/^[^\p{Cc}\p{Cs}]+$/u.test(name) || Buffer.byteLength(name) > 255) {
       throw new CoterieError("bad_name", "a cache name must be 1 to 255 bytes of printable UTF-8");
     }
+    if (terms === "local") return localTrust(this.#transport, evict);
     const shared = this.#sharedFor(name, terms);
     shared.caches.add(evict);
     let onClosed = ignore;
@@ -202,9 +225,10 @@ export class CacheTrusts {
     };
   }
 
-  #sharedFor(name: string, { maxStalenessMs = Infinity, background = false }: Terms): SharedTrust {
-    const terms = { maxStalenessMs: Math.min(maxStalenessMs, MAX_STALENESS_MS), background };
-    const key = `${terms.maxStalenessMs}/${String(background)}/${name}`;
+  #sharedFor(name: string, given: Terms): SharedTrust {
+    const maxStalenessMs = Math.min(given.maxStalenessMs ?? Infinity, MAX_STALENESS_MS);
+    const terms = { ...given, maxStalenessMs };
+    const key = JSON.stringify([name, terms]);
     const existing = this.#shared.get(key);
     if (existing && !existing.scope.aborted) return existing;
     const shared = this.#transport.detach(() =>

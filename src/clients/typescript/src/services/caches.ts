@@ -1,7 +1,7 @@
 // Invalidations of a cache. What it holds stays with the program.
 import { CALL, FEED, warnUnknown } from "../common/options.js";
 import type { CallOptions, FeedOptions } from "../common/types.js";
-import { contentOf } from "../common/wire.js";
+import { contentOf, type Request } from "../common/wire.js";
 import { Feed, type Cut } from "../transport/feed.js";
 import { sendWithQuorum } from "../transport/quorum.js";
 import type { Transport } from "../transport/transport.js";
@@ -40,6 +40,21 @@ type CacheLine =
   | { type: "invalidated"; key?: string; keyHex?: string; mark?: string; markHex?: string }
   | { type: "verified"; is: boolean };
 
+/** @internal Sends a change to all users of a cache. */
+export async function broadcast(
+  transport: Transport,
+  change: Pick<Request, "method" | "name" | "query" | "latestQuery" | "body">,
+  options: CallOptions & { wait?: boolean | undefined },
+): Promise<void> {
+  const query = { ...change.query, wait: options.wait };
+  const request = { ...change, path: "caches", query, isIdempotent: true } as const;
+  if (options.wait) {
+    await sendWithQuorum(transport, { ...request, hasOwnConnection: true }, options);
+  } else {
+    await transport.send(request, options);
+  }
+}
+
 /** Cluster-wide invalidation for a cache. Your application stores the cached values itself. */
 export class Cache {
   readonly name: string;
@@ -57,14 +72,8 @@ export class Cache {
    */
   async invalidate(options: InvalidateOptions = {}): Promise<void> {
     warnUnknown("cache.invalidate", options, [...CALL, "key", "tag", "mark", "wait"]);
-    const { name } = this;
-    const query = { key: options.key, mark: options.tag ?? options.mark, wait: options.wait };
-    const request = { method: "DELETE", path: "caches", name, query, isIdempotent: true } as const;
-    if (options.wait) {
-      await sendWithQuorum(this.#transport, { ...request, hasOwnConnection: true }, options);
-    } else {
-      await this.#transport.send(request, options);
-    }
+    const query = { key: options.key, mark: options.tag ?? options.mark };
+    await broadcast(this.#transport, { method: "DELETE", name: this.name, query }, options);
   }
 
   /**

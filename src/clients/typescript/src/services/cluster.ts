@@ -15,6 +15,7 @@ import { identityOf, type Environment, type SessionOptions } from "../session/id
 import { Sessions } from "../session/sessions.js";
 import { Admin } from "./admin.js";
 import { CacheTrusts } from "./cache-trust.js";
+import type { CacheSettings, LoadingCacheOptions } from "./cache-types.js";
 import { Cache } from "./caches.js";
 import { Config } from "./config.js";
 import { directoryOf, type DataFolder, type SharedFolder } from "./directories.js";
@@ -23,9 +24,7 @@ import { instanceSource, type InstanceInfo } from "./instance-list.js";
 import { Instance } from "./instance.js";
 import { Jobs } from "./jobs.js";
 import { Journal } from "./journals.js";
-import {
-  CachedReference, EXPIRY, LoadingCache, type ExpiryOptions, type LoadingCacheOptions,
-} from "./loading-cache.js";
+import { CACHE_SETTINGS, CachedReference, LoadingCache } from "./loading-cache.js";
 import type { LockOptions } from "./lock-types.js";
 import { acquire, Election, Locks } from "./locks.js";
 import { memberSource, type Member, type MemberEvent, type Plugins } from "./members.js";
@@ -69,6 +68,8 @@ export interface ConnectOptions extends SessionOptions {
    * with those that disable a cache. By default, they are emitted as rate-limited process warnings.
    */
   onError?: ((error: unknown) => void) | undefined;
+  /** If true, every loading cache and cached reference is local, whatever its own options say. */
+  localCachesOnly?: boolean | undefined;
   /** Hooks around each add of a queue entry and each queue handler, outermost first. */
   middleware?: readonly Middleware[] | undefined;
   /** Abort this signal to cancel `connect`. Aborting has no effect once the client is connected. */
@@ -79,7 +80,7 @@ export interface ConnectOptions extends SessionOptions {
 export const CONNECT = [
   ...CALL, "addresses", "token", "caFile", "application", "instance", "tags", "advertise",
   "sessionTtlMs", "sessions", "jobConcurrency", "followNode", "lazyConnect", "onError",
-  "middleware", "drainDelayMs",
+  "middleware", "drainDelayMs", "localCachesOnly",
 ];
 
 async function credentialsOf(options: ConnectOptions, env: Environment): Promise<Credentials> {
@@ -150,7 +151,7 @@ export async function connectWith(
   });
   prepare?.(transport);
   const sessions = new Sessions(transport, identity);
-  const cluster = new Cluster(sessions, chain);
+  const cluster = new Cluster(sessions, chain, options.localCachesOnly ?? false);
   try {
     options.signal?.throwIfAborted();
     if (!transport.isLazy) await cluster.status({ signal: options.signal });
@@ -185,11 +186,11 @@ export class Cluster implements AsyncDisposable {
   readonly #transport: Transport;
 
   /** @internal */
-  constructor(sessions: Sessions, chain: Chain) {
+  constructor(sessions: Sessions, chain: Chain, localCachesOnly: boolean) {
     const { transport } = sessions;
     this.#adds = new QueueAdds(sessions);
     this.#chain = chain;
-    this.#trusts = new CacheTrusts(transport);
+    this.#trusts = new CacheTrusts(transport, localCachesOnly);
     this.#sessions = sessions;
     this.#transport = transport;
     this.values = new Values(sessions, chain);
@@ -257,6 +258,11 @@ export class Cluster implements AsyncDisposable {
     return LoadingCache.open(this.#sessions, this.#trusts, name, loader, options);
   }
 
+  /** Clears this client's loading caches and cached references, if they are `flushable`. */
+  flushAll(): void {
+    for (const flush of this.#trusts.flushable) flush();
+  }
+
   /** @internal Returns a cache of stored values, which does not keep the process alive. */
   nearCache(name: string, limits: NearCacheLimits): NearCache {
     return new NearCache(this.#transport, this.#trusts, this.values, name, limits);
@@ -266,9 +272,9 @@ export class Cluster implements AsyncDisposable {
   async cachedReference<V>(
     name: string,
     loader: () => V | Promise<V>,
-    options: ExpiryOptions = {},
+    options: CacheSettings = {},
   ): Promise<CachedReference<V>> {
-    rejectUnknown("cachedReference", options, EXPIRY);
+    rejectUnknown("cachedReference", options, CACHE_SETTINGS);
     return new CachedReference(await this.loadingCache<string, V>(name, () => loader(), options));
   }
 

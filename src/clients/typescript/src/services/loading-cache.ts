@@ -1,55 +1,41 @@
 // Caches that load their own values and apply the cluster's invalidations.
+import { jsonCodec, type Codec } from "../common/codec.js";
 import { CoterieError, ignore } from "../common/errors.js";
 import { CALL, checkInteger, rejectUnknown } from "../common/options.js";
-import type { CallOptions } from "../common/types.js";
+import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
-import { CacheStore } from "./cache-store.js";
+import type { Invalidation } from "./cache-lease.js";
+import { CacheStore, type Entry } from "./cache-store.js";
 import type { CacheTrusts, Trust } from "./cache-trust.js";
-import { Cache } from "./caches.js";
-
-export interface ExpiryOptions {
-  /**
-   * How long the cache may be used without confirmation that it has every invalidation. The minimum
-   * is 500. The default is 2,000, and larger values have the same effect.
-   */
-  maxStalenessMs?: number | undefined;
-  /** A value expires this long after it was loaded. By default, it does not. */
-  expireAfterWriteMs?: number | undefined;
-  /** A value expires this long after it was last read. By default, it does not. */
-  expireAfterAccessMs?: number | undefined;
-}
-
-export interface LoadingCacheOptions<K, V> extends ExpiryOptions {
-  /** Above this many entries, the least recently used one is evicted. Defaults to 10,000. */
-  maxEntries?: number | undefined;
-  /**
-   * Converts a key to the string that identifies it across the cluster. Strings, integers and
-   * booleans need no encoder, and are encoded as in the other languages.
-   */
-  encodeKey?: ((key: K) => string) | undefined;
-  /** Returns the cache tags of a loaded value, for `invalidateTag`. */
-  tags?: ((key: K, value: V) => readonly string[]) | undefined;
-}
-
-export interface EvictOptions extends CallOptions {
-  /**
-   * If true, the call resolves only after all live nodes and loading caches have applied it. It
-   * fails with the code `no_quorum` if it cannot reach a node that has a quorum in time.
-   */
-  wait?: boolean | undefined;
-}
-
-export interface CacheStats {
-  /** The number of values in memory. */
-  size: number;
-  hits: number;
-  misses: number;
-  loads: number;
-  loadFailures: number;
-}
+import type { CacheStats, EvictOptions, LoadingCacheOptions } from "./cache-types.js";
+import { broadcast } from "./caches.js";
+import { MAX_PAUSE_MS } from "./shift.js";
 
 /** @internal */
-export const EXPIRY = ["expireAfterWriteMs", "expireAfterAccessMs", "maxStalenessMs"];
+export const CACHE_SETTINGS = [
+  "expireAfterWriteMs", "expireAfterAccessMs", "maxStalenessMs", "refreshAfterWriteMs", "local",
+  "synchronous", "flushable",
+];
+const OPTIONS = [
+  ...CACHE_SETTINGS, "maxEntries", "encodeKey", "tags", "byCopy", "codec", "schemaVersion",
+  "statistics",
+];
+const LIMITS =
+  ["maxEntries", "expireAfterWriteMs", "expireAfterAccessMs", "refreshAfterWriteMs"] as const;
+const MAX_COPY_BYTES = 64 << 10;
+const NO_STATS = { size: 0, hits: 0, misses: 0, loads: 0, loadFailures: 0 };
+
+/**
+ * Returns the settings that the cluster compares between the caches of one name. They are kept
+ * within what a node accepts, because a refusal would fail the poll of all caches.
+ */
+function comparedSettings<K, V>(options: LoadingCacheOptions<K, V>): object {
+  const limits = LIMITS.map((name) =>
+    [name, options[name] && Math.min(options[name], MAX_PAUSE_MS)]);
+  const [synchronous, byCopy] =
+    [options.synchronous, options.byCopy].map((flag) => flag ? true : undefined);
+  return { ...Object.fromEntries(limits) as object, synchronous, byCopy };
+}
 
 function encodePrimitive(key: unknown): string {
   const isExact = ["string", "bigint", "boolean"].includes(typeof key) || Number.isSafeInteger(key);
@@ -64,10 +50,13 @@ function encodePrimitive(key: unknown): string {
  */
 export class LoadingCache<K, V> implements AsyncDisposable {
   readonly name: string;
-  readonly #cache: Cache;
+  readonly #transport: Transport;
+  readonly #options: LoadingCacheOptions<K, V>;
+  readonly #isLocal: boolean;
+  /** It is set for a by-copy cache. */
+  readonly #copies: { codec: Codec<V>; schema: number } | undefined;
   readonly #loader: (key: K) => V | Promise<V>;
   readonly #encode: (key: K) => string;
-  readonly #tags: LoadingCacheOptions<K, V>["tags"];
   readonly #store: CacheStore<V>;
   /** An invalidation removes a load from here, so that its value is neither stored nor shared. */
   readonly #loads = new Map<string, Promise<V>>();
@@ -84,15 +73,24 @@ export class LoadingCache<K, V> implements AsyncDisposable {
     const { maxEntries = 10_000, expireAfterWriteMs = Infinity } = options;
     const { expireAfterAccessMs = Infinity, maxStalenessMs = 2_000 } = options;
     this.name = name;
-    this.#cache = new Cache(sessions.transport, name);
+    this.#transport = sessions.transport;
+    this.#options = { ...options };
+    this.#isLocal = trusts.isLocalOnly || (options.local ?? false);
+    if (options.byCopy && !this.#isLocal) {
+      this.#copies = { codec: options.codec ?? jsonCodec(), schema: options.schemaVersion ?? 1 };
+    }
     this.#loader = loader;
     this.#encode = options.encodeKey ?? encodePrimitive;
-    this.#tags = options.tags;
     this.#store = new CacheStore({ maxEntries, expireAfterWriteMs, expireAfterAccessMs });
-    this.#trust = trusts.open(name, this.#evict.bind(this), { maxStalenessMs });
+    const terms = this.#isLocal ? "local" : { maxStalenessMs, settings: comparedSettings(options) };
+    this.#trust = trusts.open(name, this.#evict.bind(this), terms);
     const participant = { activate: (): void => { this.#evict(); } };
     sessions.lifecycle.participants.add(participant);
-    void this.#trust.done.then(() => sessions.lifecycle.participants.delete(participant));
+    if (options.flushable ?? true) trusts.flushable.add(participant.activate);
+    void this.#trust.done.then(() => {
+      sessions.lifecycle.participants.delete(participant);
+      trusts.flushable.delete(participant.activate);
+    });
   }
 
   /** @internal */
@@ -103,10 +101,9 @@ export class LoadingCache<K, V> implements AsyncDisposable {
     loader: (key: K) => V | Promise<V>,
     options: LoadingCacheOptions<K, V>,
   ): Promise<LoadingCache<K, V>> {
-    rejectUnknown("loadingCache", options, [...EXPIRY, "maxEntries", "encodeKey", "tags"]);
-    for (const limit of ["maxEntries", "expireAfterWriteMs", "expireAfterAccessMs"] as const) {
-      checkInteger(limit, options[limit], 1);
-    }
+    rejectUnknown("loadingCache", options, OPTIONS);
+    for (const limit of LIMITS) checkInteger(limit, options[limit], 1);
+    checkInteger("schemaVersion", options.schemaVersion, 0, 2 ** 32 - 1);
     checkInteger("maxStalenessMs", options.maxStalenessMs, 500);
     const cache = new LoadingCache(sessions, trusts, name, loader, options);
     await cache.#trust.ready;
@@ -122,6 +119,7 @@ export class LoadingCache<K, V> implements AsyncDisposable {
     const isValid = this.#trust.isValid();
     const cached = isValid ? this.#store.get(encoded) : undefined;
     ++this.#counts[cached ? "hits" : "misses"];
+    if (cached && this.#options.refreshAfterWriteMs) this.#refreshIfOld(key, encoded, cached);
     // Without a lease, a load that began before this call may have missed an invalidation.
     if (!isValid) await this.#loads.get(encoded)?.catch(ignore);
     return cached ? cached.value : (this.#loads.get(encoded) ?? this.#load(key, encoded));
@@ -130,6 +128,36 @@ export class LoadingCache<K, V> implements AsyncDisposable {
   /** Returns the key's cached value, or `undefined` if there is none. Never calls the loader. */
   peek(key: K): V | undefined {
     return this.#trust.isValid() ? this.#store.get(this.#encode(key))?.value : undefined;
+  }
+
+  /**
+   * Stores a value in a local or by-copy cache, and throws a `CoterieError` with the code
+   * `bad_argument` in any other. A by-copy cache also sends the value to all caches with the same
+   * name. If it exceeds 64 KiB or the node is older than 0.5.0, they all evict the key instead.
+   */
+  async put(key: K, value: V, options: EvictOptions = {}): Promise<void> {
+    const [encoded, limits] = [this.#encode(key), this.#limitsOf("cache.put", options)];
+    if (!this.#isLocal && !this.#copies) {
+      throw new CoterieError("bad_argument",
+        `cannot put a value into cache ${this.name}: it needs the option local or byCopy`);
+    }
+    const body = this.#copies?.codec.encode(value);
+    this.#evict({ key: encoded });
+    if (body !== undefined && Buffer.byteLength(body) > MAX_COPY_BYTES) {
+      return this.#invalidate({ key: encoded }, options);
+    }
+    // The sender also receives its own copy, which settles the order of concurrent puts.
+    this.#keep(key, encoded, value);
+    if (body === undefined) return;
+    const [name, query] = [this.name, { key: encoded, schema: this.#copies?.schema }];
+    try {
+      await this.#transport.fallbacks.negotiate("copies", ["other_method", "not_found"],
+        () => broadcast(this.#transport, { method: "PUT", name, query, body }, limits),
+        () => this.#invalidate({ key: encoded }, options));
+    } catch (error) {
+      this.#evict({ key: encoded });
+      throw error;
+    }
   }
 
   /** Evicts the key from this cache immediately, and then from all caches with the same name. */
@@ -149,6 +177,7 @@ export class LoadingCache<K, V> implements AsyncDisposable {
 
   /** Returns the statistics of this object since it was created. */
   stats(): CacheStats {
+    if (this.#options.statistics === false) return { ...NO_STATS };
     return { size: this.#store.size, ...this.#counts };
   }
 
@@ -167,8 +196,7 @@ export class LoadingCache<K, V> implements AsyncDisposable {
       ++this.#counts.loads;
       try {
         const value = await this.#loader(key);
-        const tags = this.#tags?.(key, value) ?? [];
-        if (isCurrent() && this.#trust.isValid()) this.#store.set(encoded, value, tags);
+        if (isCurrent()) this.#keep(key, encoded, value);
         return value;
       } catch (error) {
         ++this.#counts.loadFailures;
@@ -181,21 +209,46 @@ export class LoadingCache<K, V> implements AsyncDisposable {
     return load;
   }
 
-  async #invalidate(what: { key?: string; mark?: string }, options: EvictOptions): Promise<void> {
-    rejectUnknown("an invalidation", options, [...CALL, "wait"]);
-    this.#evict(what);
-    await this.#cache.invalidate({ ...options, ...what });
+  #keep(key: K, encoded: string, value: V): void {
+    const tags = this.#options.tags?.(key, value) ?? [];
+    if (this.#trust.isValid()) this.#store.set(encoded, value, tags);
   }
 
-  #evict({ key, mark }: { key?: string; mark?: string } = {}): void {
+  #refreshIfOld(key: K, encoded: string, entry: Entry<V>): void {
+    const ageMs = entry.usedAt - entry.refreshedAt;
+    if (ageMs < (this.#options.refreshAfterWriteMs ?? Infinity) || this.#loads.has(encoded)) return;
+    entry.refreshedAt = entry.usedAt;
+    this.#load(key, encoded).catch((error: unknown) => { this.#transport.errors.report(error); });
+  }
+
+  #limitsOf(call: string, options: EvictOptions): EvictOptions {
+    rejectUnknown(call, options, [...CALL, "wait"]);
+    return { ...options, wait: options.wait ?? this.#options.synchronous };
+  }
+
+  async #invalidate(query: { key?: string; mark?: string }, options: EvictOptions): Promise<void> {
+    const limits = this.#limitsOf("an invalidation", options);
+    this.#evict(query);
+    if (this.#isLocal) return;
+    const [name, latestQuery] = [this.name, { schema: this.#copies?.schema }];
+    await broadcast(this.#transport, { method: "DELETE", name, query, latestQuery }, limits);
+  }
+
+  #evict({ key, mark, copy }: Invalidation = {}): void {
     if (key !== undefined) {
       this.#loads.delete(key);
       this.#store.delete(key);
+      if (!copy || copy.schema !== this.#copies?.schema) return;
+      try {
+        this.#store.set(key, this.#copies.codec.decode(copy), []);
+      } catch {
+        // A copy that cannot be decoded is a miss.
+      }
       return;
     }
-    // The tags of a value are unknown until its load has finished.
+    // The tags of a value are unknown until its load has finished, and those of a copy always are.
     this.#loads.clear();
-    if (mark === undefined) this.#store.clear();
+    if (mark === undefined || this.#copies) this.#store.clear();
     else this.#store.deleteTagged(mark);
   }
 }
