@@ -219,12 +219,14 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
             suite(user, "finding", world | {"one": plain.described()}, plain)
             tasks += [pool.submit(task) for task in (with_mocks, with_faults, without_sessions)]
             services = pool.submit(suite, user, "services", world, one)
+            autonomy = pool.submit(suite, user, "autonomy", world)
             examples(build, user)
             suite(user, "batching", world)
             suite(user, "fallbacks", world)
             suite(user, "sharing", world)
             suite(user, "managed", world)
             suite(user, "failures", world)
+            autonomy.result()
             services.result()
             suite(user, "instances", world, one)
         for task in tasks:

@@ -89,10 +89,21 @@ export function toJson(value: object): string {
   return json.includes("null") ? JSON.stringify(fields, requireFinite) : json;
 }
 
+const STRING = String.raw`"[^"\\]*(?:\\.[^"\\]*)*"`;
+const PARAMS = new RegExp(String.raw`"params":\{(?:${STRING}|[^"}])*\}`, "g");
+const TOKEN = new RegExp(String.raw`${STRING}|[-+.\deE]+`, "g");
+
+/** Turns the integers among a job's parameters into strings if `JSON.parse` would round them. */
+function keepParamsExact(json: string): string {
+  if (!json.includes('"params":{')) return json;
+  return json.replace(PARAMS, (params) => params.replace(TOKEN, (token) =>
+    /^-?\d{16,}$/.test(token) && String(Number(token)) !== token ? `"${token}"` : token));
+}
+
 /** Returns `undefined` unless the bytes are a JSON object. */
 export function fromJson(bytes: Buffer): object | undefined {
   try {
-    const value = renamed(JSON.parse(bytes.toString()), camel);
+    const value = renamed(JSON.parse(keepParamsExact(bytes.toString())), camel);
     return typeof value === "object" && value !== null ? value : undefined;
   } catch {
     return undefined;

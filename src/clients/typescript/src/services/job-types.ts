@@ -1,6 +1,9 @@
 // The public types of jobs.
 
-/** A job's parameters, which its handler receives on each run. */
+/**
+ * A job's parameters, which its handler receives on each run. A `Date` is sent as its ISO string.
+ * An integer from another language that a `number` would round arrives as a decimal string.
+ */
 export type JobParams = Record<string, string | number | boolean | (string | number | boolean)[]>;
 
 /**

@@ -1,6 +1,6 @@
 // Jobs, their history, and the runners that do them.
 import { inCurrentContext } from "../common/context.js";
-import { ignore, unless } from "../common/errors.js";
+import { CoterieError, ignore, unless } from "../common/errors.js";
 import { CALL, READ, rejectUnknown, warnUnknown, WORKER } from "../common/options.js";
 import type { CallOptions, Content, ReadOptions } from "../common/types.js";
 import { contentOf, toJson, type Request } from "../common/wire.js";
@@ -8,9 +8,24 @@ import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
 import type { Instance } from "./instance.js";
 import type { DueRun, Job, JobAdded, JobOrder, Run } from "./job-types.js";
-import { LocalJob, timesOf, type Schedule } from "./local-job.js";
+import { LocalJob } from "./local-job.js";
 import { runnerConnector } from "./local-runs.js";
-import { Worker, type WorkContext, type WorkerOptions } from "./worker.js";
+import { timetableOf, type Schedule } from "./timetable.js";
+import { reporterOf, Worker, type WorkContext, type WorkerOptions } from "./worker.js";
+
+/** Throws `bad_argument` for what JSON would silently drop. The node checks the rest. */
+function checkParams(params: unknown): void {
+  if (params === undefined || params === null) return;
+  if (Object.prototype.toString.call(params) !== "[object Object]") {
+    throw new CoterieError("bad_argument", "a job's params must be a plain object");
+  }
+  for (const [name, value] of Object.entries(params as Record<string, unknown>)) {
+    if ([value].flat().some((one) => ["function", "symbol", "bigint"].includes(typeof one))) {
+      throw new CoterieError("bad_argument",
+        `the job parameter '${name}' must be a string, a number, a boolean, or an array of these`);
+    }
+  }
+}
 
 /**
  * The cluster's job scheduler. Jobs are stored in the cluster. Your application executes them by
@@ -40,6 +55,7 @@ export class Jobs {
     options: CallOptions & { replace?: boolean } = {},
   ): Promise<JobAdded> {
     warnUnknown("jobs.put", options, [...CALL, "replace"]);
+    checkParams(order.params);
     const headers: Request["headers"] = options.replace === false ? { "If-None-Match": "*" } : {};
     const request = { path: "jobs", name: id, headers, body: toJson(order) };
     return this.#sessions.json({ ...request, method: "PUT", returns: ["version"] }, options);
@@ -154,9 +170,12 @@ export class Jobs {
   /**
    * Calls `handler` on a schedule, in this process only. The job replaces this client's local job
    * with the same id, and registers the instance. Runs are skipped while the previous run is in
-   * progress or the instance is passive. They have no history and no retries, and their `fence` is
-   * "0". A named instance runs nothing until its first session has reported its state. Throws a
-   * `CoterieError` with the code `not_found` if the node is older than 0.4.0.
+   * progress or the instance is passive. They have no retries, and their `fence` is "0". A named
+   * instance runs nothing until its first session has reported its state.
+   *
+   * Only a cron schedule needs a node, of version 0.4.0 or later. The job fetches the times of the
+   * next day in advance (at least 100, at most 10,000). If an outage outlasts them, `onError`
+   * receives an error, and the job resumes with the node.
    */
   async scheduleLocal(
     id: string,
@@ -165,16 +184,19 @@ export class Jobs {
     options: WorkerOptions = {},
   ): Promise<LocalJob> {
     rejectUnknown("jobs.scheduleLocal", options, WORKER);
-    // A single run whose time has passed starts immediately.
-    const times = await timesOf(this.#sessions, schedule, schedule.at ? 0 : Date.now(), options);
+    const report = reporterOf(options);
+    const timetable = await timetableOf(this.#transport, schedule, options, () => {
+      const message = `local job '${id}' has used up its cron times, and waits for a node`;
+      report(new CoterieError("unavailable", message, { repeat: "safe" }));
+    });
     // The session registers the instance, but this call must also succeed without a quorum.
     await this.#sessions.get({ signal: options.signal, timeoutMs: 2_000 }).catch(ignore);
     options.signal?.throwIfAborted();
     this.#transport.closing.throwIfAborted();
     this.#instance.keepOpen();
     const all = this.#localJobs;
-    const definition = { id, schedule, handler: inCurrentContext(handler), options };
-    const job = new LocalJob(this.#sessions, definition, times, all.get(id));
+    const definition = { id, timetable, handler: inCurrentContext(handler), options };
+    const job = new LocalJob(this.#sessions, definition, all.get(id));
     all.set(id, job);
     void job.done.catch(ignore).then(() => all.get(id) === job && all.delete(id));
     return job;

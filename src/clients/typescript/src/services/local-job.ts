@@ -1,46 +1,32 @@
-// A job that this client keeps and runs itself. A node only computes its times.
-import { CoterieError, ignore } from "../common/errors.js";
-import type { CallOptions } from "../common/types.js";
-import { later, now, pause, Scope, within } from "../common/waiting.js";
-import { toJson } from "../common/wire.js";
+// A job that this client keeps and runs itself.
+import { CoterieError, ignore, messageOf } from "../common/errors.js";
+import { later, now, pause, Scope } from "../common/waiting.js";
 import type { Report } from "../common/work-loop.js";
-import type { Participant } from "../session/lifecycle.js";
 import type { Sessions } from "../session/sessions.js";
-import type { DueRun, JobOrder } from "./job-types.js";
-import { STOP_MS } from "./session-worker.js";
+import { runBound } from "./bound-work.js";
+import type { DueRun } from "./job-types.js";
+import type { Timetable } from "./timetable.js";
 import { reporterOf, type WorkContext, type WorkerOptions } from "./worker.js";
 
-/** The times are computed again this often, because the rules of a time zone can change. */
-const REFRESH_MS = 3_600_000;
+const MAX_HISTORY = 100;
+const MAX_MESSAGE_LENGTH = 1_000;
 
-/** The schedule of a local job. Specify exactly one of `cron`, `everyMs` and `at`. */
-export type Schedule = Pick<
-  JobOrder,
-  "cron" | "zone" | "dstGap" | "dstOverlap" | "everyMs" | "at" | "begin" | "end" | "except"
->;
-
-interface Times {
-  times: string[];
+/** A finished run of a local job. Times are RFC 3339 strings in UTC. */
+export interface LocalRun {
+  scheduled: string;
+  started: string;
+  tookMs: number;
+  /** A run is `aborted` if its handler throws after it was asked to stop. */
+  outcome: "success" | "failed" | "aborted";
+  /** The start of the handler's error message, or of the string that it has returned. */
+  message: string;
 }
 
 interface Definition {
   id: string;
-  schedule: Schedule;
+  timetable: Timetable;
   handler: (run: DueRun, context: WorkContext) => unknown;
   options: WorkerOptions;
-}
-
-/** @internal Returns the schedule's next times after `from`, in milliseconds since the epoch. */
-export async function timesOf(
-  { transport }: Sessions,
-  schedule: Schedule,
-  from: number,
-  options: CallOptions,
-): Promise<number[]> {
-  const body = toJson({ ...schedule, from: new Date(from), count: 100 });
-  const request = { method: "POST", path: "schedule", body, isIdempotent: true } as const;
-  const { times } = await transport.json<Times>({ ...request, returns: ["times"] }, options);
-  return times.map((time) => Date.parse(time));
 }
 
 /** A job that runs in this process until its schedule ends or you close it. */
@@ -51,32 +37,30 @@ export class LocalJob implements AsyncDisposable {
   readonly #job: Definition;
   readonly #report: Report;
   readonly #closing = new Scope();
+  readonly #history: LocalRun[] = [];
   #stop: Scope | undefined;
-  #running: Promise<void>;
 
   /** @internal The first run waits until the job that this one replaces has closed. */
-  constructor(sessions: Sessions, job: Definition, times: number[], replaced?: LocalJob) {
+  constructor(sessions: Sessions, job: Definition, replaced?: LocalJob) {
     this.#sessions = sessions;
     this.#job = job;
     this.#report = reporterOf(job.options);
-    this.#running = replaced?.close() ?? Promise.resolve();
     const close = (): Promise<void> => this.close();
-    const participant: Participant = {
-      drain: (_, drainMs) => within(this.#running, drainMs),
-      surrender: (why) => {
-        this.#stop?.abort(why);
-        return within(this.#running, STOP_MS);
-      },
-    };
     sessions.transport.workers.add(close);
-    sessions.lifecycle.participants.add(participant);
-    this.done = this.#running.then(() => this.#follow(times)).catch((error: unknown) => {
+    const following = Promise.resolve(replaced?.close()).then(() => this.#follow());
+    this.done = following.catch((error: unknown) => {
       if (!this.#closing.signal.aborted) throw error;
     }).finally(() => {
+      // This also ends a request for further times.
+      this.#closing.abort();
       sessions.transport.workers.delete(close);
-      sessions.lifecycle.participants.delete(participant);
     });
     this.done.catch(this.#report);
+  }
+
+  /** Returns the last 100 finished runs, newest first. Skipped runs are not recorded. */
+  history(): LocalRun[] {
+    return structuredClone(this.#history);
   }
 
   /** Removes the job and waits for its handler. Do not await this inside the handler. */
@@ -92,37 +76,39 @@ export class LocalJob implements AsyncDisposable {
     return this.close();
   }
 
-  async #follow(times: number[]): Promise<void> {
+  async #follow(): Promise<void> {
     const { signal } = this.#closing;
     const { lifecycle } = this.#sessions;
+    const { timetable } = this.#job;
     await lifecycle.changed.until(() => lifecycle.isKnown, Infinity, signal);
-    const schedule = { ...this.#job.schedule };
-    // A fixed start keeps an interval's phase when the times are computed again.
-    if (schedule.everyMs && times[0]) schedule.begin ??= new Date(times[0]);
-    let computedAt = now();
-    for (let due; (due = times[0]) !== undefined; ) {
+    let from = timetable.start;
+    for (let due; (due = await timetable.after(from, signal)) !== undefined; ) {
       // Short pauses notice a change of the wall clock.
       await pause(Math.min(due - Date.now(), 1_000), signal);
-      let from = Date.now();
-      if (from >= due) {
-        if (lifecycle.state === "active") await (this.#running = this.#run(due));
-        from = Math.max(Date.now(), due);
-        times = times.filter((time) => time > from);
-      }
-      if (times.length > 0 && now() - computedAt < REFRESH_MS) continue;
-      times = await timesOf(this.#sessions, schedule, from, { signal, timeoutMs: Infinity });
-      computedAt = now();
+      if (Date.now() < due) continue;
+      const isPassive = !lifecycle.isActive || this.#sessions.current?.state.active === false;
+      if (!isPassive) await this.#run(due);
+      from = Math.max(Date.now(), due);
     }
   }
 
   async #run(due: number): Promise<void> {
-    const { id: job, handler } = this.#job;
-    const { signal } = (this.#stop = new Scope());
-    const scheduled = new Date(due).toISOString();
+    const { id: job, handler, options } = this.#job;
+    const stop = (this.#stop = new Scope());
+    const [scheduled, started, startedAt] = [new Date(due).toJSON(), new Date().toJSON(), now()];
+    const record = (outcome: LocalRun["outcome"], text: string): void => {
+      const [tookMs, message] = [Math.round(now() - startedAt), text.slice(0, MAX_MESSAGE_LENGTH)];
+      this.#history.unshift({ scheduled, started, tookMs, outcome, message });
+      this.#history.splice(MAX_HISTORY);
+    };
     try {
-      await handler({ job, scheduled, attempt: 1, fence: "0", params: {} }, { signal });
+      const run = { job, scheduled, attempt: 1, fence: "0", params: {} };
+      const result =
+        await runBound(this.#sessions, (context) => handler(run, context), options.graceMs, stop);
+      record("success", typeof result === "string" ? result : "");
     } catch (error) {
-      if (!signal.aborted) this.#report(error);
+      record(stop.aborted ? "aborted" : "failed", messageOf(error));
+      if (!stop.aborted) this.#report(error, { job, attempt: 1 });
     }
     this.#stop = undefined;
   }

@@ -1,0 +1,244 @@
+// What an instance decides from its own memory: its health, settings, cached values and local jobs.
+// The conformance scenarios cover the behaviour that all languages share.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { request } from "node:http";
+import { json } from "node:stream/consumers";
+import { promisify } from "node:util";
+
+import { aborted, all, eventually, finish, gate, open, test, world } from "./harness.js";
+import { mockNode } from "./session-mock.js";
+
+const { data } = world.one.s;
+const cluster = await open(data);
+const DAY_MS = 86_400_000;
+const healthOf = ({ instance }) => [instance.ready(), instance.acceptingRequests()];
+
+function send(method, path, body) {
+  return new Promise((resolve, reject) => {
+    request({ socketPath: `${data}/api.sock`, method, path: `/v1/${path}`, agent: false },
+      (response) => resolve(json(response))).on("error", reject).end(body);
+  });
+}
+
+/** Returns a function that sets this process's wall clock, which otherwise stands still. */
+function stopClock(use, time) {
+  const { now } = Date;
+  Date.now = () => time;
+  use({ [Symbol.asyncDispose]: () => (Date.now = now) });
+  return (to) => (time = to);
+}
+
+await test("an operator's passivation begins with the drain delay", async (use) => {
+  const node = await mockNode(use);
+  const client = await node.connect({ drainDelayMs: 200 });
+  const { performance } = globalThis;
+  const passivating = gate();
+  client.instance.onState(() => passivating.open(performance.now()));
+  assert(!client.instance.ready());
+  await node.publish(10);
+  await eventually(async () => (await node.publish(11)) && client.instance.ready());
+  const began = performance.now();
+  await node.publish(12, { active: false });
+  assert(!client.instance.ready());
+  assert(await passivating - began >= 200);
+  assert.deepEqual(healthOf(client), [false, false]);
+});
+
+await test("an activation does not overtake a passivation in its drain delay", async (use) => {
+  const client = use(await open(data, { drainDelayMs: 200 }));
+  const states = [];
+  client.instance.onState((state) => states.push(state));
+  await eventually(() => client.instance.ready());
+  const passivating = client.instance.passivate();
+  assert.deepEqual(healthOf(client), [false, true]);
+  await Promise.all([passivating, client.instance.activate()]);
+  assert.deepEqual(states, ["passivating", "passive", "activating", "active"]);
+});
+
+await test("without a session, readiness follows the node", async (use) => {
+  const node = await mockNode(use);
+  const client = await node.connect({ sessions: false, drainDelayMs: 0 });
+  await eventually(() => client.instance.ready());
+  node.routes["GET status"] = (call) => call.reply({ node: "n", state: "active", quorum: false });
+  await eventually(() => !client.instance.ready());
+  assert(client.instance.acceptingRequests());
+  await assert.rejects(client.instance.ownerOf("k"), { code: "bad_argument" });
+});
+
+await test("a bound function is stopped after the drain or the grace period", async (use) => {
+  const client = use(await open(data));
+  const { instance } = client;
+  const untilStopped = async ({ signal }) => (await aborted(signal)).code;
+  const running = instance.run(untilStopped);
+  await instance.passivate({ drainMs: 0 });
+  assert.equal(await running, "passive");
+  await instance.activate();
+  const [code] = await Promise.all([instance.run(untilStopped, { graceMs: 0 }), client.close()]);
+  assert.equal(code, "closed");
+  await assert.rejects(instance.run(assert.fail), { code: "closed" });
+});
+
+await test("health, owners, settings and local caches let the process exit", async () => {
+  const program = `
+    const cluster = await (await import("coterie")).connect({ addresses: process.argv[1] });
+    const { instance } = cluster;
+    instance.ready();
+    await (await cluster.loadingCache("c", String, { local: true })).get(1);
+    const owner = await instance.ownerOf("k");
+    console.log(owner === instance.name, await cluster.config("missing", 1).get());`;
+  const args = ["--input-type=module", "-e", program, data];
+  const env = { ...process.env, COTERIE_APP: "exiting" };
+  assert.equal((await promisify(execFile)(process.execPath, args, { env })).stdout, "true 1\n");
+});
+
+await test("a setting ignores and reports an invalid value", async (use) => {
+  const reported = gate();
+  const limits = use(await open(data, { onError: reported.open })).config("limits", { max: 1 });
+  await limits.set({ max: 2 });
+  assert.deepEqual(await limits.get(), { max: 2 });
+  await cluster.values.put("limits", "{");
+  assert.match((await reported).message, /setting 'limits'/);
+  assert.deepEqual(await limits.get(), { max: 2 });
+  await assert.rejects(limits.set(undefined), { code: "bad_argument" });
+  await limits.close();
+  await assert.rejects(limits.get(), { code: "closed" });
+  await assert.rejects(cluster.config("", 1).get(), { code: "bad_name" });
+});
+
+await test("a failed refresh keeps the value, and only some caches accept a put", async (use) => {
+  const reported = gate();
+  const client = use(await open(data, { onError: reported.open }));
+  let loads = 0;
+  const cache = await client.loadingCache("refreshed", () => (++loads > 1 ? assert.fail() : "old"),
+    { local: true, refreshAfterWriteMs: 1 });
+  await eventually(async () => await cache.get(1) === "old" && loads > 1);
+  assert.deepEqual([(await reported).code, cache.peek(1)], ["ERR_ASSERTION", "old"]);
+  const clustered = await client.loadingCache("clustered", String);
+  await assert.rejects(clustered.put(1, "1"), { code: "bad_argument" });
+});
+
+await test("a copy is stored only while the cache has a single lease", async (use) => {
+  const POLL = "POST leases/caches";
+  const node = await mockNode(use);
+  const opening = (await node.connect()).loadingCache("c", String, { byCopy: true });
+  const deliver = (lease, position) => eventually(async () => {
+    const call = await node.pending(POLL);
+    if (call.body.caches[0].leases.some((one) => one.position === position)) return true;
+    const invalidated = [{ key: "k", schema: 1, value: String(position) }];
+    call.reply({ items: [{ lease, position, valid_ms: DAY_MS, reset: false, invalidated }] });
+  });
+  await deliver("a", 1);
+  const cache = await opening;
+  assert.equal(cache.peek("k"), 1);
+  await deliver("b", 2);
+  assert.equal(cache.peek("k"), undefined);
+});
+
+await test("a node of 0.4.0 gets what it knows, or the call asks for an upgrade", async (use) => {
+  const refuse = (call, name) => call.refuse(400, "bad_argument", "no", undefined,
+    `unknown parameter or field '${name}': expected one of others`);
+  const without = (name) => (call) => (name in call.query ? refuse(call, name) : call.reply({}));
+  const node = await mockNode(use, {
+    "POST messages": without("instance"),
+    "GET values": without("view"),
+    "DELETE caches": without("schema"),
+    "PUT caches": (call) => call.refuse(405, "other_method", "no"),
+    "POST leases/caches": (call) => call.refuse(503, "unavailable", "safe"),
+    "POST queues": (call) => refuse(call, "attempts"),
+    "POST transactions": (call) => refuse(call, "exists"),
+    "GET plugins": (call) => call.refuse(404, "not_found", "no", 0, "there is no such route"),
+  });
+  const client = await node.connect();
+  await client.channel("c").publish("m");
+  assert.deepEqual(Object.keys(node.seen("POST messages").at(-1).query).sort(),
+    ["client", "name", "timeout_ms"]);
+  await (await client.loadingCache("c", String, { byCopy: true })).put("k", "v");
+  assert.equal(node.seen("DELETE caches").at(-1).query.key, "k");
+  for (const call of [
+    () => client.plugins(), () => all(client.values.snapshot()),
+    () => client.queue("q").add("m", { attempts: 1 }),
+    () => client.values.transact({ ifExists: "k" }),
+  ]) await assert.rejects(call, { code: "bad_argument", message: /upgrade all nodes to 0\.5\.0/ });
+});
+
+await test("a cursor from a replica is never below one that the client has seen", async (use) => {
+  const node = await mockNode(use, {
+    "GET session/cursors": (call) => call.reply({ position: 7 }),
+    "GET instance-cursors": (call) => call.reply({ position: 3 }),
+    "GET journals": (call) => call.reply({ items: [], behind: 10 - call.query.after }),
+  });
+  const journal = (await node.connect({ instance: "i" })).journal("j");
+  assert.equal(await journal.count("seen"), 3);
+  node.routes["GET session/cursors"] = (call) => call.refuse(503, "no_quorum", "safe");
+  node.routes["GET status"] = (call) => call.reply({ node: "n", state: "active", quorum: false });
+  assert.deepEqual(await Promise.all([journal.count("seen"), journal.count("other")]), [3, 7]);
+});
+
+await test("an interval has the times that a node computes, without asking one", async (use) => {
+  const { jobs } = await (await mockNode(use)).connect({ sessions: false });
+  const from = "2031-12-22T12:00:00.000Z";
+  const schedule = {
+    begin: "2031-12-01 01:00:00+0100", end: "2031-12-28T00:00:00Z", except: ["12-24", "2031-12-26"],
+  };
+  const { times } = await send("POST", "schedule",
+    JSON.stringify({ ...schedule, every_ms: DAY_MS, from, count: 100 }));
+  const setClock = stopClock(use, Date.parse(from));
+  const job = await jobs.scheduleLocal("j", { ...schedule, everyMs: DAY_MS }, () => {
+    if (job.history().length === 0) throw new Error("broken");
+    return "fine";
+  }, { onError() {} });
+  for (const [i, time] of times.entries()) {
+    setClock(Date.parse(time));
+    await eventually(() => job.history().length > i);
+  }
+  await job.done;
+  const runs = job.history().reverse();
+  assert.deepEqual(runs.map((run) => Date.parse(run.scheduled)), times.map(Date.parse));
+  assert.deepEqual(runs.map((run) => `${run.outcome} ${run.message}`),
+    ["failed broken", "success fine", "success fine"]);
+  for (const bad of [
+    {}, { everyMs: 99 }, { everyMs: 100, at: from }, { everyMs: 100, zone: "UTC" },
+    { everyMs: 100, except: ["02-30"] }, { at: "2031-12-22" }, { at: new Date(NaN) },
+  ]) await assert.rejects(jobs.scheduleLocal("j", bad, assert.fail), { code: "bad_argument" });
+});
+
+await test("a cron job runs on fetched times, and reports when they are used up", async (use) => {
+  const start = Date.parse("2031-01-01T00:00:00Z");
+  const minutes = ({ body, reply }) => reply({
+    times: Array.from({ length: 100 }, (_, i) => new Date(Date.parse(body.from) + 60_000 * ++i)),
+  });
+  const node = await mockNode(use, { "POST schedule": minutes });
+  const { jobs } = await node.connect({ sessions: false });
+  const [setClock, reported] = [stopClock(use, start), gate()];
+  const options = { onError: reported.open };
+  const job = await jobs.scheduleLocal("j", { cron: "* * * * *" }, String, options);
+  const pages = () => node.seen("POST schedule");
+  await eventually(() => new Set(pages().map(({ body }) => body.from)).size === 15);
+  node.routes["POST schedule"] = (call) => call.cut();
+  for (const [runs, time] of [[1, start + DAY_MS / 2], [2, start + 2 * DAY_MS]]) {
+    setClock(time);
+    await eventually(() => job.history().length === runs);
+  }
+  assert.match((await reported).message, /used up its cron times/);
+  node.routes["POST schedule"] = minutes;
+  setClock(start + 3 * DAY_MS);
+  await eventually(() => job.history().length > 2);
+});
+
+await test("job parameters are refused or arrive exactly", async () => {
+  const order = { runner: "none", cron: "0 3 1 1 *" };
+  for (const params of [new Map([["a", 1]]), { a: 1n }, { a: [String] }, { a: NaN }, { a: {} }]) {
+    await assert.rejects(cluster.jobs.put("exact", { ...order, params }), { code: "bad_argument" });
+  }
+  const params = '{"id":9007199254740993,"list":[-9007199254740993,0.1234567890123456,1e300],' +
+    '"round":1152921504606847000,"text":"\\"} 9007199254740993"}';
+  await send("PUT", "jobs/exact", `${JSON.stringify(order).slice(0, -1)},"params":${params}}`);
+  assert.deepEqual((await cluster.jobs.get("exact")).params, {
+    id: "9007199254740993", list: ["-9007199254740993", 0.1234567890123456, 1e300], round: 2 ** 60,
+    text: '"} 9007199254740993',
+  });
+});
+
+await cluster.close();
+await finish();
