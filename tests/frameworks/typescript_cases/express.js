@@ -120,6 +120,21 @@ test("touch changes only the expiry of an existing session", async (t) => {
   assert.deepEqual(await call(store, "all"), [{ ...HOUR, id: "kept" }]);
 });
 
+test("a store can have its own serializer and TTLs, and lists its ids", async (t) => {
+  const serializer = {
+    stringify: (data) => `v1 ${JSON.stringify(data)}`,
+    parse: async (text) => JSON.parse(text.slice(3)),
+  };
+  const store = storeOf(t, { serializer, ttlOf: ({ ttlMs }) => ttlMs });
+  await call(store, "set", "kept", { ...BRIEF, ttlMs: 3_600_000 });
+  await call(store, "set", "brief", { ...HOUR, ttlMs: 1 });
+  await call(store, "touch", "kept", { ttlMs: 7_200_000 });
+  await eventually(async () => String(await call(store, "ids")) === "kept");
+  assert.deepEqual(await call(store, "get", "kept"), { ...BRIEF, ttlMs: 3_600_000 });
+  assert.match((await cluster.values.get(`${t.name}/kept`)).text, /^v1 /);
+  await assert.rejects(call(store, "set", "kept", HOUR), { code: "bad_argument" });
+});
+
 test("errors reach the callback, or become warnings", async (t) => {
   const store = storeOf(t);
   await cluster.values.put(`${t.name}/damaged`, "{");

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 
+import { CoterieError } from "coterie";
 import { KeyvCoterie } from "coterie/keyv";
 import { LocalCluster, localCluster } from "coterie/testing";
 import Keyv5 from "keyv";
@@ -15,6 +16,25 @@ const cluster = await local.connect({ sessionTtlMs: 120_000 });
 after(() => local.close());
 
 const keysAt = (prefix) => collect(cluster.values.keys(prefix));
+
+test("the calls for one key take effect in call order", async (t) => {
+  const store = new KeyvCoterie({ cluster, prefix: "ordered/" });
+  const put = t.mock.method(cluster.values, "put");
+  const writes = Array.from({ length: 100 }, (_, i) => store.set("k", String(i)));
+  assert.deepEqual(await Promise.all([store.get("k"), store.getMany(["k"])]), ["99", ["99"]]);
+  assert.equal(put.mock.callCount(), 2);
+  writes.push(store.set("k", "a"), store.set("k", "b"), store.delete("k"), store.set("k", "c"));
+  assert.equal(await store.get("k"), "c");
+  assert((await Promise.all(writes)).every(Boolean));
+});
+
+test("calls do not wait in turn for an unavailable cluster", async (t) => {
+  const store = new KeyvCoterie({ cluster, prefix: "ordered/" });
+  t.mock.method(cluster.values, "put", () => Promise.reject(new CoterieError("no_quorum", "down")));
+  const calls = await Promise.allSettled([store.set("k", ""), store.delete("k"), store.get("k")]);
+  assert.deepEqual(calls.map(({ reason }) => reason?.code),
+    ["no_quorum", "unavailable", "unavailable"]);
+});
 
 for (const [version, Keyv] of [[5, Keyv5], [6, Keyv6]]) {
   const prefix = `v${version}/`;

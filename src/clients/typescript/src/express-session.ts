@@ -2,14 +2,24 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { Store, type SessionData } from "express-session";
 
-import { messageOf } from "./common/errors.js";
+import { CoterieError, messageOf } from "./common/errors.js";
 import { checkInteger, rejectUnknown } from "./common/options.js";
 import { KeySpace } from "./stores/key-space.js";
 import { StoreConnection, type StoreOptions } from "./stores/store-connection.js";
 
+/** Converts sessions to and from strings. It must keep all fields of the session's `cookie`. */
+export interface SessionSerializer {
+  stringify(session: SessionData): string;
+  parse(text: string): SessionData | Promise<SessionData>;
+}
+
 export interface SessionStoreOptions extends StoreOptions {
   /** The TTL of a session whose cookie has no `maxAge`. Defaults to one day. */
   ttlMs?: number | undefined;
+  /** Returns each session's TTL in milliseconds, in place of the cookie's `maxAge` and `ttlMs`. */
+  ttlOf?: ((session: SessionData) => number) | undefined;
+  /** Defaults to `JSON`. */
+  serializer?: SessionSerializer | undefined;
   /** If true, only a change to a session renews its TTL, which saves other requests a write. */
   disableTouch?: boolean | undefined;
 }
@@ -24,15 +34,20 @@ interface Stored {
   cookie?: { storeExpires?: number };
 }
 
-function encode(session: Partial<SessionData>, ttlMs: number): string {
+function encode(
+  serializer: SessionSerializer,
+  session: Partial<SessionData>,
+  ttlMs: number,
+): string {
   const cookie = JSON.parse(JSON.stringify(session.cookie ?? {})) as object;
   const storeExpires = Math.min(Date.now() + ttlMs, Number.MAX_SAFE_INTEGER);
-  return JSON.stringify({ ...session, cookie: { ...cookie, storeExpires } });
+  const stored: Stored = { ...session, cookie: { ...cookie, storeExpires } };
+  return serializer.stringify(stored as SessionData);
 }
 
 /** Returns null if the session has expired. One that 0.4.0 stored expires only with its TTL. */
-function decode(text: string): SessionData | null {
-  const session = JSON.parse(text) as Stored;
+async function decode(serializer: SessionSerializer, text: string): Promise<SessionData | null> {
+  const session = await serializer.parse(text) as Stored;
   if ((session.cookie?.storeExpires ?? Infinity) <= Date.now()) return null;
   delete session.cookie?.storeExpires;
   return session as SessionData;
@@ -58,29 +73,34 @@ export class CoterieStore extends Store {
   readonly #connection: StoreConnection;
   readonly #keys: KeySpace;
   readonly #ttlMs: number;
+  readonly #customTtl: SessionStoreOptions["ttlOf"];
+  readonly #serializer: SessionSerializer;
   readonly #disableTouch: boolean;
 
   constructor(options: SessionStoreOptions = {}) {
     super();
-    rejectUnknown("CoterieStore", options, ["cluster", "prefix", "ttlMs", "disableTouch"]);
+    rejectUnknown("CoterieStore", options,
+      ["cluster", "prefix", "ttlMs", "ttlOf", "serializer", "disableTouch"]);
     checkInteger("ttlMs", options.ttlMs, 1);
     this.#connection = new StoreConnection(options.cluster);
     this.#keys = KeySpace.at(this.#connection, options.prefix ?? "express-session/");
     this.#ttlMs = options.ttlMs ?? 86_400_000;
+    this.#customTtl = options.ttlOf;
+    this.#serializer = options.serializer ?? JSON;
     this.#disableTouch = options.disableTouch ?? false;
   }
 
   override get(id: string, callback: Callback<SessionData | null>): void {
     run(callback, async () => {
       const text = await this.#keys.get(id);
-      return text === undefined ? null : decode(text);
+      return text === undefined ? null : decode(this.#serializer, text);
     });
   }
 
   override set(id: string, session: SessionData, callback?: Callback): void {
     run(callback, async () => {
       const ttlMs = this.#ttlOf(session);
-      await this.#keys.set(id, encode(session, ttlMs), ttlMs);
+      await this.#keys.set(id, encode(this.#serializer, session, ttlMs), ttlMs);
     });
   }
 
@@ -89,9 +109,9 @@ export class CoterieStore extends Store {
     run(callback, async () => {
       if (this.#disableTouch) return;
       const ttlMs = this.#ttlOf(session);
-      await this.#keys.update(id, ttlMs, (text) => {
-        const stored = decode(text);
-        return stored ? encode(stored, ttlMs) : undefined;
+      await this.#keys.update(id, ttlMs, async (text) => {
+        const stored = await decode(this.#serializer, text);
+        return stored ? encode(this.#serializer, stored, ttlMs) : undefined;
       });
     });
   }
@@ -104,20 +124,18 @@ export class CoterieStore extends Store {
   override all(callback: Callback<(SessionData & { id: string })[]>): void {
     run(callback, async () => {
       const sessions = [];
-      for await (const [id, text] of this.#keys.entries()) {
-        const session = decode(text);
-        if (session) sessions.push({ ...session, id });
-      }
+      for await (const [id, session] of this.#sessions()) sessions.push({ ...session, id });
       return sessions;
     });
   }
 
+  /** Lists the ids of all sessions. */
+  ids(callback: Callback<string[]>): void {
+    run(callback, () => this.#ids());
+  }
+
   override length(callback: Callback<number>): void {
-    run(callback, async () => {
-      let count = 0;
-      for await (const [, text] of this.#keys.entries()) if (decode(text)) ++count;
-      return count;
-    });
+    run(callback, async () => (await this.#ids()).length);
   }
 
   override clear(callback?: Callback): void {
@@ -129,9 +147,27 @@ export class CoterieStore extends Store {
     return this.#connection.close();
   }
 
+  async *#sessions(): AsyncGenerator<[string, SessionData], void> {
+    for await (const [id, text] of this.#keys.entries()) {
+      const session = await decode(this.#serializer, text);
+      if (session) yield [id, session];
+    }
+  }
+
+  async #ids(): Promise<string[]> {
+    const ids = [];
+    for await (const [id] of this.#sessions()) ids.push(id);
+    return ids;
+  }
+
   // `touch` does not update the stored `cookie.expires`, so that time can pass in a live session.
-  #ttlOf({ cookie }: Partial<SessionData>): number {
-    const maxAge = cookie?.originalMaxAge;
+  #ttlOf(session: SessionData): number {
+    if (this.#customTtl) {
+      const ttlMs: unknown = this.#customTtl(session);
+      if (typeof ttlMs === "number" && !Number.isNaN(ttlMs)) return ttlMs;
+      throw new CoterieError("bad_argument", "ttlOf must return a number of milliseconds");
+    }
+    const maxAge = (session as Partial<SessionData>).cookie?.originalMaxAge;
     return typeof maxAge === "number" && !Number.isNaN(maxAge) ? maxAge : this.#ttlMs;
   }
 }

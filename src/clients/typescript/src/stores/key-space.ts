@@ -10,6 +10,7 @@ import type { Cluster } from "../services/cluster.js";
 import type { NearCache, NearCacheLimits, StoredText } from "../services/near-cache.js";
 import type { Change } from "../services/transaction-types.js";
 import type { Values } from "../services/values.js";
+import { KeyOrder } from "./key-order.js";
 import type { StoreConnection } from "./store-connection.js";
 
 const MAX_KEY_BYTES = 255;
@@ -43,6 +44,7 @@ export class KeySpace {
   readonly #prefix: string;
   readonly #maxKeyBytes: number;
   readonly #nearLimits: NearCacheLimits | undefined;
+  readonly #order = new KeyOrder();
   #near: NearCache | undefined;
 
   private constructor(connection: StoreConnection, prefix: string, near?: NearCacheLimits) {
@@ -66,6 +68,8 @@ export class KeySpace {
   }
 
   async get(key: string): Promise<string | undefined> {
+    const writing = this.#order.beforeRead(key);
+    if (writing) await writing;
     const cluster = this.#connection.current ?? await this.#connection.cluster();
     const found = await (this.#nearCacheIn(cluster) ?? cluster.values).get(this.#storedKey(key));
     return found && this.#decode(found)[1];
@@ -73,6 +77,7 @@ export class KeySpace {
 
   async getMany(keys: string[]): Promise<(string | undefined)[]> {
     if (this.#nearLimits) return mapConcurrently(keys, (key) => this.get(key));
+    await Promise.all(keys.flatMap((key) => this.#order.beforeRead(key) ?? []));
     const stored = keys.map((key) => this.#storedKey(key));
     const all = await (await this.#connection.values()).getMany(stored);
     return stored.map((key) => all.get(key)).map((found) => found && this.#decode(found)[1]);
@@ -82,11 +87,13 @@ export class KeySpace {
   async set(key: string, text: string, ttlMs?: number, ifRevision?: number): Promise<void> {
     const stored = this.#storedKey(key);
     const value = this.#isHashed(stored) ? `${JSON.stringify(key)}\n${text}` : text;
-    await this.#write<unknown>(stored, (values) => {
+    const write = (): Promise<unknown> => this.#write<unknown>(stored, (values) => {
       if (ttlMs === undefined) return values.put(stored, value, { ifRevision });
       if (ttlMs <= 0) return values.remove(stored, { ifRevision });
       return values.put(stored, value, { ifRevision, ttlMs: limitTtl(ttlMs) });
     });
+    // A conditional write cannot undo another, so it needs no place in the order.
+    await (ifRevision === undefined ? this.#order.write(key, true, write) : write());
   }
 
   /**
@@ -96,18 +103,19 @@ export class KeySpace {
   async update(
     key: string,
     ttlMs: number,
-    change: (text: string) => string | undefined,
+    change: (text: string) => Promise<string | undefined>,
   ): Promise<void> {
+    await this.#order.beforeRead(key);
     const values = await this.#connection.values();
     const found = await values.get(this.#storedKey(key));
-    const text = found && change(this.#decode(found)[1]);
+    const text = found && await change(this.#decode(found)[1]);
     if (text === undefined) return;
     await unless("other_revision", this.set(key, text, ttlMs, found?.revision));
   }
 
   remove(key: string): Promise<boolean> {
     const stored = this.#storedKey(key);
-    return this.#write(stored, (values) => values.remove(stored));
+    return this.#order.write(key, false, () => this.#write(stored, (all) => all.remove(stored)));
   }
 
   /** Removes the keys in batches, because `remove_prefix` fails for more than 10,000 keys. */
