@@ -182,6 +182,14 @@ await test("reads and writes leave a silent node, and return to it", async (use)
   await eventually(async () => (await reader.members())[0] === "first");
 });
 
+await test("a session is renewed at once after its poll has reconnected", async (use) => {
+  const node = await mockNode(use);
+  await (await node.connect()).instance.register();
+  (await node.pending("POST session/poll")).cut();
+  await node.publish(11);
+  await node.pending(RENEW);
+});
+
 await test("a late renewal does not revive a session", async (use) => {
   const node = await mockNode(use, LOCKS, { ttl_ms: 30 });
   const held = await (await node.connect()).lock("l");

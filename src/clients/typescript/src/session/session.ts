@@ -323,11 +323,16 @@ export class Session {
   async #keepPolling(): Promise<void> {
     this.#isPolling = true;
     const streak = new FailureStreak(this.transport.errors);
+    let hasFailed = false;
     while (this.#watchers > 0) {
       try {
         await this.#poll(streak);
+        // The node may have restarted, and cannot notice this process's exit until a renewal.
+        if (hasFailed) this.renew().catch(ignore);
+        hasFailed = false;
       } catch {
         if (this.#longPoll?.aborted) continue;
+        hasFailed = true;
         this.hasQuorum = false;
         await this.#backOff();
       }
