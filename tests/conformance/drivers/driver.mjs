@@ -2,7 +2,9 @@
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 
-import { connect, CoterieError, Reject, Retry, start } from "coterie";
+import {
+  atomicRead, atomicWrite, connect, CoterieError, Postpone, Reject, Retry, start,
+} from "coterie";
 
 const objects = new Map();
 let lastWorkId = 0;
@@ -12,10 +14,19 @@ const ms = (seconds) => (seconds === undefined ? undefined : seconds * 1000);
 const date = (text) => (text === undefined ? undefined : new Date(text));
 const aborted = async (signal) => void (signal.aborted || (await once(signal, "abort")));
 const messages = (entries) => entries.map((entry) => entry.message);
+const instancesOf = (items) => items.map((item) => item.instance ?? null);
 const keepHold = (r, hold) => ({ ...keep(r, hold), fence: hold.fence });
 const filterOf = ({ states, failed, group, type, search, newest_first: newestFirst }) =>
   Object.fromEntries(Object.entries({ states, failed, group, type, search, newestFirst })
     .filter(([, value]) => value !== undefined));
+
+const STRINGS = {
+  encode: (text) => text,
+  decode({ text }) {
+    if (text.startsWith("!")) throw new Error("the value cannot be decoded");
+    return text;
+  },
+};
 
 function keep(r, value) {
   objects.set(r.id, value);
@@ -36,15 +47,39 @@ async function forward(r, feed, describe) {
   return keep(r, feed);
 }
 
+/** Announces a work item on a stream, and resolves to the request that finishes it. */
+function announce(stream, work = {}, fields = {}) {
+  return new Promise((finish) => {
+    objects.set(--lastWorkId, { ...work, finish });
+    send({ stream, event: { object: lastWorkId, ...fields } });
+  });
+}
+
+function middlewareOf(r, name) {
+  const note = (what) => send({ stream: r.id, event: [name, what] });
+  return {
+    add: (_, entry, next) => next({ ...entry, message: `${entry.message} ${name}` }),
+    async handle(_, next) {
+      note("entered");
+      try {
+        await next();
+      } catch (error) {
+        note("threw");
+        throw error;
+      }
+      note("returned");
+    },
+  };
+}
+
 function handler(r, describe) {
   return async (item, { signal, doneUpTo, progress, setResult }) => {
-    const end = await new Promise((finish) => {
-      objects.set(--lastWorkId, { item, signal, progress, finish });
-      send({ stream: r.id, event: { object: lastWorkId, ...describe(item) } });
-    });
+    const end = await announce(r.id, { item, signal, progress }, describe(item));
     if (end.result !== undefined) setResult(end.result);
     if (end.outcome === "partial") doneUpTo(end.last);
     if (end.outcome === "reject") throw new Reject(end.reason);
+    if (end.outcome === "postpone") throw new Postpone(ms(end.delay), end.reason);
+    if (end.outcome === "throw") throw new Error(end.reason, { cause: new Error(end.cause) });
     if (end.outcome !== "done") throw new Retry(end.reason ?? "", { pauseMs: 1 });
   };
 }
@@ -68,8 +103,19 @@ function describeDelivery({ message, bytes, attempt, fence, traceparent = null }
   return { message, hex: Buffer.from(bytes).toString("hex"), attempt, fence, traceparent };
 }
 
-function describeStatus({ state, stopping, attempt, worker, progress, error, result }) {
-  return { state, stopping, attempt, worker, progress, error, result: result?.text ?? "" };
+function describeStatus({ state, stopping, attempt, worker, progress, error, ...more }) {
+  const { result, failure = null, history = [] } = more;
+  return {
+    state, stopping, attempt, worker, progress, error, result: result?.text ?? "", failure, history,
+  };
+}
+
+async function takeValues(iterator, r) {
+  const pairs = [];
+  for (let step; pairs.length < r.count && !(step = await iterator.next()).done; ) {
+    pairs.push([step.value.key, step.value.text]);
+  }
+  return pairs;
 }
 
 function describeControls({ controls: c }) {
@@ -85,10 +131,11 @@ function putsOf(r) {
 }
 
 async function commit(c, r) {
-  const notBefore = date(r.not_before);
+  const terms = { notBefore: date(r.not_before), attempts: r.attempts };
   const { enqueued = [], appended = [] } = await c.values.transact({
     then: putsOf(r),
-    enqueue: r.enqueue?.map(([queue, message]) => ({ queue, message, notBefore })),
+    enqueue: r.enqueue?.map(([queue, message]) => ({ queue, message, ...terms })),
+    ifExists: r.if_exists,
     append: r.append?.map(([journal, message]) => ({ journal, message })),
     ifCurrent: objects.get(r.if_current)?.item,
     complete: r.complete && { delivery: objects.get(r.complete).item, result: r.result },
@@ -98,7 +145,11 @@ async function commit(c, r) {
 
 async function openCache(c, r) {
   let loads = 0;
-  const options = { maxEntries: r.max_entries, tags: (key) => [`tag-${key}`] };
+  const options = {
+    maxEntries: r.max_entries, tags: (key) => [`tag-${key}`], local: r.local,
+    refreshAfterWriteMs: ms(r.refresh_after_write), synchronous: r.synchronous, byCopy: r.by_copy,
+    codec: STRINGS, schemaVersion: r.schema, flushable: r.flushable, statistics: r.statistics,
+  };
   return keep(r, await c.loadingCache(r.name, (key) => `${key}:${++loads}`, options));
 }
 
@@ -106,16 +157,22 @@ const OPERATIONS = {
   connect: async (_, r) => keep(r, await connect({
     addresses: r.addresses, token: r.token, timeoutMs: ms(r.timeout), application: r.application,
     instance: r.instance, tags: r.tags, advertise: r.advertise, sessionTtlMs: ms(r.session_ttl),
-    followNode: r.follow_node, sessions: r.sessions,
+    followNode: r.follow_node, sessions: r.sessions, drainDelayMs: ms(r.drain_delay),
+    localCachesOnly: r.local_caches_only,
+    middleware: r.middleware?.map((name) => middlewareOf(r, name)),
   })),
   start: async (_, r) => keep(r, await start({
     name: r.name, data: r.data, bind: r.bind, seeds: r.seeds, linger: 1_000, waitForStop: false,
+    plugin: r.plugin,
   })),
-  close: (closable) => closable.close(),
+  close: (closable) => closable.close?.() ?? closable.return?.().then(() => null),
   node: async (c) => (await c.status()).node,
   members: async (c) => (await c.members()).map((member) => member.name),
   data_directory: (c, r) => c.dataDirectory(r.folder),
   shared_directory: (c, r) => c.sharedDirectory(r.folder),
+  plugins: (c) => c.plugins(),
+  atomic_write: (_, r) => atomicWrite(r.path, Buffer.from(r.hex, "hex")),
+  atomic_read: async (_, r) => Buffer.from((await atomicRead(r.path)).bytes).toString("hex"),
 
   get: async (c, r) => (await c.values.get(r.key))?.text,
   put: (c, r) => c.values.put(r.key, r.value, {
@@ -137,12 +194,19 @@ const OPERATIONS = {
   })).revision,
   commit,
   watch: (c, r) => forward(r, c.values.watch(r.prefix), describeChange),
+  snapshot: (c, r) => keep(r, c.values.snapshot(r.prefix)),
+  next: takeValues,
+  config: (c, r) => keep(r, c.config(r.name, r.initial, STRINGS)),
+  value: (config) => config.get(),
+  set_value: (config, r) => config.set(r.value),
 
   lock: async (c, r) => keepHold(r, await c.lock(r.name,
     { waitMs: ms(r.wait), shared: r.shared, permits: r.permits, delayMs: ms(r.delay) })),
   waiters: async (c, r) => (await c.locks.info(r.name)).waiters,
   campaign: async (c, r) => keepHold(r, await c.election(r.name).campaign({ label: r.label })),
   leader: async (c, r) => (await c.election(r.name).leader()).label,
+  holder_instances: async (c, r) => instancesOf((await c.locks.info(r.name)).holders),
+  leader_instance: async (c, r) => (await c.election(r.name).leader()).instance,
   held: (hold) => hold.valid,
   await_ending: (hold) => aborted(hold.ending),
   await_lost: (hold) => aborted(hold.lost),
@@ -150,10 +214,11 @@ const OPERATIONS = {
 
   add: (c, r) => c.queue(r.name).add(r.message ?? Buffer.from(r.hex, "hex"), {
     key: r.key, type: r.type, group: r.group, delayMs: ms(r.delay), notBefore: date(r.not_before),
-    handlerTimeoutMs: ms(r.handler_timeout), traceparent: r.traceparent,
+    handlerTimeoutMs: ms(r.handler_timeout), traceparent: r.traceparent, attempts: r.attempts,
   }),
-  add_all: (c, r) => c.queue(r.name)
-    .addAll(r.messages.map((message) => ({ message, notBefore: date(r.not_before) }))),
+  add_all: (c, r) => c.queue(r.name).addAll(
+    r.messages.map((message) => ({ message, notBefore: date(r.not_before), attempts: r.attempts })),
+  ),
   pause: (c, r) => c.queue(r.name).pause(),
   resume: (c, r) => c.queue(r.name).resume(),
   set_controls: (c, r) => c.queue(r.name).setControls({
@@ -191,6 +256,7 @@ const OPERATIONS = {
   peek: async (c, r) => messages(await c.journal(r.name).peek(r.consumer)),
   count: (c, r) => c.journal(r.name).count(r.consumer),
   reset: (c, r) => c.journal(r.name).reset(r.consumer),
+  wait_visible: (c, r) => c.journal(r.name).waitVisible({ timeoutMs: ms(r.timeout) }),
 
   schedule: async (c, { name, runner, cron, params, tags }) =>
     (await c.jobs.put(name, { runner, cron, params, tags, rerunIfLost: true })).changed,
@@ -201,11 +267,18 @@ const OPERATIONS = {
     r.name, handler(r, ({ job, params, fence }) => ({ job, params, fence })))),
   schedule_local: async (c, r) => keep(r, await c.jobs.scheduleLocal(
     r.name, { everyMs: ms(r.every) }, ({ job }) => send({ stream: r.id, event: job }))),
+  outcomes: (job) => job.history().map((run) => run.outcome),
+  run_instances: async (c, r) => instancesOf(await c.jobs.history(r.name)),
+  job_instance: async (c, r) => (await c.jobs.get(r.name)).instance,
 
   publish: (c, r) => c.channel(r.name).publish(r.message),
   listen: (c, r) =>
     forward(r, c.channel(r.name).listen({ remote: r.remote }), (message) => message.text ?? null),
   answer: async (c, r) => keep(r, await c.channel(r.name).answer(({ text }) => r.prefix + text)),
+  listen_for_senders: (c, r) =>
+    forward(r, c.channel(r.name).listen(), ({ sender, instance }) => [sender, instance]),
+  answer_with_sender: async (c, r) =>
+    keep(r, await c.channel(r.name).answer(({ instance }) => instance ?? "")),
   ask: async (c, r) => Object.fromEntries(
     (await c.channel(r.name).ask(r.message, { patienceMs: ms(r.wait) }))
       .filter((one) => one.result === "answered").map((one) => [one.node, one.text])),
@@ -218,13 +291,25 @@ const OPERATIONS = {
   invalidate: (cache, r) => cache.invalidate(r.key),
   invalidate_and_wait: (c, r) => c.cache(r.name).invalidate({ key: r.key, wait: true }),
   invalidate_tag: (cache, r) => cache.invalidateTag(r.tag),
+  put_value: (cache, r) => cache.put(r.key, r.value),
+  stats(cache) {
+    const { hits, misses, loads } = cache.stats();
+    return { hits, misses, loads };
+  },
+  flush_all: (c) => c.flushAll(),
 
   register: (c) => c.instance.register(),
   active: (c) => c.instance.active,
   activate: (c) => c.instance.activate(),
   passivate: (c, r) => c.instance.passivate({ drainMs: ms(r.drain) }),
-  on_state: (c, r) =>
-    keep(r, { close: c.instance.onState((event) => send({ stream: r.id, event })) }),
+  on_state: (c, r) => keep(r, {
+    close: c.instance.onState((event) =>
+      (event === r.block ? announce(r.id) : send({ stream: r.id, event }))),
+  }),
+  ready: (c) => c.instance.ready(),
+  accepting_requests: (c) => c.instance.acceptingRequests(),
+  owners: (c, r) => Promise.all(r.keys.map((key) => c.instance.ownerOf(key))),
+  run_bound: (c, r) => c.instance.run(async () => void await announce(r.target)),
   instances: async (c, r) => describeInstances(await c.instances(r.application)),
   watch_instances: (c, r) => forward(r, c.watchInstances(r.application), describeInstances),
 
