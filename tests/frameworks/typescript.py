@@ -20,7 +20,7 @@ from clients.typescript import NODE, NPM, SOURCE, quicken_tools, run, skip as sk
 from nodes import COTERIE, check, finish, skip  # noqa: E402
 
 CASES = ROOT / "tests/frameworks/typescript_cases"
-PAGES = [ROOT / "docs/how-to" / name for name in ("nodejs-applications.md",)]
+PAGES = [ROOT / "docs/how-to" / name for name in ("nodejs-applications.md", "moving-from-bullmq.md")]
 GENERATED = shutil.ignore_patterns("node_modules", "dist", "*.tgz")
 LONG = "--long" in sys.argv[1:]
 
