@@ -15,6 +15,8 @@ export interface Request {
   hasAutomaticKey?: boolean;
   /** Parameters that are omitted for nodes before 0.4.0, which refuse them. */
   newQuery?: Request["query"];
+  /** Parameters that are omitted for nodes before 0.5.0. */
+  latestQuery?: Request["query"];
   /** Returns the body with delays in place of absolute times. It is set if there are any. */
   withDelays?: (() => string) | undefined;
   /** Names the feature for the error message, if nodes before `since` refuse this request. */
@@ -45,14 +47,16 @@ export interface Request {
 export type JsonRequest = Request & { returns: readonly string[] };
 
 /** The keys in these members are the user's. */
-const OPAQUE = new Set(["params", "tags", "counters"]);
+const OPAQUE = new Set(["params", "tags", "counters", "plugins"]);
 
 function renamed(value: unknown, rename: (key: string) => string): unknown {
   if (Array.isArray(value)) return value.map((one) => renamed(one, rename));
   if (typeof value !== "object" || value === null || value instanceof Date) return value;
   const copy: Record<string, unknown> = {};
   for (const key of Object.keys(value)) {
-    const one = (value as Record<string, unknown>)[key];
+    let one = (value as Record<string, unknown>)[key];
+    // A node accepts only whole milliseconds.
+    if (typeof one === "number" && one % 1 > 0 && key.endsWith("Ms")) one = Math.ceil(one);
     if (one !== undefined) copy[rename(key)] = OPAQUE.has(key) ? one : renamed(one, rename);
   }
   return copy;
@@ -85,10 +89,21 @@ export function toJson(value: object): string {
   return json.includes("null") ? JSON.stringify(fields, requireFinite) : json;
 }
 
+const STRING = String.raw`"[^"\\]*(?:\\.[^"\\]*)*"`;
+const PARAMS = new RegExp(String.raw`"params":\{(?:${STRING}|[^"}])*\}`, "g");
+const TOKEN = new RegExp(String.raw`${STRING}|[-+.\deE]+`, "g");
+
+/** Turns the integers among a job's parameters into strings if `JSON.parse` would round them. */
+function keepParamsExact(json: string): string {
+  if (!json.includes('"params":{')) return json;
+  return json.replace(PARAMS, (params) => params.replace(TOKEN, (token) =>
+    /^-?\d{16,}$/.test(token) && String(Number(token)) !== token ? `"${token}"` : token));
+}
+
 /** Returns `undefined` unless the bytes are a JSON object. */
 export function fromJson(bytes: Buffer): object | undefined {
   try {
-    const value = renamed(JSON.parse(bytes.toString()), camel);
+    const value = renamed(JSON.parse(keepParamsExact(bytes.toString())), camel);
     return typeof value === "object" && value !== null ? value : undefined;
   } catch {
     return undefined;

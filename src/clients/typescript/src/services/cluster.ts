@@ -1,6 +1,7 @@
 // The way in: `connect`, and the object that leads to each service.
 import { readFile } from "node:fs/promises";
 
+import { jsonCodec, type Codec } from "../common/codec.js";
 import { CoterieError, messageOf, unless } from "../common/errors.js";
 import { CALL, FEED, rejectUnknown, WAIT, warnUnknown } from "../common/options.js";
 import type { CallOptions, FeedOptions, Status } from "../common/types.js";
@@ -8,25 +9,27 @@ import { Fallbacks } from "../compat/fallbacks.js";
 import type { Credentials } from "../transport/address.js";
 import { controlDirectories, discover } from "../transport/discovery.js";
 import { Endpoint } from "../transport/endpoint.js";
-import { Feed, type Cut } from "../transport/feed.js";
+import { Feed } from "../transport/feed.js";
 import { Transport } from "../transport/transport.js";
 import { identityOf, type Environment, type SessionOptions } from "../session/identity.js";
 import { Sessions } from "../session/sessions.js";
 import { Admin } from "./admin.js";
 import { CacheTrusts } from "./cache-trust.js";
+import type { CacheSettings, LoadingCacheOptions } from "./cache-types.js";
 import { Cache } from "./caches.js";
+import { Config } from "./config.js";
 import { directoryOf, type DataFolder, type SharedFolder } from "./directories.js";
 import type { Hold } from "./hold.js";
-import { Instance, type InstanceInfo } from "./instance.js";
+import { instanceSource, type InstanceInfo } from "./instance-list.js";
+import { Instance } from "./instance.js";
 import { Jobs } from "./jobs.js";
 import { Journal } from "./journals.js";
-import {
-  CachedReference, EXPIRY, LoadingCache, type ExpiryOptions, type LoadingCacheOptions,
-} from "./loading-cache.js";
+import { CACHE_SETTINGS, CachedReference, LoadingCache } from "./loading-cache.js";
 import type { LockOptions } from "./lock-types.js";
 import { acquire, Election, Locks } from "./locks.js";
-import { memberSource, type Member, type MemberEvent } from "./members.js";
+import { memberSource, type Member, type MemberEvent, type Plugins } from "./members.js";
 import { Channel } from "./messages.js";
+import { Chain, type Middleware } from "./middleware.js";
 import { NearCache, type NearCacheLimits } from "./near-cache.js";
 import { QueueAdds } from "./queue-adds.js";
 import type { QueueInfo } from "./queue-types.js";
@@ -65,6 +68,10 @@ export interface ConnectOptions extends SessionOptions {
    * with those that disable a cache. By default, they are emitted as rate-limited process warnings.
    */
   onError?: ((error: unknown) => void) | undefined;
+  /** If true, every loading cache and cached reference is local, whatever its own options say. */
+  localCachesOnly?: boolean | undefined;
+  /** Hooks around each add of a queue entry and each queue handler, outermost first. */
+  middleware?: readonly Middleware[] | undefined;
   /** Abort this signal to cancel `connect`. Aborting has no effect once the client is connected. */
   signal?: AbortSignal | undefined;
 }
@@ -73,6 +80,7 @@ export interface ConnectOptions extends SessionOptions {
 export const CONNECT = [
   ...CALL, "addresses", "token", "caFile", "application", "instance", "tags", "advertise",
   "sessionTtlMs", "sessions", "jobConcurrency", "followNode", "lazyConnect", "onError",
+  "middleware", "drainDelayMs", "localCachesOnly",
 ];
 
 async function credentialsOf(options: ConnectOptions, env: Environment): Promise<Credentials> {
@@ -130,6 +138,7 @@ export async function connectWith(
 ): Promise<Cluster> {
   warnUnknown("connect", options, CONNECT);
   const identity = identityOf(options, env);
+  const chain = new Chain(options.middleware);
   const credentials = await credentialsOf(options, env);
   const fallbacks = new Fallbacks();
   const addresses = await addressesOf(options, env);
@@ -142,7 +151,7 @@ export async function connectWith(
   });
   prepare?.(transport);
   const sessions = new Sessions(transport, identity);
-  const cluster = new Cluster(sessions);
+  const cluster = new Cluster(sessions, chain, options.localCachesOnly ?? false);
   try {
     options.signal?.throwIfAborted();
     if (!transport.isLazy) await cluster.status({ signal: options.signal });
@@ -171,18 +180,20 @@ export class Cluster implements AsyncDisposable {
   readonly instance: Instance;
   readonly admin: Admin;
   readonly #adds: QueueAdds;
+  readonly #chain: Chain;
   readonly #trusts: CacheTrusts;
   readonly #sessions: Sessions;
   readonly #transport: Transport;
 
   /** @internal */
-  constructor(sessions: Sessions) {
+  constructor(sessions: Sessions, chain: Chain, localCachesOnly: boolean) {
     const { transport } = sessions;
     this.#adds = new QueueAdds(sessions);
-    this.#trusts = new CacheTrusts(transport);
+    this.#chain = chain;
+    this.#trusts = new CacheTrusts(transport, localCachesOnly);
     this.#sessions = sessions;
     this.#transport = transport;
-    this.values = new Values(sessions);
+    this.values = new Values(sessions, chain);
     this.locks = new Locks(transport);
     this.instance = new Instance(sessions);
     this.jobs = new Jobs(sessions, this.instance);
@@ -217,7 +228,7 @@ export class Cluster implements AsyncDisposable {
 
   /** Returns a handle for the named work queue, without contacting a node. */
   queue(name: string): Queue {
-    return new Queue(this.#sessions, this.#adds, name);
+    return new Queue(this.#sessions, this.#adds, this.#chain, name);
   }
 
   /** Returns a handle for the named journal, without contacting a node. */
@@ -247,6 +258,11 @@ export class Cluster implements AsyncDisposable {
     return LoadingCache.open(this.#sessions, this.#trusts, name, loader, options);
   }
 
+  /** Clears this client's loading caches and cached references, if they are `flushable`. */
+  flushAll(): void {
+    for (const flush of this.#trusts.flushable) flush();
+  }
+
   /** @internal Returns a cache of stored values, which does not keep the process alive. */
   nearCache(name: string, limits: NearCacheLimits): NearCache {
     return new NearCache(this.#transport, this.#trusts, this.values, name, limits);
@@ -256,10 +272,18 @@ export class Cluster implements AsyncDisposable {
   async cachedReference<V>(
     name: string,
     loader: () => V | Promise<V>,
-    options: ExpiryOptions = {},
+    options: CacheSettings = {},
   ): Promise<CachedReference<V>> {
-    rejectUnknown("cachedReference", options, EXPIRY);
+    rejectUnknown("cachedReference", options, CACHE_SETTINGS);
     return new CachedReference(await this.loadingCache<string, V>(name, () => loader(), options));
+  }
+
+  /**
+   * Returns a typed setting in the key `name`, without contacting a node. It is stored as JSON
+   * unless you pass a codec. Create it once and share it: each object has its own watch.
+   */
+  config<T>(name: string, initial: T, codec: Codec<T> = jsonCodec()): Config<T> {
+    return new Config(this.#transport, this.values, name, initial, codec);
   }
 
   /**
@@ -298,19 +322,17 @@ export class Cluster implements AsyncDisposable {
   /** Returns a feed that yields the whole list of `instances`, first and after each change. */
   watchInstances(application?: string, options: FeedOptions = {}): Feed<InstanceInfo[]> {
     rejectUnknown("watchInstances", options, FEED);
-    let previous: string | undefined;
-    return Feed.open(this.#transport, options, {
-      isReplicated: true,
-      request: () => ({ path: "instances", query: { application, watch: true } }),
-      *hear(line: { type: "instances"; items: InstanceInfo[] } | Cut) {
-        if (line.type !== "instances") return;
-        // Each stream starts with the whole list, which is no change after a reconnection.
-        const list = JSON.stringify(line.items);
-        if (list === previous) return;
-        previous = list;
-        yield line.items;
-      },
-    });
+    return Feed.open(this.#transport, options, instanceSource(application));
+  }
+
+  /**
+   * Returns the plugin set of the node that handles the call, which for a managed node is that of
+   * this instance, and each distinct set in the cluster. It requires version 0.5.0.
+   */
+  async plugins(options: CallOptions = {}): Promise<Plugins> {
+    rejectUnknown("plugins", options, CALL);
+    const request = { path: "plugins", returns: ["sets"], feature: "plugins" };
+    return this.#transport.read({ ...request, since: "0.5.0" }, options);
   }
 
   /** Returns the status of the node that the client is currently using. */
@@ -341,9 +363,12 @@ export class Cluster implements AsyncDisposable {
    * timers. If you still hold a lock, its `lost` signal is aborted. The lock is released
    * automatically if you do not release it within one second. The session then ends, which deletes
    * its ephemeral keys. Finally, a client from `start` detaches from its node.
+   *
+   * If the application reports its health with `instance.ready()`, the drain delay comes first.
    */
   close(): Promise<void> {
-    return this.#transport.close();
+    const close = (): Promise<void> => this.#transport.close();
+    return this.#transport.closing.aborted ? close() : this.#sessions.lifecycle.leave(close);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

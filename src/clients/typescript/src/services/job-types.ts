@@ -1,6 +1,9 @@
 // The public types of jobs.
 
-/** A job's parameters, which its handler receives on each run. */
+/**
+ * A job's parameters, which its handler receives on each run. A `Date` is sent as its ISO string.
+ * An integer from another language that a `number` would round arrives as a decimal string.
+ */
 export type JobParams = Record<string, string | number | boolean | (string | number | boolean)[]>;
 
 /**
@@ -94,6 +97,8 @@ export interface Job {
   zone: string | null;
   mode: "once_per_cluster" | "local";
   owner: string | null;
+  /** The instance of the newest active run, as in `Run`. */
+  instance?: string;
   next: string | null;
   last: string | null;
   lastOutcome: string | null;
@@ -123,6 +128,8 @@ export interface Run {
   coalesced: number;
   fence: string;
   node: string | null;
+  /** The runner as "APPLICATION/INSTANCE". Nodes set it for client sessions since 0.5.0. */
+  instance?: string;
   message: string;
   /** Whether the run was triggered manually. */
   byHand: boolean;

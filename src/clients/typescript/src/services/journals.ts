@@ -2,24 +2,26 @@
 import { randomUUID } from "node:crypto";
 
 import { inCurrentContext } from "../common/context.js";
-import { CoterieError, namingKey } from "../common/errors.js";
+import { CoterieError, isOutage, namingKey, unless } from "../common/errors.js";
 import {
   CALL, checkInteger, FEED, GUARDED, numberOf, rejectUnknown, warnUnknown, WORKER,
 } from "../common/options.js";
 import type { CallOptions, FeedOptions } from "../common/types.js";
-import type { CallLimits } from "../common/waiting.js";
+import { now, type CallLimits } from "../common/waiting.js";
 import { guardQuery, headerOf, toJson, type Request } from "../common/wire.js";
 import { NodeProgress } from "../compat/node-progress.js";
 import { Feed, type Cut } from "../transport/feed.js";
-import type { Transport } from "../transport/transport.js";
-import type { Sessions } from "../session/sessions.js";
-import { Cursor, CursorWorker } from "./cursor.js";
+import { Cursor, CursorWorker, highestSeen, pageAfter } from "./cursor.js";
 import type {
   AppendOptions, BatchContext, ConsumerInfo, Gap, JournalEntry, JournalEvent, JournalPage,
   NewJournalEntry, Position, ProcessOptions,
 } from "./journal-types.js";
+import { NamedService } from "./named-service.js";
 import type { Trade } from "./shift.js";
 import { streamConnector, Worker } from "./worker.js";
+
+/** How long `peek` and `count` first wait for a quorum, before they ask whether there is one. */
+const QUORUM_WAIT_MS = 2_000;
 
 type JournalLine =
   | { type: "entry"; after: number; entry: JournalEntry }
@@ -32,18 +34,7 @@ function refuseGap({ first, last }: Gap): never {
 }
 
 /** A durable, append-only log. Every reader receives every entry in the same order. */
-export class Journal {
-  readonly name: string;
-  readonly #sessions: Sessions;
-  readonly #transport: Transport;
-
-  /** @internal */
-  constructor(sessions: Sessions, name: string) {
-    this.name = name;
-    this.#sessions = sessions;
-    this.#transport = sessions.transport;
-  }
-
+export class Journal extends NamedService {
   /** Appends an entry and resolves to its id once it is durable. */
   async append(entry: string | NewJournalEntry, options: AppendOptions = {}): Promise<number> {
     const [id] = await this.appendAll([entry], options);
@@ -59,7 +50,7 @@ export class Journal {
     warnUnknown("journal.append", options, [...GUARDED, "key"]);
     const entries = all.map((one) => (typeof one === "string" ? { message: one } : one));
     const key = options.key ?? randomUUID();
-    const { ids } = await namingKey(key, this.#sessions.json<{ ids: number[] }>({
+    const { ids } = await namingKey(key, this.sessions.json<{ ids: number[] }>({
       method: "POST",
       path: "journals",
       name: this.name,
@@ -77,7 +68,24 @@ export class Journal {
     const { name } = this;
     const query = { after: options.after, limit: options.limit };
     const request = { method: "GET", path: "journals", name, query, returns: ["items"] } as const;
-    return this.#transport.json(request, options);
+    return this.transport.json(request, options);
+  }
+
+  /**
+   * Waits until `read` returns every entry that anyone has appended before this call, for as long
+   * as the client stays at the same node. Returns false if `timeoutMs` passes without a quorum.
+   */
+  async waitVisible(options: CallOptions = {}): Promise<boolean> {
+    rejectUnknown("journal.waitVisible", options, CALL);
+    try {
+      // The read of a cursor is linearizable, so the node must catch up first.
+      await this.transport.read({ path: "cursors", name: this.name, returns: ["count"] }, options);
+      return true;
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      if (isOutage(error)) return false;
+      throw error;
+    }
   }
 
   /**
@@ -87,7 +95,7 @@ export class Journal {
   follow(options: FeedOptions & Position = {}): Feed<JournalEvent> {
     warnUnknown("journal.follow", options, [...FEED, "after"]);
     let { after } = options;
-    return Feed.open(this.#transport, options, {
+    return Feed.open(this.transport, options, {
       isReplicated: true,
       request: () => ({ path: "journals", name: this.name, query: { watch: true, after } }),
       *hear(line: JournalLine | Cut): Iterable<JournalEvent> {
@@ -113,12 +121,13 @@ export class Journal {
     warnUnknown("journal.process", options, [...WORKER, "limit", "onGap"]);
     const limit = numberOf(options.limit);
     checkInteger("limit", limit, 1, 10_000);
-    const newQuery = { client: this.#sessions.identity.clientId };
+    const newQuery = { client: this.sessions.identity.clientId };
     const consume = inCurrentContext(handler);
     let atNode: NodeProgress | undefined;
     const trade: Trade<{ entries: JournalEntry[] }> = {
       request: { path: "work/journals", name: this.name, query: { consumer, limit }, newQuery },
       stays: true,
+      sourceOf: () => ({ journal: this.name, consumer }),
       onGap: inCurrentContext(options.onGap ?? refuseGap),
       async perform({ entries }, { signal }, result) {
         const ids = new Set(entries.map((entry) => entry.id));
@@ -130,8 +139,8 @@ export class Journal {
         delete result.upto;
       },
     };
-    const { identity, fallback } = this.#sessions;
-    const connectToNode = streamConnector<{ entries: JournalEntry[] }>(this.#transport, {
+    const { identity, fallback } = this.sessions;
+    const connectToNode = streamConnector<{ entries: JournalEntry[] }>(this.transport, {
       ...trade,
       async perform(batch, stop, result) {
         try {
@@ -142,7 +151,7 @@ export class Journal {
         }
       },
     });
-    return Worker.start(this.#transport, options, (course, report) =>
+    return Worker.start(this.transport, options, (course, report) =>
       this.#withCursor(consumer, course, async (cursor, left) => {
         if (!cursor) {
           if (identity.fields.named) atNode ??= new NodeProgress();
@@ -154,28 +163,32 @@ export class Journal {
       }));
   }
 
-  /** Returns the consumer's next `limit` (default: 100) entries, without moving its cursor. */
+  /**
+   * Returns the consumer's next `limit` (default: 100) entries, without moving its cursor. Without
+   * a quorum, this call and `count` read a named instance's cursor from the node's own replica.
+   */
   async peek(
     consumer: string,
     options: CallOptions & { limit?: number } = {},
   ): Promise<JournalEntry[]> {
     rejectUnknown("journal.peek", options, [...CALL, "limit"]);
     const { limit } = options;
-    const { items } = await this.#withCursor(consumer, options, async (cursor, left) => cursor
-      ? cursor.page((await cursor.read(left)).position, limit, left)
-      : this.#readAtNode<{ items: JournalEntry[] }>("pending", { consumer, limit }, left));
+    const { items } = await this.#withPosition(consumer, options, (after, left) =>
+      after === undefined
+        ? this.#readAtNode<{ items: JournalEntry[] }>("pending", { consumer, limit }, left)
+        : pageAfter(this.transport, this.name, { after, limit }, left));
     return items;
   }
 
   /** Returns the number of entries that the consumer has not processed yet. */
   async count(consumer: string, options: CallOptions = {}): Promise<number> {
     rejectUnknown("journal.count", options, CALL);
-    return this.#withCursor(consumer, options, async (cursor, left) => {
-      if (!cursor) {
+    return this.#withPosition(consumer, options, async (after, left) => {
+      if (after === undefined) {
         return (await this.#readAtNode<{ count: number }>("cursors", { consumer }, left)).count;
       }
-      const { items, behind } = await cursor.page((await cursor.read(left)).position, 1, left);
-      return items.length + behind;
+      const page = await pageAfter(this.transport, this.name, { after, limit: 1 }, left);
+      return page.items.length + page.behind;
     });
   }
 
@@ -212,7 +225,7 @@ export class Journal {
 
   #patch(change: object, options: CallOptions): Promise<unknown> {
     const [name, body] = [this.name, toJson(change)];
-    return this.#sessions.write({ method: "PATCH", path: "journals", name, body }, options);
+    return this.sessions.write({ method: "PATCH", path: "journals", name, body }, options);
   }
 
   /** Calls `action` with the instance's cursor, or without one if the node's cursor applies. */
@@ -221,15 +234,50 @@ export class Journal {
     options: CallLimits,
     action: (cursor: Cursor | undefined, remaining: CallLimits) => Promise<T>,
   ): Promise<T> {
-    if (!this.#sessions.identity.fields.named) return action(undefined, options);
-    return this.#sessions.use(options, (session, remaining) =>
+    if (!this.sessions.identity.fields.named) return action(undefined, options);
+    return this.sessions.use(options, (session, remaining) =>
       action(session && new Cursor(session, this, consumer), remaining));
+  }
+
+  /** Like `#withCursor`, but passes only the cursor's position, which needs no quorum. */
+  async #withPosition<T>(
+    consumer: string,
+    options: CallLimits,
+    action: (position: number | undefined, remaining: CallLimits) => Promise<T>,
+  ): Promise<T> {
+    const deadline = now() + this.transport.timeoutOf(options);
+    const left = (maxMs = Infinity): CallLimits =>
+      ({ signal: options.signal, timeoutMs: Math.min(Math.max(deadline - now(), 1), maxMs) });
+    let position: number | undefined;
+    for (let waitMs = Math.min(QUORUM_WAIT_MS, (deadline - now()) / 2); ; waitMs *= 2) {
+      const isLast = now() + waitMs >= deadline;
+      try {
+        position = await this.#withCursor(consumer, left(Math.max(waitMs, 1)),
+          async (cursor, limits) => (await cursor?.read(limits))?.position);
+        break;
+      } catch (error) {
+        if (isLast || !isOutage(error)) throw error;
+      }
+      position = await this.#positionWithoutQuorum(consumer, left());
+      if (position !== undefined) break;
+    }
+    return action(position, left());
+  }
+
+  /** Returns `undefined` if the node has a quorum, or is older than 0.5.0. */
+  async #positionWithoutQuorum(consumer: string, limits: CallLimits): Promise<number | undefined> {
+    const { name, transport, sessions: { identity: { fields } } } = this;
+    if ((await transport.status(limits)).quorum) return undefined;
+    const query = { instance: `${fields.application}/${fields.instance}`, consumer };
+    const request = { path: "instance-cursors", name, query, returns: ["position"] };
+    const found = await unless("not_found", transport.read<{ position: number }>(request, limits));
+    return found && highestSeen(transport, name, consumer, found.position);
   }
 
   #readAtNode<T>(path: string, query: Request["query"], options: CallLimits): Promise<T> {
     const returns = [path === "cursors" ? "count" : "items"];
     const request = { method: "GET", path, name: this.name, query, returns } as const;
-    return this.#transport.json(request, { ...options, endpoint: this.#transport.first });
+    return this.transport.json(request, { ...options, endpoint: this.transport.first });
   }
 
   async #writeAtNode(
@@ -240,6 +288,6 @@ export class Journal {
   ): Promise<void> {
     // A reset waits for the consumer's running batch.
     const request = { method, path, name: this.name, query: { consumer }, hasOwnConnection: true };
-    await this.#transport.send(request, { ...options, endpoint: this.#transport.first });
+    await this.transport.send(request, { ...options, endpoint: this.transport.first });
   }
 }

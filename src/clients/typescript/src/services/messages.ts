@@ -6,8 +6,7 @@ import type { CallOptions, Content, Data, FeedOptions } from "../common/types.js
 import { later } from "../common/waiting.js";
 import { contentOf } from "../common/wire.js";
 import { Feed, type Cut } from "../transport/feed.js";
-import type { Transport } from "../transport/transport.js";
-import type { Sessions } from "../session/sessions.js";
+import { NamedService } from "./named-service.js";
 import { streamConnector, Worker, type WorkContext, type WorkerOptions } from "./worker.js";
 
 /** A listener remembers the last number of so many senders. */
@@ -20,6 +19,8 @@ export interface Message extends Content {
   readonly channel: string;
   /** The name of the node on which the message was published. */
   readonly sender: string;
+  /** The publisher as "APPLICATION/INSTANCE", if it is a client with sessions at a 0.5.0 node. */
+  readonly instance?: string;
   /** An identifier that changes whenever the sending node restarts. */
   readonly boot: string;
   /** The sending node's sequence number for this message. */
@@ -44,6 +45,8 @@ export interface ListenOptions extends FeedOptions {
 export interface Question extends Content {
   readonly channel: string;
   readonly sender: string;
+  /** The requester as "APPLICATION/INSTANCE", if it is a client with sessions at a 0.5.0 node. */
+  readonly instance?: string;
   readonly patienceMs: number;
 }
 
@@ -81,24 +84,14 @@ function received<T>({ body, bodyHex, ...rest }: Sent<T>): T {
 }
 
 /** A named channel for publish/subscribe and request/reply. Messages are not stored. */
-export class Channel {
-  readonly name: string;
-  readonly #sessions: Sessions;
-  readonly #transport: Transport;
-
-  /** @internal */
-  constructor(sessions: Sessions, name: string) {
-    this.name = name;
-    this.#sessions = sessions;
-    this.#transport = sessions.transport;
-  }
-
+export class Channel extends NamedService {
   /** Sends a message to the channel's current subscribers, with at-most-once delivery. */
   async publish(body: Data, options: CallOptions = {}): Promise<void> {
     warnUnknown("channel.publish", options, CALL);
     const { name } = this;
-    const newQuery = { client: this.#sessions.identity.clientId };
-    await this.#transport.send({ method: "POST", path: "messages", name, body, newQuery }, options);
+    const newQuery = { client: this.sessions.identity.clientId };
+    const request = { method: "POST", path: "messages", name, body, newQuery } as const;
+    await this.transport.send({ ...request, latestQuery: this.#sender }, options);
   }
 
   /**
@@ -107,10 +100,10 @@ export class Channel {
    */
   listen(options: ListenOptions = {}): Feed<MessageEvent> {
     warnUnknown("channel.listen", options, [...FEED, "remote"]);
-    const newQuery = { client: this.#sessions.identity.clientId };
+    const newQuery = { client: this.sessions.identity.clientId };
     const query = { remote: options.remote };
     const last = new Map<string, { boot: string; seq: number }>();
-    return Feed.open(this.#transport, options, {
+    return Feed.open(this.transport, options, {
       request: () => ({ path: "messages", name: this.name, query, newQuery }),
       *hear(line: Sent<Message> | Omitted | Cut): Iterable<MessageEvent> {
         if (line.type === "cut here" || last.size > MOST_SENDERS) last.clear();
@@ -142,10 +135,10 @@ export class Channel {
   }
 
   async #ask(body: Data, options: AskOptions, instances?: true): Promise<Answer[]> {
-    const { node, signal, patienceMs = 5_000, timeoutMs = this.#transport.timeoutMs } = options;
+    const { node, signal, patienceMs = 5_000, timeoutMs = this.transport.timeoutMs } = options;
     const query = { node, timeoutMs: patienceMs };
-    const { items } = await this.#transport.json<{ items: Sent<Answer>[] }>(
-      { ...ASK, name: this.name, query, newQuery: { instances }, body },
+    const { items } = await this.transport.json<{ items: Sent<Answer>[] }>(
+      { ...ASK, name: this.name, query, newQuery: { instances }, latestQuery: this.#sender, body },
       { signal, timeoutMs: timeoutMs + patienceMs },
     );
     return items.map(received<Answer>);
@@ -164,12 +157,12 @@ export class Channel {
     options: WorkerOptions = {},
   ): Promise<Worker> {
     warnUnknown("channel.answer", options, WORKER);
-    const { clientId: client, fields } = this.#sessions.identity;
-    const newQuery = client ? { client, instance: `${fields.application}/${fields.instance}` } : {};
+    const newQuery = { client: this.sessions.identity.clientId, ...this.#sender };
     const respond = inCurrentContext(handler);
-    const connect = streamConnector<{ question: Sent<Question> }>(this.#transport, {
+    const connect = streamConnector<{ question: Sent<Question> }>(this.transport, {
       request: { path: "work/questions", name: this.name, newQuery },
       most: 100,
+      sourceOf: () => ({ channel: this.name }),
       async perform({ question }, stop, result) {
         const late = later(question.patienceMs, () => {
           stop.abort(new CoterieError("timeout", "the requester timed out waiting for this reply"));
@@ -181,6 +174,11 @@ export class Channel {
         }
       },
     });
-    return Worker.start(this.#transport, options, connect);
+    return Worker.start(this.transport, options, connect);
+  }
+
+  get #sender(): { instance?: string } {
+    const { usesSessions, fields } = this.sessions.identity;
+    return usesSessions ? { instance: `${fields.application}/${fields.instance}` } : {};
   }
 }

@@ -72,6 +72,8 @@ export class Session {
   state: { index: number; locks: Map<number, string | null>; stop: Set<string>; active: boolean };
   /** Whether the node that responded last is active. */
   nodeActive = true;
+  /** Whether the latest poll has reached a node with a quorum. */
+  hasQuorum = false;
 
   readonly #grant: Grant;
   readonly #process: string | undefined;
@@ -321,14 +323,21 @@ export class Session {
   async #keepPolling(): Promise<void> {
     this.#isPolling = true;
     const streak = new FailureStreak(this.transport.errors);
+    let hasFailed = false;
     while (this.#watchers > 0) {
       try {
         await this.#poll(streak);
+        // The node may have restarted, and cannot notice this process's exit until a renewal.
+        if (hasFailed) this.renew().catch(ignore);
+        hasFailed = false;
       } catch {
-        if (!this.#longPoll?.aborted) await this.#backOff();
+        if (this.#longPoll?.aborted) continue;
+        hasFailed = true;
+        this.hasQuorum = false;
+        await this.#backOff();
       }
     }
-    this.#isPolling = false;
+    this.#isPolling = this.hasQuorum = false;
   }
 
   async #poll(streak: FailureStreak): Promise<void> {
@@ -341,6 +350,7 @@ export class Session {
       { signal: this.#longPoll, streak, ...HEARTBEAT },
     );
     this.#accept(response);
+    this.hasQuorum = true;
     this.#known = response.tickets;
     if (response.work.length === 0) this.#drainedIndex = response.index;
     this.changed.notify();
