@@ -89,7 +89,7 @@ def main() -> None:
         install(build, app)
         check("ESLint accepts the cases and examples",
               *run(app, build / "node_modules/.bin/eslint", "--max-warnings", "0", "--config", build / "eslint.config.mjs", "."))
-        for cases in ("package.js", "fixture.js", "keyv.js", "express.js"):
+        for cases in ("package.js", "fixture.js", "program.js", "keyv.js", "express.js"):
             run_cases(app, cases)
         if LONG:
             run_cases(app, "examples.js")

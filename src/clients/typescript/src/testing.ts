@@ -12,6 +12,7 @@ import { connectWith, type Cluster, type ConnectOptions } from "./services/clust
 import { GuardedDirectory } from "./fixture/guarded-process.js";
 import { LocalNode } from "./fixture/local-node.js";
 import { reservePort, type ReservedPort } from "./fixture/reserved-port.js";
+import { FIND_PROGRAM, findProgram } from "./managed/program.js";
 
 export type { LocalNode };
 
@@ -37,9 +38,9 @@ function cleanEnvironment(): NodeJS.ProcessEnv {
 }
 
 /**
- * A cluster of real nodes in a temporary directory. It runs the CLI that `COTERIE_BIN` names, or
- * `coterie` on the PATH, and ignores all other `COTERIE_*` variables. Its nodes and files are
- * removed on `close()`, or when this process exits or is killed.
+ * A cluster of real nodes in a temporary directory. It runs the CLI from `COTERIE_BIN`, the
+ * platform package or the PATH, and ignores all other `COTERIE_*` variables. Its nodes and files
+ * are removed on `close()`, or when this process exits or is killed.
  */
 export class LocalCluster implements AsyncDisposable {
   readonly nodes: readonly LocalNode[];
@@ -171,7 +172,7 @@ export class LocalCluster implements AsyncDisposable {
     // A single node starts fastest on port 0, where it need not listen for an existing cluster.
     const bind = seeds[this.nodes.indexOf(node)] ?? "127.0.0.1:0";
     return [
-      process.env.COTERIE_BIN || "coterie", "run", "--name", node.name, "--cluster", this.#name,
+      findProgram(process.env), "run", "--name", node.name, "--cluster", this.#name,
       "--data", node.address, "--bind", bind, "--no-busy-wait",
       ...(seeds.length > 0 ? ["--seeds", seeds.join(",")] : ["--bootstrap", "single"]),
       ...this.#args,
@@ -209,7 +210,7 @@ function throwIfExited(node: LocalNode): void {
   const { child, outcome } = node.process;
   // The shell uses these statuses for a command that it cannot execute or find.
   const reason = child.exitCode === 126 || child.exitCode === 127
-    ? "cannot run the coterie CLI: add it to PATH, or set COTERIE_BIN to its path"
+    ? `cannot run the coterie CLI: ${FIND_PROGRAM}`
     : `node ${node.name} exited with ${outcome}`;
   throw new CoterieError("unavailable", reason + logsOf([node]));
 }

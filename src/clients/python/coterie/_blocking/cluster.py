@@ -75,7 +75,7 @@ def start(*, client: Mapping[str, Any] | None = None, start_timeout: Duration = 
 
     The node is a child process, which all processes with the same data directory share. It is
     restarted if it crashes, and stops after its last client has closed. Its log goes to the logger
-    `coterie`. The program is the one in COTERIE_BIN, or else `coterie` on the PATH.
+    `coterie`. The program comes from COTERIE_BIN, the package coterie-bin or the PATH.
 
     `settings` are those of the node's configuration file, with `_` instead of `-`, and default to
     the COTERIE_NODE_* variables. Without `data`, the node is a development node for this project.

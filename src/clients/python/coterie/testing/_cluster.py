@@ -14,6 +14,7 @@ from typing import Any, Callable, Iterator, Mapping, Sequence, TypeVar
 from .. import _shared
 from .._blocking.cluster import Cluster, connect
 from .._core.common.shapes import in_seconds
+from .._core.managed.program import find_program
 from ..errors import BadArgument, Closed, Unavailable
 from ..records import Duration
 from ._node import LocalNode
@@ -31,7 +32,7 @@ class LocalCluster:
 
     Use it in a `with` block or call `close`. The nodes also exit if this process is killed.
 
-    The CLI is the program in COTERIE_BIN, or else `coterie` on the PATH. Other COTERIE_* variables
+    The CLI comes from COTERIE_BIN, the package coterie-bin or the PATH. Other COTERIE_* variables
     are ignored. `args` are additional options of `coterie run`. If a node exits, or the cluster is
     not ready within `timeout` seconds, the constructor raises Unavailable with the nodes' logs.
 
@@ -44,7 +45,8 @@ class LocalCluster:
         if nodes not in (1, 3, 5):
             raise BadArgument(f"invalid number of nodes {nodes!r}: use 1, 3 or 5")
         self._name, self._serves_start = f"test-{secrets.token_hex(8)}", managed
-        command = [_find_cli(), "run", "--cluster", self._name, "--no-busy-wait", *args]
+        program = find_program(FileNotFoundError)
+        command = [program, "run", "--cluster", self._name, "--no-busy-wait", *args]
         self.nodes: list[LocalNode] = []
         self._timeout = in_seconds(timeout)
         self._owner = os.getpid()
@@ -172,14 +174,6 @@ class LocalCluster:
     def _failure(self, reason: str) -> Unavailable:
         logs = (f"Log of node {node.name}:\n{node.log()[-_LOG_TAIL:]}" for node in self.nodes)
         return Unavailable("\n\n".join([reason, *logs]))
-
-
-def _find_cli() -> str:
-    name = os.environ.get("COTERIE_BIN") or "coterie"
-    if path := shutil.which(name):
-        return os.path.abspath(path)
-    raise FileNotFoundError(f"cannot find the program {name!r}: add the coterie CLI to the PATH, "
-                            "or set COTERIE_BIN to its path")
 
 
 def _is_setting(variable: str) -> bool:

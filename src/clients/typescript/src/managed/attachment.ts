@@ -7,6 +7,7 @@ import { createInterface } from "node:readline";
 
 import { CoterieError, ignore, messageOf } from "../common/errors.js";
 import { now, Silence, within, type Priority, type Signal } from "../common/waiting.js";
+import { FIND_PROGRAM, findProgram } from "./program.js";
 
 /** The command needs at most 25 seconds to stop the node. */
 const DETACH_MS = 30_000;
@@ -79,8 +80,8 @@ function parse(text: string): Line | undefined {
 }
 
 function cannotRun(program: string, cause: unknown): CoterieError {
-  return new CoterieError("unavailable", `cannot run ${program} (${messageOf(cause)}): add the ` +
-    "coterie CLI to PATH, or set COTERIE_BIN to its path", { cause });
+  return new CoterieError("unavailable",
+    `cannot run ${program} (${messageOf(cause)}): ${FIND_PROGRAM}`, { cause });
 }
 
 /** @internal It does not keep the process alive, and receives no signals from the terminal. */
@@ -97,7 +98,7 @@ export class Attachment {
 
   constructor(command: Command) {
     const { env, cwd, timeoutMs } = command;
-    const program = env.COTERIE_BIN || "coterie";
+    const program = findProgram(env);
     const args = ["attach", "--timeout", `${timeoutMs}ms`];
     this.#command = command;
     try {

@@ -100,7 +100,7 @@ class Supervisor {
  * it is running. All processes that use the directory share the node, which is restarted if it
  * crashes and stops after the last of them has gone. Without settings, it is a development node.
  *
- * The node is the program that `COTERIE_BIN` names, or `coterie` on the PATH. If it cannot start,
+ * The program comes from `COTERIE_BIN`, the platform package or the PATH. If it cannot start,
  * this throws a `CoterieError` with the node's message. The code is `bad_argument` for an invalid
  * setting, and `timeout` after `startTimeoutMs`. It does not wait for the other machines.
  */

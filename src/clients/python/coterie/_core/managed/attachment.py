@@ -18,7 +18,8 @@ from ..common import native
 from ..common.runtime import log
 from ..common.shapes import Json
 from ..common.waiting import Bell
-from .command import FIND_PROGRAM, Command, Invocation
+from .command import Command, Invocation
+from .program import FIND_PROGRAM
 
 EXIT_TIME = 30.0  # The command waits for at most 25 s for a node that is stopping.
 MIN_BACKOFF, MAX_BACKOFF = 0.1, 5.0

@@ -7,7 +7,6 @@ import functools
 import importlib.util
 import json
 import os
-import shutil
 import subprocess
 from dataclasses import dataclass
 from typing import Any, Iterator
@@ -15,9 +14,9 @@ from typing import Any, Iterator
 from ...errors import StartFailed
 from ..common import native
 from ..common.shapes import Json
+from .program import find_program
 
 MAX_LINE = 1 << 20
-FIND_PROGRAM = "add the coterie CLI to the PATH, or set COTERIE_BIN to its path"
 
 # A fork waits for this lock, so that the child knows every pipe that it has inherited.
 _lock = native.new_reentrant_lock()
@@ -51,10 +50,7 @@ class Invocation:
 
     @classmethod
     def here(cls, settings: bytes, timeout_ms: int) -> Invocation:
-        name = os.environ.get("COTERIE_BIN") or "coterie"
-        if not (program := shutil.which(name)):
-            raise StartFailed(f"cannot find the program {name!r}: {FIND_PROGRAM}")
-        return cls(os.path.abspath(program), settings, timeout_ms, os.getcwd(), dict(os.environ))
+        return cls(find_program(StartFailed), settings, timeout_ms, os.getcwd(), dict(os.environ))
 
 
 @functools.lru_cache(maxsize=None)

@@ -75,8 +75,8 @@ public final class NodeBuilder {
 
   /**
    * Launches the node unless it is running, and blocks until it can return a client of that node.
-   * It does not wait for other machines. It runs the program that {@code COTERIE_BIN} names, or
-   * {@code coterie} on the {@code PATH}. The node's log goes to the {@link System.Logger} named
+   * It does not wait for other machines. It runs the program from {@code COTERIE_BIN}, the jar
+   * coterie-bin or the {@code PATH}. The node's log goes to the {@link System.Logger} named
    * {@code coterie}.
    *
    * @throws CoterieException with the node's code and message if the node cannot start, or with the

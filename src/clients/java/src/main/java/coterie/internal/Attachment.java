@@ -27,18 +27,14 @@ public final class Attachment {
   private final Command command;
   private final Reporter reporter;
   private final Thread thread = new Thread(null, this::supervise, "coterie-node", 0, false);
+  private String program;
   private Process process;
   private Json ready;
   private Problem startError;
   private boolean closed;
 
   /** Describes the command. `settings` is one line of JSON, and `timeout` limits each start. */
-  public record Command(Map<String, String> environment, byte[] settings, Duration timeout) {
-    String program() {
-      var named = environment.getOrDefault("COTERIE_BIN", "");
-      return named.isEmpty() ? "coterie" : named;
-    }
-  }
+  public record Command(Map<String, String> environment, byte[] settings, Duration timeout) { }
 
   public Attachment(Command command, Reporter reporter) {
     this.command = command;
@@ -145,7 +141,8 @@ public final class Attachment {
     if (closed) {
       return null;
     }
-    var builder = new ProcessBuilder(command.program(), "attach", "--timeout",
+    program = ProgramLookup.find(command.environment());
+    var builder = new ProcessBuilder(program, "attach", "--timeout",
         TimeUnit.NANOSECONDS.toMillis(Threads.nanos(command.timeout())) + "ms");
     // Copying the JVM's own variables would corrupt those that it cannot decode.
     if (!command.environment().equals(System.getenv())) {
@@ -191,9 +188,11 @@ public final class Attachment {
       Process attached;
       try {
         attached = launch();
+      } catch (IllegalStateException e) {
+        return new Problem("no_node", e.getMessage(), e);
       } catch (IOException | RuntimeException | OutOfMemoryError e) {
-        return new Problem("no_node", "cannot run the coterie program: add it to PATH, or set"
-            + " COTERIE_BIN to its path (" + e.getMessage() + ")", e);
+        return new Problem("no_node", "cannot run the coterie program: " + ProgramLookup.ADVICE
+            + " (" + e.getMessage() + ")", e);
       }
       if (attached == null) {
         return Problem.closed();
@@ -246,10 +245,10 @@ public final class Attachment {
 
     private Problem describeExit(int status) {
       if (remark.contains("no command 'attach'")) {
-        return new Problem("no_node", command.program() + " is too old to run a managed node:"
+        return new Problem("no_node", program + " is too old to run a managed node:"
             + " install coterie 0.5.0 or later, or set COTERIE_BIN to its path");
       }
-      return new Problem("no_node", command.program() + " attach exited with status " + status
+      return new Problem("no_node", program + " attach exited with status " + status
           + (remark.isEmpty() ? "" : ": " + remark));
     }
   }

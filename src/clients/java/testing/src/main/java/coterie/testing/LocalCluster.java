@@ -2,6 +2,7 @@ package coterie.testing;
 
 import coterie.Coterie;
 import coterie.Status;
+import coterie.internal.ProgramLookup;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -16,8 +17,8 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
 /**
- * A cluster of real nodes in a temporary directory. It runs the CLI that {@code COTERIE_BIN} names,
- * or {@code coterie} on the PATH, and ignores all other {@code COTERIE_*} variables. Its nodes and
+ * A cluster of real nodes in a temporary directory. It runs the CLI from {@code COTERIE_BIN}, the
+ * jar coterie-bin or the PATH, and ignores all other {@code COTERIE_*} variables. Its nodes and
  * files are removed by {@link #close()}, or when the JVM exits or is killed.
  *
  * <p>A wait throws {@link IllegalStateException} with the nodes' logs if it times out or is
@@ -37,8 +38,8 @@ public final class LocalCluster implements AutoCloseable {
   private final Duration timeout;
   private volatile boolean closed;
 
-  private LocalCluster(Builder builder) {
-    executable = builder.executable;
+  private LocalCluster(Builder builder, String executable) {
+    this.executable = executable;
     args = builder.args;
     timeout = builder.timeout;
     nodes = IntStream.rangeClosed(1, builder.nodes)
@@ -206,8 +207,7 @@ public final class LocalCluster implements AutoCloseable {
     private int nodes = 1;
     private List<String> args = List.of();
     private Duration timeout = Duration.ofMinutes(1);
-    private String executable = Optional.ofNullable(System.getenv("COTERIE_BIN"))
-        .filter(path -> !path.isEmpty()).orElse("coterie");
+    private String executable;
 
     private Builder() { }
 
@@ -247,7 +247,8 @@ public final class LocalCluster implements AutoCloseable {
      * @throws IllegalStateException with the nodes' logs if the cluster does not start
      */
     public LocalCluster start() {
-      var local = new LocalCluster(this);
+      var local = new LocalCluster(this,
+          executable != null ? executable : ProgramLookup.find(System.getenv()));
       try {
         local.form();
         return local;

@@ -2,6 +2,7 @@ package coterie.testing;
 
 import coterie.CoterieException;
 import coterie.Status;
+import coterie.internal.ProgramLookup;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
@@ -125,7 +126,7 @@ public final class LocalNode {
       int status = process.exitValue();
       // The shell uses these statuses for a command that it cannot execute or find.
       var reason = status == 126 || status == 127
-          ? "cannot run the coterie CLI: add it to PATH, or set COTERIE_BIN to its path"
+          ? "cannot run the coterie CLI: " + ProgramLookup.ADVICE
           : "node " + name + " exited with status " + status;
       throw new IllegalStateException(reason + logTail());
     }
