@@ -8,6 +8,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/descriptor_mark.hpp"
@@ -75,7 +76,7 @@ void close_descriptors_of_nodes() noexcept {
   const int folder = ::open("/proc/self/fd", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (folder < 0) return;
   alignas(dirent64) std::array<char, 8'192> entries;
-  for (ssize_t size = 0; (size = ::getdents64(folder, entries.data(), entries.size())) > 0;)
+  for (ssize_t size = 0; (size = ::syscall(SYS_getdents64, folder, entries.data(), entries.size())) > 0;)
     for (ssize_t at = 0; at < size;) {
       const auto* e = reinterpret_cast<const dirent64*>(entries.data() + at);
       at += e->d_reclen;
