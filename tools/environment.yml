@@ -5,7 +5,9 @@ channels:
   - nodefaults
 dependencies:
   - gxx_linux-64
+  - sysroot_linux-64=2.28 # the oldest glibc that the programs run on
   - binutils
+  - patchelf
   - meson
   - ninja
   - pkg-config
@@ -16,6 +18,7 @@ dependencies:
   - cli11
   - cpp-expected
   - fmt
+  - jemalloc
   - libboost-headers
   - nlohmann_json
   - openssl

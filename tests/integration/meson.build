@@ -54,6 +54,7 @@ scripts = [
   'streams.py',
   'time_zones.py',
   'unread.py',
+  'program_packages.py',
   'replace.py',
   'upgrade.py',
   'web_details.py',
@@ -77,7 +78,7 @@ if scripts.length() > 0 and is_variable('coterie_command')
     test('integration_installed', files('installed.py'), suite: ['integration', 'slow'], env: {'COTERIE': coterie_command.full_path()},
       depends: [coterie_command, coterie_bench, libcoterie, pages], timeout: 600, priority: 1)
     test('long_packages', files('packages.py'), suite: 'long', env: {'COTERIE': coterie_command.full_path()},
-      depends: [coterie_command, coterie_bench, libcoterie, pages], timeout: 3600)
+      depends: [coterie_command, coterie_bench, libcoterie, pages], timeout: 7200)
   endif
 endif
 

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Installs and runs the tarball and the clients' packages as an unprivileged user, each in a clean root without a compiler or a network.
 
-Each program in package_users prints "hello". installed.py tests the Debian packages.
+package_users has the programs that run there. installed.py tests the Debian packages, and program_packages.py the details of the wrappers.
+With micromamba, it compiles the build for glibc 2.28, and also runs it in a root that has only that glibc.
 
 usage: COTERIE=build/tools/coterie/coterie packages.py [DIRECTORY]
-With DIRECTORY, it tests the packages there instead of running tools/package.
+With DIRECTORY, it tests the packages there instead of running tools/package. They must have been built with --url.
 """
 
 import json
@@ -17,6 +18,7 @@ import sys
 import tarfile
 import tempfile
 import zipfile
+from xml.etree import ElementTree
 
 from installed import BUILD, SOURCE, clean_root, must, run
 from nodes import COTERIE, check, finish, same, skip
@@ -29,15 +31,18 @@ NPM = f"coterie-{VERSION}.tgz"
 JARS = {f"coterie-{name}-{VERSION}": main_class for name, main_class in (
     ("client", "coterie/Coterie"), ("caffeine", "coterie/caffeine/CoherentCache"),
     ("spring", "coterie/spring/CoterieCacheManager"), ("testing", "coterie/testing/LocalCluster"))}
+NPM_BIN = f"coterie-bin-linux-{'x64' if os.uname().machine == 'x86_64' else 'arm64'}-{VERSION}.tgz"
+JAR_BIN = f"coterie-bin-linux-{os.uname().machine}-{VERSION}"
+PORTABLE = shutil.which("micromamba") is not None
 PNPM = "pnpm@10.34.10"
 ENVIRONMENT = {"PATH": "/home/user/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/home/user", "LC_ALL": "C.UTF-8"}
 
 
 class machine(clean_root):
-    """A clean root with these Debian packages. The tarball is in a path with a space, and a symbolic link leads to its CLI."""
+    """A clean root with these Debian packages."""
 
     def __init__(self, path, packages, *debian_packages):
-        super().__init__(path, ["libstdc++6", "tzdata", *debian_packages])
+        super().__init__(path, ["tzdata", *debian_packages])
         self.home = path / "home/user"
         shutil.copytree(packages, path / "packages")
         shutil.copytree(PROGRAMS, self.home, dirs_exist_ok=True)
@@ -45,6 +50,9 @@ class machine(clean_root):
         (path / "tmp").chmod(0o1777)
         compilers = [p for p in (path / "usr").rglob("*") if p.name in ("cc1", "cc1plus", "clang", "javac", "tsc") and p.is_file()]
         same(f"the root for {path.name} has no compiler", compilers, [])
+
+    def install_tarball(self) -> None:
+        """Puts the tarball in a path with a space, and a symbolic link to its CLI on the PATH."""
         self.prints("the tarball's CLI starts there", f"tar -xf /packages/{CLI}.tar.gz; mv {CLI} 'moved here'; mkdir bin; "
                     "ln -s ~/'moved here/bin/coterie' bin; coterie --version | cut -d ' ' -f 2", VERSION)
 
@@ -56,15 +64,20 @@ class machine(clean_root):
 
 
 def check_usage_errors(folder):
-    for words in (["--only", "rpm"], ["--only", "deb,"], ["--only"], ["--built", "missing"], ["--fast"], ["one", "two"]):
+    for words in (["--only", "rpm"], ["--only", "deb,"], ["--only"], ["--built", "missing"], ["--fast"], ["--url", "https://a/<b>"], ["one", "two"]):
         status, out = run(SOURCE / "tools/package", *words, cwd=folder)
         check(f"tools/package {' '.join(words)} is a usage error", status == 2 and out.startswith("package: "), out)
 
 
+def platform_wheel(packages: pathlib.Path) -> pathlib.Path:
+    return next(packages.glob(f"coterie_bin-{VERSION}-py3-none-manylinux_2_{'28' if PORTABLE else '*'}_{os.uname().machine}.whl"))
+
+
 def check_checksums(packages):
     names = {p.name for p in packages.iterdir()} - {"SHA256SUMS"}
-    jars = {name + suffix for name in JARS for suffix in (".jar", "-sources.jar", "-javadoc.jar", ".pom")}
-    same("every package has the CLI's version", {n for n in names if not n.endswith(".deb")}, {f"{CLI}.tar.gz", WHEEL, NPM, *jars})
+    jars = {name + suffix for name in (*JARS, JAR_BIN) for suffix in (".jar", "-sources.jar", "-javadoc.jar", ".pom")}
+    same("every package has the CLI's version", names, {f"{CLI}.tar.gz", WHEEL, platform_wheel(packages).name, NPM, NPM_BIN, *jars})
+    same("no file exceeds PyPI's limit of 100 MB", [name for name in names if (packages / name).stat().st_size > 100e6], [])
     verified = run("sha256sum", "--check", "SHA256SUMS", cwd=packages, env=ENVIRONMENT)[1].splitlines()
     same("SHA256SUMS verifies every file", set(verified), {f"{name}: OK" for name in names})
 
@@ -78,12 +91,56 @@ def check_contains(archive, *expected):
 
 def check_tarball(folder, packages):
     root = machine(folder / "cli", packages)
+    root.install_tarball()
     root.prints("it runs a node that keeps its data", "bash cli.sh")
-    root.prints("it needs only the system's C and C++ runtimes",
-                "ldd 'moved here/bin/coterie' | grep '=>' | grep -vE 'moved here|lib(c|m|pthread|gcc_s|stdc..)[.]so' || true", "")
-    owners = {must("dpkg-query", "-S", f"*-linux-*/{library.name}").split(":")[0] for library in (root.home / "moved here/lib/coterie").iterdir()}
-    licences = [f"licenses/{name}" for name in (*owners, "libasio-dev", "common-licenses/Apache-2.0")]
-    check_contains(packages / f"{CLI}.tar.gz", "man1/coterie.1", "completions/coterie", *licences)
+    root.prints("it needs only the system's glibc",
+                "ldd 'moved here/bin/coterie' | grep '=>' | grep -vE 'moved here|lib(c|m|dl|rt|pthread)[.]so' || true", "")
+    bundled = (root.home / "moved here/share/doc/coterie/bundled-packages.txt").read_text()
+    same("it lists its libraries", [name for name in ("asio", "rocksdb", "ssl", "libstdc") if name not in bundled], [])
+    licences = [f"licenses/{name}" for name in (*re.findall(r"^[^:\s]+", bundled, re.M), "common-licenses/GPL-3")]
+    check_contains(packages / f"{CLI}.tar.gz", "man1/coterie.1", "completions/coterie", "libexec/coterie/coterie-bench", *licences)
+    if PORTABLE:
+        check_old_glibc(folder, root)
+    else:
+        skip("glibc 2.28", "it needs micromamba")
+
+
+def check_old_glibc(folder: pathlib.Path, root: machine) -> None:
+    """Runs the program in a root whose only other code is the loader and libraries of glibc 2.28."""
+    must("micromamba", "create", "--yes", "--prefix", folder / "glibc", "--channel", "conda-forge", "sysroot_linux-64=2.28", seconds=900)
+    old = root.path / "old"
+    shutil.copytree(next(folder.glob("glibc/*/sysroot/lib64")), old / "lib64", symlinks=True, ignore=shutil.ignore_patterns("*.a", "locale", "gconv"))
+    shutil.copytree(root.home / "moved here", old / "opt")
+    shutil.copytree(root.path / "usr/share/zoneinfo", old / "usr/share/zoneinfo", symlinks=True)
+    for name in ("dev", "proc", "tmp"):
+        (old / name).mkdir()
+    (old / "coterie").write_text('#!/bin/sh\nexec chroot /old /opt/bin/coterie "$@"\n')
+    (old / "coterie").chmod(0o755)
+    script = "mount --rbind /dev /old/dev; mount -t proc proc /old/proc; chroot /old /lib64/libc.so.6; PATH=/old:$PATH; cd /; . /home/user/cli.sh"
+    status, out = run("unshare", "--pid", "--kill-child", "--mount-proc", *root.command("bash", "-ec", script), env=ENVIRONMENT, seconds=600)
+    check("it runs a node on glibc 2.28", status == 0 and "release version 2.28" in out and "\nhello" in out, out)
+    paths = re.findall(rb'[\w/.-]*/(?:cert\.pem|certs)(?=\0)|OPENSSLDIR: "[^"]*"', (old / "opt/lib/coterie/libcrypto.so.3").read_bytes())
+    same("its OpenSSL uses the system's CAs, and no path of the build", set(paths),
+         {b"/etc/pki/tls/cert.pem", b"/etc/ssl/certs", b'OPENSSLDIR: "/etc/coterie/ssl"'})
+
+
+def check_publishable(folder: pathlib.Path, packages: pathlib.Path) -> None:
+    """Runs the offline checks of each ecosystem."""
+    def passes(*words: object, expected: str = "") -> None:
+        status, out = run(*words, cwd=packages)
+        check(" ".join(pathlib.Path(str(word)).name for word in words), status == 0 and re.search(expected, " ".join(out.split())), out)
+
+    if PORTABLE:
+        must("micromamba", "create", "--yes", "--prefix", folder / "pypi", "--channel", "conda-forge", "auditwheel", "twine", seconds=900)
+        passes(folder / "pypi/bin/twine", "check", "--strict", WHEEL, platform_wheel(packages))
+        passes(folder / "pypi/bin/auditwheel", "show", platform_wheel(packages), expected='following platform tag: "manylinux_2_(17|2[4-8])_')
+    for name in (NPM, NPM_BIN):
+        passes("npm", "publish", "--dry-run", "--offline", packages / name)
+    for name in (*JARS, JAR_BIN):
+        passes("jar", "--validate", "--file", f"{name}.jar")
+        present = {element.tag.partition("}")[2] for element in ElementTree.parse(packages / f"{name}.pom").getroot()}
+        required = {"groupId", "artifactId", "version", "name", "description", "url", "licenses", "developers", "scm"}
+        same(f"{name}.pom has what Maven Central requires", required - present, set())
 
 
 def make_repository(path):
@@ -98,6 +155,10 @@ def check_python(folder, packages):
     source = SOURCE / "src/clients/python"
     check_contains(packages / WHEEL, "coterie/py.typed", *(str(p.relative_to(source)) for p in source.glob("coterie/**/*.py")))
     root = machine(folder / "python", packages, "python3-venv", "python3-setuptools", "python3-wheel", "git")
+    root.prints("Python passes its first test in three commands", "python3 -m venv venv >&2; "
+                "venv/bin/pip install --no-index --find-links /packages 'coterie[bin]' >&2; venv/bin/python -m unittest first_test", "")
+    root.prints("the wheel provides the CLI", "PATH=~/venv/bin:$PATH bash cli.sh")
+    root.install_tarball()
     use = "python -c 'import greetings; greetings.main()'"
     root.prints("the wheel runs a task", f"python3 -m venv a; . a/bin/activate; pip install --no-index /packages/{WHEEL} >&2; {use}")
     make_repository(root.home / "origin")
@@ -117,8 +178,11 @@ def check_npm(folder, packages):
     # The root has no network, so the locked version of the package's dependency is downloaded for it.
     undici = json.loads((SOURCE / "src/clients/typescript/package-lock.json").read_text())["packages"]["node_modules/undici"]["version"]
     must("npm", "pack", f"undici@{undici}", cwd=root.home)
-    root.prints("the npm package runs a worker",
-                f"node /opt/npm/bin/{npm.name} install --offline /packages/{NPM} ./undici-{undici}.tgz >&2; node greetings.mjs")
+    root.prints("Node.js passes its first test in three commands", f"npm() {{ node /opt/npm/bin/{npm.name} \"$@\" >&2; }}; npm init --yes; "
+                f"npm install --offline /packages/{NPM} /packages/{NPM_BIN} ./undici-{undici}.tgz; node --test first_test.mjs >&2", "")
+    root.prints("npx runs the CLI", "node /opt/npm/bin/npx-cli.js --offline coterie --version | cut -d ' ' -f 2", VERSION)
+    root.prints("the npm package runs a worker", "node greetings.mjs")
+    root.install_tarball()
     # npm cannot install from a repository's subdirectory, but pnpm can. It downloads TypeScript, so it runs outside the root.
     make_repository(folder / "origin")
     commit = must("git", f"--git-dir={folder}/origin", "rev-parse", "HEAD").strip()
@@ -136,7 +200,10 @@ def check_java(folder, packages):
             check_contains(packages / f"{name}{suffix}.jar", f"{main_class}.{extension}")
     java = pathlib.Path("/usr/bin/java").resolve()
     root = machine(folder / "java", packages, must("dpkg-query", "-S", java).split(":")[0], "libspring-context-java")
-    jars = [*(f"/packages/{name}.jar" for name in JARS), "/usr/share/java/spring3-core.jar", "/usr/share/java/spring3-context.jar"]
+    root.prints("Java passes its first test in one command",
+                f"{java} -ea -cp /packages/coterie-client-{VERSION}.jar:/packages/{JAR_BIN}.jar FirstTest.java", "")
+    root.prints("the jar provides the CLI", f"{java} -jar /packages/{JAR_BIN}.jar --version | cut -d ' ' -f 2", VERSION)
+    jars = [*(f"/packages/{name}.jar" for name in (*JARS, JAR_BIN)), "/usr/share/java/spring3-core.jar", "/usr/share/java/spring3-context.jar"]
     must("javac", "--release", "17", "-cp", ":".join(f"{root.path}{jar}" for jar in jars), root.home / "Greetings.java")
     root.prints("the jars run a Spring cache", f"{java} -cp .:{':'.join(jars)} Greetings")
 
@@ -150,9 +217,11 @@ def main():
         folder = pathlib.Path(name)
         packages = pathlib.Path(sys.argv[1]) if sys.argv[1:] else folder / "packages"
         if not sys.argv[1:]:
-            must(SOURCE / "tools/package", "--built", BUILD, packages, seconds=1800)
+            must(SOURCE / "tools/package", *([] if PORTABLE else ["--built", BUILD]), "--url", "https://example.org/coterie",
+                 "--only", "tarball,python,npm,java,python-bin,npm-bin,java-bin", packages, seconds=5400)
         check_usage_errors(folder)
         check_checksums(packages)
+        check_publishable(folder, packages)
         check_tarball(folder, packages)
         for check_client, runtime in ((check_python, "python3-venv"), (check_npm, "nodejs"), (check_java, "libspring-context-java")):
             if run("dpkg-query", "-W", "-f=${db:Status-Status}", runtime) == (0, "installed"):

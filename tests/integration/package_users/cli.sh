@@ -1,6 +1,6 @@
 # Uses the installed CLI: an encrypted node, a restart, and a job in a time zone.
 set -eu
-export COTERIE_NODE=$PWD/data
+export COTERIE_NODE=${PWD%/}/data
 start() {
   coterie run --bootstrap single --bind 127.0.0.1:7400 --data data --key cluster.key --no-busy-wait &
   coterie members --wait 1 --timeout 120s >&2

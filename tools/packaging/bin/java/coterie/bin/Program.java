@@ -1,0 +1,135 @@
+package coterie.bin;
+
+import java.io.FileOutputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.channels.FileChannel;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.PosixFilePermission;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+
+/** The coterie program in this jar. The coterie client calls {@link #unpack()} by reflection. */
+public final class Program {
+  static final String PLATFORM = System.getProperty("os.name").replace("Linux", "linux") + "-"
+      + System.getProperty("os.arch").replace("amd64", "x86_64");
+  private static final Set<PosixFilePermission> PRIVATE =
+      PosixFilePermissions.fromString("rwx------");
+  private static final int WRITABLE_BY_OTHERS = 0022;
+  /**
+   * A file lock excludes only other JVMs. String literals are shared by all class loaders, so this
+   * one also excludes other copies of this class.
+   */
+  private static final Object JVM_LOCK = "coterie.bin.Program.unpack";
+
+  private Program() { }
+
+  /** A line of the index. */
+  private record Entry(long size, String name) {
+    static Entry parse(String line) {
+      var fields = line.split(" ", 2);
+      return new Entry(Long.parseLong(fields[0]), fields[1]);
+    }
+
+    boolean isIn(Path directory) {
+      return directory.resolve(name).toFile().length() == size;
+    }
+  }
+
+  /**
+   * Unpacks the program into {@code coterie-bin} in {@code $XDG_CACHE_HOME} or {@code ~/.cache},
+   * unless it is there already. Any number of threads and JVMs may call this at once.
+   *
+   * @return the program's path, or nothing if this jar is for another platform
+   * @throws IllegalStateException if the cache is not private, not writable or mounted noexec
+   */
+  public static Optional<Path> unpack() {
+    try (var index = Program.class.getResourceAsStream(PLATFORM + "/index")) {
+      return index == null ? Optional.empty() : Optional.of(unpack(index, cacheDirectory()));
+    } catch (IOException e) {
+      throw new IllegalStateException("cannot unpack the coterie program (" + e + "): set"
+          + " XDG_CACHE_HOME to a directory where this user can write and run programs", e);
+    }
+  }
+
+  /** The index starts with a directory name that is unique to the files' contents. */
+  private static Path unpack(InputStream index, Path cache) throws IOException {
+    var lines = new String(index.readAllBytes(), StandardCharsets.UTF_8).lines().toList();
+    var directory = cache.resolve(lines.get(0));
+    var entries = lines.stream().skip(1).map(Entry::parse).toList();
+    createPrivateDirectories(cache);
+    requirePrivate(cache);
+    if (!entries.stream().allMatch(entry -> entry.isIn(directory))) {
+      writeMissing(entries, directory);
+    }
+    var program = directory.resolve("bin/coterie");
+    if (!Files.isExecutable(program)) {
+      throw new IOException(program + " is not executable, probably because of a noexec mount");
+    }
+    return program;
+  }
+
+  private static Path cacheDirectory() throws IOException {
+    var homes = new String[] {System.getenv("XDG_CACHE_HOME"), System.getenv("HOME") + "/.cache",
+        System.getProperty("user.home") + "/.cache"};
+    for (var home : homes) {
+      if (home != null && home.startsWith("/")) {
+        return Path.of(home, "coterie-bin");
+      }
+    }
+    throw new IOException("this user has no home directory");
+  }
+
+  private static void createPrivateDirectories(Path directory) throws IOException {
+    if (!Files.isDirectory(directory)) {
+      Files.createDirectories(directory, PosixFilePermissions.asFileAttribute(PRIVATE));
+    }
+  }
+
+  /** Refuses a cache in which another user could have placed a program. */
+  private static void requirePrivate(Path cache) throws IOException {
+    var user = Files.getAttribute(Path.of("/proc/self"), "unix:uid");
+    if (Files.isSymbolicLink(cache) || !Files.getAttribute(cache, "unix:uid").equals(user)
+        || ((int) Files.getAttribute(cache, "unix:mode") & WRITABLE_BY_OTHERS) != 0) {
+      throw new IOException(cache + " is a link, belongs to another user, or others can write it");
+    }
+  }
+
+  /** Each file appears atomically, so the next call completes the work of a JVM that was killed. */
+  private static void writeMissing(List<Entry> entries, Path directory) throws IOException {
+    createPrivateDirectories(directory);
+    synchronized (JVM_LOCK) {
+      try (var lock = FileChannel.open(directory.resolve("lock"), StandardOpenOption.CREATE,
+          StandardOpenOption.WRITE)) {
+        lock.lock();
+        for (var entry : entries) {
+          if (!entry.isIn(directory)) {
+            write(entry.name(), directory);
+          }
+        }
+      }
+    }
+  }
+
+  private static void write(String name, Path directory) throws IOException {
+    var partial = directory.resolve("partial");
+    try (var input = Program.class.getResourceAsStream(PLATFORM + "/" + name);
+        var output = new FileOutputStream(partial.toFile())) {
+      if (input == null) {
+        throw new IOException(name + " is missing from the jar");
+      }
+      input.transferTo(output);
+      Files.setPosixFilePermissions(partial, PRIVATE);
+      output.getFD().sync();
+    }
+    var file = directory.resolve(name);
+    createPrivateDirectories(file.getParent());
+    Files.move(partial, file, StandardCopyOption.ATOMIC_MOVE);
+  }
+}
