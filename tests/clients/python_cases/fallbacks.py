@@ -57,7 +57,7 @@ def case_an_old_node_is_asked_once_per_check_for_sessions_and_client_ids(folder)
               (None, 1))
         raises(coterie.Unavailable, node.cluster.values.put, "k", "v", ephemeral=True)
         raises(coterie.Unavailable, node.cluster.instance.register)
-        equal((publish(400, 202), publish(202)), ([True, False], [False]))
+        equal((publish(400, 400, 202), publish(202)), ([True, True, False], [False]))
         beside(node.cluster.channel("c").listen, remote=True)
         assert "client" in node.next("GET messages").query
         node.check_fallbacks().result(PATIENCE)
@@ -68,7 +68,7 @@ def case_an_old_node_is_asked_once_per_check_for_sessions_and_client_ids(folder)
 
 def case_the_timer_checks_until_the_cluster_has_sessions(folder):
     with SessionNode(folder) as node, mock.patch.object(fallbacks, "CHECK_INTERVAL", 0.05):
-        beside(node.cluster.jobs.schedule_local, "job", print, every=1)
+        beside(node.cluster.jobs.schedule_local, "job", print, cron="* * * * *")
         node.next("POST schedule").respond(times=["2100-01-01T00:00:00Z"])
         for _ in range(3):
             node.next("POST sessions").respond(404, code="not_found")

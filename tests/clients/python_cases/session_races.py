@@ -149,18 +149,17 @@ def case_a_write_is_resent_only_after_its_session_is_closed(folder):
 
 
 def case_a_named_instance_runs_no_local_job_before_it_knows_its_state(folder):
-    runs, times = [], ["2020-01-01T00:00:00Z"]
+    runs = []
     with SessionNode(folder, instance="one") as node:
         transport = node.cluster._inner._client.transport
         transport.attempt_time = 0  # An unnamed instance would not wait at all.
         with mock.patch.object(retries.Tries, "begin_attempt", return_value=PATIENCE):
             starting = beside(node.cluster.jobs.schedule_local, "job", runs.append,
                               at=datetime.fromisoformat("2020-01-01T00:00:00+00:00"))
-            node.next("POST schedule").respond(times=times)
             starting.result(PATIENCE)
             transport.attempt_time = PATIENCE
             node.open(active=False)
-            node.next("POST schedule").respond(times=[])
+            until(lambda: not node.cluster._inner._client.part(local_jobs))
         equal(runs, [])
 
 

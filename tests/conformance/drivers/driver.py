@@ -1,5 +1,6 @@
 """The conformance driver for the Python client. ../README.md describes its protocol."""
 
+import dataclasses
 import datetime
 import itertools
 import json
@@ -59,15 +60,27 @@ def forward(r, watch, describe):
     return consume(r, watch, lambda item: send(stream=r.id, event=describe(item)))
 
 
+def announce(stream, fields, item=None):
+    """Sends a work item as an event, and returns the request that finishes it."""
+    number, outcomes = next(work_ids), queue.SimpleQueue()
+    objects[number] = types.SimpleNamespace(work=item, stop=item and item.stop, outcomes=outcomes)
+    send(stream=stream, event={"object": number, **fields})
+    return outcomes.get()
+
+
+def throw(end):
+    try:
+        raise OSError(end.cause)
+    except OSError as cause:
+        raise RuntimeError(end.reason) from cause
+
+
 def work(r, worker, describe):
     def handle(item):
         with item:
-            number, outcomes = next(work_ids), queue.SimpleQueue()
-            objects[number] = types.SimpleNamespace(work=item, stop=item.stop, outcomes=outcomes)
-            send(stream=r.id, event={"object": number, **describe(item)})
-            end = outcomes.get()
+            end = announce(r.id, describe(item), item)
             {"done": lambda: item.done(end.result or ""), "retry": lambda: item.retry(end.reason, backoff=0.001), "reject": lambda: item.reject(end.reason),
-             "partial": lambda: item.done_upto(end.last)}[end.outcome]()
+             "partial": lambda: item.done_upto(end.last), "postpone": lambda: item.postpone(end.delay, end.reason), "throw": lambda: throw(end)}[end.outcome]()
 
     return consume(r, worker, handle)
 
@@ -88,7 +101,12 @@ def describe_task(task):
 
 
 def describe_status(status):
-    return status and {"result": status.result.decode(), **pick(status, "state", "stopping", "attempt", "worker", "progress", "error")}
+    if not status:
+        return None
+    fields = dataclasses.asdict(status)
+    history = [{name: one[name] for name in ("attempt", "outcome", "worker", "error", "failure")} for one in fields["history"] or ()]
+    return {"result": status.result.decode(), "failure": fields["failure"], "history": history,
+            **pick(status, "state", "stopping", "attempt", "worker", "progress", "error")}
 
 
 def pick(source, *names):
@@ -104,7 +122,7 @@ def not_before(r):
 
 
 def new_task(message, r):
-    return coterie.NewTask(message, not_before=not_before(r))
+    return coterie.NewTask(message, not_before=not_before(r), attempts=r.attempts)
 
 
 def commit(c, r):
@@ -114,17 +132,52 @@ def commit(c, r):
         steps.append(coterie.IfCurrent(objects[r.if_current].work))
     if r.complete:
         steps.append(coterie.Complete(objects[r.complete].work, r.result or ""))
-    return pick(c.values.transact(*steps), "enqueued", "appended")
+    return pick(c.values.transact(*steps, **pick(r, "if_exists")), "enqueued", "appended")
+
+
+class Middleware:
+    def __init__(self, stream, name):
+        self.stream, self.name = stream, name
+
+    def add(self, queue, entry):
+        yield dataclasses.replace(entry, message=f"{entry.message} {self.name}")
+
+    def handle(self, delivery):
+        send(stream=self.stream, event=[self.name, "entered"])
+        try:
+            yield
+        except Exception:
+            send(stream=self.stream, event=[self.name, "threw"])
+            raise
+        send(stream=self.stream, event=[self.name, "returned"])
 
 
 def connect(_, r):
-    options = pick(r, "token", "timeout", "application", "instance", "tags", "advertise", "sessions", "session_ttl", "follow_node")
-    return keep(r, coterie.connect(r.addresses, **options))
+    options = pick(r, "token", "timeout", "application", "instance", "tags", "advertise", "sessions", "session_ttl", "follow_node", "drain_delay",
+                   "local_caches_only")
+    return keep(r, coterie.connect(r.addresses, middleware=[Middleware(r.id, name) for name in r.middleware or ()], **options))
+
+
+def decode_copy(data):
+    if data.startswith(b"!"):
+        raise ValueError("undecodable")
+    return data.decode()
+
+
+def run_bound(c, r):
+    with c.instance.bound_executor() as executor:
+        executor.submit(announce, r.target, {}).result()
+
+
+def on_state(c, r):
+    return keep(r, c.instance.on_state(lambda state: announce(r.id, {}) if state == r.block else send(stream=r.id, event=state)))
 
 
 def open_cache(c, r):
     loads = itertools.count(1)
-    return keep(r, c.loading_cache(r.name, lambda key: f"{key}:{next(loads)}", max_entries=r.max_entries, tags=lambda key, _: [f"tag-{key}"]))
+    settings = pick(r, "max_entries", "local", "refresh_after_write", "synchronous", "flushable", "statistics")
+    codec = coterie.Codec(str.encode, decode_copy, r.schema) if r.by_copy else None
+    return keep(r, c.loading_cache(r.name, lambda key: f"{key}:{next(loads)}", tags=lambda key, _: [f"tag-{key}"], by_copy=codec, **settings))
 
 
 def burst(c, r):
@@ -135,13 +188,15 @@ def burst(c, r):
 
 OPERATIONS = {
     "connect": connect,
-    "start": lambda _, r: keep(r, coterie.start(name=r.name, data=r.data, bind=r.bind, seeds=r.seeds, linger=1,
-                                                wait_for_stop=False)),
+    "start": lambda _, r: keep(r, coterie.start(name=r.name, data=r.data, bind=r.bind, seeds=r.seeds, plugin=r.plugin, linger=1, wait_for_stop=False)),
     "close": lambda closable, r: closable.close(),
     "node": lambda c, r: c.status().node,
     "members": lambda c, r: [member.name for member in c.members()],
     "data_directory": lambda c, r: str(c.data_directory(r.folder)),
     "shared_directory": lambda c, r: str(c.shared_directory(r.folder)),
+    "plugins": lambda c, r: dataclasses.asdict(c.plugins()),
+    "atomic_write": lambda _, r: coterie.atomic_write(r.path, bytes.fromhex(r.hex)),
+    "atomic_read": lambda _, r: coterie.atomic_read(r.path).hex(),
 
     "get": lambda c, r: (value := c.values.get(r.key)) and value.text,
     "put": lambda c, r: c.values.put(r.key, r.value, if_revision=r.if_revision, ttl=r.ttl, guard=guard(r), ephemeral=bool(r.ephemeral)),
@@ -154,18 +209,25 @@ OPERATIONS = {
     "transact": lambda c, r: c.values.transact(*itertools.starmap(coterie.Put, r.puts.items()), if_revisions={r.key: r.if_revision}).revision,
     "commit": commit,
     "watch": lambda c, r: forward(r, c.values.watch(r.prefix), describe_change),
+    "snapshot": lambda c, r: keep(r, c.values.snapshot(r.prefix)),
+    "next": lambda snapshot, r: [[value.key, value.text] for value in itertools.islice(snapshot, r.count)],
+    "config": lambda c, r: keep(r, c.config(r.name, r.initial, coterie.Codec(str.encode, bytes.decode))),
+    "value": lambda config, r: config.get(),
+    "set_value": lambda config, r: config.set(r.value),
 
     "lock": lambda c, r: keep_hold(r, c.lock(r.name, wait=r.wait, shared=bool(r.shared), permits=r.permits, delay=r.delay)),
     "waiters": lambda c, r: c.lock_info(r.name).waiters,
     "campaign": lambda c, r: keep_hold(r, c.campaign(r.name, label=r.label)),
     "leader": lambda c, r: c.leader(r.name).label or None,
+    "holder_instances": lambda c, r: [holder.instance for holder in c.lock_info(r.name).holders],
+    "leader_instance": lambda c, r: c.leader(r.name).instance,
     "held": lambda hold, r: not hold.lost.is_set() and hold.valid_for > 0,
     "await_ending": lambda hold, r: hold.ending.wait(),
     "await_lost": lambda hold, r: hold.lost.wait(),
     "release": lambda hold, r: hold.release(),
 
     "add": lambda c, r: c.queue(r.name).add(bytes.fromhex(r.hex) if r.hex else r.message, not_before=not_before(r),
-                                            **pick(r, "key", "type", "group", "delay", "handler_timeout", "traceparent")),
+                                            **pick(r, "key", "type", "group", "delay", "handler_timeout", "traceparent", "attempts")),
     "add_all": lambda c, r: c.queue(r.name).add_all([new_task(message, r) for message in r.messages]),
     "pause": lambda c, r: c.queue(r.name).pause(),
     "resume": lambda c, r: c.queue(r.name).resume(),
@@ -190,6 +252,7 @@ OPERATIONS = {
 
     "append": lambda c, r: c.journal(r.name).append(r.message),
     "read": lambda c, r: [entry.message for entry in c.journal(r.name).read(r.after).entries],
+    "wait_visible": lambda c, r: c.journal(r.name).wait_visible(r.timeout),
     "follow": lambda c, r: forward(r, c.journal(r.name).follow(r.after), lambda entry: entry.message),
     "process": lambda c, r: work(r, c.journal(r.name).process(r.consumer, limit=r.limit), lambda b: {"messages": [e.message for e in b.entries]}),
     "peek": lambda c, r: [entry.message for entry in c.journal(r.name).peek(r.consumer)],
@@ -200,17 +263,25 @@ OPERATIONS = {
     "run_job": lambda c, r: c.jobs.run(r.name),
     "cancel_job": lambda c, r: c.jobs.cancel(r.name),
     "history": lambda c, r: [run.outcome for run in c.jobs.history(r.name) if run.outcome],
+    "job_instance": lambda c, r: c.jobs.get(r.name).instance,
+    "run_instances": lambda c, r: [run.instance for run in c.jobs.history(r.name)],
     "runner": lambda c, r: work(r, c.jobs.runner(r.name), lambda run: {"job": run.job, "params": run.params, "fence": str(run.fence)}),
     "schedule_local": lambda c, r: keep(r, c.jobs.schedule_local(r.name, lambda run: send(stream=r.id, event=run.job), every=r.every)),
+    "outcomes": lambda job, r: [run.outcome for run in job.history()],
 
     "publish": lambda c, r: c.channel(r.name).publish(r.message),
     "listen": lambda c, r: forward(r, c.channel(r.name).listen(remote=bool(r.remote)), lambda message: getattr(message, "text", None)),
     "answer": lambda c, r: consume(r, c.channel(r.name).questions(), lambda question: question.done(r.prefix + question.text)),
+    "listen_for_senders": lambda c, r: forward(r, c.channel(r.name).listen(), lambda message: [message.sender, message.instance]),
+    "answer_with_sender": lambda c, r: consume(r, c.channel(r.name).questions(), lambda question: question.done(question.instance)),
     "ask": lambda c, r: {one.node: one.text for one in c.channel(r.name).ask(r.message, wait=r.wait) if one.result == "answered"},
     "ask_instances": lambda c, r: [[one.instance, one.node, one.text] for one in c.channel(r.name).ask_instances(r.message, wait=r.wait)],
 
     "cache": open_cache,
     "load": lambda cache, r: cache.get(r.key),
+    "put_value": lambda cache, r: cache.put(r.key, r.value),
+    "stats": lambda cache, r: pick(cache.stats(), "hits", "misses", "loads"),
+    "flush_all": lambda c, r: c.flush_all(),
     "invalidate": lambda cache, r: cache.invalidate(r.key),
     "invalidate_and_wait": lambda c, r: c.cache(r.name).invalidate(r.key, wait=True),
     "invalidate_tag": lambda cache, r: cache.invalidate_all(tag=r.tag),
@@ -219,7 +290,11 @@ OPERATIONS = {
     "active": lambda c, r: c.instance.active,
     "activate": lambda c, r: c.instance.activate(),
     "passivate": lambda c, r: c.instance.passivate(**pick(r, "drain")),
-    "on_state": lambda c, r: keep(r, c.instance.on_state(lambda state: send(stream=r.id, event=state))),
+    "on_state": on_state,
+    "ready": lambda c, r: c.instance.ready(),
+    "accepting_requests": lambda c, r: c.instance.accepting_requests(),
+    "owners": lambda c, r: [c.instance.owner_of(key) for key in r.keys],
+    "run_bound": run_bound,
     "instances": lambda c, r: describe_instances(c.instances(r.application)),
     "watch_instances": lambda c, r: forward(r, c.watch_instances(r.application), describe_instances),
 

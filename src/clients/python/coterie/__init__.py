@@ -7,11 +7,15 @@ from . import aio
 from ._blocking.caches import CachedReference, LoadingCache
 from ._blocking.cluster import (
     Admin, Cache, Channel, Cluster, Journal, Queue, Values, connect, start)
+from ._blocking.config import Config
 from ._blocking.holds import Hold
 from ._blocking.instance import Instance, Subscription
 from ._blocking.jobs import Jobs, LocalJob
 from ._blocking.streams import Watch, Worker
 from ._blocking.work import Batch, Question, Run, Task, Work
+from ._core.common.codec import Codec
+from ._core.services.plugins import Plugins, PluginSet
+from ._files import atomic_read, atomic_write
 from .errors import (
     BadArgument, Busy, Closed, Error, Exists, Indeterminate, Limit, LockLost, NotAllowed, NotFound,
     OtherRevision, StartFailed, Timeout, Unavailable)
@@ -26,6 +30,7 @@ from .records import (
 
 __version__ = "0.5.0"
 __all__ = [
+    "Codec", "Config", "PluginSet", "Plugins", "atomic_read", "atomic_write",
     "Add", "Admin", "Answer", "Append", "Asked", "BadArgument", "Batch", "BrokenLink", "Busy",
     "Cache", "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster", "Committed",
     "Complete", "Consumer", "DueRun", "Duration", "Enqueue", "Entries", "Entry", "EntryFilter",

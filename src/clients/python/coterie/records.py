@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Literal, Optional, Sequence, Union
@@ -26,11 +26,16 @@ class Guard:
 
 @dataclass(frozen=True)
 class Holder:
-    """One holder of a lock, with its node, fencing token and label."""
+    """One holder of a lock, with its node, fencing token and label.
+
+    `instance` is "APPLICATION/INSTANCE" for a client's session with nodes of 0.5.0 or later, and
+    None otherwise. The same holds for leaders, messages, requests, jobs and runs.
+    """
 
     node: str
     fence: int
     label: str
+    instance: Optional[str] = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)
@@ -64,6 +69,7 @@ class Leader:
     fence: Optional[int]
     since: Optional[datetime]
     candidates: Optional[int]
+    instance: Optional[str] = field(default=None, compare=False)
 
 
 # ---- values
@@ -484,6 +490,7 @@ class Message:
     boot: str
     seq: int
     body: bytes
+    instance: Optional[str] = field(default=None, compare=False)
 
     @property
     def text(self) -> str:
@@ -511,6 +518,7 @@ class Asked:
     sender: str
     patience: float
     body: bytes
+    instance: Optional[str] = field(default=None, compare=False)
 
     @property
     def text(self) -> str:
@@ -583,7 +591,8 @@ class Job:
 
     `next` and `last` are the times of its next and last runs. `runnable` is True if a handler for
     the job is registered on a node that is not in passive mode. `waiting` is True if a due run is
-    waiting to start. Only `Jobs.get` fills in `params` and `except_dates`.
+    waiting to start. Only `Jobs.get` fills in `params` and `except_dates`. `instance` executes the
+    newest run in progress.
     """
 
     id: str
@@ -605,6 +614,7 @@ class Job:
     version: int
     params: Optional[dict[str, Any]]
     except_dates: Optional[list[str]] = None
+    instance: Optional[str] = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)
@@ -650,6 +660,7 @@ class PastRun:
     node: Optional[str]
     message: str
     by_hand: bool
+    instance: Optional[str] = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)

@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any, Callable, Iterable, Literal, Mapping, cast
+from typing import Any, Callable, Generator, Iterable, Literal, Mapping, cast
 
 from .. import aio
+from .._core.common.codec import Codec
 from .._core.common.runtime import ErrorHandler
 from .._core.services import values
 from .._core.services.cache_feed import MAX_STALENESS
-from .._core.services.cache_store import bounds_of, encode_key
+from .._core.services.cache_store import Policy, bounds_of, encode_key
 from .._core.services.directories import DataFolder, SharedFolder, locate
 from .._core.services.finding import Addresses, Trust
-from ..aio._caches import MAX_ENTRIES, K, V
+from .._core.services.views import View
+from ..aio._caches import K, V
 from ..errors import Error
 from ..records import Duration, Value
 from . import lifetime
 from .caches import CachedReference, LoadingCache
+from .config import Config
 from .direct import direct_call
 from .facade import Facade, call, listing
 from .holds import holding
@@ -32,7 +35,8 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
             tags: Mapping[str, str] | None = None, advertise: str | None = None,
             session_ttl: Duration = 15, sessions: bool | None = None,
             job_concurrency: int | None = None, follow_node: bool = False,
-            start_offline: bool = False, on_error: ErrorHandler | None = None) -> Cluster:
+            start_offline: bool = False, on_error: ErrorHandler | None = None,
+            drain_delay: Duration = 2, local_caches_only: bool = False) -> Cluster:
     """Creates a blocking, thread-safe client. Close it with `with` or `close()`.
 
     `nodes` lists nodes of one cluster, each as http[s]://HOST:PORT[/PREFIX] or the path of a Unix
@@ -58,6 +62,9 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
     `on_error` receives errors that keep recurring in the background, at most one of each code in
     ten seconds. It runs in its own thread. By default, they are logged.
 
+    `drain_delay` is how long `Instance.accepting_requests` stays true after `Instance.ready` has
+    fallen. `local_caches_only` makes every self-loading cache local.
+
     Raises BadArgument for an invalid setting or if the nodes discovered on this machine belong to
     different clusters, and Unavailable if no local node is found. Nodes that you list are not
     contacted until the first call.
@@ -66,6 +73,7 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
         nodes, token=token, ca=ca, timeout=timeout, application=application, instance=instance,
         tags=tags, advertise=advertise, session_ttl=session_ttl, sessions=sessions,
         job_concurrency=job_concurrency, follow_node=follow_node, start_offline=start_offline,
+        drain_delay=drain_delay, local_caches_only=local_caches_only,
         on_error=None if on_error is None else _in_own_thread(on_error)))
 
 
@@ -130,7 +138,16 @@ class Values(Facade[aio.Values]):
         return self._thread.run(lambda: self._inner.get_many(
             cast("Iterable[str]", listed), stale=stale, max_age=max_age))
 
+    def snapshot(self, prefix: str = "") -> Generator[Value, None, None]:
+        thread, view = self._thread, View(self._inner._client, prefix)
+        try:
+            while (page := thread.run(view.next_page)) is not None:
+                yield from page
+        finally:
+            thread.end(view.close)
+
     get_many.__doc__ = aio.Values.get_many.__doc__
+    snapshot.__doc__ = aio.Values.snapshot.__doc__
 
 
 class Queue(Facade[aio.Queue]):
@@ -164,6 +181,7 @@ class Journal(Facade[aio.Journal]):
     append = call(aio.Journal.append)
     append_all = call(aio.Journal.append_all)
     read = call(aio.Journal.read)
+    wait_visible = call(aio.Journal.wait_visible)
     follow = watching(aio.Journal.follow)
     process = working(aio.Journal.process, batch_or_gap)
     peek = call(aio.Journal.peek)
@@ -237,6 +255,7 @@ class Cluster(Facade[aio.Cluster]):
     status = call(aio.Cluster.status)
     members = call(aio.Cluster.members)
     watch_members = watching(aio.Cluster.watch_members)
+    plugins = call(aio.Cluster.plugins)
 
     def queue(self, name: str) -> Queue:
         """Returns a handle for the named work queue, without contacting a node."""
@@ -255,30 +274,42 @@ class Cluster(Facade[aio.Cluster]):
         return Cache(self._get_thread, self._inner.cache(name))
 
     def loading_cache(
-        self, name: str, loader: Callable[[K], V], *, max_entries: int = MAX_ENTRIES,
+        self, name: str, loader: Callable[[K], V], *, max_entries: int | None = None,
         expire_after_write: Duration | None = None, expire_after_access: Duration | None = None,
         max_staleness: Duration = MAX_STALENESS, encode_key: Callable[[K], str] = encode_key,
         tags: Callable[[K, V], Iterable[str]] | None = None,
+        refresh_after_write: Duration | None = None, local: bool = False, synchronous: bool = False,
+        by_copy: Codec[V] | None = None, flushable: bool = True, statistics: bool = True,
     ) -> LoadingCache[K, V]:
-        """Creates a cache that calls `loader` for missing keys. Create it once and keep it.
+        bounds = bounds_of(max_entries, expire_after_write, expire_after_access, max_staleness,
+                           refresh_after_write)
+        policy = Policy(local or self._inner._client.options.local_caches_only, synchronous,
+                        by_copy, flushable, statistics)
+        return LoadingCache(self, name, loader, bounds, encode_key, tags, policy)
 
-        Above `max_entries`, the least recently used entry is evicted. An entry expires the given
-        number of seconds after its load or its last use. `tags` returns an entry's cache tags.
-        Without contact to the cluster, it serves values for `max_staleness` seconds (0.5 to 2).
-
-        Keys may be strings, bytes, integers, UUIDs or enums. For other types, `encode_key` must
-        return a string that identifies the key in every process.
-        """
-        bounds = bounds_of(max_entries, expire_after_write, expire_after_access, max_staleness)
-        return LoadingCache(self, name, loader, bounds, encode_key, tags)
+    loading_cache.__doc__ = aio.Cluster.loading_cache.__doc__
 
     def cached_reference(self, name: str, loader: Callable[[], V], *,
                          expire_after_write: Duration | None = None,
                          expire_after_access: Duration | None = None,
-                         max_staleness: Duration = MAX_STALENESS) -> CachedReference[V]:
+                         max_staleness: Duration = MAX_STALENESS,
+                         refresh_after_write: Duration | None = None, local: bool = False,
+                         synchronous: bool = False, flushable: bool = True) -> CachedReference[V]:
         """Creates a cache of the one value that `loader` returns. Create it once and keep it."""
-        bounds = bounds_of(1, expire_after_write, expire_after_access, max_staleness)
-        return CachedReference(LoadingCache(self, name, lambda _: loader(), bounds, str))
+        return CachedReference(self.loading_cache(
+            name, lambda _: loader(), expire_after_write=expire_after_write,
+            expire_after_access=expire_after_access, max_staleness=max_staleness,
+            refresh_after_write=refresh_after_write, local=local, synchronous=synchronous,
+            flushable=flushable))
+
+    def flush_all(self) -> None:
+        """Empties this client's flushable self-loading caches. Other clients are not affected."""
+        self._inner.flush_all()
+
+    def config(self, name: str, initial: V, codec: Codec[V] | None = None) -> Config[V]:
+        return Config(self._get_thread, self._inner.config(name, initial, codec))
+
+    config.__doc__ = aio.Cluster.config.__doc__
 
     def data_directory(self, folder: DataFolder | None = None) -> Path:
         """Returns the first node's data directory, or creates and returns a folder in it.
@@ -303,7 +334,7 @@ class Cluster(Facade[aio.Cluster]):
 
         This method first waits for work items that are being processed. If you still hold a lock,
         the client sets its `lost` event and then releases it. Later calls on the client raise
-        Closed.
+        Closed. If you use `Instance.ready`, all of this follows the drain delay.
         """
         self._thread.stop(self._inner.close)
 

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import contextlib
 import functools
-from datetime import date, datetime
+from datetime import date, datetime, tzinfo
 from typing import Callable, Iterable
 
 from .. import aio
+from .._core.services.job_codec import schedule_of
 from .._core.services.local_jobs import LocalJobFeed
-from ..aio._jobs import DstGap, DstOverlap, schedule_of
+from ..aio._jobs import DstGap, DstOverlap
 from ..errors import Closed, LockLost
-from ..records import Duration
+from ..records import Duration, PastRun
 from .facade import Facade, call, listing
 from .streams import Worker, working
 from .thread import start_handler
@@ -21,8 +22,13 @@ from .work import Run
 class LocalJob:
     __doc__ = aio.LocalJob.__doc__
 
-    def __init__(self, worker: Worker[Run]) -> None:
+    def __init__(self, worker: Worker[Run], feed: LocalJobFeed) -> None:
         self._worker = worker
+        self._feed = feed
+
+    def history(self) -> list[PastRun]:
+        """Returns the last 100 finished runs, newest first."""
+        return list(self._feed.history)
 
     def close(self) -> None:
         """Removes the job. Waits for a run in progress, unless that run is the caller."""
@@ -51,16 +57,20 @@ class Jobs(Facade[aio.Jobs]):
 
     def schedule_local(
         self, id: str, handler: Callable[[Run], object], *, cron: str | None = None,
-        every: Duration | None = None, at: datetime | None = None, zone: str | None = None,
-        begin: datetime | None = None, end: datetime | None = None, dst_gap: DstGap | None = None,
+        every: Duration | None = None, at: datetime | None = None,
+        zone: str | tzinfo | None = None, begin: datetime | None = None,
+        end: datetime | None = None, dst_gap: DstGap | None = None,
         dst_overlap: DstOverlap | None = None, except_dates: Iterable[date | str] = (),
     ) -> LocalJob:
         """Calls `handler` on a schedule, in a thread of this process. See `put` for the schedule.
 
         The job replaces this client's local job with the same id, and registers the instance. Runs
         are skipped while the previous run is in progress or the instance is passive. They have no
-        history and no retries, their `fence` is 0, and their exceptions are logged. A named
-        instance runs nothing until it has learned its state from the cluster.
+        retries, their `fence` is 0, and their exceptions are logged. A named instance runs nothing
+        until it has learned its state from the cluster.
+
+        The job keeps running while no node is reachable. For `cron`, the client keeps the times of
+        the next 24 hours, but at most 3,600, and reports to `on_error` when they run out.
         """
         def serve() -> None:
             # Entering a run raises LockLost if the job has just been closed.
@@ -71,7 +81,7 @@ class Jobs(Facade[aio.Jobs]):
 
         schedule = schedule_of(cron=cron, every=every, at=at, zone=zone, begin=begin, end=end,
                                dst_gap=dst_gap, dst_overlap=dst_overlap, except_dates=except_dates)
-        worker = Worker(self._thread, LocalJobFeed(self._inner._client, id, schedule),
-                        functools.partial(Run, self._thread))
+        feed = LocalJobFeed(self._inner._client, id, schedule)
+        worker = Worker(self._thread, feed, functools.partial(Run, self._thread))
         start_handler("coterie-job", serve)
-        return LocalJob(worker)
+        return LocalJob(worker, feed)

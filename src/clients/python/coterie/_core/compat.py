@@ -25,12 +25,17 @@ NO_SESSIONS = Fallback("the cluster does not support sessions",
                        "their node's cursors")
 NO_LEASES = Fallback("the cluster does not support cache leases",
                      "caches can serve outdated values beside a frozen node")
+NO_COPIES = Fallback("a node is older than 0.5.0", "caches send invalidations instead of copies")
 NO_START_TIMES = Fallback("the cluster does not support not_before",
                           "entries get the equivalent delay, which an outage prolongs")
 
 
 def no_client_ids(node: object) -> Fallback:
     return Fallback(f"{node} is older than 0.4.0", "it cannot tell its clients apart")
+
+
+def no_senders(node: object) -> Fallback:
+    return Fallback(f"{node} is older than 0.5.0", "messages do not name their instance")
 
 
 def no_batches(node: object) -> Fallback:
@@ -72,19 +77,18 @@ def requires(feature: str, since: str = "0.4.0") -> Iterator[None]:
         raise
 
 
-async def with_client_id(fallbacks: Fallbacks[Any], node: object,
-                         send: Callable[[R], Awaitable[T]], request: R, without_id: R, *,
-                         is_stream: bool) -> T:
-    """Sends `request`, or `without_id` to a node before 0.4.0, which refuses the former."""
-    fallback = no_client_ids(node)
+async def with_parameters(fallbacks: Fallbacks[Any], fallback: Fallback,
+                          send: Callable[[], Awaitable[T]],
+                          send_without: Callable[[], Awaitable[T]], *, is_stream: bool) -> T:
+    """Sends a request with newer parameters, or without them to a node that refuses them."""
     # A stream always tries the parameters, because it would go without them until it ends.
     if fallback in fallbacks and not is_stream:
-        return await send(without_id)
+        return await send_without()
     try:
-        result = await send(request)
+        result = await send()
         fallbacks.end(fallback)
     except BadArgument:
-        result = await send(without_id)
+        result = await send_without()
         fallbacks.begin(fallback)
     return result
 

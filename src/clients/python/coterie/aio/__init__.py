@@ -8,6 +8,7 @@ from .._core.common.waiting import Signal
 from ._admin import Admin
 from ._caches import CachedReference, LoadingCache
 from ._cluster import Cluster, connect
+from ._config import Config
 from ._holds import Hold, Opening
 from ._instance import Instance, Subscription
 from ._jobs import Jobs, LocalJob
@@ -20,6 +21,6 @@ from ._values import Values
 from ._work import Batch, Question, Run, Task, Work
 
 __all__ = [
-    "Admin", "Batch", "Cache", "CachedReference", "Channel", "Cluster", "Hold", "Instance", "Jobs",
-    "Journal", "LoadingCache", "LocalJob", "Opening", "Question", "Queue", "Run", "Signal",
-    "Subscription", "Task", "Values", "Watch", "Work", "Worker", "connect", "start"]
+    "Admin", "Batch", "Cache", "CachedReference", "Channel", "Cluster", "Config", "Hold", "Instance",
+    "Jobs", "Journal", "LoadingCache", "LocalJob", "Opening", "Question", "Queue", "Run",
+    "Signal", "Subscription", "Task", "Values", "Watch", "Work", "Worker", "connect", "start"]

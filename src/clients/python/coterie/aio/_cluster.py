@@ -6,13 +6,16 @@ import asyncio
 from pathlib import Path
 from typing import AsyncIterator, Awaitable, Callable, Iterable, Literal, Mapping
 
+from .._core.common.codec import Codec
 from .._core.common.runtime import ErrorHandler
 from .._core.common.shapes import Json, as_bytes, in_seconds, ms, parse
+from .._core.compat import requires
 from .._core.services.cache_feed import MAX_STALENESS
-from .._core.services.cache_store import bounds_of, encode_key
+from .._core.services.cache_store import Policy, bounds_of, encode_key
 from .._core.services.directories import DataFolder, SharedFolder, locate
 from .._core.services.finding import Addresses, Trust, client_for
 from .._core.services.owner import Owner, Service
+from .._core.services.plugins import Plugins
 from .._core.services.session_locks import acquire
 from .._core.services.watches import EventWatch, InstanceWatch, LeaderWatch, MemberWatch, event_of
 from .._core.session.options import session_options
@@ -20,7 +23,8 @@ from .._core.transport.http import Request
 from ..records import Duration, Event, InstanceInfo, Leader, LockInfo, Member, MemberEvent, Missed
 from ..records import QueueInfo, Status
 from ._admin import Admin
-from ._caches import MAX_ENTRIES, CachedReference, K, LoadingCache, V
+from ._caches import CachedReference, K, LoadingCache, V
+from ._config import Config
 from ._holds import Hold, Opening
 from ._instance import Instance
 from ._jobs import Jobs
@@ -36,7 +40,8 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
             tags: Mapping[str, str] | None = None, advertise: str | None = None,
             session_ttl: Duration = 15, sessions: bool | None = None,
             job_concurrency: int | None = None, follow_node: bool = False,
-            start_offline: bool = False, on_error: ErrorHandler | None = None) -> Opening[Cluster]:
+            start_offline: bool = False, on_error: ErrorHandler | None = None,
+            drain_delay: Duration = 2, local_caches_only: bool = False) -> Opening[Cluster]:
     """Creates a client on the running event loop. Use it with `async with` or `await`.
 
     `nodes` lists nodes of one cluster, each as http[s]://HOST:PORT[/PREFIX] or the path of a Unix
@@ -62,6 +67,9 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
     `on_error` receives errors that keep recurring in the background, at most one of each code in
     ten seconds. It may be a coroutine function. By default, they are logged.
 
+    `drain_delay` is how long `Instance.accepting_requests` stays true after `Instance.ready` has
+    fallen. `local_caches_only` makes every self-loading cache local.
+
     Raises BadArgument for an invalid setting or if the nodes discovered on this machine belong to
     different clusters, and Unavailable if no local node is found. Nodes that you list are not
     contacted until the first call.
@@ -70,8 +78,10 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
         options = session_options(
             enabled=sessions, application=application, instance=instance, tags=tags,
             advertise=advertise, job_concurrency=job_concurrency, follow_node=follow_node,
-            ttl=in_seconds(session_ttl), start_offline=start_offline)
+            ttl=in_seconds(session_ttl), start_offline=start_offline,
+            drain_delay=in_seconds(drain_delay), local_caches_only=local_caches_only)
         client = await client_for(nodes, token, ca, in_seconds(timeout), options, on_error)
+        client.runtime.attach()
         return Cluster(Owner(client))
     return Opening(make)
 
@@ -165,30 +175,63 @@ class Cluster(Service):
         return Cache(self._owner, name)
 
     def loading_cache(
-        self, name: str, loader: Callable[[K], Awaitable[V]], *, max_entries: int = MAX_ENTRIES,
+        self, name: str, loader: Callable[[K], Awaitable[V]], *, max_entries: int | None = None,
         expire_after_write: Duration | None = None, expire_after_access: Duration | None = None,
         max_staleness: Duration = MAX_STALENESS, encode_key: Callable[[K], str] = encode_key,
         tags: Callable[[K, V], Iterable[str]] | None = None,
+        refresh_after_write: Duration | None = None, local: bool = False, synchronous: bool = False,
+        by_copy: Codec[V] | None = None, flushable: bool = True, statistics: bool = True,
     ) -> LoadingCache[K, V]:
         """Creates a cache that calls `loader` for missing keys. Create it once and keep it.
 
-        Above `max_entries`, the least recently used entry is evicted. An entry expires the given
-        number of seconds after its load or its last use. `tags` returns an entry's cache tags.
-        Without contact to the cluster, it serves values for `max_staleness` seconds (0.5 to 2).
+        Above `max_entries` (default: 10,000), the least recently used entry is evicted. An entry
+        expires the given number of seconds after its load or its last use. After
+        `refresh_after_write`, `get` returns the old value and reloads it in the background. `tags`
+        returns an entry's cache tags. Without contact to the cluster, the cache serves values for
+        `max_staleness` seconds (0.5 to 2).
+
+        A `local` cache neither sends nor receives invalidations, and needs no node. In a
+        `synchronous` cache, every change waits as with `wait=True`. With a codec in `by_copy`,
+        `put` sends values to the other caches. `flush_all` skips a cache that is not `flushable`.
+        Without `statistics`, `stats` returns zeros.
 
         Keys may be strings, bytes, integers, UUIDs or enums. For other types, `encode_key` must
         return a string that identifies the key in every process.
         """
-        bounds = bounds_of(max_entries, expire_after_write, expire_after_access, max_staleness)
-        return LoadingCache(self._owner, name, loader, bounds, encode_key, tags)
+        bounds = bounds_of(max_entries, expire_after_write, expire_after_access, max_staleness,
+                           refresh_after_write)
+        policy = Policy(local or self._client.options.local_caches_only, synchronous,
+                        by_copy, flushable, statistics)
+        return LoadingCache(self._owner, name, loader, bounds, encode_key, tags, policy)
 
     def cached_reference(self, name: str, loader: Callable[[], Awaitable[V]], *,
                          expire_after_write: Duration | None = None,
                          expire_after_access: Duration | None = None,
-                         max_staleness: Duration = MAX_STALENESS) -> CachedReference[V]:
+                         max_staleness: Duration = MAX_STALENESS,
+                         refresh_after_write: Duration | None = None, local: bool = False,
+                         synchronous: bool = False, flushable: bool = True) -> CachedReference[V]:
         """Creates a cache of the one value that `loader` returns. Create it once and keep it."""
-        bounds = bounds_of(1, expire_after_write, expire_after_access, max_staleness)
-        return CachedReference(LoadingCache(self._owner, name, lambda _: loader(), bounds, str))
+        return CachedReference(self.loading_cache(
+            name, lambda _: loader(), expire_after_write=expire_after_write,
+            expire_after_access=expire_after_access, max_staleness=max_staleness,
+            refresh_after_write=refresh_after_write, local=local, synchronous=synchronous,
+            flushable=flushable))
+
+    def flush_all(self) -> None:
+        """Empties this client's flushable self-loading caches. Other clients are not affected."""
+        self._client.flush_stores()
+
+    def config(self, name: str, initial: V, codec: Codec[V] | None = None) -> Config[V]:
+        """Returns a setting that is stored in the key `name`. Create it once and keep it.
+
+        It has the value `initial` while the key does not exist. The default codec is JSON.
+        """
+        return Config(self._owner, name, initial, codec or Codec())
+
+    async def plugins(self) -> Plugins:
+        """Returns the plugin sets of the live nodes. Raises Unavailable at a node before 0.5.0."""
+        with requires("listing plugins", since="0.5.0"):
+            return parse(Plugins, await self._client.json(Request("GET", "plugins")))
 
     async def instances(self, application: str | None = None) -> list[InstanceInfo]:
         """Returns the live instances of one or all applications, with one item per session."""
@@ -248,7 +291,7 @@ class Cluster(Service):
 
         This method first waits for work items that are being processed. If you still hold a lock,
         the client sets its `lost` event and then releases it. Later calls on the client raise
-        Closed.
+        Closed. If you use `Instance.ready`, all of this follows the drain delay.
         """
         await self._client.close()
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from datetime import date, datetime
+from datetime import date, datetime, tzinfo
 from typing import Any, AsyncIterator, Awaitable, Callable, Iterable, Literal, Mapping
 
-from .._core.common.shapes import Json, as_text, encoded, ms, parse, rfc3339
+from .._core.common.shapes import as_text, encoded, ms, parse
 from .._core.services.deliveries import Source
+from .._core.services.job_codec import checked_params, schedule_of
 from .._core.services.local_jobs import LocalJobFeed
 from .._core.services.owner import Service
 from .._core.services.session_work import DeliveryFeed
@@ -21,22 +22,19 @@ DstGap = Literal["shift", "skip", "at_transition"]
 DstOverlap = Literal["automatic", "first", "both"]
 
 
-def schedule_of(*, every: Duration | None, at: datetime | None, begin: datetime | None,
-                end: datetime | None, except_dates: Iterable[date | str],
-                **strings: str | None) -> Json:
-    return {**strings, "every_ms": ms(every), "at": rfc3339(at), "begin": rfc3339(begin),
-            "end": rfc3339(end), "except": [str(day) for day in except_dates] or None}
-
-
 class LocalJob:
     """A job that runs only in this process, until you close it or the client."""
 
-    def __init__(self, worker: Worker[Run]) -> None:
-        self._worker = worker
+    def __init__(self, feed: LocalJobFeed) -> None:
+        self._feed = feed
+
+    def history(self) -> list[PastRun]:
+        """Returns the last 100 finished runs, newest first."""
+        return list(self._feed.history)
 
     async def close(self) -> None:
         """Removes the job. Waits for a run in progress, unless that run is the caller."""
-        await self._worker.close()
+        await self._feed.close()
 
     async def __aenter__(self) -> LocalJob:
         return self
@@ -54,7 +52,7 @@ class Jobs(Service):
 
     async def put(
         self, id: str, *, runner: str, cron: str | None = None, every: Duration | None = None,
-        at: datetime | None = None, after: str | None = None, zone: str | None = None,
+        at: datetime | None = None, after: str | None = None, zone: str | tzinfo | None = None,
         begin: datetime | None = None, end: datetime | None = None,
         params: Mapping[str, Any] | None = None, tags: Mapping[str, str] | None = None,
         dst_gap: DstGap | None = None, dst_overlap: DstOverlap | None = None,
@@ -84,12 +82,15 @@ class Jobs(Service):
         `retry_pause`. `rerun_if_lost` restarts an interrupted run. `on_failure` names a runner to
         call after the final failure. `keep` is how long a finished job is retained.
 
-        Raises BadArgument if the schedule is invalid.
+        A parameter is a string, a boolean, a 64-bit integer, a finite float, or a list of these. A
+        tuple arrives as a list, and an enum member as its value.
+
+        Raises BadArgument if the schedule or a parameter is invalid.
         """
         schedule = schedule_of(cron=cron, every=every, at=at, zone=zone, begin=begin, end=end,
                                dst_gap=dst_gap, dst_overlap=dst_overlap, except_dates=except_dates)
         body = encoded({
-            **schedule, "runner": runner, "after": after, "params": dict(params or {}),
+            **schedule, "runner": runner, "after": after, "params": checked_params(params),
             "tags": dict(tags or {}), "on_misfire": on_misfire, "on_overlap": on_overlap,
             "catch_up_ms": ms(catch_up), "jitter_ms": ms(jitter), "retries": retries,
             "retry_pause_ms": ms(retry_pause), "keep_ms": ms(keep), "rerun_if_lost": rerun_if_lost,
@@ -163,16 +164,20 @@ class Jobs(Service):
 
     async def schedule_local(
         self, id: str, handler: Callable[[Run], Awaitable[object]], *, cron: str | None = None,
-        every: Duration | None = None, at: datetime | None = None, zone: str | None = None,
-        begin: datetime | None = None, end: datetime | None = None, dst_gap: DstGap | None = None,
+        every: Duration | None = None, at: datetime | None = None,
+        zone: str | tzinfo | None = None, begin: datetime | None = None,
+        end: datetime | None = None, dst_gap: DstGap | None = None,
         dst_overlap: DstOverlap | None = None, except_dates: Iterable[date | str] = (),
     ) -> LocalJob:
         """Calls `handler` on a schedule, in a task of this process. See `put` for the schedule.
 
         The job replaces this client's local job with the same id, and registers the instance. Runs
         are skipped while the previous run is in progress or the instance is passive. They have no
-        history and no retries, their `fence` is 0, and their exceptions are logged. A named
-        instance runs nothing until it has learned its state from the cluster.
+        retries, their `fence` is 0, and their exceptions are logged. A named instance runs nothing
+        until it has learned its state from the cluster.
+
+        The job keeps running while no node is reachable. For `cron`, the client keeps the times of
+        the next 24 hours, but at most 3,600, and reports to `on_error` when they run out.
         """
         async def serve() -> None:
             async with worker:
@@ -182,6 +187,7 @@ class Jobs(Service):
 
         schedule = schedule_of(cron=cron, every=every, at=at, zone=zone, begin=begin, end=end,
                                dst_gap=dst_gap, dst_overlap=dst_overlap, except_dates=except_dates)
-        worker = await Worker(LocalJobFeed(self._client, id, schedule), Run)
+        feed = LocalJobFeed(self._client, id, schedule)
+        worker = await Worker(feed, Run)
         self._client.spawn(serve(), registration_context())
-        return LocalJob(worker)
+        return LocalJob(feed)

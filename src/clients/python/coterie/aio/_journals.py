@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from typing import Iterable, Literal
 
-from .._core.common.shapes import Json, as_bytes, encoded, guarded, json_of, ms, parse
-from .._core.services.cursors import CursorFeed, cursor_of
+from .._core.common.shapes import Json, as_bytes, encoded, guarded, in_seconds, json_of, ms, parse
+from .._core.common.waiting import within
+from .._core.services.cursors import CursorFeed, cursor_of, pending
 from .._core.services.owner import Owner, Service
 from .._core.services.watches import JournalWatch
 from .._core.services.work import WorkFeed
 from .._core.transport.http import Request, key_or_new
+from .._core.transport.retries import Tries
+from ..errors import Unavailable
 from ..records import Consumer, Duration, Entry, Gap, Guard, NewEntry, Page
 from ._streams import Watch, Worker
 from ._work import Batch
@@ -53,6 +56,22 @@ class Journal(Service):
             Request("GET", "journals", self.name, {"after": after, "limit": limit}))
         return parse(Page, {**page, "entries": page["items"], "more": page["next"] is not None})
 
+    async def wait_visible(self, timeout: Duration | None = None) -> bool:
+        """Waits until this client's reads contain every entry that has been acknowledged anywhere.
+
+        Returns False if no quorum confirms that within `timeout`, by default the client's. The
+        guarantee ends if the client fails over to another node.
+        """
+        transport = self._client.transport
+        ms(timeout)  # This raises BadArgument for an invalid duration.
+        seconds = transport.timeout if timeout is None else in_seconds(timeout)
+        tries = Tries(transport, seconds, urgent=True)
+        try:
+            await within(seconds, transport.call(Request("GET", "cursors", self.name), tries=tries))
+        except (Unavailable, TimeoutError):
+            return False
+        return True
+
     def follow(self, after: int | Literal["now"] = 0) -> Watch[Entry | Gap]:
         """Returns a watch that yields the entries after the id `after`, without duplicates.
 
@@ -82,19 +101,17 @@ class Journal(Service):
                       lambda item: item if isinstance(item, Gap) else Batch(item))
 
     async def peek(self, consumer: str, *, limit: int = 100) -> list[Entry]:
-        """Returns up to `limit` entries that the consumer has not processed yet."""
-        if cursor := await cursor_of(self._client, self.name, consumer):
-            await cursor.refresh()
-            page = await cursor.page(limit)
-        else:
-            page = await self._at_node("GET", "pending", consumer=consumer, limit=limit)
+        """Returns up to `limit` entries that the consumer has not processed yet.
+
+        Without a quorum, a named instance gets them from a node's replica, which may be outdated.
+        """
+        page = (await pending(self._client, self.name, consumer, limit)
+                or await self._at_node("GET", "pending", consumer=consumer, limit=limit))
         return [parse(Entry, item) for item in page["items"]]
 
     async def count(self, consumer: str) -> int:
-        """Returns the number of entries that the consumer has not processed."""
-        if cursor := await cursor_of(self._client, self.name, consumer):
-            await cursor.refresh()
-            page = await cursor.page(1)
+        """Returns the number of entries that the consumer has not processed. See `peek`."""
+        if page := await pending(self._client, self.name, consumer, 1):
             return len(page["items"]) + int(page["behind"])
         return int((await self._at_node("GET", "cursors", consumer=consumer))["count"])
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from .._core.common.shapes import as_bytes, in_seconds, ms, parse
+from .._core.services import cache_writes
+from .._core.services.client import Client
 from .._core.services.owner import Owner, Service
 from .._core.services.watches import CacheWatch, MessageWatch
 from .._core.services.work import WorkFeed
@@ -11,6 +13,14 @@ from ..errors import BadArgument
 from ..records import Answer, Duration, Invalidation, Message, Missed
 from ._streams import Watch, Worker
 from ._work import Question
+
+MAX_INSTANCE = 255
+
+
+def _sender(client: Client) -> str | None:
+    """Returns the instance's full name, unless it has no session or nodes would refuse the name."""
+    name = client.sessions.full_name
+    return name if client.options.enabled and len(name.encode()) <= MAX_INSTANCE else None
 
 
 class Channel(Service):
@@ -22,8 +32,9 @@ class Channel(Service):
 
     async def publish(self, body: bytes | str) -> None:
         """Sends a message to the channel's current subscribers, with at-most-once delivery."""
-        await self._client.json(Request("POST", "messages", self.name, body=as_bytes(body),
-                                        new_query=self._client.identity))
+        client = self._client
+        await client.json(Request("POST", "messages", self.name, body=as_bytes(body),
+                                  new_query=client.identity, sender=_sender(client)))
 
     def listen(self, *, remote: bool = False) -> Watch[Message | Missed]:
         """Subscribes to the channel and returns a watch that yields its messages.
@@ -43,7 +54,8 @@ class Channel(Service):
         If a node does not reply within `wait` seconds, the `result` of its Answer is "late".
         """
         query = {"node": node, "timeout_ms": ms(wait)}
-        request = Request("POST", "questions", self.name, query, as_bytes(body), path=Path.ALONE)
+        request = Request("POST", "questions", self.name, query, as_bytes(body), path=Path.ALONE,
+                          sender=_sender(self._client))
         reply = await self._client.transport.call(request, lasts=in_seconds(wait))
         return [parse(Answer, one) for one in reply.json["items"]]
 
@@ -54,7 +66,8 @@ class Channel(Service):
         node whose instances could not be asked within `wait` seconds.
         """
         request = Request("POST", "questions", self.name, {"timeout_ms": ms(wait)}, as_bytes(body),
-                          new_query={"instances": True}, path=Path.ALONE)
+                          new_query={"instances": True}, path=Path.ALONE,
+                          sender=_sender(self._client))
         reply = await self._client.transport.call(request, lasts=in_seconds(wait))
         return [parse(Answer, one) for one in reply.json["items"] if one["result"] != "nobody"]
 
@@ -68,8 +81,8 @@ class Channel(Service):
         `sessions=False` or before 0.4.0. Raises Exists if no known node accepts this one.
         """
         client = self._client
-        instance = f"{client.options.application}/{client.sessions.instance}"
-        if len(instance.encode()) > 255:
+        instance = client.sessions.full_name
+        if len(instance.encode()) > MAX_INSTANCE:
             raise BadArgument(f"the name {instance} is too long for a request handler: shorten the "
                               "application or instance name to 254 bytes in total")
         request = Request("POST", "work/questions", self.name,
@@ -93,13 +106,7 @@ class Cache(Service):
         "no_quorum". `mark` is an alias of `tag`.
         """
         tag = mark if tag is None else tag
-        for cache in self._client.caches:
-            cache.on_own_invalidation(self.name, key, tag)
-        query = {"key": key, "mark": tag, "wait": wait}
-        request = Request("DELETE", "caches", self.name, query, is_idempotent=True,
-                          needs_quorum=wait, path=Path.ALONE if wait else Path.SHARED)
-        transport = self._client.transport
-        await transport.call(request, lasts=transport.patience if wait else 0)
+        await cache_writes.invalidate(self._client, self.name, key, tag, wait)
 
     def watch(self) -> Watch[Invalidation]:
         """Returns a watch that yields the invalidations of this cache.

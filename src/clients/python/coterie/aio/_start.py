@@ -45,7 +45,6 @@ def start(*, client: Mapping[str, Any] | None = None, start_timeout: Duration = 
         except BaseException:
             attachment.detach()
             raise
-        cluster._client.runtime.attach()
         cluster._client.adopt(attachment)
         return cluster
     return Opening(make)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from typing import AsyncIterator, Iterable, Literal, Mapping
+from typing import AsyncGenerator, AsyncIterator, Iterable, Literal, Mapping
 
 from .._core.common.shapes import as_text
 from .._core.services import values
 from .._core.services.many import call_each
 from .._core.services.owner import Service
+from .._core.services.views import View
 from .._core.services.watches import ValueWatch
 from .._core.transport.http import Request
 from ..errors import BadArgument, Closed, Indeterminate, Unavailable
@@ -89,12 +90,26 @@ class Values(Service):
     def items(self, prefix: str = "", *, stale: bool = False) -> AsyncIterator[Value]:
         """Iterates in key order over the values whose keys start with `prefix`.
 
-        Results are fetched in pages, so they are not a consistent snapshot. With `stale=True`, the
-        node answers from its local replica. Such a read works without a quorum, but may return
-        outdated data.
+        Results are fetched in pages, so unlike `snapshot` they can mix revisions. With
+        `stale=True`, the node answers from its local replica. Such a read works without a quorum,
+        but may return outdated data.
         """
         query = {"prefix": prefix, "stale": stale}
         return self._client.items(Value, Request("GET", "values", query=query))
+
+    async def snapshot(self, prefix: str = "") -> AsyncGenerator[Value, None]:
+        """Iterates in key order over the values under `prefix`, as they were at one revision.
+
+        One node keeps that revision until the iterator ends or is closed. If it restarts, or no
+        page is fetched for 60 s, the iterator raises an Error with the code "retention_gap".
+        """
+        view = View(self._client, prefix)
+        try:
+            while (page := await view.next_page()) is not None:
+                for value in page:
+                    yield value
+        finally:
+            await view.close()
 
     async def keys(self, prefix: str = "", *, stale: bool = False) -> AsyncIterator[str]:
         """Iterates in order over the keys that start with `prefix`, without fetching values."""

@@ -87,7 +87,7 @@ def read(client: Cluster, keys: list[str]) -> dict[str, bytes]:
 
 
 # Django creates a back end for each thread and each asynchronous request, which all share these.
-_caches: dict[tuple[str, int, float | None], NearCache] = {}
+_caches: dict[tuple[str, int | None, float | None], NearCache] = {}
 
 
 def near_cache(prefix: str, bounds: Bounds) -> NearCache:

@@ -47,6 +47,9 @@ class Runtime:
         """Makes the running event loop the one that `on_loop` and `schedule` use."""
         self._loop, self._thread = asyncio.get_running_loop(), native.thread_id()
 
+    def is_attached(self) -> bool:
+        return self._loop is not None
+
     def on_loop(self, action: Callable[[], object]) -> None:
         """Runs `action` immediately in the loop's thread, or schedules it from any other."""
         if native.thread_id() == self._thread:

@@ -12,7 +12,7 @@ from ..common.shapes import ms
 
 _DURATIONS = {"linger", "session_ttl", "call_timeout", "drain_delay", "gate_delay"}
 # A node has settings with the names of these client options.
-_SHARED_NAMES = {"advertise", "ca", "job_concurrency", "session_ttl"}
+_SHARED_NAMES = {"advertise", "ca", "drain_delay", "job_concurrency", "session_ttl"}
 
 
 def settings_line(settings: Mapping[str, object], client_options: Collection[str]) -> bytes:

@@ -7,7 +7,8 @@ import math
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from ...errors import Closed, Error, NotFound, Unavailable
-from ...records import Invalidated
+from ...records import Invalidated, Value
+from ..common.runtime import log
 from ..common.shapes import Json, as_text, ms, parse
 from ..common.validity import lease_clock
 from ..compat import NO_LEASES
@@ -16,7 +17,7 @@ from ..transport.http import Request
 from ..transport.nodes import Node
 from ..transport.retries import Tries
 from .cache_polls import MAX_LEASES, CachePolls, Polled
-from .cache_store import Bounds, Store
+from .cache_store import ANY_TAG, Bounds, Policy, Store, entry_of, shared_settings
 from .client import Client
 from .feed import Ending
 from .watches import CacheSubscription
@@ -31,18 +32,23 @@ class _Lease(NamedTuple):
     end: float
 
 
+class _Identity(NamedTuple):
+    """All caches of a client that agree in these share one feed."""
+
+    name: str
+    max_staleness: float
+    settings: tuple[tuple[str, int], ...]
+
+
 class _CacheFeed(CacheSubscription[None]):
-    """Polls for leases, or reads the stream of invalidations if the cluster has no leases.
+    """Polls for leases, or reads the stream of invalidations if the cluster has no leases."""
 
-    All caches of a client that have the same name and maximum staleness share one feed.
-    """
-
-    def __init__(self, client: Client, name: str, max_staleness: float) -> None:
-        super().__init__(client, Request("GET", "caches", name))
-        self._name = name
+    def __init__(self, client: Client, identity: _Identity) -> None:
+        super().__init__(client, Request("GET", "caches", identity.name))
+        self._identity = identity
+        self._name = identity.name
         self._owner = None  # The cache objects keep the client alive.
         self._attempts_left = self.transport.attempts_per_round
-        self._max_staleness = max_staleness
         self._stores: set[Store[Any]] = set()
         self._trusted_until = 0.0
         self._leases: dict[str, _Lease] = {}
@@ -58,6 +64,12 @@ class _CacheFeed(CacheSubscription[None]):
         self._stores.discard(store)
         if not self._stores:
             self._abort()
+
+    async def release(self, store: Store[Any]) -> None:
+        """Like `remove`, but releases the lease after the last store."""
+        self.remove(store)
+        if not self._stores:
+            await self.close()
 
     def is_ready(self) -> bool:
         return self._attempts_left <= 0 and not self._is_over()
@@ -98,9 +110,9 @@ class _CacheFeed(CacheSubscription[None]):
         try:
             await super()._run()
         finally:
-            feeds, key = self.client.part(_feeds), (self._name, self._max_staleness)
-            if feeds.get(key) is self:
-                del feeds[key]
+            feeds = self.client.part(_feeds)
+            if feeds.get(self._identity) is self:
+                del feeds[self._identity]
         if isinstance(self._failure, Error) and not isinstance(self._failure, Closed):
             self.client.runtime.report(self._failure)
 
@@ -141,14 +153,19 @@ class _CacheFeed(CacheSubscription[None]):
         self._leases = dict(unexpired[-MAX_LEASES:])
         return await self.client.part(CachePolls).poll(node, self._name, {
             "leases": [{"lease": id, "position": one.position} for id, one in self._leases.items()],
-            "max_staleness_ms": ms(self._max_staleness), "release": release}, waits)
+            "max_staleness_ms": ms(self._identity.max_staleness), "release": release,
+        }, dict(self._identity.settings), waits)
 
     def _on_lease(self, response: Json, sent: float) -> None:
         before = self._leases.pop(response["lease"], _Lease(0, 0))
         if response["reset"] or before.end <= lease_clock():
             self.clear()
+        # Two nodes can deliver the same copies in any interleaving, so an older one could win.
+        is_ordered = not self._leases
         for change in response["invalidated"]:
             self._apply(change)
+            if is_ordered and change.keys() & {"value", "value_hex"}:
+                self._store_copy(parse(Value, change), change.get("schema"))
         end = max(before.end, sent + response["valid_ms"] / 1000)
         self._leases[response["lease"]] = _Lease(response["position"], end)
         self._trust_until(max(lease.end for lease in self._leases.values()))
@@ -158,6 +175,15 @@ class _CacheFeed(CacheSubscription[None]):
     def _apply(self, change: Json) -> None:
         event = parse(Invalidated, change)
         self._invalidate(event.key, event.mark)
+
+    def _store_copy(self, copy: Value, schema: int | None) -> None:
+        for store in self._stores:
+            if store.codec and store.codec.schema == schema:
+                try:
+                    # The tags cannot be computed, because only the encoded key is known.
+                    store.put(copy.key, entry_of(store.codec.decode(copy.value), ANY_TAG))
+                except Exception as error:
+                    log.debug("cache %s cannot decode a copy: %r", self._name, error)
 
     # ---- the stream
 
@@ -179,18 +205,22 @@ class _CacheFeed(CacheSubscription[None]):
         self._trust_until(0)
 
 
-def _feeds(client: Client) -> dict[tuple[str, float], _CacheFeed]:
+def _feeds(client: Client) -> dict[_Identity, _CacheFeed]:
     return {}
 
 
 class Replica(Generic[V]):
     """The entries of one cache object in one process, and their source of invalidations."""
 
-    def __init__(self, client: Client, name: str, bounds: Bounds) -> None:
+    def __init__(self, client: Client, name: str, bounds: Bounds, policy: Policy) -> None:
         self.client = client
-        self.store: Store[V] = Store(bounds)
-        self._key = as_text(name), min(bounds.max_staleness, MAX_STALENESS)
+        self.store: Store[V] = Store(bounds, policy)
+        self._is_local = policy.is_local
+        self._identity = _Identity(as_text(name), min(bounds.max_staleness, MAX_STALENESS),
+                                   tuple(shared_settings(bounds, policy).items()))
         self._feed: _CacheFeed | None = None
+        self._is_closed = False
+        client.stores[self.store] = None
 
     def is_subscribed(self) -> bool:
         """This method is thread-safe."""
@@ -198,15 +228,19 @@ class Replica(Generic[V]):
 
     def is_ready(self) -> bool:
         """Returns whether `prepare` would do nothing. This method is thread-safe."""
+        if self._is_local:
+            return not self.client.runtime.is_closed
         return self._feed is not None and self._feed.is_ready()
 
     def subscribe(self) -> _CacheFeed:
+        if self._is_closed:
+            raise Closed(f"cache {self._identity.name} is closed")
         if not self._feed:
             self.client.check_open()
             feeds = self.client.part(_feeds)
-            if self._key not in feeds or feeds[self._key]._is_over():
-                feeds[self._key] = _CacheFeed(self.client, *self._key)
-            self._feed = feeds[self._key]
+            if self._identity not in feeds or feeds[self._identity]._is_over():
+                feeds[self._identity] = _CacheFeed(self.client, self._identity)
+            self._feed = feeds[self._identity]
             self._feed.add(self.store)
         return self._feed
 
@@ -217,3 +251,9 @@ class Replica(Generic[V]):
     def unsubscribe(self) -> None:
         if self._feed:
             self._feed.remove(self.store)
+
+    async def close(self) -> None:
+        feed, self._feed, self._is_closed = self._feed, None, True
+        self.store.trust_until(0)
+        if feed:
+            await feed.release(self.store)

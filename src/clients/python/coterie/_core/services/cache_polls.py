@@ -109,7 +109,7 @@ class CachePolls:
         self._groups: list[_Group] = []
         self._sharing: set[Node] = set()  # These nodes have accepted a shared poll.
 
-    async def poll(self, node: Node, name: str, body: Json, waits: bool) -> Polled:
+    async def poll(self, node: Node, name: str, body: Json, settings: Json, waits: bool) -> Polled:
         """Makes one attempt. Raises NotFound if the node grants no leases at all."""
         transport, fallback = self._client.transport, compat.no_shared_polls(node)
         lasts = body["max_staleness_ms"] / 4000
@@ -120,7 +120,7 @@ class CachePolls:
                 # An old node closes the connection, which must therefore not be a pinned one.
                 polled = await self._poll_together(
                     node, name, waits and node in self._sharing,
-                    _Poll(encoded({"name": name, **body}), lasts,
+                    _Poll(encoded({"name": name, "settings": settings, **body}), lasts,
                           asyncio.get_running_loop().create_future()))
                 self._sharing.add(node)
                 transport.fallbacks.end(fallback)

@@ -8,16 +8,21 @@ import uuid
 from collections import Counter, OrderedDict
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Generic, Iterable, TypeVar
+from typing import Any, Generic, Iterable, TypeVar
 
 from ...errors import BadArgument
 from ...records import CacheStats, Duration
 from ..common import native
-from ..common.shapes import as_text, in_seconds
+from ..common.codec import Codec
+from ..common.shapes import Json, as_text, in_seconds, ms
 from ..common.validity import lease_clock
 from ..common.waiting import Bell
 
 V = TypeVar("V")
+
+MAX_ENTRIES = 10_000
+MAX_REFRESHES = 4  # One cache reloads at most this many entries in the background at once.
+ANY_TAG = ""  # An entry with this tag is removed by the invalidation of every tag.
 
 _running: ContextVar[tuple[object, ...]] = ContextVar("coterie_loads", default=())
 
@@ -36,10 +41,11 @@ def encode_key(key: object) -> str:
 
 @dataclass(frozen=True)
 class Bounds:
-    max_entries: int
+    max_entries: int | None
     expire_after_write: float | None
     expire_after_access: float | None
     max_staleness: float
+    refresh_after_write: float | None = None
 
     def __post_init__(self) -> None:
         if not self.max_staleness >= 0.5:
@@ -49,10 +55,30 @@ class Bounds:
                 raise BadArgument(f"invalid {name} {value}: use a number above 0")
 
 
-def bounds_of(max_entries: int, expire_after_write: Duration | None,
-              expire_after_access: Duration | None, max_staleness: Duration) -> Bounds:
+def bounds_of(max_entries: int | None, expire_after_write: Duration | None,
+              expire_after_access: Duration | None, max_staleness: Duration,
+              refresh_after_write: Duration | None = None) -> Bounds:
     return Bounds(max_entries, in_seconds(expire_after_write), in_seconds(expire_after_access),
-                  in_seconds(max_staleness))
+                  in_seconds(max_staleness), in_seconds(refresh_after_write))
+
+
+@dataclass(frozen=True)
+class Policy:
+    is_local: bool = False
+    is_synchronous: bool = False
+    codec: Codec[Any] | None = None  # Only a cache that sends copies has one.
+    is_flushable: bool = True
+    has_statistics: bool = True
+
+
+def shared_settings(bounds: Bounds, policy: Policy) -> Json:
+    """Returns the settings that the user has chosen, which nodes compare between clients."""
+    durations = {f"{name}_ms": ms(seconds) for name, seconds in vars(bounds).items()
+                 if "_after_" in name and seconds != math.inf}
+    size = bounds.max_entries
+    settings = {"max_entries": size if isinstance(size, int) else None, **durations,
+                "synchronous": bool(policy.is_synchronous), "by_copy": bool(policy.codec)}
+    return {name: value for name, value in settings.items() if value}
 
 
 @dataclass
@@ -61,6 +87,11 @@ class Cached(Generic[V]):
     tags: frozenset[str]
     written: float
     accessed: float
+    refreshed: float = 0  # The time at which the latest refresh began.
+
+
+def entry_of(value: V, tags: Iterable[str]) -> Cached[V]:
+    return Cached(value, frozenset([tags] if isinstance(tags, str) else tags), 0, 0)
 
 
 class Load(Generic[V]):
@@ -78,7 +109,7 @@ class Load(Generic[V]):
         self._store = store
 
     def succeed(self, value: V, tags: Iterable[str]) -> V:
-        self.entry = Cached(value, frozenset([tags] if isinstance(tags, str) else tags), 0, 0)
+        self.entry = entry_of(value, tags)
         return value
 
     async def wait(self) -> None:
@@ -88,6 +119,12 @@ class Load(Generic[V]):
         if self.error:
             raise self.error
         return self.entry
+
+    def abandon(self) -> None:
+        """Ends a load whose `with` block may never have been entered."""
+        if not self.finished.is_set:
+            with self:
+                pass
 
     def __enter__(self) -> None:
         self._outer = _running.get()
@@ -127,8 +164,13 @@ class Lookup(Generic[V]):
 class Store(Generic[V]):
     """It is thread-safe, and keeps entries only while it is trusted to receive invalidations."""
 
-    def __init__(self, bounds: Bounds) -> None:
-        self._bounds = bounds
+    def __init__(self, bounds: Bounds, policy: Policy) -> None:
+        self.is_flushable = policy.is_flushable
+        self.codec = policy.codec
+        self._has_statistics = policy.has_statistics
+        self._max_entries = bounds.max_entries or MAX_ENTRIES
+        self._refresh_after = bounds.refresh_after_write
+        self._refreshes: set[Load[V]] = set()
         self._write_ttl = bounds.expire_after_write or math.inf
         self._access_ttl = bounds.expire_after_access or math.inf
         self._lock = native.new_reentrant_lock()  # The finalizer of a value may use the cache.
@@ -137,7 +179,7 @@ class Store(Generic[V]):
         self._by_tag: dict[str, set[str]] = {}
         self._loads: dict[str, Load[V]] = {}  # An invalidation removes the loads that it affects.
         self._counts: Counter[str] = Counter()
-        self._trusted_until = 0.0
+        self._trusted_until = math.inf if policy.is_local else 0.0
 
     def peek(self, key: str) -> Cached[V] | None:
         with self._lock:
@@ -171,20 +213,42 @@ class Store(Generic[V]):
             load = self._loads[key] = Load(self, key)
             return load, True
 
+    def begin_refresh(self, key: str, entry: Cached[V]) -> Load[V] | None:
+        """Returns a load that the caller must perform in the background, if the entry needs one."""
+        if self._refresh_after is None:
+            return None
+        with self._lock:
+            now = lease_clock()
+            if (now < max(entry.written, entry.refreshed) + self._refresh_after
+                    or self._by_access.get(key) is not entry or key in self._loads
+                    or len(self._refreshes) >= MAX_REFRESHES):
+                return None
+            entry.refreshed = now  # After a failure, the next refresh waits for a whole period.
+            load = self._loads[key] = Load(self, key)
+            self._refreshes.add(load)
+            return load
+
     def finish(self, load: Load[V]) -> None:
         with self._lock:
+            self._refreshes.discard(load)
             self._counts["loads" if load.entry else "load_failures"] += 1
             if self._loads.get(load.key) is not load:
                 return
             del self._loads[load.key]
-            if not load.entry or not self.is_trusted():
+            if load.entry:
+                self.put(load.key, load.entry)
+
+    def put(self, key: str, entry: Cached[V]) -> None:
+        """Replaces the key's entry, and discards the result of a load that is in progress."""
+        with self._lock:
+            self.invalidate(key)
+            if not self.is_trusted():
                 return
-            self._remove(load.key)
-            load.entry.written = load.entry.accessed = lease_clock()
-            self._by_access[load.key] = self._by_write[load.key] = load.entry
-            for tag in load.entry.tags:
-                self._by_tag.setdefault(tag, set()).add(load.key)
-            if len(self._by_access) > self._bounds.max_entries:
+            entry.written = entry.accessed = lease_clock()
+            self._by_access[key] = self._by_write[key] = entry
+            for tag in entry.tags:
+                self._by_tag.setdefault(tag, set()).add(key)
+            if len(self._by_access) > self._max_entries:
                 self._counts["evictions"] += 1
                 self._remove(next(iter(self._by_access)))
 
@@ -195,7 +259,8 @@ class Store(Generic[V]):
                 self._remove(key)
                 return
             self._loads.clear()  # The tags of a value are unknown until it has been loaded.
-            for one in list(self._by_tag.get(tag, ()) if tag else self._by_write):
+            tagged = [*self._by_tag.get(tag or ANY_TAG, ()), *self._by_tag.get(ANY_TAG, ())]
+            for one in tagged if tag else list(self._by_write):
                 self._remove(one)
 
     def is_trusted(self) -> bool:
@@ -222,7 +287,8 @@ class Store(Generic[V]):
     def stats(self) -> CacheStats:
         with self._lock:
             self.expire()
-            return CacheStats(len(self._by_write), **self._counts)
+            return (CacheStats(len(self._by_write), **self._counts) if self._has_statistics
+                    else CacheStats(0))
 
     def _remove(self, key: str) -> None:
         if entry := self._by_access.pop(key, None):

@@ -38,6 +38,13 @@ class CacheListener(Protocol):
         """Is called before this client sends an invalidation of any cache."""
 
 
+class CacheStore(Protocol):
+    is_flushable: bool
+
+    def invalidate(self) -> None:
+        """Discards all values. This method is thread-safe."""
+
+
 class Client:
     def __init__(self, runtime: Runtime, settings: Settings, options: SessionOptions) -> None:
         self.runtime = runtime
@@ -46,6 +53,8 @@ class Client:
         self.sessions = Sessions(self.transport, options)
         self.lifecycle = Lifecycle(self.sessions, self._clear_caches)
         self.caches: set[CacheListener] = set()
+        # This is a set that any thread can add to and list.
+        self.stores: weakref.WeakKeyDictionary[CacheStore, None] = weakref.WeakKeyDictionary()
         self.cursor_node: Node | None = None  # The node of the latest request-bound consumer.
         self.identity = {"client": secrets.token_hex(16)} if options.enabled else {}
         # They need the client in order to end. Workers go first, for handlers may hold locks.
@@ -60,12 +69,19 @@ class Client:
     def part(self, create: Callable[[Client], T]) -> T:
         """Returns the state that a service keeps once per client, and creates it on first use."""
         if create not in self._parts:
-            self._parts[create] = create(self)
+            self._parts.setdefault(create, create(self))  # Threads may race.
         return cast(T, self._parts[create])
 
     def _clear_caches(self) -> None:
         for cache in self.caches:
             cache.clear()
+        self.flush_stores(even_unflushable=True)
+
+    def flush_stores(self, even_unflushable: bool = False) -> None:
+        """Empties the self-loading caches. This method is thread-safe."""
+        for reference in self.stores.keyrefs():
+            if (store := reference()) and (store.is_flushable or even_unflushable):
+                store.invalidate()
 
     # ---- calls
 
@@ -147,6 +163,7 @@ class Client:
 
     async def close_session_at_exit(self) -> None:
         """Frees what the session holds. Unlike `close`, it applies lock delays and never hangs."""
+        await self.lifecycle.close(waits=False)
         if self.sessions.latest and self.workers:
             await asyncio.wait([self.spawn(drain()) for drain in self.workers],
                                timeout=EXIT_DRAIN)
@@ -167,6 +184,7 @@ class Client:
             self._attachment.detach()
 
     async def _close(self) -> None:
+        await self.lifecycle.close()
         while some := self.workers or self.streams:
             closers = list(some)
             some.clear()

@@ -11,10 +11,11 @@ from typing import AsyncIterator, Awaitable
 from ...errors import BadArgument, Busy, Error, Indeterminate, LockLost, Unavailable
 from ...records import Gap
 from ..common.shapes import Json
+from ..compat import is_unsupported
 from ..session.session import Session
 from ..transport.connections import Connection
 from ..transport.http import Request
-from ..transport.retries import Tries
+from ..transport.retries import Tries, passes
 from .client import Client
 from .feed import ReplicatedFeed
 from .session_work import SessionFeed
@@ -24,10 +25,17 @@ BACKOFF = 1.0  # The default delay before a failed batch is delivered again.
 IDLE_CHECK = 5.0  # An idle consumer reads this often, in case the node that it watches is frozen.
 LAG_CHECK = 0.05  # A consumer waits this long if the node that it reads from is behind.
 MAX_BATCHES = 100_000  # A consumer remembers this many batches from its node's cursor.
+MAX_POSITIONS = 10_000  # A client remembers the positions of this many cursors.
+
+
+def _positions(client: Client) -> dict[tuple[str, str], int]:
+    """Creates the part of a client that has the last known position by journal and consumer."""
+    return {}
 
 
 class Cursor:
-    def __init__(self, session: Session, journal: str, consumer: str) -> None:
+    def __init__(self, client: Client, session: Session, journal: str, consumer: str) -> None:
+        self._positions = client.part(_positions)
         self.session = session
         self.journal = journal
         self.position = 0
@@ -69,12 +77,9 @@ class Cursor:
             raise Indeterminate(f"no node confirmed the reset of consumer {self._consumer}")
         resetting.result()
 
-    async def refresh(self) -> None:
-        self._update((await self.session.read(self._request("GET"))).json)
-
-    async def page(self, limit: int) -> Json:
-        request = Request("GET", "journals", self.journal, {"after": self.position, "limit": limit})
-        return (await self.session.transport.call(request)).json
+    async def refresh(self, tries: Tries | None = None) -> None:
+        tries = tries or Tries(self.session.transport, urgent=True)
+        self._update((await self.session.read(self._request("GET"), tries)).json)
 
     def _request(self, method: str, **query: object) -> Request:
         return Request(method, "session/cursors", self.journal,
@@ -82,14 +87,69 @@ class Cursor:
 
     def _update(self, response: Json) -> None:
         self.position, self.trimmed = int(response["position"]), int(response["trimmed"])
+        key = self.journal, self._consumer
+        self._positions[key] = max(self._positions.pop(key, 0), self.position)
+        if len(self._positions) > MAX_POSITIONS:
+            del self._positions[next(iter(self._positions))]
 
 
-async def cursor_of(client: Client, journal: str, consumer: str) -> Cursor | None:
+async def cursor_of(client: Client, journal: str, consumer: str,
+                    tries: Tries | None = None) -> Cursor | None:
     """Returns the instance's cursor, or None if the client uses the cursors of a node."""
     if not client.options.instance:
         return None
-    session = await client.sessions.current(Tries(client.transport, urgent=True))
-    return Cursor(session, journal, consumer) if session else None
+    session = await client.sessions.current(tries or Tries(client.transport, urgent=True))
+    return Cursor(client, session, journal, consumer) if session else None
+
+
+async def pending(client: Client, journal: str, consumer: str, limit: int) -> Json | None:
+    """Returns the page after the instance's cursor, or None if the client uses a node's cursors."""
+    transport = client.transport
+    tries = Tries(transport, urgent=True)
+    while True:
+        node = transport.node
+        brief = Tries(transport, min(tries.begin_attempt(), tries.left()), urgent=True)
+        try:
+            if not (cursor := await cursor_of(client, journal, consumer, brief)):
+                return None
+            await cursor.refresh(brief)
+            return await _page(client, journal, cursor.position, limit)
+        except Unavailable as error:
+            if error.code == "session_ended":
+                raise
+            position = await _position_without_quorum(client, journal, consumer)
+            if position is not None:
+                return await _page(client, journal, position, limit)
+            await tries.after(node, error)
+
+
+async def _position_without_quorum(client: Client, journal: str, consumer: str) -> int | None:
+    """Reads a node's replica. Returns None if some node has a quorum, or if none can be read."""
+    transport = client.transport
+    statuses = await asyncio.gather(*map(transport.status_of, transport.nodes),
+                                    return_exceptions=True)
+    reachable = {node: status for node, status in zip(transport.nodes, statuses)
+                 if isinstance(status, dict)}
+    if any(status["quorum"] for status in reachable.values()):
+        return None
+    request = Request("GET", "instance-cursors", journal,
+                      {"instance": client.sessions.full_name, "consumer": consumer})
+    for node in reachable:
+        try:
+            reply = await transport.attempt(node, request, transport.attempt_time)
+        except Error as error:
+            if not (passes(error) or isinstance(error, Indeterminate)
+                    or is_unsupported(error, "0.5.0")):
+                raise
+        else:
+            transport.node = node
+            seen = client.part(_positions).get((journal, consumer), 0)
+            return max(int(reply.json["position"]), seen)
+    return None
+
+
+async def _page(client: Client, journal: str, after: int, limit: int) -> Json:
+    return await client.json(Request("GET", "journals", journal, {"after": after, "limit": limit}))
 
 
 def _last_processed(batch: Piece, outcome: Outcome) -> int:
@@ -143,7 +203,7 @@ class _CursorShift(Shift):
         try:
             while not self._is_stopping:
                 announced = appends.newest
-                page = await cursor.page(self._limit)
+                page = await _page(self._feed.client, cursor.journal, cursor.position, self._limit)
                 self._feed._on_ready()
                 # A read from position 0 starts at the oldest entry without reporting a gap.
                 if page["gap"] or (page["items"] and not cursor.position):
@@ -247,7 +307,8 @@ class CursorFeed(SessionFeed):
         await self._stream_drained()
         self._only_at = None
         query = self._request.query
-        shift = _CursorShift(self, Cursor(session, self.name, query["consumer"]), query["limit"])
+        cursor = Cursor(self.client, session, self.name, query["consumer"])
+        shift = _CursorShift(self, cursor, query["limit"])
         self._shifts.append(shift)
         running = self.client.spawn(shift.run())
         running.add_done_callback(lambda _: session.bell.ring())

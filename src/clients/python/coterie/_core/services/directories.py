@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Literal, get_args
 
 from ...errors import BadArgument, NotFound, Unavailable
+from ..common.shapes import Json
 from ..transport.http import Request
 from .client import Client
 
@@ -37,8 +38,16 @@ async def locate(client: Client, kind: Literal["data", "shared"], folder: str | 
     known = get_args(SharedFolder if is_shared else DataFolder)
     if folder is not None and folder not in known:
         raise BadArgument(f"invalid folder {folder!r}: use one of {', '.join(known)}")
-    root = (await client.transport.call(Request("GET", "directories"), only_at=node)).json[kind]
-    if root is None:
+    roots = client.part(_roots)
+    if not roots.get(kind):
+        reply = await client.transport.call(Request("GET", "directories"), only_at=node)
+        roots.update(reply.json)
+    if roots[kind] is None:
         raise NotFound(f"{node} has no {kind} directory: configure one for that node",
                        {"code": "no_shared_home"} if is_shared else None)
-    return Location(Path(root), folder, is_shared)
+    return Location(Path(roots[kind]), folder, is_shared)
+
+
+def _roots(client: Client) -> Json:
+    """Creates the part of a client that remembers the directories of its first node."""
+    return {}

@@ -61,6 +61,10 @@ class Feed(Generic[T]):
     def _on_down(self) -> None:
         """The connection has ended, or is closed next."""
 
+    def _may_take(self) -> bool:
+        """Returns whether the reader may have the waiting items. A change must ring the bell."""
+        return True
+
     def _on_ready(self) -> None:
         """Lets `open` return. From now on, the stream retries indefinitely."""
         self._has_begun = True
@@ -95,7 +99,8 @@ class Feed(Generic[T]):
             self.client.check_open()
         if not self._has_begun:
             await self.open()
-        if not await self._bell.until(lambda: self._items or self._is_over(), timeout):
+        if not await self._bell.until(lambda: self._items and self._may_take() or self._is_over(),
+                                      timeout):
             return None
         if self._is_closed or not self._items:
             raise self._failure or Closed("the watch or worker is closed")

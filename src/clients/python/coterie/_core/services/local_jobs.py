@@ -1,30 +1,29 @@
-"""Jobs that one client keeps and runs itself. A node only computes their times."""
+"""Jobs that one client keeps and runs itself."""
 
 from __future__ import annotations
 
 import math
 import time
-from datetime import datetime, timedelta, timezone
+from datetime import datetime, timedelta
 
-from ...errors import Closed, Error, Indeterminate, Unavailable
+from ...errors import Closed, Error, Unavailable
+from ...records import PastRun
 from ..common.runtime import log
-from ..common.shapes import Json, encoded, rfc3339, time_of
+from ..common.shapes import Json, as_text, rfc3339, time_of
 from ..transport.http import Request
 from ..transport.retries import Tries
 from .client import Client
-from .work import Outcome, Piece, Shift, WorkFeed
+from .job_times import now, times_of
+from .work import MOST_REASON, Outcome, Piece, Shift, WorkFeed
 
-REFRESH = 3000.0  # The times are requested again after this long, since zone rules can change.
 CLOCK_CHECK = 5.0  # The wall clock can jump, so it is read at least this often.
-TIMES_AHEAD = 100
+MAX_HISTORY = 100
 
-
-def _now() -> datetime:
-    return datetime.now(timezone.utc)
+_OUTCOMES = {"done": "success", "again": "failed", "failed": "failed"}
 
 
 class _LocalShift(Shift):
-    """Local runs have no history, so their outcomes are not sent anywhere."""
+    """The outcomes of local runs are not sent anywhere."""
 
     async def report(self, piece: Piece, outcome: Outcome) -> None:
         """Does nothing."""
@@ -37,22 +36,17 @@ class LocalJobFeed(WorkFeed):
     def __init__(self, client: Client, id: str, schedule: Json) -> None:
         super().__init__(client, Request("POST", "schedule", id))
         self._id = id
-        self._schedule = schedule
-        self._after = _now()  # All times up to this one have been run or skipped.
-        self._times: list[datetime] = []
-        self._refresh_at = 0.0
+        self.history: tuple[PastRun, ...] = ()  # Any thread may read it.
+        self._after = now()  # All times up to this one have been run or skipped.
         self._knows_state = False
         if schedule["every_ms"] and not schedule["begin"]:
-            schedule["begin"] = rfc3339(self._after)  # Later requests must keep the phase.
+            schedule["begin"] = rfc3339(self._after)
         if schedule["at"]:
             self._after = min(self._after, time_of(schedule["at"]) - timedelta(seconds=1))
+        self._times = times_of(client, id, schedule)
 
     async def _keep_reading(self) -> None:
-        try:
-            await self._fetch_times(self.client.sessions.start_timeout())
-        except Unavailable:
-            if not self.client.options.start_offline:
-                raise
+        await self._times.open(self._after)
         jobs, shift = self.client.part(local_jobs), _LocalShift()
         replaced, jobs[self._id] = jobs.get(self._id), self
         self._shifts.append(shift)
@@ -68,11 +62,12 @@ class LocalJobFeed(WorkFeed):
             await self._bell.until(lambda: self._knows_state,
                                    None if may_be_passive else self.transport.attempt_time)
             while scheduled := await self._next_time():
-                if self.client.lifecycle.is_active and not self._is_closed:
+                if self.client.lifecycle.may_start_work() and not self._is_closed:
                     await self._execute(shift, scheduled)
-                self._after = max(scheduled, _now())
+                self._after = max(scheduled, now())
         finally:
             registering.cancel()
+            self._times.close()
             self._retire(shift)
             self.client.workers.discard(self._drain)
             if jobs.get(self._id) is self:
@@ -107,34 +102,23 @@ class LocalJobFeed(WorkFeed):
         self.offer(Piece(self, shift, {"ticket": "run", "run": run}, None))
         await self._bell.until(lambda: not shift.out)
 
+    def _on_outcome(self, piece: Piece, outcome: Outcome) -> None:
+        if piece.has_begun:
+            took = time.monotonic() - piece.since
+            run = PastRun(piece.record.scheduled, now() - timedelta(seconds=took), took,
+                          _OUTCOMES.get(outcome.what, "aborted"), 1, 0, 0, None,
+                          as_text(outcome.message)[:MOST_REASON], False,
+                          self.client.sessions.full_name)
+            self.history = (run, *self.history[:MAX_HISTORY - 1])
+
     async def _next_time(self) -> datetime | None:
         """Waits until a run is due and returns its time, or None if the schedule has ended."""
-        while True:
-            self._times = [one for one in self._times if one > self._after]
-            if not self._times or time.monotonic() > self._refresh_at:
-                try:
-                    await self._fetch_times()
-                    if not self._times:
-                        return None
-                except Error as error:
-                    self.client.runtime.report(type(error)(
-                        f"cannot update the schedule of local job {self._id}: {error}",
-                        error.problem))
-            left = (self._times[0] - _now()).total_seconds() if self._times else math.inf
+        while scheduled := await self._times.next_after(self._after):
+            left = (scheduled - now()).total_seconds()
             if left <= 0:
-                return self._times[0]
+                break
             await self.client.runtime.pause(min(left, CLOCK_CHECK))
-
-    async def _fetch_times(self, timeout: float | None = None) -> None:
-        self._refresh_at = time.monotonic() + REFRESH
-        body = encoded({**self._schedule, "from": rfc3339(self._after), "count": TIMES_AHEAD})
-        try:
-            reply = await self.transport.call(
-                Request("POST", "schedule", body=body, is_idempotent=True),
-                tries=Tries(self.transport, timeout, urgent=self.client.options.enabled))
-        except Indeterminate as error:  # The request changes nothing.
-            raise Unavailable(str(error)) from error
-        self._times = [time_of(text) for text in reply.json["times"]]
+        return scheduled
 
 
 def local_jobs(client: Client) -> dict[str, LocalJobFeed]:

@@ -136,6 +136,16 @@ class DeliveryFeed(SessionFeed):
         self._source = source
         self._concurrency = concurrency
 
+    def _may_take(self) -> bool:
+        return self.client.lifecycle.may_start_work()
+
+    async def _run(self) -> None:
+        self.client.lifecycle.workers.add(self._bell)
+        try:
+            await super()._run()
+        finally:
+            self.client.lifecycle.workers.discard(self._bell)
+
     async def _work_in(self, session: Session, tries: Tries) -> None:
         shift = SessionShift(self, session, self._source, self._free_slots())
         self._shifts.append(shift)

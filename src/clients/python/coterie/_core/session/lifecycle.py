@@ -1,9 +1,10 @@
-"""An instance's changes between active and passive: draining, and notifying listeners."""
+"""An instance's changes between active and passive: its health, draining, and its listeners."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+import time
 from collections import deque
 from typing import Awaitable, Callable
 
@@ -31,18 +32,69 @@ class Lifecycle:
         self.shifts: set[WorkSource] = set()
         self.holds: set[Hold] = set()
         self.bell = Bell()
+        self.workers: set[Bell] = set()  # They ring when `may_start_work` may have changed.
+        self.is_health_checked = False  # The drain delay applies only after the first check.
         self.sessions = sessions
         self._on_activation = on_activation
         self._state: InstanceState = "active"
+        self._is_known = False  # A session has reported the instance's state.
+        self._leavers = 0  # The calls of `passivate` in progress, and `close`.
+        self.is_closed = False
+        self._delay_end = 0.0  # The drain delay lasts until this time.
         self._transition: asyncio.Task[None] | None = None
         self._drain_time = DRAIN
         self._callers: list[WorkItem] = []  # These handlers are waiting for the drain themselves.
         sessions.observers.append(self._observe)
 
+    # ---- health; these methods are thread-safe
+
+    def is_ready(self) -> bool:
+        session = self.sessions.latest
+        return bool(self._is_in_service() and session and session.has_quorum and session.is_valid())
+
+    def is_accepting(self) -> bool:
+        return self._is_known and self._state == "active" and not self.is_closed
+
+    def may_start_work(self) -> bool:
+        return self.is_active and self._state == "active"
+
+    def _is_in_service(self) -> bool:
+        return self.is_accepting() and self.is_active and not self._leavers
+
+    # ---- changes
+
+    def _start_delay(self) -> None:
+        """Must be called before any change that takes the instance out of service."""
+        if self._is_in_service() and self.is_health_checked:
+            self._delay_end = time.monotonic() + self.sessions.options.drain_delay
+
+    async def _leave(self) -> None:
+        """Stops being ready, and gives load balancers the drain delay to notice that."""
+        self._start_delay()
+        self._leavers += 1
+        await self.bell.until(lambda: not self.is_accepting(), self._delay_end - time.monotonic())
+
+    async def close(self, waits: bool = True) -> None:
+        if waits:
+            await self._leave()
+        self.is_closed = True
+        self._ring()
+
+    def _ring(self) -> None:
+        for bell in (self.bell, *self.workers):
+            bell.ring()
+
     def _observe(self, session: Session) -> None:
-        if session.is_active == self.is_active:
-            return
+        if session.is_active != self.is_active:
+            self._start_delay()
+            self._on_change(session)
+        self._is_known = True
+
+    def _on_change(self, session: Session) -> None:
         self.is_active = session.is_active
+        if not self._is_known:
+            self._state = "passivating"  # The instance has never been in service.
+        self._ring()
         if self.is_active:
             self.sessions.was_passivated = False
             self._on_activation()
@@ -64,8 +116,10 @@ class Lifecycle:
         ms(drain)  # This raises BadArgument for an invalid duration.
         self._drain_time, self._callers = in_seconds(drain), handlers.of_caller()
         try:
+            await self._leave()  # Requests that arrive meanwhile can still acquire locks.
             await self._set_passive(True)
         finally:
+            self._leavers -= 1
             self._drain_time, self._callers = DRAIN, []
 
     async def _set_passive(self, is_passive: bool) -> None:
@@ -85,24 +139,30 @@ class Lifecycle:
 
     async def _follow(self) -> None:
         try:
+            if self._state == "passivating":
+                await self._become_passive()
             while self.is_active != (self._state == "active"):
                 if self.is_active:
                     await self._enter("activating")
                     await self._enter("active")
-                    continue
-                await self._enter("passivating")
-                assert self.sessions.latest
-                with contextlib.suppress(Unavailable):  # An ended session holds nothing.
-                    await self._drain(self.sessions.latest)
-                await self._enter("passive")
+                elif not await self.bell.until(lambda: self.is_active,
+                                               self._delay_end - time.monotonic()):
+                    await self._become_passive()
         finally:
             self._transition = None
+
+    async def _become_passive(self) -> None:
+        await self._enter("passivating")
+        assert self.sessions.latest
+        with contextlib.suppress(Unavailable):  # An ended session holds nothing.
+            await self._drain(self.sessions.latest)
+        await self._enter("passive")
 
     async def _enter(self, state: InstanceState) -> None:
         self._state = state
         for listener in self.listeners:
             listener.pending.append(state)
-        self.bell.ring()
+        self._ring()
         await self.bell.until(lambda: all(one.is_idle() for one in self.listeners), LISTENER_TIME)
 
     async def _drain(self, session: Session) -> None:

@@ -20,12 +20,14 @@ class SessionOptions:
     job_concurrency: int | None = None
     follow_node: bool = False
     start_offline: bool = False
+    drain_delay: float = 2
+    local_caches_only: bool = False
 
 
 def session_options(*, enabled: bool | None, application: str | None, instance: str | None,
                     tags: Mapping[str, str] | None, advertise: str | None, ttl: float,
-                    job_concurrency: int | None, follow_node: bool,
-                    start_offline: bool) -> SessionOptions:
+                    job_concurrency: int | None, follow_node: bool, start_offline: bool,
+                    drain_delay: float, local_caches_only: bool) -> SessionOptions:
     """Applies the environment's defaults. Raises BadArgument for an invalid option."""
     enabled = _enabled_by_environment() if enabled is None else enabled
     application = application or os.environ.get("COTERIE_APP") or "default"
@@ -39,10 +41,12 @@ def session_options(*, enabled: bool | None, application: str | None, instance: 
         raise BadArgument(f"invalid session_ttl {ttl}: use 2 to 600 seconds")
     if job_concurrency is not None and job_concurrency < 1:
         raise BadArgument(f"invalid job_concurrency {job_concurrency}: use 1 or more")
+    if not 0 <= drain_delay <= 600:
+        raise BadArgument(f"invalid drain_delay {drain_delay}: use 0 to 600 seconds")
     if follow_node and not enabled:
         raise BadArgument("follow_node requires sessions: enable them or remove the option")
     return SessionOptions(enabled, application, instance, tags, advertise, ttl, job_concurrency,
-                          follow_node, start_offline)
+                          follow_node, start_offline, drain_delay, local_caches_only)
 
 
 def _enabled_by_environment() -> bool:

@@ -47,6 +47,7 @@ class Session:
         self.is_restoring = False  # It is being made passive like its predecessor.
         self.is_watched = False  # It polls for its state even while it holds nothing.
         self.is_polling = False
+        self.has_quorum = False  # It is polling, and its latest poll has succeeded.
         self.lock_waiters = 0
         self.holds: set[SessionHold] = set()
         self.cursors: set[tuple[str, str]] = set()  # The journals and consumers that are in use.
@@ -57,6 +58,8 @@ class Session:
         self._handle: str = opened["handle"]
         self._renewal_period: float = opened["ttl_ms"] / 3000
         self._renewed = sent
+        self._is_renewal_requested = False
+        self._renewal_bell = Bell()
         self._process = process
         self._on_change = on_change
         self.window = Window(transport, opened["window"])
@@ -171,9 +174,15 @@ class Session:
             self.validity.renew(sent + state["valid_ms"] / 1000)
         return bool(state["node_active"])
 
+    def renew_now(self) -> None:
+        self._is_renewal_requested = True
+        self._renewal_bell.ring()
+
     async def _keep_renewing(self) -> None:
         while True:
-            await asyncio.sleep(self._renewed + self._renewal_period - lease_clock())
+            await self._renewal_bell.until(lambda: self._is_renewal_requested,
+                                           self._renewed + self._renewal_period - lease_clock())
+            self._is_renewal_requested = False
             await self._insist(self.renew_at)
 
     async def _insist(self, attempt: Callable[[Node], Awaitable[T]],
@@ -211,8 +220,7 @@ class Session:
 
     # ---- the state
 
-    async def read(self, request: Request) -> Reply:
-        tries = Tries(self.transport, urgent=True)
+    async def read(self, request: Request, tries: Tries) -> Reply:
         return await self._insist(
             lambda node: self._attempt(node, request, tries.begin_attempt(), end=tries.end), tries)
 
@@ -234,12 +242,20 @@ class Session:
         self.bell.ring()
 
     async def _keep_polling(self) -> None:
-        body: Json = {"known": [], "wait_ms": ms(self.poll_time)}
+        body: Json = {"known": []}
 
         async def poll_at(node: Node) -> None:
+            # The instance is not ready until a poll has succeeded, so that poll must not wait.
+            body["wait_ms"] = 0 if self.is_watched and not self.has_quorum else ms(self.poll_time)
             request = Request("POST", "session/poll", body=encoded({**body, "after": self.index}),
                               needs_quorum=True, path=Path.ALONE)
-            reply = await self._attempt(node, request, self.transport.attempt_time, self.poll_time)
+            try:
+                reply = await self._attempt(node, request, self.transport.attempt_time,
+                                            self.poll_time)
+            except Error:
+                self.has_quorum = False
+                raise
+            self.has_quorum = True
             self._on_state(reply.json)
             body["known"] = reply.json["tickets"]
             if self.receiver:
@@ -251,6 +267,7 @@ class Session:
 
         while True:
             self.is_polling = False
+            self.has_quorum &= self.is_watched
             await self.until(lambda: self.holds or expects_changes())
             self.is_polling = True
             if await self.until(expects_changes, HOLD_POLL_DELAY) or self.holds:

@@ -48,6 +48,7 @@ class Sessions:
         self.options = options
         self.instance = options.instance or (
             f"{socket.gethostname()[:40]}-{os.getpid()}-{secrets.token_hex(4)}")
+        self.full_name = f"{options.application}/{self.instance}"
         self.process: str | None = process.identity()
         self.observers: list[Callable[[Session], None]] = []  # They receive each new state.
         self.was_passivated = False  # This client made the instance passive.
@@ -62,6 +63,13 @@ class Sessions:
         self._lapsed: deque[Session] = deque(maxlen=MAX_LAPSED)  # They may still be open.
         # The key of an unanswered request to open a session, its time, and its `paused` field.
         self._pending: tuple[str, float, bool] | None = None
+        for pool in transport.pools.values():
+            pool.on_restart = self._on_node_restart
+
+    def _on_node_restart(self) -> None:
+        """A restarted node detects the exit of this process only after it has seen a renewal."""
+        if self.latest:
+            self.latest.renew_now()
 
     async def current(self, tries: Tries) -> Session | None:
         """Returns a valid session, or None if sessions are disabled or unsupported."""
@@ -216,6 +224,20 @@ class Sessions:
             if not self.options.start_offline or NO_SESSIONS in self.transport.fallbacks:
                 raise
             self._keep_registered()
+
+    def register_in_background(self) -> None:
+        """Registers the instance without waiting, and reports why if that is impossible."""
+        async def check() -> None:
+            try:
+                await self.required("reporting readiness", Tries(self.transport, math.inf))
+            except Error as error:
+                if not isinstance(error, Closed):
+                    self._runtime.report(error)
+
+        if not self._is_closed and not self._runtime.is_closed:
+            self._runtime.spawn(check())
+            if self.options.enabled:
+                self._keep_registered()
 
     async def watch(self, timeout: float | None = None) -> Session:
         """Registers the instance and returns its session, even with `start_offline`."""

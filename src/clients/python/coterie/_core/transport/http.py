@@ -28,6 +28,8 @@ def key_or_new(key: str | None) -> str:
 
 
 def check_key(key: str) -> None:
+    if not isinstance(key, str):
+        raise BadArgument(f"invalid idempotency key {key!r}: use a string")
     if _INVALID_KEY.search(key):
         raise BadArgument(f"invalid idempotency key {key!r}: remove control characters and "
                           "leading or trailing spaces")
@@ -80,6 +82,7 @@ class Request:
     resent_after: int | None = None  # A log index from before this write was first sent.
     needs_session: str | None = None  # The feature for which this write must belong to a session.
     path: Path = Path.SHARED
+    sender: str | None = None  # The instance that sends a message. It is omitted before 0.5.0.
 
     @property
     def may_repeat(self) -> bool:
@@ -91,7 +94,7 @@ class Request:
         return Request(self.method, self.route, self.name, self.query, self.body,
                        {**self.headers, **headers}, self.key, self.is_idempotent,
                        self.is_key_automatic, self.new_query, self.needs_quorum, self.resent_after,
-                       self.needs_session, self.path)
+                       self.needs_session, self.path, self.sender)
 
     def target(self, timeout_ms: int | None) -> str:
         """Returns the path and the query, without an address's path prefix."""

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
+import os
 import ssl
 import time
 import weakref
-from typing import Generic, TypeVar
+from typing import Callable, Generic, TypeVar
 
 from ..common.runtime import Runtime
 from ..common.waiting import Bell, within
@@ -66,6 +68,8 @@ class Pool:
         self.connect_timeout = connect_timeout
         self.responded = -math.inf  # The time of the latest response.
         self.blocking: Idle[BlockingConnection] = Idle(runtime)
+        self.on_restart: Callable[[], None] = lambda: None  # It applies only to a Unix socket.
+        self._socket_file: tuple[int, int] | None = None
         self._runtime = runtime
         self._token = token
         self._tls = tls if node.tls else None
@@ -135,6 +139,7 @@ class Pool:
         self._runtime.attach()
         try:
             sock = await sockets.connected(node, timeout)
+            self._detect_restart()
             # With TLS, asyncio can drop the data beyond one buffer when the peer closes.
             kind = Connection if node.tls else BufferedConnection
             connection = kind(node, sock, self._on_lost)
@@ -152,6 +157,15 @@ class Pool:
             raise unreachable(node, error) from error
         return connection
 
+    def _detect_restart(self) -> None:
+        """A node creates a new socket file whenever it starts."""
+        if self.node.path:
+            with contextlib.suppress(OSError):
+                file = os.stat(self.node.socket_path())
+                before, self._socket_file = self._socket_file, (file.st_ino, file.st_mtime_ns)
+                if before not in (None, self._socket_file):
+                    self.on_restart()
+
     def has_room_for_blocking(self) -> bool:
         """This method is thread-safe."""
         return len(self._open_blocking) + self._connecting_blocking < MAX_BLOCKING
@@ -165,6 +179,7 @@ class Pool:
         self._connecting_blocking += 1
         try:
             sock = await sockets.connected(self.node, timeout)
+            self._detect_restart()
             if self._tls:
                 sock = sockets.with_tls(sock, self._tls, self.node.host)
         except OSError as error:

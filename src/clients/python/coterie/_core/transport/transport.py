@@ -126,8 +126,8 @@ class Transport(Failover):
         send = self.pools[node].exchange if is_alone else lanes.lane_for(request).send
         self.runtime.check_open()
         try:
-            reply = await (self._with_new_query(node, request, timing, send) if request.new_query
-                           else send(request, timing))
+            reply = await (self._with_new_query(node, request, timing, send)
+                           if request.new_query or request.sender else send(request, timing))
         except (Unavailable, Indeterminate) as error:
             if not (was_queued(error) or is_committed(error)
                     or error.code in ("session_ended", "passive")):
@@ -139,9 +139,22 @@ class Transport(Failover):
 
     async def _with_new_query(self, node: Node, request: Request, timing: Timing,
                               send: Callable[[Request, Timing], Awaitable[T]]) -> T:
-        extended = replace(request, query={**request.query, **request.new_query})
-        return await compat.with_client_id(self.fallbacks, node, lambda one: send(one, timing),
-                                           extended, request, is_stream=timing.timeout_ms is None)
+        def send_with(**query: object) -> Awaitable[T]:
+            return send(replace(request, query={**request.query, **query}), timing)
+
+        def send_without_sender() -> Awaitable[T]:
+            if not request.new_query:
+                return send_with()
+            return compat.with_parameters(
+                self.fallbacks, compat.no_client_ids(node), lambda: send_with(**request.new_query),
+                send_with, is_stream=timing.timeout_ms is None)
+
+        if not request.sender:
+            return await send_without_sender()
+        return await compat.with_parameters(
+            self.fallbacks, compat.no_senders(node),
+            lambda: send_with(**request.new_query, instance=request.sender), send_without_sender,
+            is_stream=False)
 
     # ---- the health of nodes
 
