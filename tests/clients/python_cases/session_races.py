@@ -6,6 +6,7 @@ from datetime import datetime
 from unittest import mock
 
 import coterie
+from coterie._core.services.local_jobs import local_jobs
 from coterie._core.session import lifecycle
 from coterie._core.transport import retries
 

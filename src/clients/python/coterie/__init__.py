@@ -16,6 +16,7 @@ from ._blocking.work import Batch, Question, Run, Task, Work
 from ._core.common.codec import Codec
 from ._core.services.plugins import Plugins, PluginSet
 from ._files import atomic_read, atomic_write
+from ._outcomes import Failure, FailureCause, Handled, PastAttempt
 from .errors import (
     BadArgument, Busy, Closed, Error, Exists, Indeterminate, Limit, LockLost, NotAllowed, NotFound,
     OtherRevision, StartFailed, Timeout, Unavailable)
@@ -30,17 +31,17 @@ from .records import (
 
 __version__ = "0.5.0"
 __all__ = [
-    "Codec", "Config", "PluginSet", "Plugins", "atomic_read", "atomic_write",
     "Add", "Admin", "Answer", "Append", "Asked", "BadArgument", "Batch", "BrokenLink", "Busy",
-    "Cache", "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster", "Committed",
-    "Complete", "Consumer", "DueRun", "Duration", "Enqueue", "Entries", "Entry", "EntryFilter",
-    "EntryState", "EntryStatus", "Error", "Event", "Exists", "Gap", "Guard", "Hold", "Holder",
-    "IfCurrent", "Indeterminate", "Instance", "InstanceInfo", "InstanceState", "Invalidated",
-    "Invalidation", "Job", "Jobs", "Journal", "Leader", "Limit", "Listed", "LoadingCache",
-    "LocalJob", "LockInfo", "LockLost", "Member", "MemberChange", "MemberEvent", "MemberRole",
-    "MemberSnapshot", "MemberState", "Message", "Missed", "NewEntry", "NewTask", "NotAllowed",
-    "NotFound", "OtherRevision", "Page", "PastRun", "Put", "Question", "Queue", "QueueControls",
+    "Cache", "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster", "Codec",
+    "Committed", "Complete", "Config", "Consumer", "DueRun", "Duration", "Enqueue", "Entries",
+    "Entry", "EntryFilter", "EntryState", "EntryStatus", "Error", "Event", "Exists", "Failure",
+    "FailureCause", "Gap", "Guard", "Handled", "Hold", "Holder", "IfCurrent", "Indeterminate",
+    "Instance", "InstanceInfo", "InstanceState", "Invalidated", "Invalidation", "Job", "Jobs",
+    "Journal", "Leader", "Limit", "Listed", "LoadingCache", "LocalJob", "LockInfo", "LockLost",
+    "Member", "MemberChange", "MemberEvent", "MemberRole", "MemberSnapshot", "MemberState",
+    "Message", "Missed", "NewEntry", "NewTask", "NotAllowed", "NotFound", "OtherRevision", "Page",
+    "PastAttempt", "PastRun", "PluginSet", "Plugins", "Put", "Question", "Queue", "QueueControls",
     "QueueEntry", "QueueInfo", "QueueOptions", "Remove", "RemovePrefix", "Removed", "Reset", "Run",
     "RunOutput", "Scheduled", "StartFailed", "Status", "Step", "Subscription", "Task", "Timeout",
     "Token", "Touch", "Unavailable", "Value", "Values", "Verified", "Watch", "Work", "Worker",
-    "WorkerInfo", "aio", "connect", "start"]
+    "WorkerInfo", "aio", "atomic_read", "atomic_write", "connect", "start"]
