@@ -14,6 +14,7 @@ import coterie
 from coterie import tasks
 from coterie._core.transport import retries
 
+from .servers import python_with
 from .support import PATIENCE, equal, raises, take, until
 
 LONG = timedelta(seconds=PATIENCE)
@@ -44,6 +45,28 @@ for nodes in (None, "./none.sock"):
     except coterie.Error as error:
         print(error.code)
 """
+
+FROZEN = """
+import coterie, freezegun
+with coterie.connect(timeout=90, session_ttl=90) as cluster, freezegun.freeze_time("2020-01-01"):
+    with cluster.lock("frozen"), cluster.values.watch("frozen/", after="now") as watch:
+        try:
+            cluster.lock("frozen", wait=0.1)
+        except coterie.Busy:
+            print(watch.take(0.1), cluster.lock_info("frozen").acquired.year > 2020)
+"""
+
+
+def case_timeouts_expire_while_a_test_has_frozen_the_time(nodes):
+    done = subprocess.run([python_with("freezegun"), "-c", FROZEN], env=nodes.for_programs("a"),
+                          capture_output=True, text=True, timeout=PATIENCE)
+    equal((done.stdout, done.stderr), ("None True\n", ""))
+
+
+def case_a_number_is_an_idempotency_key_of_a_journal(nodes):
+    with nodes.connect() as cluster:
+        journal = cluster.journal("numbered")
+        equal(journal.append("once", key=17), journal.append("once", key="17"))
 
 
 def case_every_duration_takes_a_timedelta(nodes):

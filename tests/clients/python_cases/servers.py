@@ -44,12 +44,16 @@ with coterie.connect(timeout=90, session_ttl=90) as one:
 """
 
 
-def python_with_servers():
+def python_with(*modules):
     for python in (sys.executable, "/usr/bin/python3"):
-        probe = subprocess.run([python, "-c", "import gevent, gunicorn"], capture_output=True)
+        probe = subprocess.run([python, "-c", "import " + ", ".join(modules)], capture_output=True)
         if probe.returncode == 0:
             return python
-    raise Skipped("apt-get install python3-gevent python3-gunicorn")
+    raise Skipped("apt-get install " + " ".join(f"python3-{name}" for name in modules))
+
+
+def python_with_servers():
+    return python_with("gevent", "gunicorn")
 
 
 def case_greenlets_wait_without_blocking_each_other(nodes):

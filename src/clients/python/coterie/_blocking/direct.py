@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import functools
 import math
-import time
 from typing import TYPE_CHECKING, Awaitable, Callable, TypeVar, cast
 
 from .._core.common import native
+from .._core.common.clock import monotonic
 from .._core.services.client import Client, Operation
 from .._core.services.owner import Service
 from .._core.session.session import Session
@@ -89,7 +89,7 @@ class _Call:
     def _in_session(self, session: Session) -> Reply:
         request, tries, write = self._request, self._tries, Write()
         timing = self._transport.timing_of_attempt(request, tries.begin_attempt(), end=tries.end)
-        write.direct_since = time.monotonic()
+        write.direct_since = monotonic()
         try:
             session.window.begin(write)
             if reply := self._attempt(session.signed(request, write), timing):

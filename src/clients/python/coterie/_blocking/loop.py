@@ -8,6 +8,7 @@ import selectors
 from typing import Any
 
 from .._core.common import native
+from .._core.common.clock import monotonic
 
 
 def _unpatched_selector() -> selectors.BaseSelector:
@@ -23,6 +24,9 @@ class Loop(asyncio.SelectorEventLoop):
     def __init__(self) -> None:
         super().__init__(_unpatched_selector() if native.uses_gevent() else None)
         self._lookups: dict[object, asyncio.Future[Any]] = {}
+
+    def time(self) -> float:
+        return monotonic()
 
     async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:
         """Resolves a name in one thread, which concurrent callers share.

@@ -21,6 +21,7 @@ from ._values import Values
 from ._work import Batch, Question, Run, Task, Work
 
 __all__ = [
-    "Admin", "Batch", "Cache", "CachedReference", "Channel", "Cluster", "Config", "Hold", "Instance",
-    "Jobs", "Journal", "LoadingCache", "LocalJob", "Opening", "Question", "Queue", "Run",
-    "Signal", "Subscription", "Task", "Values", "Watch", "Work", "Worker", "connect", "start"]
+    "Admin", "Batch", "Cache", "CachedReference", "Channel", "Cluster", "Config", "Hold",
+    "Instance", "Jobs", "Journal", "LoadingCache", "LocalJob", "Opening", "Question", "Queue",
+    "Run", "Signal", "Subscription", "Task", "Values", "Watch", "Work", "Worker", "connect",
+    "start"]

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import math
-import time
 from datetime import datetime
 from typing import AsyncIterator, Iterable
 
+from .._core.common.clock import monotonic
 from .._core.common.middleware import Adding
 from .._core.common.shapes import (
     Json, as_bytes, as_text, encoded, in_seconds, json_of, ms, parse, rfc3339)
@@ -187,12 +187,12 @@ class Queue(Service):
         entry does not exist, and BadArgument if the queue has no result TTL.
         """
         timeout = in_seconds(timeout)
-        deadline = math.inf if timeout is None else time.monotonic() + timeout
+        deadline = math.inf if timeout is None else monotonic() + timeout
         while True:
-            status = await self._look_up(id, min(max(deadline - time.monotonic(), 0), MAX_POLL))
+            status = await self._look_up(id, min(max(deadline - monotonic(), 0), MAX_POLL))
             if status.state in _FINAL_STATES:
                 return status
-            if time.monotonic() >= deadline:
+            if monotonic() >= deadline:
                 raise Timeout(f"entry {id} of queue {self.name!r} is still {status.state} after "
                               f"{timeout} s: wait again, or cancel it")
 

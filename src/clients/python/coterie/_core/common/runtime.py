@@ -9,11 +9,11 @@ import inspect
 import logging
 import math
 import os
-import time
 from typing import Any, Awaitable, Callable, TypeVar
 
 from ...errors import Closed, Error
 from . import native
+from .clock import monotonic
 from .process import INHERITED
 from .waiting import Bell
 
@@ -99,7 +99,7 @@ class Runtime:
             except Exception:
                 log.exception("the on_error handler raised an exception")
 
-        now = time.monotonic()
+        now = monotonic()
         is_busy = self._notifying and not self._notifying.done()
         if is_busy or now < self._reported.get(error.code, -math.inf) + REPORT_INTERVAL:
             return

@@ -7,6 +7,7 @@ import os
 import time
 from typing import Callable
 
+from .clock import monotonic
 from .shapes import Json
 
 DRIFT = 0.001  # by so much the node's clock may be slower
@@ -16,7 +17,7 @@ _LEASE_CLOCK = getattr(time, "CLOCK_BOOTTIME", getattr(time, "CLOCK_MONOTONIC", 
 
 def lease_clock() -> float:
     """Reads a monotonic clock that keeps running while the machine is suspended."""
-    return time.monotonic() if _LEASE_CLOCK is None else time.clock_gettime(_LEASE_CLOCK)
+    return monotonic() if _LEASE_CLOCK is None else time.clock_gettime(_LEASE_CLOCK)
 
 
 class Timeline:
@@ -37,7 +38,7 @@ class Validity:
     """Once it is over it stays so. Any thread may ask; the child of a fork holds nothing."""
 
     def __init__(self, until: float, on_end: Callable[[], None],
-                 clock: Callable[[], float] = time.monotonic) -> None:
+                 clock: Callable[[], float] = monotonic) -> None:
         self._clock = clock
         self._until = until
         self._on_end = on_end

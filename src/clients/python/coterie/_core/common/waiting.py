@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import math
 import threading
-import time
 from typing import Awaitable, Callable, TypeVar
 
 from ...records import Duration
+from .clock import monotonic
 from .native import Latch
 from .shapes import in_seconds
 
@@ -28,9 +28,9 @@ class Bell:
 
     async def until(self, condition: Callable[[], object], timeout: float | None = None) -> bool:
         """False: the time was over first."""
-        end = None if timeout is None or timeout == math.inf else time.monotonic() + timeout
+        end = None if timeout is None or timeout == math.inf else monotonic() + timeout
         while not condition():
-            left = None if end is None else end - time.monotonic()
+            left = None if end is None else end - monotonic()
             if left is not None and left <= 0:
                 return False
             loop = asyncio.get_running_loop()

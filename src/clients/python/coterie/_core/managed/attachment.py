@@ -10,11 +10,11 @@ import asyncio
 import contextlib
 import logging
 import os
-import time
 from typing import Callable, NamedTuple
 
 from ...errors import BadArgument, Error, StartFailed
 from ..common import native
+from ..common.clock import monotonic
 from ..common.runtime import log
 from ..common.shapes import Json
 from ..common.waiting import Bell
@@ -99,12 +99,12 @@ class Attachment:
         try:
             backoff = 0.0
             while True:
-                began = time.monotonic()
+                began = monotonic()
                 was_ready, refusal, why = self._run()
                 self._failure = refusal or StartFailed(why)
                 if self._detached.is_set or not (self._ready or self.report):
                     return
-                is_stable = was_ready and time.monotonic() - began > STABLE_AFTER
+                is_stable = was_ready and monotonic() - began > STABLE_AFTER
                 backoff = min(max(0 if is_stable else 2 * backoff, MIN_BACKOFF), MAX_BACKOFF)
                 if self.report and (refusal or not was_ready or backoff == MAX_BACKOFF):
                     self.report(self._failure)
@@ -159,6 +159,6 @@ def detach_all() -> None:
     own = [one for one in _unfinished.copy() if one._process == os.getpid()]
     for one in own:
         one.detach()
-    end = time.monotonic() + EXIT_TIME
+    end = monotonic() + EXIT_TIME
     for one in own:
-        one._finished.wait(end - time.monotonic())
+        one._finished.wait(end - monotonic())

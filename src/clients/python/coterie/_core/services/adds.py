@@ -6,12 +6,12 @@ import asyncio
 import copy
 import functools
 import json
-import time
 from collections import OrderedDict
 from dataclasses import replace
 from typing import Callable, NamedTuple
 
 from ...errors import Error, Indeterminate, Unavailable
+from ..common.clock import monotonic
 from ..common.shapes import Json, as_text
 from ..compat import Convert, with_start_times
 from ..transport.http import Reply, Request, check_key, key_or_new
@@ -34,7 +34,7 @@ class _Add:
 
     def __init__(self, request: Request, timeout: float) -> None:
         self.request = request
-        self.started = time.monotonic()
+        self.started = monotonic()
         self.deadline = self.started + timeout
         self.outcome: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self.doubt: Indeterminate | None = None  # An earlier batch may have added the entry.
@@ -138,7 +138,7 @@ class _Lane:
 
     async def _send(self, batch: list[_Add]) -> None:
         """Gives each add its outcome. A failed batch is halved until each error has one owner."""
-        now = time.monotonic()
+        now = monotonic()
         for add in batch:
             if add.deadline <= now:
                 add.time_out(self._obstacle)
@@ -159,7 +159,7 @@ class _Lane:
             return
         except Exception as error:
             if isinstance(error, Error) and passes(error):
-                self._obstacle = _Obstacle(error, time.monotonic())
+                self._obstacle = _Obstacle(error, monotonic())
             for index, add in enumerate(batch):
                 if isinstance(error, Error) and len(batch) > 1:
                     add.on_batch_error(error, f"{key}/{index}")

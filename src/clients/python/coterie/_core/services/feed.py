@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import math
-import time
 from collections import deque
 from dataclasses import replace
 from typing import Any, Awaitable, Generic, NamedTuple, TypeVar
 
 from ...errors import BadArgument, Closed, Error, Exists, Indeterminate, NotAllowed, NotFound
 from ...errors import Unavailable
+from ..common.clock import monotonic
 from ..common.fallbacks import NO_QUORUM
 from ..common.runtime import log
 from ..common.shapes import Json
@@ -148,7 +148,7 @@ class Feed(Generic[T]):
         taken: set[Node] = set()  # there another has this runner, or answers on this channel
         while True:
             node = self._only_at or self.transport.node
-            had_begun, began = self._has_begun, time.monotonic()
+            had_begun, began = self._has_begun, monotonic()
             heard, error = await self._read_at(node, tries)
             if self._is_closed:
                 return
@@ -162,7 +162,7 @@ class Feed(Generic[T]):
                 if heard and error.code != "no_quorum":
                     log.warning("reconnecting the %s stream for %s: %s", self._request.route,
                                 self._request.name or self._request.query.get("prefix"), error)
-                if not had_begun or (heard and time.monotonic() - began > 1):
+                if not had_begun or (heard and monotonic() - began > 1):
                     tries = Tries(self.transport, math.inf)
             elif isinstance(error, Exists):
                 taken.add(node)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import time
 
 from ...errors import Error, Indeterminate, LockLost, Unavailable
 from ..common import native
+from ..common.clock import monotonic
 from ..common.runtime import log
 from ..common.shapes import Json, ms
 from ..common.validity import Timeline, Validity
@@ -66,7 +66,7 @@ class StreamHeld(Held):
     def __init__(self, client: Client, connection: Connection, timeline: Timeline,
                  line: Json) -> None:
         super().__init__(client, line["name"], int(line["fence"]))
-        self.validity = Validity(timeline.sure_until(line, time.monotonic()), self._lose)
+        self.validity = Validity(timeline.sure_until(line, monotonic()), self._lose)
         self._connection = connection
         self._timeline = timeline
         self._why = "the node did not renew its lease in time"
@@ -89,7 +89,7 @@ class StreamHeld(Held):
         try:
             while (line := await self._client.transport.line(self._connection)) is not None:
                 if "valid_ms" in line:
-                    self.validity.renew(self._timeline.sure_until(line, time.monotonic()))
+                    self.validity.renew(self._timeline.sure_until(line, monotonic()))
                 if line.get("type") == "ending":
                     self._client.transport.avoid(self._connection.node)
                     self.ending._set()
@@ -158,12 +158,12 @@ class StreamHeld(Held):
 
 async def acquire(client: Client, request: Request, wait: float | None) -> Held:
     """Goes on at another node after any cut, for a request that has ended holds nothing."""
-    end = None if wait is None else time.monotonic() + wait
+    end = None if wait is None else monotonic() + wait
     transport = client.transport
     tries = Tries(transport)
     while True:
         node = transport.node
-        left = None if end is None else max(end - time.monotonic(), 0)
+        left = None if end is None else max(end - monotonic(), 0)
         request.query.update(beats=True, wait_ms=ms(left))
         has_waited = False
         try:
@@ -172,7 +172,7 @@ async def acquire(client: Client, request: Request, wait: float | None) -> Held:
                 timeline = Timeline(connection.sent)
                 while (line := await transport.line(connection)) is not None:
                     if line.get("type") in ("held", "leading"):
-                        if timeline.sure_until(line, now := time.monotonic()) > now:
+                        if timeline.sure_until(line, now := monotonic()) > now:
                             return StreamHeld(client, connection, timeline, line)
                         break
                     has_waited = True
@@ -183,7 +183,7 @@ async def acquire(client: Client, request: Request, wait: float | None) -> Held:
         except Error as error:
             if not passes(error) and not isinstance(error, (Indeterminate, LockLost)):
                 raise
-            is_overdue = end is not None and time.monotonic() > end + ELECTION_TIME
+            is_overdue = end is not None and monotonic() > end + ELECTION_TIME
             if is_overdue and error.code == "no_quorum":
                 transport.avoid(node)
                 raise

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import re
-import time
 from collections import deque
 from datetime import date, datetime, timedelta, timezone
 
 from ...errors import Error, Indeterminate, Unavailable
+from ..common.clock import monotonic
 from ..common.shapes import Json, encoded, rfc3339, time_of
 from ..common.waiting import Bell
 from ..transport.http import Request
@@ -115,14 +115,14 @@ class _Prefetched(Times):
             len(times) < PAGE_SIZE // 2 or times[-1] < now() + HORIZON)
 
     async def _keep_fetching(self) -> None:
-        refresh_at = time.monotonic() + REFRESH
+        refresh_at = monotonic() + REFRESH
         while True:
-            await self._bell.until(self._needs_more, refresh_at - time.monotonic())
-            replaces = time.monotonic() >= refresh_at
+            await self._bell.until(self._needs_more, refresh_at - monotonic())
+            replaces = monotonic() >= refresh_at
             try:
                 await self._fetch(replaces)
                 if replaces:
-                    refresh_at = time.monotonic() + REFRESH
+                    refresh_at = monotonic() + REFRESH
             except Error as error:
                 if not self._times:
                     self._client.runtime.report(type(error)(

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import math
-import time
 from datetime import datetime, timedelta
 
 from ...errors import Closed, Error, Unavailable
 from ...records import PastRun
+from ..common.clock import monotonic
 from ..common.runtime import log
 from ..common.shapes import Json, as_text, rfc3339, time_of
 from ..transport.http import Request
@@ -104,7 +104,7 @@ class LocalJobFeed(WorkFeed):
 
     def _on_outcome(self, piece: Piece, outcome: Outcome) -> None:
         if piece.has_begun:
-            took = time.monotonic() - piece.since
+            took = monotonic() - piece.since
             run = PastRun(piece.record.scheduled, now() - timedelta(seconds=took), took,
                           _OUTCOMES.get(outcome.what, "aborted"), 1, 0, 0, None,
                           as_text(outcome.message)[:MOST_REASON], False,

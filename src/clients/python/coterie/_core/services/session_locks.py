@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import math
-import time
 from dataclasses import dataclass
 
 from ...errors import Busy, Error, Indeterminate, LockLost, Unavailable
+from ..common.clock import monotonic
 from ..common.runtime import log
 from ..common.shapes import ms
 from ..session.session import Session
@@ -132,7 +132,7 @@ async def acquire(client: Client, request: Request, fallback: Request,
                   wait: float | None) -> holds.Held:
     """Acquires a lock with `request` in a session, or with `fallback` if there are no sessions."""
     ms(wait)  # This raises BadArgument for an invalid duration.
-    end = math.inf if wait is None else time.monotonic() + wait
+    end = math.inf if wait is None else monotonic() + wait
 
     def new_tries() -> Tries:
         return Tries(client.transport, urgent=True,
@@ -143,7 +143,7 @@ async def acquire(client: Client, request: Request, fallback: Request,
         session = await client.sessions.current(tries)
         if not session:
             if held := await _without_session(client, fallback,
-                                              wait and max(end - time.monotonic(), 0)):
+                                              wait and max(end - monotonic(), 0)):
                 return held
             tries = new_tries()
             continue
@@ -151,14 +151,14 @@ async def acquire(client: Client, request: Request, fallback: Request,
         try:
             claim = await _submit(session, request, tries)
             try:
-                left = RECALL_TIME if wait == 0 else end - time.monotonic()
+                left = RECALL_TIME if wait == 0 else end - monotonic()
                 fence = await _await_grant(claim, left)
             finally:
                 tries = new_tries()  # The time spent waiting is not part of the call's timeout.
             if fence:
                 delay = (request.query.get("delay_ms") or 0) / 1000
                 return SessionHeld(client, claim, int(fence), delay)
-            if time.monotonic() >= end and session.is_active:
+            if monotonic() >= end and session.is_active:
                 raise Busy(f"lock {claim.name} is held by another owner")
         except Error as error:
             is_inactive = error.code == "passive" and (is_committed(error) or not session.is_active)

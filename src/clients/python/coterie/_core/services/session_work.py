@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from dataclasses import replace
 from typing import Awaitable
 
 from ...errors import Error, Unavailable
 from ...records import DueRun
+from ..common.clock import monotonic
 from ..common.shapes import Json, as_bytes, ms
 from ..session.session import Session
 from ..transport.http import Request
@@ -50,7 +50,7 @@ class SessionShift(Shift):
         result: Json = {"ticket": piece.ticket, "what": _RESULTS.get(outcome.what, outcome.what),
                         "message": message or None}
         if isinstance(piece.record, DueRun):
-            result.update(job=piece.record.job, took_ms=ms(time.monotonic() - piece.since),
+            result.update(job=piece.record.job, took_ms=ms(monotonic() - piece.since),
                           stopped=piece.is_stopped_by_node)
         elif outcome.what == "done" and outcome.message:
             result.update(message=None, message_hex=as_bytes(outcome.message).hex())

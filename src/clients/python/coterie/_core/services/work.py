@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import time
 from dataclasses import dataclass
 from typing import Any, Awaitable, Union
 
 from ..._outcomes import Failure
 from ...errors import Error, LockLost
 from ...records import Asked, Delivery, DueRun, Duration, Entries, Gap, QueueEntry
+from ..common.clock import monotonic
 from ..common.runtime import log
 from ..common.shapes import Json, bytes_member, encoded, ms, parse
 from ..common.validity import Timeline, Validity
@@ -111,7 +111,7 @@ class Piece:
         self.ticket: str = line["ticket"]
         self.validity = validity
         self.stop = Signal(self._has_run_out)
-        self.since = time.monotonic()
+        self.since = monotonic()
         self.is_taken = False  # The application has received it.
         self.is_settled = False
         self.may_see_stop = False  # otherwise a handler that returns has completed its work
@@ -275,7 +275,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
     async def take(self, timeout: float | None) -> Piece | Gap | None:
         while isinstance(item := await super().take(timeout), Piece):
             if not item.stop.is_set():
-                item.is_taken, item.since = True, time.monotonic()
+                item.is_taken, item.since = True, monotonic()
                 return item
             item.send(Outcome("back"))  # Its lease ran out while the process was paused.
         self.last_gap = item or self.last_gap
@@ -315,7 +315,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         if not shift:
             return
         if "valid_ms" in line:
-            self._renew(shift, shift.timeline.sure_until(line, time.monotonic()))
+            self._renew(shift, shift.timeline.sure_until(line, monotonic()))
         if kind == "stop" and line["ticket"] in shift.out:
             shift.out[line["ticket"]].is_stopped_by_node = True
             self._halt(shift.out[line["ticket"]])

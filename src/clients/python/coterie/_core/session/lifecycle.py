@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import time
 from collections import deque
 from typing import Awaitable, Callable
 
 from ...errors import Unavailable
 from ...records import Duration, InstanceState
+from ..common.clock import monotonic
 from ..common.shapes import encoded, in_seconds, ms
 from ..common.waiting import Bell
 from ..transport.http import Request
@@ -66,18 +66,18 @@ class Lifecycle:
     def _start_delay(self) -> None:
         """Must be called before any change that takes the instance out of service."""
         if self._is_in_service() and self.is_health_checked:
-            self._delay_end = time.monotonic() + self.sessions.options.drain_delay
+            self._delay_end = monotonic() + self.sessions.options.drain_delay
 
     async def _leave(self) -> None:
         """Stops being ready, and gives load balancers the drain delay to notice that."""
         self._start_delay()
         self._leavers += 1
-        await self.bell.until(lambda: not self.is_accepting(), self._delay_end - time.monotonic())
+        await self.bell.until(lambda: not self.is_accepting(), self._delay_end - monotonic())
 
     async def close(self, waits: bool = True) -> None:
         if waits:
             await self._leave()
-        self.is_closed = True
+        self.is_closed, self._delay_end = True, 0
         self._ring()
 
     def _ring(self) -> None:
@@ -146,7 +146,7 @@ class Lifecycle:
                     await self._enter("activating")
                     await self._enter("active")
                 elif not await self.bell.until(lambda: self.is_active,
-                                               self._delay_end - time.monotonic()):
+                                               self._delay_end - monotonic()):
                     await self._become_passive()
         finally:
             self._transition = None

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import itertools
 import math
-import time
 from collections import OrderedDict
 from typing import Callable
 
+from ..common.clock import monotonic
 from ..common.waiting import Bell
 from ..transport.failover import Failover
 
@@ -146,7 +146,7 @@ class Window:
     def _abandon_stalled(self) -> None:
         """Gives up the direct calls whose threads are stuck, e.g. in a signal handler."""
         self._stall_check = None
-        oldest = time.monotonic() - STALLED_ATTEMPTS * self._failover.attempt_time
+        oldest = monotonic() - STALLED_ATTEMPTS * self._failover.attempt_time
         for write in self._unresolved.copy():
             if write.direct_since < oldest:
                 self.abandon(write)

@@ -6,10 +6,10 @@ import asyncio
 import contextlib
 import socket
 import ssl
-import time
 from typing import Any, Callable, cast
 
 from ...errors import Indeterminate, Unavailable
+from ..common.clock import monotonic
 from ..common.shapes import Json
 from ..common.waiting import Bell
 from . import sockets
@@ -137,7 +137,7 @@ class Connection(BaseConnection, asyncio.Protocol):
     # ---- one exchange
 
     def send(self, request: bytes, timing: Timing) -> None:
-        self.timing, self.sent, self._unsent = timing, time.monotonic(), memoryview(request)
+        self.timing, self.sent, self._unsent = timing, monotonic(), memoryview(request)
         self._write()
 
     def _write(self) -> None:
@@ -157,7 +157,7 @@ class Connection(BaseConnection, asyncio.Protocol):
 
     async def _more(self) -> None:
         timing = self.timing
-        if not await self.advance(min(timing.silence, timing.deadline - time.monotonic())):
+        if not await self.advance(min(timing.silence, timing.deadline - monotonic())):
             raise self.lost(TIMED_OUT)
 
     async def head(self) -> Response:
@@ -254,7 +254,7 @@ class BlockingConnection(BaseConnection):
     def _perform(self, operation: Callable[[Any], Any], argument: object, timing: Timing,
                  is_ready: sockets.Poller | None = None) -> Any:
         """Waits for `is_ready`, and returns an operation's result or records its error."""
-        deadline = min(time.monotonic() + timing.silence, timing.deadline)
+        deadline = min(monotonic() + timing.silence, timing.deadline)
         while not is_ready or self._wait(is_ready, deadline):
             try:
                 return operation(argument)
@@ -273,7 +273,7 @@ class BlockingConnection(BaseConnection):
         return None
 
     def _wait(self, is_ready: sockets.Poller, deadline: float) -> bool:
-        while not is_ready(min(max(deadline - time.monotonic(), 0), CLOSE_CHECK)):
-            if time.monotonic() >= deadline or self._is_client_closed():
+        while not is_ready(min(max(deadline - monotonic(), 0), CLOSE_CHECK)):
+            if monotonic() >= deadline or self._is_client_closed():
                 return bool(is_ready(0))  # A signal handler may have used up the time.
         return True

@@ -24,12 +24,10 @@ def _quoted(value: object) -> str:
 
 
 def key_or_new(key: str | None) -> str:
-    return os.urandom(16).hex() if key is None else key
+    return os.urandom(16).hex() if key is None else as_text(key)
 
 
 def check_key(key: str) -> None:
-    if not isinstance(key, str):
-        raise BadArgument(f"invalid idempotency key {key!r}: use a string")
     if _INVALID_KEY.search(key):
         raise BadArgument(f"invalid idempotency key {key!r}: remove control characters and "
                           "leading or trailing spaces")

@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 import copy
 import math
-import time
 from collections import OrderedDict
 from typing import NamedTuple
 
 from ...errors import Closed, Error, Indeterminate, Unavailable
 from .. import compat
+from ..common.clock import monotonic
 from ..common.fallbacks import Fallbacks
 from ..common.runtime import Runtime
 from . import batches
@@ -106,7 +106,7 @@ class _Lane:
         self._queue[call] = None
         self._dispatch_soon()
         loop = asyncio.get_running_loop()
-        left, outcome = call.timing.deadline - time.monotonic(), call.outcome
+        left, outcome = call.timing.deadline - monotonic(), call.outcome
         timer = None if left == math.inf else loop.call_later(left, self._expire, call)
         try:
             return await outcome
@@ -197,7 +197,7 @@ class _Lane:
         A node without the route closes the connection without reading the body. The reset could
         destroy its refusal, and would leave the outcome of every write in the batch unknown.
         """
-        timing = Timing(None, silence, time.monotonic() + silence)
+        timing = Timing(None, silence, monotonic() + silence)
         connection = await self._pool.take(timing)
         if connection.accepts_batches:
             return connection

@@ -7,10 +7,10 @@ import contextlib
 import math
 import os
 import ssl
-import time
 import weakref
 from typing import Callable, Generic, TypeVar
 
+from ..common.clock import monotonic
 from ..common.runtime import Runtime
 from ..common.waiting import Bell, within
 from . import sockets
@@ -41,14 +41,14 @@ class Idle(Generic[C]):
                 connection, since = self._connections.pop()
             except IndexError:
                 return None
-            if time.monotonic() - since < LONGEST_IDLE and connection.is_quiet():
+            if monotonic() - since < LONGEST_IDLE and connection.is_quiet():
                 return connection
             connection.close()
 
     def put(self, connection: C) -> None:
         """Closes the connection unless its response was read to the end."""
         if len(self._connections) < MAX_IDLE and connection.recycle():
-            self._connections.append((connection, time.monotonic()))
+            self._connections.append((connection, monotonic()))
             if self._runtime.is_closed:
                 self.close()
         else:
@@ -88,7 +88,7 @@ class Pool:
         return request.encoded(self.node, self._token, timing.timeout_ms)
 
     def reply(self, request: Request, response: Response) -> Reply:
-        self.responded = time.monotonic()
+        self.responded = monotonic()
         return reply_to(request, self.node, response.status, response.headers, bytes(response.body))
 
     async def exchange(self, request: Request, timing: Timing) -> Reply:
@@ -115,7 +115,7 @@ class Pool:
     async def success_on(self, connection: Connection) -> Response:
         """Waits for the head of the response, and raises the error that it announces."""
         response = await connection.head()
-        self.responded = time.monotonic()
+        self.responded = monotonic()
         if response.status >= 300:
             await connection.whole()
             raise error_in(self.node, response.status, response.headers, bytes(response.body))

@@ -6,11 +6,11 @@ import contextlib
 import math
 import random
 import ssl
-import time
 from contextvars import ContextVar
 from typing import Iterator, NamedTuple
 
 from ...errors import Error, Limit, Unavailable
+from ..common.clock import monotonic
 from .failover import Failover
 from .nodes import Node
 
@@ -76,7 +76,7 @@ class Tries:
                  refusal_deadline: float = math.inf, retries_limits: bool = True,
                  in_background: bool = False) -> None:
         timeout = failover.timeout if timeout is None else timeout
-        self.end = time.monotonic() + min(timeout, _time_limit.get())
+        self.end = monotonic() + min(timeout, _time_limit.get())
         self._failover = failover
         self._is_in_background = in_background or timeout == math.inf
         self._failing_since = math.inf
@@ -90,13 +90,13 @@ class Tries:
         self._times_out_at = math.inf
 
     def left(self) -> float:
-        return self.end - time.monotonic()
+        return self.end - monotonic()
 
     def begin_attempt(self) -> float:
         """Returns the attempt's timeout, which doubles whenever three attempts have timed out."""
         shortest = self._failover.attempt_time
         limit = min(shortest * (1 << min(self._timeouts // 3, 5)), max(self.left(), shortest))
-        self._times_out_at = time.monotonic() + limit * NODE_SHARE
+        self._times_out_at = monotonic() + limit * NODE_SHARE
         return limit
 
     async def after(self, node: Node, error: Error, *, is_in_doubt: bool = False) -> None:
@@ -107,7 +107,7 @@ class Tries:
             raise error
         if error.code != "session_ended":
             failover.avoid(node)
-        now = time.monotonic()
+        now = monotonic()
         self._failures += 1
         self._timeouts += now >= self._times_out_at
         self._times_out_at = math.inf

@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-import time
 from dataclasses import replace
 from typing import Awaitable, Callable, TypeVar
 
 from ...errors import Error, Indeterminate, Limit, Unavailable, error_of
 from .. import compat
+from ..common.clock import monotonic
 from ..common.fallbacks import NO_QUORUM
 from ..common.runtime import Runtime
 from ..common.shapes import Json, ms
@@ -30,7 +30,7 @@ FIRST_NODE_CHECK = 5.0  # After a failover, the first node is checked at most th
 
 def _timing(node_time: float, silence: float, end: float) -> Timing:
     """An attempt that begins shortly before the call's end still gets its time to respond."""
-    return Timing(ms(node_time), silence, max(end, time.monotonic() + silence))
+    return Timing(ms(node_time), silence, max(end, monotonic() + silence))
 
 
 class Transport(Failover):
@@ -164,7 +164,7 @@ class Transport(Failover):
 
     async def _check_responsive(self, node: Node, tries: Tries) -> None:
         """Keeps a request that cannot be retried away from a node that is already frozen."""
-        is_stale = time.monotonic() > self.pools[node].responded + self.attempt_time
+        is_stale = monotonic() > self.pools[node].responded + self.attempt_time
         if len(self.nodes) > 1 and is_stale:
             try:
                 await self.attempt(node, Request("GET", "status"), tries.begin_attempt(),
@@ -173,7 +173,7 @@ class Transport(Failover):
                 raise Unavailable(str(error)) from error
 
     def _check_first_node(self) -> None:
-        now = time.monotonic()
+        now = monotonic()
         if self.node == self.nodes[0] or not self.settings.fails_over_early:
             self._first_node_checked = now
         elif now > self._first_node_checked + FIRST_NODE_CHECK:
@@ -194,7 +194,7 @@ class Transport(Failover):
     async def open(self, node: Node, request: Request, limit: float | None = None) -> Connection:
         """Begins a stream on a connection of its own. The caller gives the connection back."""
         silence = min(limit or self.patience + LATENESS, SILENCE)
-        timing, send = Timing(None, silence, time.monotonic() + SILENCE), self.pools[node].open
+        timing, send = Timing(None, silence, monotonic() + SILENCE), self.pools[node].open
         connection = await (self._with_new_query(node, request, timing, send) if request.new_query
                             else send(request, timing))
         connection.timing = Timing(None, SILENCE)
