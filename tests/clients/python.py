@@ -104,13 +104,14 @@ def use(folder, site, examples, word):
     from python_cases import batches, concurrency, direct, fallbacks, queues, session_races, support
     from python_cases import middleware
     from python_cases import bursts, cache_polls, lanes, layers, managed, native, network
+    from python_cases import cache_settings, files, health, local_jobs, shared_state
 
     with support.live_cluster(folder) as nodes:
         with support.without_sessions():
             for module in (scripted, network):
                 run_cases(module, word, folder)
         for module in (layers, session_races, caches, cache_polls, queues, batches, lanes, direct,
-                       fallbacks, managed):
+                       fallbacks, managed, cache_settings, files):
             run_cases(module, word, folder)
         run_cases(middleware, word, folder)
         if not check("three nodes are ready", nodes.is_ready(), nodes.logs()):
@@ -118,7 +119,8 @@ def use(folder, site, examples, word):
         for path, prints in examples if word in "readme" else []:
             program = start(sys.executable, "-X", "dev", path, env=nodes.for_programs("ab"))
             ends_well(f"the README's {path.stem} prints what it says", program, prints)
-        for module in (services, processes, servers, instances, concurrency, bursts, native):
+        for module in (services, processes, servers, instances, concurrency, bursts, native, health,
+                       local_jobs, shared_state):
             run_cases(module, word, nodes)
 
     # The service cases expect an empty cluster.

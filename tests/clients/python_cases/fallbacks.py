@@ -9,6 +9,7 @@ from coterie._core.common import fallbacks, runtime
 from coterie._core.transport import retries
 
 from .scripted import HELD
+from .caches import grant
 from .session_mock import VALID, SessionNode, entries
 from .support import PATIENCE, beside, equal, raises, take, until
 
@@ -64,6 +65,31 @@ def case_an_old_node_is_asked_once_per_check_for_sessions_and_client_ids(folder)
         equal((node.count("POST sessions"), publish(202)), (1, [True]))
         beside(node.cluster.instance.register)
         node.open()
+
+
+def case_a_node_of_0_4_gets_no_senders_and_no_copies_and_newer_calls_say_why(folder):
+    def refuse(route):
+        return node.next(route).respond(400, detail="unknown parameter or field 'new'").query
+
+    with SessionNode(folder, application="shop", instance="one") as node:
+        publishing = beside(node.cluster.channel("c").publish, "m")
+        equal(refuse("POST messages")["instance"], "shop/one")
+        equal(node.next("POST messages").respond().query.keys() & {"client", "instance"},
+              {"client"})
+        publishing.result(PATIENCE)
+
+        cache = node.cluster.loading_cache("c", str, by_copy=coterie.Codec())
+        putting = beside(cache.put, "k", "v")
+        grant(node.next("POST leases/caches"))
+        node.next("PUT caches").respond(405, code="other_method")
+        equal(node.next("DELETE caches").respond().query.keys() & {"key", "schema"}, {"key"})
+        putting.result(PATIENCE)
+
+        calls = [beside(list, node.cluster.values.snapshot()), beside(node.cluster.plugins)]
+        refuse("GET values")
+        node.next("GET plugins").respond(404, detail="there is no such route")
+        for call in calls:
+            assert "0.5.0" in str(raises(coterie.Unavailable, call.result, PATIENCE))
 
 
 def case_the_timer_checks_until_the_cluster_has_sessions(folder):

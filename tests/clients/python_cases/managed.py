@@ -39,6 +39,20 @@ if os.fork() == 0:
     print(cluster.values.get("worker").text, cluster.lock("parent", wait=0).name, flush=True)
 """
 
+HOLDING = """
+import logging, time, coterie
+logging.disable()
+cluster = coterie.start(**SETTINGS)
+held = cluster.lock("crashed")
+expiry, deadline = time.monotonic() + held.valid_for, time.monotonic() + 60
+print("held", flush=True)
+input()
+while time.monotonic() + held.valid_for < expiry + 0.01 and time.monotonic() < deadline:
+    time.sleep(0.01)
+print("renewed" if time.monotonic() < deadline else "not renewed", flush=True)
+input()
+"""
+
 EXITING = {"blocking": """
 import atexit
 atexit.register(lambda: cluster.values.put("last", "word"))
@@ -154,6 +168,19 @@ def case_a_killed_command_runs_again_and_reports_failures(folder):
         broken.unlink()
         cluster.values.put("key", "value", guard=held.guard)
     equal(nodes_of(settings), [])
+
+
+def case_a_restarted_node_notices_the_exit_of_a_client_before_its_next_renewal(folder):
+    settings = {**single(folder), "client": {"timeout": PATIENCE, "session_ttl": 600}}
+    with coterie.start(**settings) as survivor, program(HOLDING, settings) as holder:
+        try:
+            equal(holder.stdout.readline(), "held\n")
+            os.kill(*nodes_of(settings), signal.SIGKILL)
+            print(file=holder.stdin, flush=True)
+            equal(holder.stdout.readline(), "renewed\n")
+        finally:
+            holder.kill()
+        survivor.lock("crashed", wait=PATIENCE)
 
 
 def case_a_cancelled_or_dropped_client_leaves_its_node(folder):

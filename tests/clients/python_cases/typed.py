@@ -7,6 +7,7 @@ def wrong(cluster: coterie.Cluster) -> None:
     cluster.values.put("key", 1)  # type: ignore[arg-type]
     cluster.lock("name", patience=1)  # type: ignore[call-arg]
     cluster.lock("name").fence.upper()  # type: ignore[attr-defined]
+    cluster.config("name", 1).set("text")  # type: ignore[arg-type]
     cluster.values.get("key").text  # type: ignore[union-attr]
     for task in cluster.queue("name").work():
         task.params  # type: ignore[attr-defined]
