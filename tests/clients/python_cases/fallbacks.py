@@ -9,6 +9,7 @@ from coterie._core.common import fallbacks, runtime
 from coterie._core.transport import retries
 
 from .scripted import HELD
+from .caches import grant
 from .session_mock import VALID, SessionNode, entries
 from .support import PATIENCE, beside, equal, raises, take, until
 
@@ -57,7 +58,7 @@ def case_an_old_node_is_asked_once_per_check_for_sessions_and_client_ids(folder)
               (None, 1))
         raises(coterie.Unavailable, node.cluster.values.put, "k", "v", ephemeral=True)
         raises(coterie.Unavailable, node.cluster.instance.register)
-        equal((publish(400, 202), publish(202)), ([True, False], [False]))
+        equal((publish(400, 400, 202), publish(202)), ([True, True, False], [False]))
         beside(node.cluster.channel("c").listen, remote=True)
         assert "client" in node.next("GET messages").query
         node.check_fallbacks().result(PATIENCE)
@@ -66,9 +67,34 @@ def case_an_old_node_is_asked_once_per_check_for_sessions_and_client_ids(folder)
         node.open()
 
 
+def case_a_node_of_0_4_gets_no_senders_and_no_copies_and_newer_calls_say_why(folder):
+    def refuse(route):
+        return node.next(route).respond(400, detail="unknown parameter or field 'new'").query
+
+    with SessionNode(folder, application="shop", instance="one") as node:
+        publishing = beside(node.cluster.channel("c").publish, "m")
+        equal(refuse("POST messages")["instance"], "shop/one")
+        equal(node.next("POST messages").respond().query.keys() & {"client", "instance"},
+              {"client"})
+        publishing.result(PATIENCE)
+
+        cache = node.cluster.loading_cache("c", str, by_copy=coterie.Codec())
+        putting = beside(cache.put, "k", "v")
+        grant(node.next("POST leases/caches"))
+        node.next("PUT caches").respond(405, code="other_method")
+        equal(node.next("DELETE caches").respond().query.keys() & {"key", "schema"}, {"key"})
+        putting.result(PATIENCE)
+
+        calls = [beside(list, node.cluster.values.snapshot()), beside(node.cluster.plugins)]
+        refuse("GET values")
+        node.next("GET plugins").respond(404, detail="there is no such route")
+        for call in calls:
+            assert "0.5.0" in str(raises(coterie.Unavailable, call.result, PATIENCE))
+
+
 def case_the_timer_checks_until_the_cluster_has_sessions(folder):
     with SessionNode(folder) as node, mock.patch.object(fallbacks, "CHECK_INTERVAL", 0.05):
-        beside(node.cluster.jobs.schedule_local, "job", print, every=1)
+        beside(node.cluster.jobs.schedule_local, "job", print, cron="* * * * *")
         node.next("POST schedule").respond(times=["2100-01-01T00:00:00Z"])
         for _ in range(3):
             node.next("POST sessions").respond(404, code="not_found")

@@ -9,11 +9,11 @@ import inspect
 import logging
 import math
 import os
-import time
 from typing import Any, Awaitable, Callable, TypeVar
 
 from ...errors import Closed, Error
 from . import native
+from .clock import monotonic
 from .process import INHERITED
 from .waiting import Bell
 
@@ -46,6 +46,9 @@ class Runtime:
     def attach(self) -> None:
         """Makes the running event loop the one that `on_loop` and `schedule` use."""
         self._loop, self._thread = asyncio.get_running_loop(), native.thread_id()
+
+    def is_attached(self) -> bool:
+        return self._loop is not None
 
     def on_loop(self, action: Callable[[], object]) -> None:
         """Runs `action` immediately in the loop's thread, or schedules it from any other."""
@@ -96,7 +99,7 @@ class Runtime:
             except Exception:
                 log.exception("the on_error handler raised an exception")
 
-        now = time.monotonic()
+        now = monotonic()
         is_busy = self._notifying and not self._notifying.done()
         if is_busy or now < self._reported.get(error.code, -math.inf) + REPORT_INTERVAL:
             return

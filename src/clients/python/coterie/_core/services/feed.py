@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import math
-import time
 from collections import deque
 from dataclasses import replace
 from typing import Any, Awaitable, Generic, NamedTuple, TypeVar
 
 from ...errors import BadArgument, Closed, Error, Exists, Indeterminate, NotAllowed, NotFound
 from ...errors import Unavailable
+from ..common.clock import monotonic
 from ..common.fallbacks import NO_QUORUM
 from ..common.runtime import log
 from ..common.shapes import Json
@@ -61,6 +61,10 @@ class Feed(Generic[T]):
     def _on_down(self) -> None:
         """The connection has ended, or is closed next."""
 
+    def _may_take(self) -> bool:
+        """Returns whether the reader may have the waiting items. A change must ring the bell."""
+        return True
+
     def _on_ready(self) -> None:
         """Lets `open` return. From now on, the stream retries indefinitely."""
         self._has_begun = True
@@ -95,7 +99,8 @@ class Feed(Generic[T]):
             self.client.check_open()
         if not self._has_begun:
             await self.open()
-        if not await self._bell.until(lambda: self._items or self._is_over(), timeout):
+        if not await self._bell.until(lambda: self._items and self._may_take() or self._is_over(),
+                                      timeout):
             return None
         if self._is_closed or not self._items:
             raise self._failure or Closed("the watch or worker is closed")
@@ -143,7 +148,7 @@ class Feed(Generic[T]):
         taken: set[Node] = set()  # there another has this runner, or answers on this channel
         while True:
             node = self._only_at or self.transport.node
-            had_begun, began = self._has_begun, time.monotonic()
+            had_begun, began = self._has_begun, monotonic()
             heard, error = await self._read_at(node, tries)
             if self._is_closed:
                 return
@@ -157,7 +162,7 @@ class Feed(Generic[T]):
                 if heard and error.code != "no_quorum":
                     log.warning("reconnecting the %s stream for %s: %s", self._request.route,
                                 self._request.name or self._request.query.get("prefix"), error)
-                if not had_begun or (heard and time.monotonic() - began > 1):
+                if not had_begun or (heard and monotonic() - began > 1):
                     tries = Tries(self.transport, math.inf)
             elif isinstance(error, Exists):
                 taken.add(node)

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from dataclasses import replace
 from typing import Awaitable
 
 from ...errors import Error, Unavailable
 from ...records import DueRun
+from ..common.clock import monotonic
 from ..common.shapes import Json, as_bytes, ms
 from ..session.session import Session
 from ..transport.http import Request
@@ -50,7 +50,7 @@ class SessionShift(Shift):
         result: Json = {"ticket": piece.ticket, "what": _RESULTS.get(outcome.what, outcome.what),
                         "message": message or None}
         if isinstance(piece.record, DueRun):
-            result.update(job=piece.record.job, took_ms=ms(time.monotonic() - piece.since),
+            result.update(job=piece.record.job, took_ms=ms(monotonic() - piece.since),
                           stopped=piece.is_stopped_by_node)
         elif outcome.what == "done" and outcome.message:
             result.update(message=None, message_hex=as_bytes(outcome.message).hex())
@@ -135,6 +135,16 @@ class DeliveryFeed(SessionFeed):
         super().__init__(client, request)
         self._source = source
         self._concurrency = concurrency
+
+    def _may_take(self) -> bool:
+        return self.client.lifecycle.may_start_work()
+
+    async def _run(self) -> None:
+        self.client.lifecycle.workers.add(self._bell)
+        try:
+            await super()._run()
+        finally:
+            self.client.lifecycle.workers.discard(self._bell)
 
     async def _work_in(self, session: Session, tries: Tries) -> None:
         shift = SessionShift(self, session, self._source, self._free_slots())

@@ -24,7 +24,7 @@ def _quoted(value: object) -> str:
 
 
 def key_or_new(key: str | None) -> str:
-    return os.urandom(16).hex() if key is None else key
+    return os.urandom(16).hex() if key is None else as_text(key)
 
 
 def check_key(key: str) -> None:
@@ -80,6 +80,7 @@ class Request:
     resent_after: int | None = None  # A log index from before this write was first sent.
     needs_session: str | None = None  # The feature for which this write must belong to a session.
     path: Path = Path.SHARED
+    sender: str | None = None  # The instance that sends a message. It is omitted before 0.5.0.
 
     @property
     def may_repeat(self) -> bool:
@@ -91,7 +92,7 @@ class Request:
         return Request(self.method, self.route, self.name, self.query, self.body,
                        {**self.headers, **headers}, self.key, self.is_idempotent,
                        self.is_key_automatic, self.new_query, self.needs_quorum, self.resent_after,
-                       self.needs_session, self.path)
+                       self.needs_session, self.path, self.sender)
 
     def target(self, timeout_ms: int | None) -> str:
         """Returns the path and the query, without an address's path prefix."""

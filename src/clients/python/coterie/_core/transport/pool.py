@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
+import os
 import ssl
-import time
 import weakref
-from typing import Generic, TypeVar
+from typing import Callable, Generic, TypeVar
 
+from ..common.clock import monotonic
 from ..common.runtime import Runtime
 from ..common.waiting import Bell, within
 from . import sockets
@@ -39,14 +41,14 @@ class Idle(Generic[C]):
                 connection, since = self._connections.pop()
             except IndexError:
                 return None
-            if time.monotonic() - since < LONGEST_IDLE and connection.is_quiet():
+            if monotonic() - since < LONGEST_IDLE and connection.is_quiet():
                 return connection
             connection.close()
 
     def put(self, connection: C) -> None:
         """Closes the connection unless its response was read to the end."""
         if len(self._connections) < MAX_IDLE and connection.recycle():
-            self._connections.append((connection, time.monotonic()))
+            self._connections.append((connection, monotonic()))
             if self._runtime.is_closed:
                 self.close()
         else:
@@ -66,6 +68,8 @@ class Pool:
         self.connect_timeout = connect_timeout
         self.responded = -math.inf  # The time of the latest response.
         self.blocking: Idle[BlockingConnection] = Idle(runtime)
+        self.on_restart: Callable[[], None] = lambda: None  # It applies only to a Unix socket.
+        self._socket_file: tuple[int, int] | None = None
         self._runtime = runtime
         self._token = token
         self._tls = tls if node.tls else None
@@ -84,7 +88,7 @@ class Pool:
         return request.encoded(self.node, self._token, timing.timeout_ms)
 
     def reply(self, request: Request, response: Response) -> Reply:
-        self.responded = time.monotonic()
+        self.responded = monotonic()
         return reply_to(request, self.node, response.status, response.headers, bytes(response.body))
 
     async def exchange(self, request: Request, timing: Timing) -> Reply:
@@ -111,7 +115,7 @@ class Pool:
     async def success_on(self, connection: Connection) -> Response:
         """Waits for the head of the response, and raises the error that it announces."""
         response = await connection.head()
-        self.responded = time.monotonic()
+        self.responded = monotonic()
         if response.status >= 300:
             await connection.whole()
             raise error_in(self.node, response.status, response.headers, bytes(response.body))
@@ -135,6 +139,7 @@ class Pool:
         self._runtime.attach()
         try:
             sock = await sockets.connected(node, timeout)
+            self._detect_restart()
             # With TLS, asyncio can drop the data beyond one buffer when the peer closes.
             kind = Connection if node.tls else BufferedConnection
             connection = kind(node, sock, self._on_lost)
@@ -152,6 +157,15 @@ class Pool:
             raise unreachable(node, error) from error
         return connection
 
+    def _detect_restart(self) -> None:
+        """A node creates a new socket file whenever it starts."""
+        if self.node.path:
+            with contextlib.suppress(OSError):
+                file = os.stat(self.node.socket_path())
+                before, self._socket_file = self._socket_file, (file.st_ino, file.st_mtime_ns)
+                if before not in (None, self._socket_file):
+                    self.on_restart()
+
     def has_room_for_blocking(self) -> bool:
         """This method is thread-safe."""
         return len(self._open_blocking) + self._connecting_blocking < MAX_BLOCKING
@@ -165,6 +179,7 @@ class Pool:
         self._connecting_blocking += 1
         try:
             sock = await sockets.connected(self.node, timeout)
+            self._detect_restart()
             if self._tls:
                 sock = sockets.with_tls(sock, self._tls, self.node.host)
         except OSError as error:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-import time
 from dataclasses import replace
 from typing import Awaitable, Callable, TypeVar
 
 from ...errors import Error, Indeterminate, Limit, Unavailable, error_of
 from .. import compat
+from ..common.clock import monotonic
 from ..common.fallbacks import NO_QUORUM
 from ..common.runtime import Runtime
 from ..common.shapes import Json, ms
@@ -30,7 +30,7 @@ FIRST_NODE_CHECK = 5.0  # After a failover, the first node is checked at most th
 
 def _timing(node_time: float, silence: float, end: float) -> Timing:
     """An attempt that begins shortly before the call's end still gets its time to respond."""
-    return Timing(ms(node_time), silence, max(end, time.monotonic() + silence))
+    return Timing(ms(node_time), silence, max(end, monotonic() + silence))
 
 
 class Transport(Failover):
@@ -126,8 +126,8 @@ class Transport(Failover):
         send = self.pools[node].exchange if is_alone else lanes.lane_for(request).send
         self.runtime.check_open()
         try:
-            reply = await (self._with_new_query(node, request, timing, send) if request.new_query
-                           else send(request, timing))
+            reply = await (self._with_new_query(node, request, timing, send)
+                           if request.new_query or request.sender else send(request, timing))
         except (Unavailable, Indeterminate) as error:
             if not (was_queued(error) or is_committed(error)
                     or error.code in ("session_ended", "passive")):
@@ -139,9 +139,22 @@ class Transport(Failover):
 
     async def _with_new_query(self, node: Node, request: Request, timing: Timing,
                               send: Callable[[Request, Timing], Awaitable[T]]) -> T:
-        extended = replace(request, query={**request.query, **request.new_query})
-        return await compat.with_client_id(self.fallbacks, node, lambda one: send(one, timing),
-                                           extended, request, is_stream=timing.timeout_ms is None)
+        def send_with(**query: object) -> Awaitable[T]:
+            return send(replace(request, query={**request.query, **query}), timing)
+
+        def send_without_sender() -> Awaitable[T]:
+            if not request.new_query:
+                return send_with()
+            return compat.with_parameters(
+                self.fallbacks, compat.no_client_ids(node), lambda: send_with(**request.new_query),
+                send_with, is_stream=timing.timeout_ms is None)
+
+        if not request.sender:
+            return await send_without_sender()
+        return await compat.with_parameters(
+            self.fallbacks, compat.no_senders(node),
+            lambda: send_with(**request.new_query, instance=request.sender), send_without_sender,
+            is_stream=False)
 
     # ---- the health of nodes
 
@@ -151,7 +164,7 @@ class Transport(Failover):
 
     async def _check_responsive(self, node: Node, tries: Tries) -> None:
         """Keeps a request that cannot be retried away from a node that is already frozen."""
-        is_stale = time.monotonic() > self.pools[node].responded + self.attempt_time
+        is_stale = monotonic() > self.pools[node].responded + self.attempt_time
         if len(self.nodes) > 1 and is_stale:
             try:
                 await self.attempt(node, Request("GET", "status"), tries.begin_attempt(),
@@ -160,7 +173,7 @@ class Transport(Failover):
                 raise Unavailable(str(error)) from error
 
     def _check_first_node(self) -> None:
-        now = time.monotonic()
+        now = monotonic()
         if self.node == self.nodes[0] or not self.settings.fails_over_early:
             self._first_node_checked = now
         elif now > self._first_node_checked + FIRST_NODE_CHECK:
@@ -181,7 +194,7 @@ class Transport(Failover):
     async def open(self, node: Node, request: Request, limit: float | None = None) -> Connection:
         """Begins a stream on a connection of its own. The caller gives the connection back."""
         silence = min(limit or self.patience + LATENESS, SILENCE)
-        timing, send = Timing(None, silence, time.monotonic() + SILENCE), self.pools[node].open
+        timing, send = Timing(None, silence, monotonic() + SILENCE), self.pools[node].open
         connection = await (self._with_new_query(node, request, timing, send) if request.new_query
                             else send(request, timing))
         connection.timing = Timing(None, SILENCE)
