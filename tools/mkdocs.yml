@@ -51,6 +51,7 @@ nav:
       - Node.js applications: how-to/nodejs-applications.md
       - Java applications: how-to/java-applications.md
       - Moving from Redis and Celery: how-to/moving-from-redis-and-celery.md
+      - Moving from BullMQ: how-to/moving-from-bullmq.md
       - Run queue workers: how-to/queue-workers.md
       - Handle a queue incident: how-to/queue-incidents.md
       - Use the CLI in scripts: how-to/scripting.md

@@ -1,4 +1,4 @@
-"""The list of scenarios, from which both the tests and the feature matrix are made."""
+"""The list of scenarios."""
 
 import dataclasses
 import importlib
@@ -19,7 +19,7 @@ class Scenario:
 
 
 def scenario(area: str, feature: str, unsupported: tuple[str, ...] = ()) -> Callable[[Body], Scenario]:
-    """Declares a row of the feature matrix. Every language must pass it, except those in `unsupported`."""
+    """Declares a scenario. Every language must pass it, except those in `unsupported`."""
     return lambda body: Scenario(area, feature, unsupported, body)
 
 
