@@ -20,7 +20,8 @@ os.environ.setdefault("COTERIE", "coterie")  # no node is started here
 
 import browser  # noqa: E402
 import mock  # noqa: E402
-from nodes import check, cluster, eventually, finish  # noqa: E402
+from nodes import check, cluster, eventually, finish, same  # noqa: E402
+from operator_ui import operator_ui  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 
@@ -34,9 +35,14 @@ def rows(b, section):
     return {r[0]: r for r in found}
 
 
-def show(b, address, width=1400):
+def targets(b: browser.browser, where: str) -> list[str]:
+    """Returns the targets of the links in the elements that a selector matches."""
+    return b.run(f"[...document.querySelectorAll({json.dumps(where + ' a')})].map(a => a.hash)")
+
+
+def show(b, address, width=1400, height=900):
     """Opens the page and waits for its first document."""
-    b.look(width)
+    b.look(width, height)
     b.open(address)
     return eventually(lambda: b.run("document.querySelectorAll('#members tbody tr').length"), 20)
 
@@ -68,6 +74,7 @@ def any_cluster(b, address, what):
 def calm(b, at):
     show(b, f"{at}/calm/")
     check("a calm cluster is called so", text(b, "#verdict") == "All 5 members are alive", text(b, "#verdict"))
+    check("a busy queue and an empty one without workers need no attention", not b.run("document.querySelector('#warnings').checkVisibility()"))
     members = rows(b, "members")
     check("the leader is marked, alone", [n for n, r in members.items() if "leader" in r] == ["b"], members)
     check("round trips have a unit", members["c"][4].endswith(" ms") and members["a"][4] == "this node", members)
@@ -83,9 +90,6 @@ def calm(b, at):
     check("past runs stand before the line of now, the next ones behind it", len(marks["past"]) >= 9 and len(marks["next"]) >= 4
           and max(marks["past"]) <= marks["now"] <= min(marks["next"]) + 1, marks)
     check("locks have their holder and waiters", rows(b, "locks")["shop.deploy"][1:] == ["b", "deploy 2026.51", "8 840", "14 s", "3"], rows(b, "locks"))
-    queues = rows(b, "queues")
-    check("queues have their length, age, workers and what is aside", queues["shop.hooks"][1:] == ["1 240", "1 200", "3 min", "8 of 8", "42", "3"]
-          and queues["shop.thumbnails"][4] == "no worker", queues)
     check("journals have each node's lag", rows(b, "journals")["shop.orders"][3:] == ["0", "0", "0", "12", "0"], rows(b, "journals"))
     check("instances have their state and what they hold",
           rows(b, "instances")["store/web-1"][1:] == ["active", "10.0.1.1:8080", "zone=eu-1", "shop.deploy", "4", "1"], rows(b, "instances"))
@@ -95,6 +99,31 @@ def calm(b, at):
     press(b, "Show the last")
     check("runs can be read as a table", b.run("document.querySelectorAll('#jobs table').length") == 2
           and b.run("document.querySelectorAll('#jobs table')[1].tBodies[0].rows.length") > 100)
+
+
+def attention(b: browser.browser, at: str) -> None:
+    ui = operator_ui(b)
+    for width, height in ((1280, 720), (375, 667)):
+        show(b, f"{at}/troubled/", width, height)
+        bottom = b.run("document.querySelector('#warnings').getBoundingClientRect().bottom")
+        check(f"the attention list is on the first screen of {width}x{height} pixels", 0 < bottom <= height, bottom)
+    ui.shows("the headline counts the problems", "#verdict:has(.warn)", ["11 problems need attention"])
+    ui.shows("the list has every kind of problem once, and is bounded", "#warnings li", [
+        "153 dead letters: shop.hooks (3), tenant-0.payments (5) Show 29 more", "1 queue without workers: shop.thumbnails (17 waiting)",
+        "1 paused queue: shop.mail (2 waiting)", "1 failing job: shop.report.daily (failed)", "1 job without a runner: shop.mail.hourly",
+        *(f"the certificate of {n} expires in 6 days: renew it" for n in "ab"), "Show 4 more"])
+    ui.click("Show 4 more", "#warnings")
+    same("the problems link to their views", targets(b, "#warnings"), [
+        "#/queue/shop.hooks?state=dead", "#/queue/tenant-0.payments?state=dead", "#/queue/shop.thumbnails", "#/queue/shop.mail",
+        "#/job/shop.report.daily", "#/job/shop.mail.hourly", "#/queue/shop.hooks"])
+    b.look(1400)
+    queues = rows(b, "queues")
+    check("queues have their length, age, workers and what is aside",
+          any(row[1:] == ["1 240", "1 200", "3 min", "8 of 8", "42", "3"] for name, row in queues.items() if name.startswith("shop.hooks"))
+          and any(row[4] == "no worker" for name, row in queues.items() if name.startswith("shop.thumbnails")), queues)
+    press(b, "Show the last")
+    for what, where in (("lock", "#locks"), ("job", "#jobs .lanes"), ("run", "#jobs table:not(.lanes)")):
+        same(f"a {what} links to its instance", [t for t in targets(b, where) if t.startswith("#/instance/")], ["#/instance/store%2Fweb-1"])
 
 
 def killed(b, server):
@@ -165,6 +194,7 @@ def hostile(b, at):
         check(f"markup as a name is text in {section}", evil in rows(b, section), list(rows(b, section)))
     check("markup is text in instances", rows(b, "instances")["store/web-1"][4] == evil, rows(b, "instances"))
     check("as a tag, too", any(evil in r[8] for r in rows(b, "members").values()), rows(b, "members"))
+    check("markup is text in the attention list", f"{evil} (1)" in text(b, "#warnings"), text(b, "#warnings"))
     check("markup is text in broken links", evil in text(b, ".links"), text(b, "#members"))
     check("and as the kind of an event", (press(b, "All"), evil in text(b, "#events"))[1], text(b, "#events"))
     made = b.run("[...document.querySelectorAll('img, iframe, script:not(body > script), [onerror]')].length")
@@ -177,14 +207,18 @@ def incomplete(b, server):
     items = {"members": [{"name": "a"}], "jobs": {"total": 1, "shown": [{"id": "j"}]}, "runs": [{"job": "j"}], "locks": {"total": 1, "shown": [{"name": "l"}]},
              "journals": {"total": 1, "shown": [{"name": "q", "nodes": [{"node": "a"}]}]}, "caches": {"total": 1, "shown": [{"name": "c"}]}, "events": [{"kind": "new.kind", "what": "ever"}]}
     items["queues"] = {"total": 1, "shown": [{"name": "w"}]}
-    wrong = {}
-    for what, d in {"nothing": {}, "items with nothing but a name": {**whole, **items}, "new parts": {**whole, "new": {"x": [1]}},
-                    **{f"no {k}": {n: v for n, v in whole.items() if n != k} for k in whole}, **{f"{k} is null": {**whole, k: None} for k in whole}}.items():
-        server.document = d
-        b.look(1400)
-        b.open(f"{server.address}/given/")
-        if not eventually(lambda: b.run("document.querySelectorAll('h2').length") == 8, 20) or b.complaints():
-            wrong[what] = b.complaints() or text(b, "body")
+    documents = {"nothing": {}, "items with nothing but a name": {**whole, **items}, "new parts": {**whole, "new": {"x": [1]}}}
+    show(b, f"{server.address}/calm/")
+    # One script draws every document on an emptied page, because loading the page for each would take a minute.
+    wrong = b.run(f"{{ const whole = {json.dumps(whole)}, documents = {json.dumps(documents)};" + """
+        for (const key in whole) for (const value of [undefined, null]) documents[`${key} is ${value}`] = {...whole, [key]: value};
+        Object.entries(documents).flatMap(([what, d]) => {
+          resetState();
+          Object.assign(choice, {rows: '', span: 0});
+          for (const section of document.querySelectorAll('section')) section.replaceChildren();
+          try { remember(d); draw(); } catch (e) { return `${what}: ${e}`; }
+          return document.querySelectorAll('h2').length === 8 ? [] : what;
+        }) }""") + b.complaints()
     check("a document with missing or new parts is shown", not wrong, wrong)
     server.document = None
     b.open(f"{server.address}/given/")
@@ -283,11 +317,11 @@ def main():
         print("no Chromium here: apt-get install chromium")
         sys.exit(77)
     try:
-        browser.browser().__exit__()
+        b = browser.browser()
     except (OSError, TimeoutError) as e:
         print(f"Chromium does not start here: {e}")
         sys.exit(77)
-    with browser.browser() as b:
+    with b:
         if len(sys.argv) > 1:
             any_cluster(b, sys.argv[1], "this cluster")
             return finish()
@@ -297,6 +331,7 @@ def main():
         for name in mock.CLUSTERS:
             any_cluster(b, f"{server.address}/{name}/", name)
         calm(b, server.address)
+        attention(b, server.address)
         killed(b, server)
         broken_links(b, server.address)
         silent(b, server)

@@ -58,6 +58,7 @@ class world:
 
     def __init__(self, start, names="abcde", killed=None, died=0.0):
         self.names, self.killed, self.died, self.began = list(names), killed, died, start - 3 * 86400
+        self.start = start
 
     def owner(self, job, at):
         there = [n for n in self.names if n != self.killed or at < self.died]
@@ -69,7 +70,7 @@ class world:
         last = (now - offset) // period * period + offset
         for at in (last - i * period for i in range(max(3, int(7200 / period)))):
             r, node, attempt = draw(job, int(at)), self.owner(job, at), 1
-            took, outcome = lasts * r.uniform(0.7, 1.3), "failed" if r.random() < 0.04 else "success"
+            took, outcome = lasts * r.uniform(0.7, 1.3), "failed" if r.random() < 0.04 and at < self.start - 3 * period else "success"
             if node == self.killed and at < self.died < at + took:
                 took, outcome = None, "lost"
             run = {"job": job, "node": node, "scheduled": text(at), "started": text(at + 0.02), "attempt": attempt}
@@ -139,7 +140,7 @@ class world:
                 {"name": name, "length": due + later, "due": due, "later": later, "oldest_ms": oldest, "taken": taken, "places": places,
                  "done_per_s": rate, "aside": aside, "warning": None}
                 for name, due, later, oldest, taken, places, rate, aside in [
-                    ("shop.hooks", 1200, 40, 190_000, 8, 8, 41.7, 3), ("shop.thumbnails", 17, 0, 4000, 0, 0, 0, 0), ("shop.mail", 0, 2, 0, 1, 4, 0.4, 0)]]},
+                    ("shop.hooks", 1200, 40, 190_000, 8, 8, 41.7, 0), ("shop.thumbnails", 0, 0, 0, 0, 0, 0, 0), ("shop.mail", 0, 2, 0, 1, 4, 0.4, 0)]]},
             "journals": {"total": 3, "shown": [
                 {"name": name, "retained": kept, "last": last, "nodes": [
                     {"node": n, "cursor": last - behind, "behind": behind} for i, n in enumerate(self.names)
@@ -193,6 +194,26 @@ def broken_links(now: float, start: float) -> dict[str, object]:
     return d
 
 
+def troubled(now: float, start: float) -> dict[str, object]:
+    """The members are healthy, but there are many warnings, and every kind of problem with queues and jobs. An instance does some work."""
+    d = world(start).document(now)
+    hooks, thumbnails, mail = queues = d["queues"]["shown"]
+    hooks.update(aside=3, warning="the queue shop.hooks has an entry that has been ready for 190 s: its workers may be too few, or too slow")
+    thumbnails.update(length=17, due=17, oldest_ms=400_000, warning="the queue shop.thumbnails has an entry that has been ready for 400 s: it has no worker")
+    queues += [{**mail, "name": f"tenant-{i}.payments", "aside": 5} for i in range(30)]
+    mail.update(controls={"paused": True})
+    d["queues"]["total"] = len(queues)
+    jobs = {j["id"]: j for j in d["jobs"]["shown"]}
+    jobs["shop.report.daily"].update(last_outcome="failed")
+    jobs["shop.mail.hourly"].update(runnable=False)
+    for record in (d["locks"]["shown"][0]["holders"][0], jobs["shop.feed.import"], d["runs"][0]):
+        record["instance"] = "store/web-1"
+    d["warnings"] = ["the last run of a job did not succeed: shop.report.daily (failed); see coterie job history",
+                     f"{hooks['warning']}; {thumbnails['warning']}; see coterie queue list",
+                     *(f"the certificate of {n} expires in 6 days: renew it" for n in "abcde")]
+    return d
+
+
 def empty(now, start):
     """A node that has just begun to look for others."""
     return {"time": text(now), "cluster": "default", "cluster_id": None, "node": "a", "version": "0.2.0", "state": "forming", "ready": False,
@@ -240,13 +261,15 @@ def hostile(now, start):
     d = json.loads(text_of)
     d["warnings"] = [EVIL, long_name]
     d["members"][0]["broken_links"] = [broken_link(EVIL, long_name)]
-    d["queues"]["shown"][1]["warning"] = EVIL
+    d["queues"]["shown"][0]["aside"] = 1
+    d["queues"]["shown"][1].update(warning=EVIL, aside=1)
+    d["locks"]["shown"][0]["holders"][0]["instance"] = EVIL + long_name
     d["events"].append({"index": 5000, "time": text(now), "kind": EVIL, EVIL: EVIL})
     d["events"].append({"index": 5001, "time": text(now), "kind": "member.updated", "node": EVIL, "evidence": long_name})
     return d
 
 
-CLUSTERS = {f.__name__: f for f in (calm, killed, no_quorum, broken_links, empty, many, hostile)}
+CLUSTERS = {f.__name__: f for f in (calm, killed, no_quorum, broken_links, troubled, empty, many, hostile)}
 
 
 class mock(http.server.ThreadingHTTPServer):

@@ -22,7 +22,8 @@ class operator_ui:
 
     def use(self, selector, label, script):
         script = f"""{{ const e = [...document.querySelectorAll({json.dumps(selector)})]
-            .find(e => e.checkVisibility() && e.textContent.trim().startsWith({json.dumps(label)})); if (e) {{ {script} }} Boolean(e) }}"""
+            .find(e => e.checkVisibility() && e.textContent.replace(/\\s+/g, ' ').trim().startsWith({json.dumps(label)}));
+            if (e) {{ {script} }} Boolean(e) }}"""
         if not eventually(lambda: self.browser.run(script), 60, closely=True):
             raise AssertionError(f"there is no {selector} '{label}' in {self.texts('body')}")
 

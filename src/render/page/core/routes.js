@@ -1,5 +1,5 @@
 // Maps views to URL fragments of the form #/KIND/NAME?QUERY, which work under any path prefix.
-import {h} from './dom.js';
+import {cut, h} from './dom.js';
 
 /// Encodes the parameters that have a value.
 export function queryString(parameters) {
@@ -9,6 +9,10 @@ export function queryString(parameters) {
 
 export const href = (kind, subject = '', query = {}) => `#/${kind}${subject && `/${encodeURIComponent(subject)}`}${queryString(query)}`;
 export const link = (kind, subject) => h('a', {href: href(kind, subject)}, h('bdi.name', null, subject));
+
+/// Names a holder or a runner: its instance, with a link, or else its node.
+export const instanceOrNode = (instance, node) =>
+  (instance ? h('a', {href: href('instance', instance)}, h('bdi.cut', null, instance)) : cut(node ?? '–', 'owner'));
 
 /// The current view. Its `kind` is empty on the overview.
 export let route = {kind: '', name: '', query: {}};

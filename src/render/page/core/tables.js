@@ -4,7 +4,8 @@ import {list, number} from './format.js';
 import {choice, open} from './state.js';
 
 const narrow = matchMedia('(max-width: 1100px)').matches;
-export const few = {members: narrow ? 8 : 16, links: 6, jobs: 12, queues: 12, locks: 10, journals: 12, caches: 12, instances: 12, events: narrow ? 6 : 30};
+export const few = {members: narrow ? 8 : 16, links: 6, jobs: 12, queues: 12, locks: 10, journals: 12, caches: 12, instances: 12, events: narrow ? 6 : 30,
+  subjects: narrow ? 2 : 4, warnings: narrow ? 2 : 4};
 
 export const order = new Intl.Collator('en', {numeric: true}).compare;
 const places = {};
@@ -30,10 +31,13 @@ export function choose(id, items, key) {
   return places[id].map(k => wanted.get(k));
 }
 
-export function more(id, length) {
-  if (length <= few[id]) return null;
+/// Returns the first items of a list, or all of them if it is expanded.
+export const visible = (id, items, limit = few[id]) => (open.has(id) ? items : items.slice(0, limit));
+
+export function more(id, length, limit = few[id]) {
+  if (length <= limit) return null;
   const all = open.has(id);
-  return h('button.more', {'data-open': id, 'aria-expanded': String(all)}, all ? 'Show fewer' : `Show ${number(length - few[id])} more`);
+  return h('button.more', {'data-open': id, 'aria-expanded': String(all)}, all ? 'Show fewer' : `Show ${number(length - limit)} more`);
 }
 
 export const total = part => Math.max(part?.total ?? 0, list(part?.shown).length);

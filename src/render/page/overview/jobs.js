@@ -2,7 +2,7 @@
 import {acts} from '../core/actions.js';
 import {cut, h, put} from '../core/dom.js';
 import {at, full, lasts, list, many, number, time, took} from '../core/format.js';
-import {href, link} from '../core/routes.js';
+import {href, instanceOrNode, link} from '../core/routes.js';
 import {choice, memory, open} from '../core/state.js';
 import {buttons, choose, first, head, left_out, more, none, table, total} from '../core/tables.js';
 import {gone} from './summary.js';
@@ -38,7 +38,7 @@ function lane(now, span, runs, running, next, flags, since) {
     return h(`i.run.${kind}`, {title: title(), style: {left: `${left.toFixed(2)}%`, width: to > from ? `${(x(to) - left).toFixed(2)}%` : ''}});
   };
   const began = r => time(r.started ?? r.scheduled);
-  const story = r => [`${r.job}: ${r.outcome}`, r.node && ` on ${r.node}`, `, ${full(r.scheduled)}`, r.took_ms != null && `, ${took(r.took_ms)}`,
+  const story = r => [`${r.job}: ${r.outcome}`, r.node && ` on ${r.instance ?? r.node}`, `, ${full(r.scheduled)}`, r.took_ms != null && `, ${took(r.took_ms)}`,
     r.attempt > 1 && `, attempt ${r.attempt}`].filter(Boolean).join('');
   return [
     x(since) > 0 && h('i.unknown', {style: {width: `${Math.min(x(since), x(now)).toFixed(2)}%`}}),
@@ -46,7 +46,7 @@ function lane(now, span, runs, running, next, flags, since) {
     flags.map(f => x(time(f.time)) > 0 && h('i.flag', {title: f.title, style: {left: `${x(time(f.time)).toFixed(2)}%`}})),
     next.map(t => mark('next', t, t, () => full(t))),
     runs.map(r => mark(known(r.outcome), began(r), began(r) + (r.took_ms ?? 0), () => story(r))),
-    running.map(r => mark('running', began(r), now, () => `${r.job}: running on ${r.node}, since ${full(began(r))}`))];
+    running.map(r => mark('running', began(r), now, () => `${r.job}: running on ${r.instance ?? r.node}, since ${full(began(r))}`))];
 }
 export const outcomes = {success: 'good', failed: 'bad', lost: 'warn', aborted: 'warn', skipped: 'dim', unavailable: 'dim'};
 export const known = o => (Object.hasOwn(outcomes, o) ? o : 'skipped');
@@ -69,7 +69,7 @@ export function drawJobs(d, members, events) {
   const by_job = j => {
     const mine = runs.filter(r => r.job === j.id), due = time(j.next) - now;
     const last = list(j.running).length ? h('span.busy', null, 'running') : h(`span.${outcomes[known(j.last_outcome)]}`, null, j.last_outcome ?? '–');
-    const owner = j.runnable === false ? h('span.warn', {title: `No node has the runner ${j.runner}`}, 'no runner') : cut(j.owner ?? '–', 'owner');
+    const owner = j.runnable === false ? h('span.warn', {title: `No node has the runner ${j.runner}`}, 'no runner') : instanceOrNode(j.instance, j.owner);
     return h('tr', null, first(link('job', j.id), acts(j.id, 'Run now', j.paused ? 'Resume' : 'Pause')),
       h('td', null, cut(j.schedule ?? '', 'dim')),
       h('td', null, owner),
@@ -87,7 +87,7 @@ export function drawJobs(d, members, events) {
       h('td.number.main', {'data-unit': 'jobs'}, number(own.length)));
   };
   const [rows, columns] = choice.rows === 'job'
-    ? [choose('jobs', jobs, j => String(j.id)).map(by_job), ['Job', 'Schedule', 'Node', 'Last run', '#Next']]
+    ? [choose('jobs', jobs, j => String(j.id)).map(by_job), ['Job', 'Schedule', 'Runs on', 'Last run', '#Next']]
     : [choose('members', members, m => `${m.name} ${m.id}`).map(by_node), ['Node', 'State', '#Running', '#Finished', '#Jobs']];
   const timeline = table(`rows.fixed.lanes.by_${choice.rows}`, columns, rows);
   timeline.tHead.rows[0].lastChild.before(ticks);
@@ -105,10 +105,10 @@ export function drawJobs(d, members, events) {
 function runTable(d) {
   const runs = list(d.runs), shown = open.has('runs');
   const row = r => h('tr', null,
-    first(link('job', r.job)), h('td', null, cut(r.node ?? '–', 'owner')), h('td.word.main', {title: full(r.scheduled)}, at(r.scheduled)),
+    first(link('job', r.job)), h('td', null, instanceOrNode(r.instance, r.node)), h('td.word.main', {title: full(r.scheduled)}, at(r.scheduled)),
     h('td.number', null, r.took_ms == null ? '–' : took(r.took_ms)),
     h('td', null, h(`span.${outcomes[known(r.outcome)]}`, null, r.outcome ?? '–')), h('td.number.spare', null, number(r.attempt)));
   return runs.length > 0 && [
     h('button.more', {'data-open': 'runs', 'aria-expanded': String(shown)}, `${shown ? 'Hide' : 'Show'} the last ${many(runs.length, 'run')} as a table`),
-    shown && table('rows.fixed', ['Job', 'Node', 'Scheduled', '#Duration', 'Outcome', '#Attempt'], runs.map(row))];
+    shown && table('rows.fixed', ['Job', 'Ran on', 'Scheduled', '#Duration', 'Outcome', '#Attempt'], runs.map(row))];
 }

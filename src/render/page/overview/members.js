@@ -3,14 +3,12 @@ import {actions, acts} from '../core/actions.js';
 import {request} from '../core/api.js';
 import {cut, h, put} from '../core/dom.js';
 import {full, lasts, many, number, tagText, time} from '../core/format.js';
-import {open} from '../core/state.js';
-import {choose, few, first, head, more, table} from '../core/tables.js';
+import {choose, first, head, more, table, visible} from '../core/tables.js';
 import {brokenLinks, gone, present} from './summary.js';
 
 function linkList(links) {
-  const shown = open.has('links') ? links : links.slice(0, few.links);
   return links.length > 0 && h('div.links', null, h('h3.warn', null, 'Broken links'),
-    h('ul', null, shown.map(text => h('li', null, text))), more('links', links.length));
+    h('ul', null, visible('links', links).map(text => h('li', null, text))), more('links', links.length));
 }
 
 export function drawMembers(d, members) {

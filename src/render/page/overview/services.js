@@ -3,7 +3,7 @@ import {acts} from '../core/actions.js';
 import {sparkline} from '../core/charts.js';
 import {cut, h, put} from '../core/dom.js';
 import {full, instanceName, lasts, list, many, number, rounded, tagText, time} from '../core/format.js';
-import {href, link} from '../core/routes.js';
+import {href, instanceOrNode, link} from '../core/routes.js';
 import {choose, first, head, left_out, more, none, order, table, total} from '../core/tables.js';
 
 export function drawQueues(d) {
@@ -36,7 +36,7 @@ export function drawLocks(d) {
     const holders = list(l.holders);
     return h('tr', null,
       first(link('lock', l.name)),
-      h('td', null, holders.length ? holders.map(o => cut(o.node, 'owner')) : '–'),
+      h('td', null, holders.length ? holders.map(o => instanceOrNode(o.instance, o.node)) : '–'),
       h('td', null, holders.map(o => cut(o.label, 'dim'))),
       h('td.number.dim.spare', null, holders.map(o => h('span.cut', null, number(o.fence)))),
       h('td.number.main', {title: full(l.acquired), 'data-lead': 'for'}, l.acquired ? lasts(time(d.time) - time(l.acquired)) : '–'),

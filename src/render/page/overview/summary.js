@@ -3,6 +3,7 @@ import {$, cut, h, name, names, put} from '../core/dom.js';
 import {at, lasts, list, many, number, time} from '../core/format.js';
 import {route} from '../core/routes.js';
 import {heardAt, memory, trouble} from '../core/state.js';
+import {findProblems} from './attention.js';
 
 export const gone = m => m.state === 'unreachable' || m.state === 'failed';
 export const present = m => m.state !== 'left';
@@ -53,7 +54,9 @@ function verdict(d, members, events) {
 }
 
 export function drawTop(d, members, events) {
-  const [tone, sentence, meaning] = verdict(d, members, events);
+  const health = verdict(d, members, events), problems = findProblems(d), isHealthy = health[0] === 'good';
+  const [tone, sentence, meaning] = isHealthy && problems.count > 0
+    ? ['warn', `${many(problems.count, 'problem needs', 'problems need')} attention`, [health[1], '.']] : health;
   put('cluster', h('bdi.cut', {title: d.cluster_id}, d.cluster ?? 'coterie'));
   put('clock', at(d.time), ' UTC');
   if (trouble) {
@@ -65,15 +68,14 @@ export function drawTop(d, members, events) {
     put('more', meaning);
   }
   const subject = route.kind ? route.name || route.kind : $('verdict').textContent;
-  document.body.classList.toggle('healthy', tone === 'good' && !trouble);
+  document.body.classList.toggle('healthy', isHealthy && !trouble);
   document.title = `${trouble ? '✕ ' : tone === 'good' ? '' : '● '}${subject} – ${d.cluster ?? 'coterie'}`;
   const colour = trouble ? '%23888' : {good: '%2323875a', warn: '%23e0a146', bad: '%23c0262f', busy: '%232a6bd0'}[tone];
   const icon = `data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'><circle cx='8' cy='8' r='7' fill='${colour}'/></svg>`;
   if ($('icon').getAttribute('href') !== icon) $('icon').setAttribute('href', icon);
 
-  const warnings = Array.isArray(d.warnings) ? d.warnings : [];
-  $('warnings').hidden = !warnings.length;
-  put('warnings', warnings.map(w => h('li', null, String(w))));
+  $('warnings').hidden = !problems.count;
+  put('warnings', problems.rows);
 }
 
 export function drawFacts(d, members, events) {

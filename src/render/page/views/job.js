@@ -11,6 +11,7 @@ import {excerpt} from './entry_list.js';
 import {block, emptyNote, labelled, ownerLink, payload, properties, tag, timestamp} from './parts.js';
 
 const outcomeTag = run => (run.outcome ? tag(run.outcome, outcomes[known(run.outcome)]) : tag('running', 'busy'));
+const runnerOf = run => ownerLink(run.instance ?? run.node);
 const hasFinished = run => run.outcome && run.fence !== '0';
 
 /// Loads the runs, and the output of the linked run or else of the latest finished one.
@@ -28,7 +29,7 @@ async function loadRuns(r, get, previous) {
 function runDetails({selected: run, output}) {
   if (!run) return h('div', null, route.query.run && block('Run', emptyNote('This run is no longer retained.')));
   return block([route.query.run ? 'Selected run ' : 'Latest finished run ', outcomeTag(run)],
-    properties({Started: timestamp(run.started), Node: ownerLink(run.node), Attempt: run.attempt, 'Fencing token': run.fence}),
+    properties({Started: timestamp(run.started), 'Ran on': runnerOf(run), Attempt: run.attempt, 'Fencing token': run.fence}),
     run.message && (run.outcome === 'success' ? payload('Message', run, 'message') : payload('Error', {error: run.message}, 'error')),
     output ? payload('Output', output, 'output') : emptyNote(run.output_bytes ? 'The output is no longer retained.' : 'This run has no output.'));
 }
@@ -37,9 +38,10 @@ function runHistory({items, selected}) {
   const row = run => h('tr', {'data-of': run.fence, 'aria-current': run.fence === selected?.fence && 'true'},
     first(hasFinished(run) ? h('a', {href: hrefWith({run: run.fence})}, full(run.scheduled)) : full(run.scheduled),
       run.by_hand && h('span.dim', null, ' manual')),
-    h('td.main', null, outcomeTag(run)), labelled('took', run.took_ms != null && took(run.took_ms)), labelled('on', ownerLink(run.node)),
+    h('td.main', null, outcomeTag(run)), labelled('took', run.took_ms != null && took(run.took_ms)), labelled('on', runnerOf(run)),
     h('td', null, excerpt(run.message, 'dim')));
-  return block('Runs', items.length ? table('rows', ['Scheduled', 'Outcome', 'Duration', 'Node', 'Message'], items.map(row)) : emptyNote('There are no runs.'));
+  return block('Runs',
+    items.length ? table('rows', ['Scheduled', 'Outcome', 'Duration', 'Ran on', 'Message'], items.map(row)) : emptyNote('There are no runs.'));
 }
 
 export const jobView = {
@@ -50,7 +52,8 @@ export const jobView = {
   header: j => [h('span', null, j.paused && tag('paused', 'warn')), acts(j.id, 'Run now', j.paused ? 'Resume' : 'Pause', 'Stop runs', 'Delete job')],
   draw: ({main: j, runs}) => [
     h('p.banner', null, !j.runnable && `No node or instance can run this job. It needs the runner ${j.runner}.`),
-    properties({Schedule: j.schedule, 'Time zone': j.zone, Runner: j.runner, 'Assigned to': ownerLink(j.owner), 'Next run': timestamp(j.next),
+    properties({Schedule: j.schedule, 'Time zone': j.zone, Runner: j.runner, 'Assigned to': ownerLink(j.owner),
+      'Running on': ownerLink(j.instance), 'Next run': timestamp(j.next),
       'Last success': timestamp(j.last_success) ?? 'never', 'Required tags': tagText(j.tags), 'Runs after': j.after && link('job', j.after),
       'On failure': j.on_failure}),
     Object.keys(j.params ?? {}).length > 0 && payload('Parameters', {params: JSON.stringify(j.params)}, 'params'),
@@ -61,8 +64,9 @@ Object.assign(actions, {
   'Run now': async job => ((await request('POST', 'runs', {name: job})).count ? `Requested a run of ${job}` : `${job} already has a pending run`),
   Pause: job => request('PATCH', 'jobs', {name: job}, {body: {paused: true}}).then(() => `${job} is paused`),
   Resume: job => request('PATCH', 'jobs', {name: job}, {body: {paused: false}}).then(() => `${job} has resumed`),
-  async 'Stop runs'(job) {
-    if (!await confirmByName('Stop runs', job, 'All active runs of this job are asked to stop.')) return null;
+  async 'Stop runs'(job, {runs}) {
+    const active = runs ? ` (currently ${runs.items.filter(run => !run.outcome).length})` : '';
+    if (!await confirmByName('Stop runs', job, `All active runs of this job${active} are asked to stop.`)) return null;
     return `Asked ${many((await request('DELETE', 'runs', {name: job})).count, 'run')} of ${job} to stop`;
   },
   async 'Delete job'(job) {
