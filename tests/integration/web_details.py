@@ -103,9 +103,9 @@ def bulk_actions(ui, api):
     ui.shows("a filter that was not applied prevents a purge", "#done", "press Apply first")
     ui.browser.run("document.querySelector('form.filter [name=group]').value = ''")
     ui.click("Purge all matching")
-    ui.shows("a purge states its scope", "dialog", "all ready entries of mail (currently 99 999)")
+    ui.shows("a purge states its scope", "dialog", "Purge 99 999 entries of mail in the state ready?")
     ui.confirm("mai")
-    ui.shows("a wrong name does not confirm it", "dialog :disabled", ["Purge entries"])
+    ui.shows("a wrong name does not confirm it", "dialog :disabled", ["Purge 99 999 entries"])
     ui.browser.press("Escape")
     ui.shows("Escape closes the dialog", "dialog", [])
     same("nothing was purged", api("GET", "queues/mail").body["length"], 99_999)
@@ -120,15 +120,58 @@ def bulk_actions(ui, api):
         add(api, "later", [{"message": "x", "type": "ab"[i % 2], "delay_ms": 3_600_000} for i in range(1000)])
     ui.go("/queue/later?type=a")
     ui.click("Retry all matching")
-    ui.click("Retry entries", "dialog")
+    ui.shows("a filter's entries are counted on all pages", "dialog", "Retry 1 500 entries of later in the state dead or delayed with the type “a”?")
+    ui.click("Retry 1 500 entries", "dialog")
     ui.shows("a bulk retry covers every page of the filter", "#done", ["1 500 entries of later will be retried"])
     ui.go("/queue/later?state=delayed")
     ui.click("Cancel all matching")
     ui.confirm("later")
     ui.shows("a bulk cancel leaves other states alone", ".tabs", "Ready 1 500 Blocked 0 Delayed 0")
     ui.click("Delete queue")
+    ui.shows("deleting a queue states its size", "dialog", "its 1 500 entries")
     ui.confirm("later")
     ui.shows("a deleted queue is reported", "[role=alert]", "there is no queue 'later'")
+
+
+def dead_letters(ui: operator_ui, api: door) -> None:
+    """Two entries fail, the first of them in three attempts."""
+    stack = f"TypeError: fetch failed\n    at charge (/app/{MARKUP}.js:41:9)\n    at {'x' * 300}"
+    failure = {"type": "TypeError", "message": "fetch failed", "stack": stack,
+               "causes": [{"type": "Error", "message": MARKUP, "stack": "at connect (node:net:1555:16)"}]}
+    first, _ = add(api, "payments", [{"message": "charge", "attempts": 3, "group": "card"}, {"message": "refund", "group": "card"}])
+    with contextlib.closing(api("POST", "work/queues/payments")) as worker:
+        worker.line()
+        for result in ({"what": "postpone", "pause_ms": 1},
+                       {"what": "retry", "pause_ms": 1, "message": "busy", "failure": {"type": "Busy", "stack": "at reserve (pool.js:7:3)"}},
+                       {"what": "retry", "pause_ms": 1, "message": "declined"},
+                       {"what": "retry", "message": "fetch failed", "failure": failure}, {"what": "reject", "message": "unknown card"}):
+            api("POST", "results", {"ticket": worker.line()["ticket"], **result})
+        eventually(lambda: api("GET", "queues/payments").body["aside"] == 2, 30)
+    ui.go("")
+    ui.shows("dead letters need attention", "#warnings li", "2 dead letters: payments (2)")
+    ui.click("payments", "#warnings")
+    ui.click(str(first), ".entries")
+    ui.shows("a failure has its type, message and cause", ".failure p", ["TypeError: fetch failed", f"Caused by Error: {MARKUP}"])
+    same("its stack trace keeps its lines", ui.browser.run("document.querySelector('.stack').innerText"), stack)
+    ui.shows("the entry's limit and postponements are shown", ".properties", "Attempt 3 Maximum attempts 3 Postponements 1")
+    history = api("GET", "entry/payments", id=first).body["history"]
+    ui.shows("the history has each attempt's number, outcome, time and worker", ".history tbody tr > :is(th, :nth-child(2), :nth-child(3), :nth-child(5))",
+             [text for i in range(3) for text in (f"Attempt {i + 1}", "failed", history[i]["started"][:19].replace("T", " ") + " UTC", "a")])
+    ui.click("Show details", ".history")
+    ui.shows("an earlier attempt has its own stack trace", ".history .stack", ["at reserve (pool.js:7:3)"])
+    ui.check_layout("failed entry")
+    same("an entry without these details has its error", ui.browser.run("""delete viewData.main.failure; delete viewData.main.history; drawView();
+        [...document.querySelectorAll('.error, .failure, .history')].map(e => e.innerText)"""), ["fetch failed"])
+    ui.go("")
+    ui.click("Retry dead letters", "#queues")
+    ui.shows("the overview asks before it retries dead letters", "dialog", "Retry 2 entries of payments in the state dead?")
+    ui.browser.press("Enter")
+    ui.shows("a repeated Enter key declines", "dialog", [])
+    same("nothing was retried", api("GET", "queues/payments").body["aside"], 2)
+    ui.click("Retry dead letters", "#queues")
+    ui.click("Retry 2 entries", "dialog")
+    ui.shows("a confirmation retries them", "#done", ["2 entries of payments will be retried"])
+    ui.shows("their queue now needs a worker", "#warnings li", "1 queue without workers: payments (2 waiting)")
 
 
 def payloads(ui, api):
@@ -196,6 +239,8 @@ def locks_and_instances(ui, api):
         ui.click("shop/web-1", ".holders")
     ui.shows("the waiting instance holds the lock after a break", ".properties", "Locks shop.deploy")
     ui.check_layout("instance")
+    ui.go("locks")
+    ui.shows("the overview names it as the holder", "#locks td a", ["shop/web-1"])
 
 
 def keys_and_search(ui, api):
@@ -245,7 +290,7 @@ def read_role(ui, api):
         ui.go(f"/{view}")
         ui.shows(f"the read role sees {view} after a reload", "#view", text)
         same(f"it has no actions in {view}", ui.texts("[data-act]"), [])
-    same("the node refuses its actions too", ui.browser.run("actions['Retry dead letters']('mail').catch(e => e.code)"), "not_allowed")
+    same("the node refuses its actions too", ui.browser.run("actions['Pause queue']('mail').catch(e => e.code)"), "not_allowed")
     api("DELETE", "tokens/reader")
     ui.shows("revoking the token closes the view", "#view > *", [])
     same("and removes the stored token", ui.browser.run("sessionStorage.length"), 0)
@@ -307,7 +352,7 @@ def main():
         ui.browser.look(1400)
         ui.browser.open(address.rstrip("/"))
         ui.submit("#token", token)
-        for case in (failing_entry, bulk_actions, payloads, jobs, locks_and_instances, keys_and_search, read_role):
+        for case in (failing_entry, bulk_actions, dead_letters, payloads, jobs, locks_and_instances, keys_and_search, read_role):
             case(ui, api)
             check_console(ui)
         administration(ui, token)

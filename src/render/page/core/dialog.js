@@ -6,10 +6,11 @@ export const checkbox = (label, key, checked = false) => h('label', null, h('inp
 
 /// Shows a form and passes its values to `submit`, whose errors are shown in the dialog so that no input is lost.
 /// Resolves to the result of `submit`, or to null if the user dismisses the dialog.
-export function showDialog(title, content, {submit = values => values, requiredName} = {}) {
+/// `focusClose` keeps a repeated Enter key from accepting it.
+export function showDialog(title, content, {submit = values => values, requiredName, focusClose} = {}) {
   const destructive = requiredName !== undefined;
   const accept = h(`button.solid.${destructive ? 'danger' : 'primary'}`, {disabled: destructive}, title);
-  const dismiss = h('button.solid', {type: 'button'}, 'Close'), error = h('p.bad', {role: 'alert'});
+  const dismiss = h('button.solid', {type: 'button', autofocus: focusClose}, 'Close'), error = h('p.bad', {role: 'alert'});
   const form = h('form', null, h('h2', null, title), content,
     destructive && field(['To confirm, type ', h('code', null, requiredName)], {name: 'confirmation', autofocus: true, autocapitalize: 'off'}),
     error, h('div.toolbar', null, accept, dismiss));

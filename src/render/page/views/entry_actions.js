@@ -3,8 +3,9 @@ import {actions} from '../core/actions.js';
 import {request} from '../core/api.js';
 import {checkbox, confirmByName, showDialog} from '../core/dialog.js';
 import {h, put} from '../core/dom.js';
-import {entryCount, number} from '../core/format.js';
+import {entryCount} from '../core/format.js';
 import {route} from '../core/routes.js';
+import {said} from '../core/state.js';
 
 /// The colour of each state, and the member of a queue's statistics that counts it.
 export const entryStates = {
@@ -28,56 +29,71 @@ export const changesFor = states => Object.keys(entryChanges).filter(verb => aff
 export const entryFilter = ({state, failed, group, type, search}) => ({state: state?.toLowerCase() || 'all',
   failed: failed === 'true' ? true : null, group, type, search});
 
-function confirmChange(verb, queue, selection) {
-  const text = [`${verb} ${selection}? `, entryChanges[verb].effect];
-  if (verb === 'Retry') return showDialog('Retry entries', h('p', null, text));
-  return confirmByName(`${verb} entries`, queue, text, verb === 'Purge' && checkbox('Also release the idempotency keys', 'release_keys'));
+/// `subject` is short enough for a button, and `scope` completes it.
+function confirmChange(verb, queue, subject, scope = '') {
+  const title = `${verb} ${subject}`, text = [`${title} of ${queue}${scope}? `, entryChanges[verb].effect];
+  if (verb === 'Retry') return showDialog(title, h('p', null, text), {focusClose: true});
+  return confirmByName(title, queue, text, verb === 'Purge' && checkbox('Also release the idempotency keys', 'release_keys'));
 }
 
 let bulkChange = null;
 export const stopBulkChange = () => bulkChange?.abort();
 
-/// Applies a change page by page and shows its progress. Stopping waits for the current page, so the count is exact.
-async function changeEntries(verb, queue, filter, expected) {
+/// Requests all pages of entries and shows the progress. Stopping waits for the current page, so the count is exact.
+async function forAllPages(method, query, summary, expected) {
   if (bulkChange) throw new Error('another bulk action is in progress');
   bulkChange = new AbortController();
   let count = 0, after = null;
-  const summary = () => `${entryCount(count)} of ${queue} ${entryChanges[verb].outcome}`;
   put('done');
   try {
     do {
-      put('progress', h('button.solid', {id: 'stop'}, 'Stop'), h('progress', {'aria-label': verb, ...expected && {max: expected, value: count}}), summary());
-      const page = await request('POST', 'entries', {name: queue, action: verb.toLowerCase(), ...filter, after});
-      count += page.count;
+      put('progress', h('button.solid', {id: 'stop'}, 'Stop'), h('progress', {'aria-label': 'Progress', ...expected && {max: expected, value: count}}),
+        summary(count));
+      const page = await request(method, 'entries', {...query, after});
+      count += page.count ?? page.items.length;
       after = page.next;
     } while (after && !bulkChange.signal.aborted);
-    return after ? `Stopped: ${summary()}` : summary();
+    return {count, stopped: bulkChange.signal.aborted, unfinished: Boolean(after)};
   } catch (e) {
-    throw count ? new Error(`${e.message} (so far, ${summary()})`, {cause: e}) : e;
+    throw count ? new Error(`${e.message} (so far, ${summary(count)})`, {cause: e}) : e;
   } finally {
     bulkChange = null;
     put('progress');
   }
 }
 
-async function changeMatching(verb, queue, statistics) {
-  const filter = entryFilter(route.query), states = affectedStates(verb, filter.state);
-  const typed = entryFilter(Object.fromEntries(new FormData(document.querySelector('form.filter'))));
-  if (Object.keys(filter).some(key => (typed[key] || '') !== (filter[key] || ''))) throw new Error('the filter was edited, so press Apply first');
+/// Counts the entries that a change would affect, asks the user, and applies it. `q` has the queue's statistics.
+async function changeEntries(verb, q, filter) {
+  const states = affectedStates(verb, filter.state), anyState = states.length === Object.keys(entryStates).length;
   const conditions = [filter.failed && 'an error', filter.group && `the group “${filter.group}”`, filter.type && `the type “${filter.type}”`,
     filter.search && `the text “${filter.search}”`].filter(Boolean).join(' and ');
-  const anyState = states.length === Object.keys(entryStates).length;
-  const expected = !conditions && (anyState ? entryTotal(statistics) : states.reduce((sum, s) => sum + statistics[entryStates[s].counter], 0));
-  const selection = ['all', !anyState && new Intl.ListFormat('en-GB').format(states), `entries of ${queue}`, conditions && `with ${conditions}`,
-    expected && `(currently ${number(expected)})`].filter(Boolean).join(' ');
-  const confirmed = await confirmChange(verb, queue, selection);
-  return confirmed && changeEntries(verb, queue, {...filter, release_keys: confirmed.release_keys}, expected);
+  const query = {name: q.name, ...filter, state: states.join()};
+  let expected = anyState ? entryTotal(q) : states.reduce((sum, s) => sum + q[entryStates[s].counter], 0);
+  // The statistics cover neither conditions nor the individual states of finished entries, and a zero may be outdated.
+  if (conditions || !expected) {
+    const origin = route, {count, stopped} = await forAllPages('GET', {...query, limit: 1000}, n => `${entryCount(n)} counted`);
+    if (stopped || route !== origin) return null;
+    expected = count;
+  }
+  const scope = [!anyState && ` in the state ${states.join(' or ')}`, conditions && ` with ${conditions}`].filter(Boolean).join('');
+  if (!expected) return `${q.name} has no entries${scope}`;
+  const confirmed = await confirmChange(verb, q.name, entryCount(expected), scope);
+  if (!confirmed) return null;
+  const summary = n => `${entryCount(n)} of ${q.name} ${entryChanges[verb].outcome}`;
+  const {count, unfinished} = await forAllPages('POST', {...query, action: verb.toLowerCase(), release_keys: confirmed.release_keys}, summary, expected);
+  return (unfinished ? 'Stopped: ' : '') + summary(count);
+}
+
+function changeMatching(verb, q) {
+  const filter = entryFilter(route.query), typed = entryFilter(Object.fromEntries(new FormData(document.querySelector('form.filter'))));
+  if (Object.keys(filter).some(key => (typed[key] || '') !== (filter[key] || ''))) throw new Error('the filter was edited, so press Apply first');
+  return changeEntries(verb, q, filter);
 }
 
 export const entryTotal = q => q.length + q.taken + q.aside + q.finished;
 
 async function changeEntry(verb, queue, id) {
-  const confirmed = verb === 'Retry' ? {} : await confirmChange(verb, queue, `entry ${id} of ${queue}`);
+  const confirmed = verb === 'Retry' ? {} : await confirmChange(verb, queue, `entry ${id}`);
   if (!confirmed) return null;
   const {count} = await request('POST', 'entries', {name: queue, action: verb.toLowerCase(), id, release_keys: confirmed.release_keys});
   if (!count) throw new Error(`the state of entry ${id} has changed`);
@@ -86,6 +102,6 @@ async function changeEntry(verb, queue, id) {
 
 for (const verb of Object.keys(entryChanges)) {
   actions[verb] = id => changeEntry(verb, route.name, id);
-  actions[`${verb} all matching`] = (queue, data) => changeMatching(verb, queue, data.main);
+  actions[`${verb} all matching`] = (_, data) => changeMatching(verb, data.main);
 }
-actions['Retry dead letters'] = queue => changeEntries('Retry', queue, {state: 'dead'});
+actions['Retry dead letters'] = queue => changeEntries('Retry', said.queues.shown.find(q => q.name === queue), {state: 'dead'});

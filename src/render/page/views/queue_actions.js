@@ -3,7 +3,9 @@ import {actions} from '../core/actions.js';
 import {request} from '../core/api.js';
 import {confirmByName, field, showDialog} from '../core/dialog.js';
 import {h} from '../core/dom.js';
+import {entryCount} from '../core/format.js';
 import {href} from '../core/routes.js';
+import {entryTotal} from './entry_actions.js';
 
 const controlLabels = {
   max_concurrency: 'Maximum concurrency', rate_limit: 'Rate limit (deliveries per period)', rate_period_ms: 'Rate period (seconds)',
@@ -26,7 +28,7 @@ function editControls(queue, controls) {
   });
 }
 
-function addEntry(queue, {type, group, priority, message, binary, handler_timeout_ms} = {}) {
+function addEntry(queue, {type, group, priority, message, binary, handler_timeout_ms, attempts} = {}) {
   const editor = h('textarea', {rows: 7, spellcheck: 'false'}, message), initial = editor.value;
   return showDialog('Add entry', [
     h('label.field', null, binary ? 'Message (hexadecimal)' : 'Message', editor),
@@ -37,7 +39,7 @@ function addEntry(queue, {type, group, priority, message, binary, handler_timeou
     async submit(values) {
       // A text area normalizes line endings, so an unedited message is copied from the original.
       const entry = {message: editor.value === initial ? message ?? '' : editor.value, type: values.type, group: values.group,
-        priority: values.priority ? +values.priority : undefined, delay_ms: values.delay * 1000, binary, handler_timeout_ms};
+        priority: values.priority ? +values.priority : undefined, delay_ms: values.delay * 1000, binary, handler_timeout_ms, attempts};
       const {ids: [id]} = await request('POST', 'queues', {name: queue, batch: true}, {body: {entries: [entry]}});
       return h('a', {href: href('entry', queue, {id})}, `Entry ${id} added`);
     },
@@ -57,8 +59,8 @@ Object.assign(actions, {
     const {count} = await request('DELETE', 'queue-keys', {name: queue, key: values.key});
     return count ? `The key ${values.key} is released` : `${queue} has no key ${values.key}`;
   },
-  async 'Delete queue'(queue) {
-    if (!await confirmByName('Delete queue', queue, 'The queue, its settings and all its entries are deleted permanently.')) return null;
+  async 'Delete queue'(queue, {main}) {
+    if (!await confirmByName('Delete queue', queue, `The queue, its settings and its ${entryCount(entryTotal(main))} are deleted permanently.`)) return null;
     await request('DELETE', 'queues', {name: queue});
     return `${queue} is deleted`;
   },
