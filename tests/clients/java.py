@@ -26,10 +26,12 @@ from nodes import COTERIE, check, cluster, eventually, finish  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 SOURCE = HERE.parent.parent / "src/clients/java"
+EXAMPLES = HERE.parent.parent / "docs/examples/java"
 FELIX = pathlib.Path("/usr/share/java/org.apache.felix.framework.jar")
 QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 JAVAC = ["javac", *("-J" + word for word in QUICK), "-encoding", "UTF-8", "-proc:none"]
 PATIENCE = 600
+REPORTING = threading.Lock()
 LAYERS = ["coterie.internal", "coterie.internal.compat", "coterie.internal.transport", "coterie.internal.session", "coterie"]
 FRAME = """import coterie.*;
 import java.time.*;
@@ -83,7 +85,7 @@ def build(folder: pathlib.Path) -> pathlib.Path:
     # The example of a production node is only compiled.
     blocks = (f"if (arguments.length > 0) {{\n{p}}}\n" if "Coterie.node()" in p else f"try (var cluster = Coterie.connect()) {{\n{p}}}\n" for p in parts)
     (folder / "Examples.java").write_text(FRAME.format("".join(blocks)))
-    sources = [*folder.glob("*.java"), *(HERE / "java").glob("*.java")]
+    sources = [*folder.glob("*.java"), *(HERE / "java").rglob("*.java"), *EXAMPLES.glob("*.java")]
     if not check("examples and tests compile against it",
                  *run(*JAVAC, "-Xlint:all,-try,-path", "-Werror", "-cp", f"{jar}:{FELIX}", "-d", folder / "classes", *sources)):
         finish()
@@ -119,10 +121,10 @@ class tested(cluster):
 
 def run_tests(nodes: tested, jar: pathlib.Path, groups: list[str]) -> None:
     folder = nodes.folder
-    (folder / "hosts").write_text("127.0.0.1 localhost\n127.0.0.2 two.test\n127.0.0.1 two.test\n")
     words = ["java", *QUICK, f"-Djdk.net.hosts.file={folder / 'hosts'}", "-cp", f"{jar}:{folder / 'classes'}:{FELIX}", "coterie.Main", *groups]
-    with open(folder / "java.log", "w+") as log, subprocess.Popen(
-            words, env=os.environ | nodes.doors | {"FOLDER": str(folder), "JAR": str(jar)}, stdin=subprocess.PIPE,
+    settings = {"FOLDER": str(folder), "JAR": str(jar), "RELEASED_API": str(HERE / "java/released-api.txt")}
+    with open(folder / f"java-{groups[0]}.log", "w+") as log, subprocess.Popen(
+            words, env=os.environ | nodes.doors | settings, stdin=subprocess.PIPE,
             stdout=subprocess.PIPE, stderr=log, text=True) as tests:
         assert tests.stdin and tests.stdout
         watchdog = threading.Timer(PATIENCE, tests.kill)
@@ -134,7 +136,8 @@ def run_tests(nodes: tested, jar: pathlib.Path, groups: list[str]) -> None:
                     print(nodes.obey(*rest.split()), file=tests.stdin, flush=True)
                 else:
                     what, _, seen = rest.partition("\t")
-                    check(what, kind == "ok", seen)
+                    with REPORTING:
+                        check(what, kind == "ok", seen)
             status = tests.wait()
         finally:
             watchdog.cancel()
@@ -154,15 +157,17 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="coterie-java-") as name, concurrent.futures.ThreadPoolExecutor() as beside:
         folder = pathlib.Path(name)
         os.environ.update(COTERIE_BIN=os.path.abspath(COTERIE), XDG_STATE_HOME=str(folder / "state"))
+        (folder / "hosts").write_text("127.0.0.1 localhost\n127.0.0.2 two.test\n127.0.0.1 two.test\n")
         nodes = tested(folder)
         try:
-            lint = None if groups else beside.submit(run, "checkstyle", "-c", SOURCE / "checkstyle.xml", SOURCE / "src", HERE / "java",
+            lint = None if groups else beside.submit(run, "checkstyle", "-c", SOURCE / "checkstyle.xml", SOURCE / "src", HERE / "java", EXAMPLES,
                                                      JAVA_ARGS=" ".join(QUICK))
             for node in "abc":
                 nodes.obey("start", node)
             jar = build(folder)
             if not check("three nodes", eventually(lambda: nodes.wait(3) == [0, 0, 0] and nodes.leader(), 90), (folder / "a.log").read_text()):
                 finish()
+            scripted = None if groups else beside.submit(run_tests, nodes, jar, ["scripted"])
             if lint:
                 check("checkstyle finds nothing", *lint.result())
                 for example, says in (("Hello", "hello with fencing token"), ("Examples", "leads 3 members")):
@@ -170,7 +175,9 @@ def main() -> None:
                                     COTERIE_API=",".join(str(folder / node) for node in "abc"))
                     warnings = [line for line in out.splitlines() if "WARNING" in line and "this is a development node" not in line]
                     check(f"the README's {example} runs", good and says in out and not warnings, out)
-            run_tests(nodes, jar, groups)
+            run_tests(nodes, jar, groups or ["live"])
+            if scripted:
+                scripted.result()
         finally:
             nodes.end()
     finish()

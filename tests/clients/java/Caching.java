@@ -11,8 +11,11 @@ import static coterie.Kit.same;
 import static coterie.Kit.test;
 
 import java.io.IOException;
+import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
@@ -31,6 +34,49 @@ final class Caching {
   static void run() {
     polls();
     loads();
+    refreshes();
+  }
+
+  private static void refreshes() {
+    test("a failed refresh keeps the value, and a put is not overwritten by an older load", () -> {
+      try (var c = Kit.at("a")) {
+        var values = new LinkedBlockingQueue<>(List.of("first", ""));
+        var loads = new Semaphore(0);
+        var cache = c.caches().<String>getCache("refreshed", key -> {
+          loads.release();
+          return Optional.of(take(values)).filter(text -> !text.isEmpty()).orElseThrow();
+        }, new CacheSettings().local().refreshAfterWrite(Duration.ZERO));
+        eventually(() -> cache.get("k").equals("first") && loads.availablePermits() == 3);
+        same(cache.stats().loadFailures(), 1L);
+        cache.put("k", "put");
+        values.add("outdated");
+        eventually(() -> cache.stats().staleLoadsDropped() == 1);
+        values.addAll(List.of("", ""));
+        same(cache.get("k"), "put");
+      }
+    });
+    test("a setting keeps its value if the stored one cannot be decoded", () -> {
+      var errors = new LinkedBlockingQueue<CoterieException>();
+      try (var c = Kit.builder("a").onError(errors::add).connect()) {
+        Config<Integer> limit =
+            c.config("limit", 1, Codec.text(0, String::valueOf, Integer::valueOf));
+        same(limit.get(), 1);
+        limit.set(2);
+        c.values().put("limit", "many");
+        holds(next(errors).getCause() instanceof NumberFormatException && limit.get() == 2);
+        c.values().put("limit", "3");
+        eventually(() -> limit.get() == 3);
+        fails("bad_argument", () -> c.caches().getCache("plain", key -> key).put("k", "v"));
+      }
+    });
+  }
+
+  private static String take(BlockingQueue<String> values) {
+    try {
+      return next(values);
+    } catch (InterruptedException e) {
+      throw new IllegalStateException(e);
+    }
   }
 
   private static boolean hits(Cache<?> cache) {

@@ -208,6 +208,12 @@ final class Instances {
         try (var late = following.connect()) {
           fails("passive", () -> late.lock("late"));
           eventually(() -> states.size() == 2 && !alone.instance().active());
+          try (var fresh = at("a")) {
+            eventually(() -> {
+              holds(!fresh.instance().acceptingRequests());
+              return !fresh.instance().active();
+            });
+          }
           alone.queue("standby").work(1, work -> {
             handled.release();
             return Result.done();

@@ -32,9 +32,11 @@ final class Kit {
   private Kit() { }
 
   static void test(String what, Body body) {
+    long began = System.nanoTime();
     try {
       body.run();
-      System.out.println("ok " + what);
+      long seconds = TimeUnit.NANOSECONDS.toSeconds(System.nanoTime() - began);
+      System.out.println("ok " + what + (seconds < 3 ? "" : " (" + seconds + " s)"));
     } catch (Exception | AssertionError e) {
       var places = Arrays.stream(e.getStackTrace()).limit(6).toList();
       System.out.println(

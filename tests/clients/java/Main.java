@@ -4,39 +4,55 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 
-/** Runs the groups that are named, or all. The test driver has the nodes. */
+/**
+ * Runs the named groups, or one of the sets "scripted" and "live". Only the live groups use the
+ * test driver's nodes, so the two sets can run at the same time.
+ */
 public final class Main {
   private Main() { }
 
   public static void main(String[] named) throws Exception {
-    var groups = new LinkedHashMap<String, Kit.Body>();
     var last = new ArrayList<Kit.Body>();
-    groups.put("unloading", Unloading::run);
-    groups.put("silence", () -> last.add(Silence.begin()));
-    groups.put("upgrade", () -> last.add(Fallbacks.beginUpgrade()));
-    groups.put("protocol", Protocol::run);
-    groups.put("fallbacks", Fallbacks::run);
-    groups.put("quorum", Quorum::run);
-    groups.put("mocks", Mocks::run);
-    groups.put("lanes", Lanes::run);
-    groups.put("proxies", Proxies::run);
-    groups.put("embedding", Embedding::run);
-    groups.put("caching", Caching::run);
-    groups.put("queues", Queues::run);
-    groups.put("services", Services::run);
-    groups.put("management", Management::run);
-    groups.put("instances", Instances::run);
-    groups.put("exits", Exits::run);
-    groups.put("managed", Managed::run);
-    groups.put("doors", Doors::run);
-    groups.put("batches", Batches::run);
-    groups.put("failures", Failures::run);
+    var scripted = new LinkedHashMap<String, Kit.Body>();
+    scripted.put("silence", () -> last.add(Silence.begin()));
+    scripted.put("upgrade", () -> last.add(Fallbacks.beginUpgrade()));
+    scripted.put("protocol", Protocol::run);
+    scripted.put("fallbacks", Fallbacks::run);
+    scripted.put("quorum", Quorum::run);
+    scripted.put("older", OlderVersions::run);
+    scripted.put("released", ReleasedApi::run);
+    scripted.put("jobs", Jobs::run);
+    scripted.put("mocks", Mocks::run);
+    scripted.put("lanes", Lanes::run);
+    var live = new LinkedHashMap<String, Kit.Body>();
+    live.put("unloading", Unloading::run);
+    live.put("proxies", Proxies::run);
+    live.put("embedding", Embedding::run);
+    live.put("caching", Caching::run);
+    live.put("queues", Queues::run);
+    live.put("handling", Handling::run);
+    live.put("services", Services::run);
+    live.put("management", Management::run);
+    live.put("instances", Instances::run);
+    live.put("serving", Serving::run);
+    live.put("exits", Exits::run);
+    live.put("managed", Managed::run);
+    live.put("doors", Doors::run);
+    live.put("batches", Batches::run);
+    live.put("failures", Failures::run);
+    var groups = new LinkedHashMap<>(scripted);
+    groups.putAll(live);
+    var chosen = switch (named[0]) {
+      case "scripted" -> scripted.keySet();
+      case "live" -> live.keySet();
+      default -> List.of(named);
+    };
     // Java keeps a socket of its own from the first channel on.
     try (var first = Kit.at("a")) {
       first.status();
     }
     long descriptors = Kit.descriptors();
-    for (var name : named.length == 0 ? groups.keySet() : List.of(named)) {
+    for (var name : chosen) {
       groups.get(name).run();
     }
     for (var end : last) {

@@ -1,5 +1,7 @@
 package coterie;
 
+import static coterie.Kit.next;
+
 import coterie.internal.Json;
 import java.io.IOException;
 import java.net.StandardProtocolFamily;
@@ -24,7 +26,7 @@ import java.util.regex.Pattern;
 final class Mock implements AutoCloseable {
   private static int count;
 
-  final Path path = Kit.FOLDER.resolve("mock" + ++count);
+  final Path path = Kit.FOLDER.resolve("mock" + ProcessHandle.current().pid() + "-" + ++count);
   final BlockingQueue<Asked> asked = new LinkedBlockingQueue<>();
   final AtomicInteger probes = new AtomicInteger();
   volatile boolean acceptsBatches;

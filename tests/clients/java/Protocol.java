@@ -186,7 +186,6 @@ final class Protocol {
           runs.release();
           return Result.done();
         }));
-        mock.expect("POST", "schedule").reply(a -> a.answer("{'times':['" + due + "']}"));
         var ended = done(job).ended();
         mock.available = true;
         holds(ended.await(LONG));

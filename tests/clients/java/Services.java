@@ -210,10 +210,10 @@ final class Services {
     test("maxEntries and maxBytes limit a queue, and keys expire after dedupWindow", () -> {
       var queue = a.queue("names.limits");
       queue.configure(new QueueOptions().maxEntries(2).maxBytes(1000).dedupWindow(soon));
-      fails("limit", () -> queue.add("x".repeat(2000)));
+      isFullFor("names.limits", "x".repeat(2000));
       long first = queue.add(new QueueItem("entry").key("k"));
       eventually(() -> queue.add(new QueueItem("entry").key("k")) != first);
-      fails("limit", () -> queue.add("third"));
+      isFullFor("names.limits", "third");
     });
     test("campaign elects one leader, and invalidateTagged sends its tag", () -> {
       var election = a.election("names");
@@ -227,6 +227,14 @@ final class Services {
             .anyMatch(one -> one.kind() == Invalidation.Kind.MARK && one.text().equals("red")));
       }
     });
+  }
+
+  // An add waits for room until its timeout. On a slow machine, it may time out in another way.
+  private static void isFullFor(String queue, String message) throws Exception {
+    try (var hasty = Kit.builder("a").timeout(Duration.ofSeconds(1)).connect()) {
+      eventually(() -> fails(CoterieException.class, () -> hasty.queue(queue).add(message)).code()
+          .equals("limit"));
+    }
   }
 
   private static void outcomes(WorkQueue queue, Result... results) throws Exception {

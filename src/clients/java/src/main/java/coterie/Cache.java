@@ -1,10 +1,14 @@
 package coterie;
 
+import coterie.internal.Context;
+import coterie.internal.Log;
 import coterie.internal.Promise;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Semaphore;
 import java.util.function.Function;
 
 /**
@@ -17,12 +21,23 @@ import java.util.function.Function;
  * @param <V> the type of the cached values
  */
 public final class Cache<V> implements AutoCloseable {
+  private static final int MAX_REFRESHES = 16;
+
   private final Caches caches;
   private final Calls calls;
   private final CacheCoherence coherence;
   private final String name;
   private final Function<String, ? extends V> loader;
   private final CacheEntries<V> entries;
+  private final Executor threads;
+  private final CacheCounters counters;
+  /** This is null unless the cache copies its values. */
+  private final Codec<V> codec;
+  private final Integer schemaVersion;
+  private final boolean synchronous;
+  private final boolean flushable;
+  /** Limits the concurrent refreshes. It is null if the cache does not refresh its values. */
+  private final Semaphore refreshes;
   /**
    * An invalidation takes a load out of here: then it is neither joined nor kept. The loop takes
    * this map's lock, so no loader runs under it.
@@ -39,14 +54,25 @@ public final class Cache<V> implements AutoCloseable {
     private Throwable error;
   }
 
+  /** Without a `store`, the cache keeps its values itself. */
   Cache(Caches caches, Client client, String name, Function<String, ? extends V> loader,
-      CacheSettings settings, CacheEntries<V> entries) {
+      CacheSettings.Typed<V> typed, CacheStore<V> store) {
     this.caches = caches;
     this.name = name;
     this.loader = Objects.requireNonNull(loader, "loader");
-    this.entries = entries;
+    var settings = typed.settings();
+    var loop = client.transport().loop();
+    threads = loop.threads();
+    counters = new CacheCounters(settings.hasStatistics());
+    entries = store == null ? new LruEntries<>(loop, settings, counters)
+        : new AttachedEntries<>(store, threads);
+    codec = typed.codec();
+    schemaVersion = codec == null ? null : codec.schemaVersion();
+    synchronous = settings.isSynchronous();
+    flushable = settings.isFlushable();
+    refreshes = settings.refreshAfter() == Long.MAX_VALUE ? null : new Semaphore(MAX_REFRESHES);
     calls = client.calls();
-    coherence = new CacheCoherence(client, name, settings, this::forget);
+    coherence = new CacheCoherence(client, name, typed, this);
   }
 
   /**
@@ -65,12 +91,21 @@ public final class Cache<V> implements AutoCloseable {
     Objects.requireNonNull(key, "key");
     // Once this is true, any load in progress has started after the application's call.
     boolean hasWaited = false;
+    boolean hasMissed = false;
     while (true) {
       long finishedBefore = finishedLoads;
       boolean isSure = coherence.isTrusted();
       var value = isSure ? entries.get(key) : null;
       if (value != null) {
+        if (!hasMissed) {
+          counters.count(CacheCounters.Event.HIT);
+        }
+        refreshIfDue(key, function);
         return value;
+      }
+      if (!hasMissed) {
+        hasMissed = true;
+        counters.count(CacheCounters.Event.MISS);
       }
       var mine = new Load();
       mine.cacheable = isSure;
@@ -107,12 +142,42 @@ public final class Cache<V> implements AutoCloseable {
    * to the underlying data.
    */
   public void remove(String key) {
-    caches.invalidate(name, key);
+    caches.tell(name, Objects.requireNonNull(key, "key"), null, synchronous);
   }
 
   /** Clears this cache locally and invalidates all its entries cluster-wide. */
   public void removeAll() {
-    caches.invalidateAll(name);
+    caches.tell(name, null, null, synchronous);
+  }
+
+  /**
+   * Stores a value in a local cache, or sends it to all instances of a cache that has
+   * {@link CacheSettings#replicateViaCopy}. The last writer wins. This client receives its own copy
+   * like the others, so unless the cache is synchronous, the next read may still call the loader.
+   *
+   * @throws CoterieException with the code {@code bad_argument} for any other cache, whose values
+   *     come from its loader alone
+   */
+  public void put(String key, V value) {
+    Objects.requireNonNull(key, "key");
+    Objects.requireNonNull(value, "value");
+    if (isLocal()) {
+      forget(key);
+      entries.put(key, value, System.nanoTime(), coherence::isTrusted);
+    } else if (codec != null) {
+      var bytes = codec.encode(value);
+      forget(key);
+      counters.count(CacheCounters.Event.SENT);
+      caches.sendCopy(name, key, schemaVersion, bytes, synchronous);
+    } else {
+      throw Errors.of("bad_argument", "cache " + name + " is neither local nor replicated via"
+          + " copy, so it has no put: change the data, and then remove the key");
+    }
+  }
+
+  /** Returns the cache's statistics, which are all zero if they are turned off. */
+  public CacheStats stats() {
+    return counters.stats();
   }
 
   /**
@@ -142,14 +207,77 @@ public final class Cache<V> implements AutoCloseable {
     return coherence.start();
   }
 
+  CacheCounters counters() {
+    return counters;
+  }
+
+  boolean isLocal() {
+    return coherence.isLocal();
+  }
+
+  boolean isFlushable() {
+    return flushable;
+  }
+
+  /** Returns null unless the cache copies its values. */
+  Integer schemaVersion() {
+    return schemaVersion;
+  }
+
+  void onCopy(String key, long version, byte[] bytes) {
+    if (codec != null && version == schemaVersion) {
+      entries.putEncoded(key, () -> {
+        try {
+          return codec.decode(bytes);
+        } catch (Exception | LinkageError e) {
+          return null;
+        }
+      });
+    }
+  }
+
+  private void refreshIfDue(String key, Function<String, ? extends V> function) {
+    if (refreshes == null || !refreshes.tryAcquire()) {
+      return;
+    }
+    if (!entries.claimRefresh(key)) {
+      refreshes.release();
+      return;
+    }
+    threads.execute(Context.current().bind(() -> {
+      try {
+        refresh(key, function);
+      } catch (Exception e) {
+        Log.warn("cache " + name + " keeps an old value because its refresh has failed", e);
+      } finally {
+        refreshes.release();
+      }
+    }));
+  }
+
+  private void refresh(String key, Function<String, ? extends V> function) {
+    var load = new Load();
+    load.cacheable = coherence.isTrusted();
+    synchronized (loading) {
+      if (loading.putIfAbsent(key, load) != null) {
+        return;
+      }
+    }
+    if (run(key, load, function) == null) {
+      entries.evict(key);
+    }
+  }
+
   private V run(String key, Load load, Function<String, ? extends V> function) {
     try {
       load.value = function.apply(key);
+      counters.count(CacheCounters.Event.LOAD);
       if (load.cacheable && load.value != null) {
         entries.put(key, load.value, load.began, () -> isCurrent(key, load));
       }
       return load.value;
     } catch (Throwable e) {
+      counters.count(CacheCounters.Event.LOAD_FAILURE);
       load.error = e;
       throw e;
     } finally {
@@ -163,8 +291,12 @@ public final class Cache<V> implements AutoCloseable {
 
   private boolean isCurrent(String key, Load load) {
     synchronized (loading) {
-      return loading.get(key) == load;
+      if (loading.get(key) == load) {
+        return true;
+      }
     }
+    counters.count(CacheCounters.Event.STALE_LOAD);
+    return false;
   }
 
   private static boolean isInterruption(Throwable error) {

@@ -8,41 +8,50 @@ import coterie.internal.transport.EventStream;
 import coterie.internal.transport.Feed;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
-import java.util.function.Consumer;
 
 /** Keeps one cache coherent by leases or, where those are unavailable, by a stream. */
 final class CacheCoherence implements CacheLease.Listener, Feed.Reader, Client.Part {
   private final Client client;
   private final Transport transport;
   private final String name;
-  private final Consumer<String> evictor;
+  private final Cache<?> cache;
+  private final boolean isLocal;
   private final CacheLease lease;
   private final InvalidationSource source;
   private final Promise<Void> started;
   private final Promise<Void> closed;
   private Feed stream;
-  private boolean closing;
+  private volatile boolean closing;
   private volatile boolean verified;
   private volatile long heardAt;
 
-  /** `evictor` evicts a key, or everything if it receives null. */
-  CacheCoherence(Client client, String name, CacheSettings settings, Consumer<String> evictor) {
+  /** A local cache is trusted until it is closed, and never contacts a node. */
+  CacheCoherence(Client client, String name, CacheSettings.Typed<?> typed, Cache<?> cache) {
     this.client = client;
     this.name = name;
-    this.evictor = evictor;
+    this.cache = cache;
+    var settings = typed.settings();
+    isLocal = settings.isLocal() || client.settings().localCachesOnly();
     transport = client.transport();
     source = new InvalidationSource(name);
     // This rejects a name that the loop could not encode.
     source.request();
     boolean inBackground = client.startsInBackground() || settings.startsInBackground();
-    lease = new CacheLease(name, settings.staleness(), inBackground ? null : transport.deadline(),
-        this);
+    if (isLocal) {
+      checkName(name);
+    }
+    var declared = settings.declared();
+    if (typed.codec() != null) {
+      declared.put("by_copy", true);
+    }
+    lease = new CacheLease(name, settings.staleness(), declared,
+        inBackground ? null : transport.deadline(), this);
     started = transport.loop().<Void>promise().onAbort(why -> {
       beginToEnd();
       return why;
     });
     closed = transport.loop().promise();
-    if (inBackground) {
+    if (inBackground || isLocal) {
       started.complete(null);
     }
   }
@@ -50,6 +59,9 @@ final class CacheCoherence implements CacheLease.Listener, Feed.Reader, Client.P
   /** Returns a promise that completes when the cache may be handed to the application. */
   Promise<Void> start() {
     client.add(this);
+    if (isLocal) {
+      return started;
+    }
     transport.loop().post(() -> {
       if (client.options().enabled()) {
         client.cacheLeases().add(lease);
@@ -60,15 +72,33 @@ final class CacheCoherence implements CacheLease.Listener, Feed.Reader, Client.P
     return started;
   }
 
+  boolean isLocal() {
+    return isLocal;
+  }
+
   /** Returns whether the cache may be used now. Any thread may call this. */
   boolean isTrusted() {
+    if (isLocal) {
+      return !closing;
+    }
     // After a pause of this process the loop may not have looked yet.
     return lease.isValid() || verified && System.nanoTime() - heardAt < EventStream.SILENCE;
   }
 
   @Override
   public void evict(String key) {
-    evictor.accept(key);
+    cache.forget(key);
+  }
+
+  @Override
+  public void onInvalidated(String key) {
+    cache.counters().count(CacheCounters.Event.RECEIVED);
+    evict(key);
+  }
+
+  @Override
+  public void onCopy(String key, long schemaVersion, byte[] value) {
+    cache.onCopy(key, schemaVersion, value);
   }
 
   @Override
@@ -127,9 +157,21 @@ final class CacheCoherence implements CacheLease.Listener, Feed.Reader, Client.P
     closed.joinOr(null);
   }
 
+  // A node checks the names of other caches.
+  private static void checkName(String name) {
+    if (name.isEmpty() || Request.utf8(name).length > 255
+        || name.chars().anyMatch(Character::isISOControl)) {
+      throw Errors.of("bad_name", "a cache's name must have 1 to 255 bytes of printable UTF-8");
+    }
+  }
+
   private void apply(Invalidation told) {
     verified &= told.kind() != Invalidation.Kind.UNVERIFIED;
-    evict(told.kind() == Invalidation.Kind.KEY ? told.text() : null);
+    switch (told.kind()) {
+      case KEY -> onInvalidated(told.text());
+      case MARK -> onInvalidated(null);
+      default -> evict(null);
+    }
     verified |= told.kind() == Invalidation.Kind.VERIFIED;
   }
 

@@ -1,6 +1,7 @@
 package coterie;
 
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 
 /** The values of a Cache. Implementations are thread-safe. */
 interface CacheEntries<V> {
@@ -15,4 +16,12 @@ interface CacheEntries<V> {
 
   /** Makes the key miss, or all keys if it is null. The loop calls this, so it must not block. */
   void evict(String key);
+
+  /** Stores a value that the first get() decodes. The loop calls this, so it must not block. */
+  default void putEncoded(String key, Supplier<V> decoder) { }
+
+  /** Returns true at most once per refresh interval, if the key's value is due for a refresh. */
+  default boolean claimRefresh(String key) {
+    return false;
+  }
 }

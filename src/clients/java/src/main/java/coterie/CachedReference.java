@@ -22,6 +22,11 @@ public final class CachedReference<V> implements AutoCloseable {
     cache.removeAll();
   }
 
+  /** Returns the statistics. See {@link Cache#stats}. */
+  public CacheStats stats() {
+    return cache.stats();
+  }
+
   /** Closes the cache. See {@link Cache#close()}. */
   @Override
   public void close() {

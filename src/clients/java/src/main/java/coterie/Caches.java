@@ -1,24 +1,54 @@
 package coterie;
 
 import coterie.internal.Promise;
+import coterie.internal.compat.Feature;
+import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Lane;
 import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import java.util.function.Supplier;
 
 /**
- * Creates and invalidates named caches. Only invalidations are sent over the network, so values
- * need not be serializable. This class is thread-safe.
+ * Creates and invalidates named caches. By default, only invalidations are sent over the network,
+ * so values need not be serializable. This class is thread-safe.
+ *
+ * <p>If a plugin is reloaded and opens its caches again, it gets new and empty ones. The client
+ * recognizes that by a loader or value type whose class has the same name but another class loader.
  */
 public final class Caches {
+  private static final int MAX_COPY_BYTES = 64 << 10;
+
   private final Client client;
   private final Map<String, Made> made = new ConcurrentHashMap<>();
 
-  private record Made(Class<?> type, Cache<?> cache, Promise<Void> started) { }
+  private record Made(Origin origin, Cache<?> cache, Promise<Void> started) { }
+
+  /**
+   * Describes the code that has opened a cache.
+   *
+   * @param kind the class of the handle that it received
+   * @param code the top-level class that defines its loader
+   * @param valueType the declared class of its values, or null
+   */
+  private record Origin(Class<?> kind, Class<?> code, Class<?> valueType) {
+    boolean isReloadOf(Origin other) {
+      return isReload(code, other.code) || isReload(valueType, other.valueType);
+    }
+
+    private static boolean isReload(Class<?> one, Class<?> other) {
+      return one != other && one != null && other != null && one.getName().equals(other.getName());
+    }
+
+    @Override
+    public String toString() {
+      return kind.getSimpleName() + (valueType == null ? "" : " of " + valueType.getName());
+    }
+  }
 
   Caches(Client client) {
     this.client = client;
@@ -35,7 +65,17 @@ public final class Caches {
    */
   public <V> Cache<V> getCache(String name, Function<String, ? extends V> loader,
       CacheSettings settings) {
-    return open(Cache.class, name, loader, settings, null);
+    return getCache(name, loader, settings.<V>untyped());
+  }
+
+  /**
+   * Returns the named cache, with a declared value type or with copies.
+   *
+   * @throws IllegalArgumentException if this client has opened the name with another value type
+   */
+  public <V> Cache<V> getCache(String name, Function<String, ? extends V> loader,
+      CacheSettings.Typed<V> settings) {
+    return open(originOf(Cache.class, loader, settings), name, loader, settings, null);
   }
 
   /**
@@ -47,9 +87,15 @@ public final class Caches {
    */
   public <K, V> KeyedCache<K, V> getCache(String name, Function<? super K, String> encoder,
       Function<? super K, ? extends V> loader, CacheSettings settings) {
+    return getCache(name, encoder, loader, settings.<V>untyped());
+  }
+
+  /** Returns the named cache with keys of any type, and a declared value type or copies. */
+  public <K, V> KeyedCache<K, V> getCache(String name, Function<? super K, String> encoder,
+      Function<? super K, ? extends V> loader, CacheSettings.Typed<V> settings) {
+    var origin = originOf(KeyedCache.class, loader, settings);
     // A KeyedCache passes its own loader with each call.
-    return new KeyedCache<>(open(KeyedCache.class, name, key -> null, settings, null), encoder,
-        loader);
+    return new KeyedCache<>(open(origin, name, key -> null, settings, null), encoder, loader);
   }
 
   /** Returns the named reference, creating it with this loader and no expiry on first use. */
@@ -65,9 +111,14 @@ public final class Caches {
    */
   public <V> CachedReference<V> getCachedReference(String name, Supplier<? extends V> loader,
       CacheSettings settings) {
-    Objects.requireNonNull(loader, "loader");
-    return new CachedReference<>(
-        open(CachedReference.class, name, key -> loader.get(), settings, null));
+    return getCachedReference(name, loader, settings.<V>untyped());
+  }
+
+  /** Returns the named reference, with a declared value type. */
+  public <V> CachedReference<V> getCachedReference(String name, Supplier<? extends V> loader,
+      CacheSettings.Typed<V> settings) {
+    var origin = originOf(CachedReference.class, loader, settings);
+    return new CachedReference<>(open(origin, name, key -> loader.get(), settings, null));
   }
 
   /**
@@ -79,27 +130,41 @@ public final class Caches {
    * @throws IllegalArgumentException if this client already has a cache with this name
    */
   public <V> Cache<V> attach(String name, CacheStore<V> store, CacheSettings settings) {
-    return open(CacheStore.class, name, key -> null, settings, Objects.requireNonNull(store));
+    var typed = settings.<V>untyped();
+    return open(originOf(CacheStore.class, store, typed), name, key -> null, typed, store);
+  }
+
+  /** Clears this client's flushable caches. Other clients are not affected. */
+  public void flushAll() {
+    made.values().stream().map(Made::cache).filter(Cache::isFlushable)
+        .forEach(cache -> cache.forget(null));
+  }
+
+  private static Origin originOf(Class<?> kind, Object loader, CacheSettings.Typed<?> settings) {
+    return new Origin(kind, Objects.requireNonNull(loader, "loader").getClass().getNestHost(),
+        settings.valueType());
   }
 
   /** Without a store, the cache keeps its values itself. */
   @SuppressWarnings("unchecked")
-  private <V> Cache<V> open(Class<?> type, String name, Function<String, ? extends V> loader,
-      CacheSettings settings, CacheStore<V> store) {
-    var loop = client.transport().loop();
+  private <V> Cache<V> open(Origin origin, String name, Function<String, ? extends V> loader,
+      CacheSettings.Typed<V> settings, CacheStore<V> store) {
+    var previous = made.get(name);
+    if (previous != null && origin.isReloadOf(previous.origin())) {
+      previous.cache().close();
+    }
     var one = made.compute(name, (any, existing) -> {
       if (existing != null && store != null) {
         throw new IllegalArgumentException("cache " + name + " is already open: close it first");
       } else if (existing != null) {
         return existing;
       }
-      var cache = new Cache<>(this, client, name, loader, settings, store == null
-          ? new LruEntries<V>(loop, settings) : new AttachedEntries<>(store, loop.threads()));
-      return new Made(type, cache, cache.follow());
+      var cache = new Cache<>(this, client, name, loader, settings, store);
+      return new Made(origin, cache, cache.follow());
     });
-    if (one.type() != type) {
-      throw new IllegalArgumentException(
-          "cache " + name + " is already a " + one.type().getSimpleName() + ": use another name");
+    if (one.origin().kind() != origin.kind() || one.origin().valueType() != origin.valueType()) {
+      throw new IllegalArgumentException("cache " + name + " is already a " + one.origin()
+          + ", not a " + origin + ": use another name");
     }
     if (!one.started().hasSucceeded()) {
       awaitStart(name, one);
@@ -114,7 +179,7 @@ public final class Caches {
     } catch (CoterieException e) {
       if (!e.code().equals("interrupted")) {
         made.remove(name, one);
-      } else if (one.type() == CacheStore.class) {
+      } else if (one.origin().kind() == CacheStore.class) {
         one.cache().close();
       } else {
         one.started().then((none, error) -> {
@@ -184,13 +249,50 @@ public final class Caches {
     made.values().forEach(one -> one.cache().forget(null));
   }
 
-  private void tell(String cache, String key, String mark, boolean wait) {
-    var here = made.get(cache);
-    if (here != null) {
-      here.cache().forget(key);
+  void tell(String cache, String key, String mark, boolean wait) {
+    var here = Optional.ofNullable(made.get(cache)).map(Made::cache);
+    here.ifPresent(open -> open.forget(key));
+    if (here.map(Cache::isLocal).orElse(client.settings().localCachesOnly())) {
+      return;
     }
-    client.calls().call(new Request("DELETE", "caches", cache).option("key", key)
-        .option("mark", mark).option("wait", wait).requiringQuorum(wait).repeatable()
-        .taking(Duration.ofSeconds(wait ? 5 : 0)).in(wait ? Lane.ALONE : null));
+    here.ifPresent(open -> open.counters().count(CacheCounters.Event.SENT));
+    sendInvalidation(cache, key, mark, here.map(Cache::schemaVersion).orElse(null), wait);
+  }
+
+  /** Sends a value to the other caches, or invalidates its key if they cannot receive it. */
+  void sendCopy(String cache, String key, int schemaVersion, byte[] value, boolean wait) {
+    if (value.length > MAX_COPY_BYTES
+        || !sendWithSchema(request("PUT", cache, key, wait).body(value), schemaVersion)) {
+      sendInvalidation(cache, key, null, schemaVersion, wait);
+    }
+  }
+
+  /** A schema version orders the invalidation with the cache's copies. It may be null. */
+  private void sendInvalidation(String cache, String key, String mark, Integer schemaVersion,
+      boolean wait) {
+    Supplier<Request> removal = () -> request("DELETE", cache, key, wait).option("mark", mark);
+    if (schemaVersion == null || !sendWithSchema(removal.get(), schemaVersion)) {
+      client.calls().call(removal.get());
+    }
+  }
+
+  /** Returns false if the node does not support copies. */
+  private boolean sendWithSchema(Request request, int schemaVersion) {
+    var fallbacks = client.transport().fallbacks();
+    if (fallbacks.isMissing(Feature.CACHE_COPIES)) {
+      return false;
+    }
+    request.option("schema", schemaVersion).requiring("copies", OlderNodes.INSTANCES_VERSION);
+    if (client.calls().callIfSupported(request) != null) {
+      return true;
+    }
+    fallbacks.markMissing(Feature.CACHE_COPIES);
+    return false;
+  }
+
+  private static Request request(String method, String cache, String key, boolean wait) {
+    return new Request(method, "caches", cache).option("key", key).option("wait", wait)
+        .requiringQuorum(wait).repeatable().taking(Duration.ofSeconds(wait ? 5 : 0))
+        .in(wait ? Lane.ALONE : null);
   }
 }

@@ -6,6 +6,7 @@ import coterie.internal.Json;
 import coterie.internal.Loop;
 import coterie.internal.Problem;
 import coterie.internal.Promise;
+import coterie.internal.compat.OlderNodes;
 import coterie.internal.session.Sessions;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
@@ -131,6 +132,16 @@ final class Calls {
     result.follow(send(request), (response, error) ->
         result.settle(response, error != null && error.is(code) ? null : error));
     return result;
+  }
+
+  /** Returns null if the node is too old for the feature that the request requires. */
+  Response callIfSupported(Request request) {
+    return await(() -> {
+      Promise<Response> result = loop.promise();
+      result.follow(send(request), (response, error) -> result.settle(response,
+          error != null && OlderNodes.isUnsupported(error) ? null : error));
+      return result;
+    });
   }
 
   /** All items of a list. Each page is read when the one before is used up. */

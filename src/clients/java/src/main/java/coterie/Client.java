@@ -31,7 +31,10 @@ final class Client {
   private final Set<Part> parts = new HashSet<>();
   private final Set<CursorTurn.Cursor> claimedCursors = new HashSet<>();
   private final Map<CursorTurn.Cursor, NodeProgress> nodeProgress = new ConcurrentHashMap<>();
+  private final Map<CursorTurn.Cursor, Long> cursorPositions = new LruMap<>(1000);
+  private final Readiness readiness;
   private final ExitHook exitHook;
+  private volatile Instance.State state = Instance.State.ACTIVE;
   private Dispatcher dispatcher;
   private boolean closing;
   private boolean closed;
@@ -52,7 +55,8 @@ final class Client {
 
   /** The options of Coterie.Builder that concern only the services. */
   record Settings(Duration drain, boolean hasExitHook, boolean interruptible,
-      boolean startsInBackground) { }
+      boolean startsInBackground, Duration drainDelay, boolean localCachesOnly,
+      List<Middleware> middleware) { }
 
   Client(Transport transport, SessionOptions options, Settings settings, Attachment attachment) {
     this.transport = transport;
@@ -63,6 +67,7 @@ final class Client {
     cacheLeases = new CacheLeases(transport);
     calls = new Calls(transport.loop(), sessions, settings.interruptible());
     producer = new Producer(transport, sessions);
+    readiness = new Readiness(settings.drainDelay());
     exitHook = settings.hasExitHook() ? new ExitHook(this, attachment) : null;
     transport.loop().onRecovery(() -> parts(Worker.class).forEach(Worker::recover));
     setExitHookInstalled(true);
@@ -88,6 +93,27 @@ final class Client {
     return calls;
   }
 
+  Settings settings() {
+    return settings;
+  }
+
+  boolean hasManagedNode() {
+    return attachment != null;
+  }
+
+  Readiness readiness() {
+    return readiness;
+  }
+
+  /** Returns the instance's state, which counts as ACTIVE until it is known. */
+  Instance.State state() {
+    return state;
+  }
+
+  void setState(Instance.State next) {
+    state = next;
+  }
+
   Duration drain() {
     return settings.drain();
   }
@@ -98,8 +124,11 @@ final class Client {
 
   /** Blocks until it can return a session, or null if the client has to work without one. */
   Session awaitSession() {
-    return calls.await(calls.<Session>start(
-        result -> sessions.open(transport.deadline(), Failure.completing(result))));
+    return calls.await(openSession());
+  }
+
+  Promise<Session> openSession() {
+    return calls.start(result -> sessions.open(transport.deadline(), Failure.completing(result)));
   }
 
   /** Fails the promise with this error unless it settles in time. Only the loop may call this. */
@@ -124,6 +153,11 @@ final class Client {
   /** Returns the modifiable set of cursors that are in use. Only the loop may call this. */
   Set<CursorTurn.Cursor> claimedCursors() {
     return claimedCursors;
+  }
+
+  /** Records a position of the instance's cursor, and returns the highest one seen so far. */
+  synchronized long onCursorPosition(CursorTurn.Cursor cursor, long position) {
+    return cursorPositions.merge(cursor, position, Math::max);
   }
 
   /** Returns the modifiable records of the cursors for which a node's cursor has stood in. */
@@ -158,6 +192,7 @@ final class Client {
   }
 
   void close() {
+    readiness.close();
     List<Part> some;
     synchronized (this) {
       if (closing) {

@@ -6,6 +6,7 @@ import coterie.internal.Json;
 import coterie.internal.Log;
 import coterie.internal.Loop;
 import coterie.internal.Problem;
+import coterie.internal.compat.OlderNodes;
 import coterie.internal.session.SessionOptions;
 import coterie.internal.transport.Address;
 import coterie.internal.transport.Discovery;
@@ -38,6 +39,7 @@ public final class Coterie implements AutoCloseable {
   private final Messaging messaging;
   private final Caches caches;
   private final Instance instance;
+  private final Directories directories;
 
   private Coterie(Client client) {
     this.client = client;
@@ -46,6 +48,7 @@ public final class Coterie implements AutoCloseable {
     caches = new Caches(client);
     instance = new Instance(client, caches);
     scheduler = new Scheduler(client, instance);
+    directories = new Directories(client);
   }
 
   /**
@@ -141,6 +144,15 @@ public final class Coterie implements AutoCloseable {
     return new Values(client, null);
   }
 
+  /**
+   * Returns a typed setting that is stored in the key {@code name} and read from memory. It has the
+   * value {@code initial} while the key does not exist. Each setting has a connection of its own,
+   * so create it once.
+   */
+  public <T> Config<T> config(String name, T initial, Codec<T> codec) {
+    return new Config<>(client, name, initial, codec);
+  }
+
   /** Returns a handle for the named work queue, without contacting a node. */
   public WorkQueue queue(String name) {
     return new WorkQueue(client, name);
@@ -199,20 +211,7 @@ public final class Coterie implements AutoCloseable {
 
   /** Returns a watch that reports the application's live instances, first and after each change. */
   public Watch<List<InstanceInfo>> watchInstances(String application) {
-    return new Watch<>(client, () -> new Source<>() {
-      @Override
-      public Request request() {
-        return Request.get("instances").option("application", application).option("watch", true)
-            .followingState();
-      }
-
-      @Override
-      public void onLine(Json line, Consumer<List<InstanceInfo>> out) {
-        if (line.text("type").equals("instances")) {
-          out.accept(line.objects("items", InstanceInfo::of));
-        }
-      }
-    });
+    return InstanceInfo.watch(client, application);
   }
 
   /**
@@ -223,7 +222,7 @@ public final class Coterie implements AutoCloseable {
    *     this machine or is not writable
    */
   public Path dataDirectory(String folder) {
-    return new Directories(client).data(folder);
+    return directories.data(folder);
   }
 
   /**
@@ -235,7 +234,17 @@ public final class Coterie implements AutoCloseable {
    *     directory, or {@code unavailable} if it is not mounted or not writable
    */
   public Path sharedDirectory(String folder) {
-    return new Directories(client).shared(folder);
+    return directories.shared(folder);
+  }
+
+  /**
+   * Returns the plugins of this client's node, and those of the other live nodes. An instance
+   * declares its plugins in the setting {@code plugin} of its managed node.
+   */
+  public Plugins plugins() {
+    var request = Request.get("plugins").requiring("plugin sets", OlderNodes.INSTANCES_VERSION)
+        .at(client.hasManagedNode() ? client.transport().nodes().get(0) : null);
+    return Plugins.of(client.calls().json(request));
   }
 
   /** Returns the operations for managing instances, nodes and tokens. */
@@ -263,10 +272,11 @@ public final class Coterie implements AutoCloseable {
   }
 
   /**
-   * Shuts down the client and blocks until its sockets and threads are closed. Workers and
-   * listeners stop first. Locks that are still held are then signalled as lost, and closing the
-   * session frees them. Pending calls fail. A client from {@link #start()} then detaches from its
-   * node. The last one in a container waits up to 25 s for the node to hand over and stop.
+   * Shuts down the client and blocks until its sockets and threads are closed. After the
+   * {@link Builder#drainDelay}, workers and listeners stop. Locks that are still held are then
+   * signalled as lost, and closing the session frees them. Pending calls fail. A client from
+   * {@link #start()} then detaches from its node. The last one in a container waits up to 25 s for
+   * the node to hand over and stop.
    */
   @Override
   public void close() {
@@ -294,6 +304,9 @@ public final class Coterie implements AutoCloseable {
     private boolean shutdownHook = true;
     private boolean interruptible;
     private boolean startInBackground;
+    private Duration drainDelay = Duration.ofSeconds(2);
+    private boolean localCachesOnly;
+    private List<Middleware> middleware = List.of();
     private Consumer<CoterieException> errorHandler = error -> Log.warn(error.getMessage(), error);
     private Context errorContext = Context.current();
     private Builder() { }
@@ -343,6 +356,31 @@ public final class Coterie implements AutoCloseable {
      */
     public Builder drain(Duration span) {
       toFinish = span;
+      return this;
+    }
+
+    /**
+     * Sets how long the instance keeps accepting requests after {@link Instance#ready} has become
+     * false for a passivation or {@code close()} (default: 2 s). The drain follows this delay. It
+     * applies only once {@code ready} or {@link Instance#acceptingRequests} has been called.
+     */
+    public Builder drainDelay(Duration delay) {
+      if (delay.isNegative()) {
+        throw new IllegalArgumentException("drainDelay must not be negative, but is " + delay);
+      }
+      drainDelay = delay;
+      return this;
+    }
+
+    /** Sets whether all of the client's caches are {@link CacheSettings#local} (default: false). */
+    public Builder localCachesOnly(boolean enabled) {
+      localCachesOnly = enabled;
+      return this;
+    }
+
+    /** Sets the middleware around the adding and handling of queue entries, outermost first. */
+    public Builder middleware(Middleware... layers) {
+      middleware = List.of(layers);
       return this;
     }
 
@@ -449,7 +487,8 @@ public final class Coterie implements AutoCloseable {
     /**
      * Sets the handler for errors that no call can throw, such as a worker that has failed or a
      * session that cannot be renewed. It runs on a callback thread. An error that keeps recurring
-     * is reported after three seconds, and then every 30 seconds. By default, errors are logged.
+     * is reported after three seconds, and then every 30 seconds. The exception of a queue handler
+     * arrives as a {@link HandlerException}. By default, errors are logged.
      */
     public Builder onError(Consumer<? super CoterieException> handler) {
       errorHandler = Objects.requireNonNull(handler, "handler")::accept;
@@ -505,8 +544,9 @@ public final class Coterie implements AutoCloseable {
 
     private Coterie newClient(Transport transport, SessionOptions options, Attachment attachment) {
       boolean hasHook = shutdownHook && (options.enabled() || attachment != null);
-      return new Coterie(new Client(transport, options,
-          new Client.Settings(toFinish, hasHook, interruptible, startInBackground), attachment));
+      var settings = new Client.Settings(toFinish, hasHook, interruptible, startInBackground,
+          drainDelay, localCachesOnly, middleware);
+      return new Coterie(new Client(transport, options, settings, attachment));
     }
 
     private Transport newTransport(Map<String, String> environment, List<Address> nodes,

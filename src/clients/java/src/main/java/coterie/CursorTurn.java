@@ -235,6 +235,9 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
     var request = cursor.request("PUT").option("position", to).option("release", true);
     session.write(request, null, (response, failure) -> {
       unclaim();
+      if (failure == null) {
+        client.onCursorPosition(cursor, response.json().number("position"));
+      }
       then.accept(response, failure);
     });
   }

@@ -37,6 +37,7 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
   private boolean complete;
   /** Whether the subscriber relies on the client to report a permanent failure. */
   private boolean isListener;
+  private boolean inBackground;
   private boolean established;
   private RuntimeException failure;
   Delivery(Client client, Source<T> source, Flow.Subscriber<? super T> subscriber) {
@@ -44,6 +45,7 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
     this.source = source;
     this.subscriber = subscriber;
     transport = client.transport();
+    inBackground = client.startsInBackground();
     feed = new Feed(transport, null, this);
     ended = new Signal(transport.threads());
   }
@@ -60,9 +62,10 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
     start();
   }
 
-  /** Starts delivering to a listener, and blocks until the stream is open. */
-  void listen() {
+  /** Starts delivering to a listener, and blocks until the stream is open if it must. */
+  void listen(boolean startsInBackground) {
     isListener = true;
+    inBackground = startsInBackground;
     register();
     client.calls().await(start());
   }
@@ -81,7 +84,7 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
       }
       wake();
     }
-    return client.startsInBackground() ? feed.startInBackground() : feed.start();
+    return inBackground ? feed.startInBackground() : feed.start();
   }
 
   @Override
@@ -120,7 +123,7 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
   @Override
   public synchronized void onFailed(Problem why) {
     failure = Errors.of(why);
-    if (isListener && (established || client.startsInBackground())) {
+    if (isListener && (established || inBackground)) {
       transport.loop().reporter().report("a listener receives no more events", why);
     }
     wake();

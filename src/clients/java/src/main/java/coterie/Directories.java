@@ -1,5 +1,6 @@
 package coterie;
 
+import coterie.internal.Json;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
 import java.io.IOException;
@@ -16,6 +17,8 @@ final class Directories {
 
   private final Transport transport;
   private final Calls calls;
+  /** The node's response, once it has been received. */
+  private volatile Json roots;
   Directories(Client client) {
     transport = client.transport();
     calls = client.calls();
@@ -38,8 +41,10 @@ final class Directories {
   }
 
   private Optional<Path> root(String field) {
-    return calls.json(Request.get("directories").at(transport.nodes().get(0)))
-        .optionalText(field).map(Path::of);
+    if (roots == null) {
+      roots = calls.json(Request.get("directories").at(transport.nodes().get(0)));
+    }
+    return roots.optionalText(field).map(Path::of);
   }
 
   private static void check(String folder, List<String> known) {

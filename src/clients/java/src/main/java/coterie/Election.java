@@ -14,8 +14,13 @@ public final class Election {
   /** The elected leader, with its node, the label that it supplied, and its fencing token. */
   public record Leader(String node, String label, long fence) {
     static Optional<Leader> of(Json j) {
-      return j.optionalText("node")
-          .map(node -> new Leader(node, j.text("label"), j.number("fence")));
+      return j.optionalText("node").map(node ->
+          Extensions.withInstance(new Leader(node, j.text("label"), j.number("fence")), j));
+    }
+
+    /** Returns the leader as {@code APPLICATION/INSTANCE}, if it is a client session. */
+    public Optional<String> instance() {
+      return Extensions.instanceOf(this);
     }
   }
 

@@ -4,8 +4,10 @@ import coterie.internal.Json;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.OptionalInt;
 
 /** An immutable snapshot of a queue entry in any state. */
 public final class EntryStatus {
@@ -72,6 +74,30 @@ public final class EntryStatus {
   /** Returns how many times a worker crashed while it was processing the entry. */
   public long losses() {
     return fields.number("losses");
+  }
+
+  /** Returns the entry's own limit of attempts, if it overrides the queue's. */
+  public OptionalInt attempts() {
+    return fields.has("attempts") ? OptionalInt.of((int) fields.number("attempts"))
+        : OptionalInt.empty();
+  }
+
+  /** Returns how many times a handler has postponed the entry. */
+  public long postponements() {
+    return fields.number("postponements");
+  }
+
+  /** Returns the exception of the last delivery in the {@link #history}, if it had one. */
+  public Optional<EntryFailure> failure() {
+    return EntryFailure.in(fields);
+  }
+
+  /**
+   * Returns the last ten unsuccessful deliveries, oldest first. It is empty in the lists of
+   * {@link WorkQueue#entries}, and with nodes before 0.5.0.
+   */
+  public List<EntryAttempt> history() {
+    return fields.objects("history", EntryAttempt::of);
   }
 
   /** Returns when the entry became or becomes ready. */

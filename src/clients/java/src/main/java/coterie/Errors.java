@@ -22,6 +22,8 @@ final class Errors {
       case "lock_lost" -> new LockLostException(message, cause);
       case "other_revision" -> new OtherRevisionException(message, problem.document().text("key"),
           problem.document().number("revision"));
+      case HandlerException.CODE -> new HandlerException(message, problem.document().text("queue"),
+          problem.document().number("id"), cause);
       default -> new CoterieException(problem.code(), message, cause);
     };
   }

@@ -68,11 +68,13 @@ final class ExitHook {
   }
 
   private void closeSession(long idLimit) {
+    client.readiness().close();
     long deadline = System.nanoTime() + Threads.nanos(client.drain()) + Lifecycle.GRACE;
     var workers = client.parts(Worker.class);
     workers.forEach(Worker::beginToEnd);
     // A new daemon thread is rarely a hook, so it delays the exit only briefly.
     if (await(deadline, () -> onLoop(() -> workers.stream().noneMatch(Worker::isBusy))
+            && client.parts(BoundExecutor.class).isEmpty()
             && otherHooks.haveFinished(idLimit, other -> !other.isDaemon()))
         && await(System.nanoTime() + Lifecycle.GRACE,
             () -> otherHooks.haveFinished(idLimit, other -> true) && onLoop(this::endIfUnused))) {

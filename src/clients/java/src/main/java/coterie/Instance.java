@@ -2,10 +2,14 @@ package coterie;
 
 import coterie.internal.Problem;
 import coterie.internal.compat.OlderNodes;
+import coterie.internal.transport.Failure;
 import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
@@ -21,10 +25,11 @@ public final class Instance {
   private final Calls calls;
   private final Lifecycle lifecycle;
   private final Presence presence;
+  private volatile KeyOwners owners;
 
   /** The states of an instance, which are also its lifecycle events. */
   public enum State {
-    /** The instance is becoming active, and clears its caches. */
+    /** The instance has cleared its caches, and starts work once the listeners have returned. */
     ACTIVATING,
     /** The instance acquires locks and receives work. */
     ACTIVE,
@@ -37,8 +42,7 @@ public final class Instance {
   Instance(Client client, Caches caches) {
     this.client = client;
     calls = client.calls();
-    lifecycle = new Lifecycle(client, caches,
-        state -> client.parts(StateListener.class).forEach(listener -> listener.offer(state)));
+    lifecycle = new Lifecycle(client, caches);
     presence = new Presence(client, lifecycle);
     client.sessions().observe(lifecycle);
     if (client.options().followNode()) {
@@ -72,16 +76,71 @@ public final class Instance {
 
   /**
    * Returns whether the instance is active, without blocking. A client assumes that it is active
-   * until it has opened a session, so call {@link #register} first.
+   * until it has opened a session, so call {@link #register} first. For health checks, use
+   * {@link #ready}.
    */
   public boolean active() {
-    return lifecycle.state() == State.ACTIVE;
+    return client.state() == State.ACTIVE;
   }
 
   /**
-   * Activates all processes of this instance, and blocks until this client has cleared its caches.
-   * A client that is paused because of passive nodes stays passive. This method calls
-   * {@link #register} and can fail in the same way.
+   * Returns whether a load balancer should send requests here: the instance is active, and its
+   * session is valid and reaches a quorum. It is false until that is known, and from the start of a
+   * passivation or of {@link Coterie#close}. This method never blocks or throws. Its first call
+   * registers the instance in the background, and turns on the {@link Coterie.Builder#drainDelay}.
+   */
+  public boolean ready() {
+    return observeReadiness().isInService() && presence.reachesQuorum();
+  }
+
+  /**
+   * Returns whether the application should still serve a request that has arrived. Unlike
+   * {@link #ready}, this needs no quorum, and stays true for the {@link Coterie.Builder#drainDelay}
+   * after a passivation or {@link Coterie#close} has begun. It is otherwise used in the same way.
+   */
+  public boolean acceptingRequests() {
+    return observeReadiness().isAccepting();
+  }
+
+  /**
+   * Returns the name of the application's active instance that owns the key, e.g. a web session's
+   * id, or empty if none is active. Clients in all languages compute the same owner. A key moves
+   * only when its owner leaves or a new instance takes it over. Instances can briefly disagree, so
+   * use a lock for mutual exclusion.
+   *
+   * <p>The first call registers the instance and waits for the list of instances, and can fail like
+   * {@link #register}. Later calls use a copy in memory, even during an outage.
+   */
+  public Optional<String> ownerOf(String key) {
+    Objects.requireNonNull(key, "key");
+    if (owners == null) {
+      register();
+      synchronized (presence) {
+        owners = owners == null ? new KeyOwners(client) : owners;
+      }
+    }
+    return owners.ownerOf(key);
+  }
+
+  /**
+   * Returns a new executor that accepts tasks only while the instance is {@code ACTIVE}. Otherwise,
+   * it throws {@link RejectedExecutionException}, whose cause has the code {@code passive}. It runs
+   * 64 tasks at once, and rejects tasks with the code {@code limit} while 10,000 are waiting.
+   *
+   * <p>Passivation and {@link Coterie#close} give accepted tasks the {@link Coterie.Builder#drain}
+   * time, and then interrupt or cancel them. An idle executor has no threads, so it need not be
+   * shut down. Submitting blocks until a named instance has learned its state from the cluster.
+   */
+  public ExecutorService boundExecutor() {
+    presence.start();
+    return new BoundExecutor(client, lifecycle);
+  }
+
+  /**
+   * Activates all processes of this instance, and blocks until this client has cleared its caches
+   * and its state listeners have returned, but not beyond the timeout. A client that is paused
+   * because of passive nodes stays passive. This method calls {@link #register} and can fail in the
+   * same way.
    */
   public void activate() {
     setPassive(false);
@@ -118,13 +177,19 @@ public final class Instance {
     return subscription;
   }
 
-  /** Runs the action once {@link #active} is no longer an assumption. It runs on the loop. */
-  void whenStateIsKnown(Runnable action) {
-    lifecycle.whenKnown(action);
+  Lifecycle lifecycle() {
+    return lifecycle;
   }
 
   void registerInBackground() {
     presence.start();
+  }
+
+  private Readiness observeReadiness() {
+    if (client.readiness().observe()) {
+      presence.monitorQuorum();
+    }
+    return client.readiness();
   }
 
   private void setPassive(boolean passive) {
@@ -139,6 +204,13 @@ public final class Instance {
       lifecycle.awaitIndex(index, result);
     }));
     calls.onLoop(lifecycle::awaitDrain);
+    // An activation waits for the listeners, so they must not wait for it.
+    if (client.parts(StateListener.class).stream().noneMatch(StateListener::isCaller)) {
+      calls.<Void>start(result -> {
+        client.failAtDeadline(result, Failure.timedOut(action).error());
+        lifecycle.awaitActivation(result);
+      }).joinOr(null);
+    }
     long deadline = System.nanoTime() + TIME_TO_NOTIFY;
     client.parts(StateListener.class).forEach(listener -> listener.awaitIdle(deadline));
   }

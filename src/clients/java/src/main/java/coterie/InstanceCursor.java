@@ -2,8 +2,11 @@ package coterie;
 
 import coterie.internal.Json;
 import coterie.internal.Problem;
+import coterie.internal.Promise;
+import coterie.internal.compat.OlderNodes;
 import coterie.internal.session.Session;
 import coterie.internal.transport.Failure;
+import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
@@ -35,15 +38,52 @@ final class InstanceCursor {
         .map(open -> new InstanceCursor(client, new CursorTurn.Cursor(journal, consumer), open));
   }
 
-  /** Returns the page of entries after the cursor. */
-  Json peek(int limit) {
-    var found = inSession(() -> calls.json(session.sign(cursor.request("GET"))));
-    return calls.json(cursor.read(found.number("position"), limit));
+  /**
+   * Returns the page of entries after the cursor, or empty if the client uses its first node's
+   * cursor. Without a quorum, the position comes from a node's own replica.
+   */
+  static Optional<Json> peek(Client client, CursorTurn.Cursor cursor, int limit) {
+    if (!client.options().named()) {
+      return Optional.empty();
+    }
+    Optional<Long> position;
+    try {
+      position = readInSession(client, cursor, true);
+    } catch (CoterieException e) {
+      if (!e.code().equals("no_quorum")) {
+        throw e;
+      }
+      position = readReplica(client, cursor).or(() -> readInSession(client, cursor, false));
+    }
+    return position.map(after -> client.calls().json(cursor.read(after, limit)));
   }
 
-  long count() {
-    var page = peek(1);
-    return page.list("items").size() + page.number("behind");
+  private static Optional<Long> readInSession(Client client, CursorTurn.Cursor cursor,
+      boolean failsFast) {
+    var session = await(client, client.openSession(), failsFast);
+    if (session == null) {
+      return Optional.empty();
+    }
+    var reader = new InstanceCursor(client, cursor, session);
+    long position = reader.inSession(() -> await(client,
+        client.calls().send(reader.session.sign(cursor.request("GET"))), failsFast).json())
+        .number("position");
+    client.onCursorPosition(cursor, position);
+    return Optional.of(position);
+  }
+
+  /** Returns empty if the node is too old to read a cursor without a quorum. */
+  private static Optional<Long> readReplica(Client client, CursorTurn.Cursor cursor) {
+    var request = Request.get("instance-cursors", cursor.journal())
+        .option("instance", client.options().qualifiedName()).option("consumer", cursor.consumer())
+        .requiring("reading a cursor without a quorum", OlderNodes.INSTANCES_VERSION);
+    // The replica may lag behind what this client has already seen.
+    return Optional.ofNullable(client.calls().callIfSupported(request))
+        .map(response -> client.onCursorPosition(cursor, response.json().number("position")));
+  }
+
+  private static <T> T await(Client client, Promise<T> step, boolean failsFast) {
+    return client.calls().await(failsFast ? client.transport().abortWithoutQuorum(step) : step);
   }
 
   void reset() {

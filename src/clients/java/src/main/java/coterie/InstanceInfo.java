@@ -1,10 +1,12 @@
 package coterie;
 
 import coterie.internal.Json;
+import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Consumer;
 
 /**
  * One session of a live application instance. Processes that share an instance name are listed
@@ -27,5 +29,22 @@ public record InstanceInfo(String session, String application, String instance, 
         j.text("address"), j.object("tags").asTexts(), j.text("state"), j.text("node"),
         Duration.ofMillis(j.number("ttl_ms")), j.time("opened").orElseThrow(), j.texts("locks"),
         j.texts("queues"), j.texts("runners"), j.number("entries"), j.number("runs"));
+  }
+
+  static Watch<List<InstanceInfo>> watch(Client client, String application) {
+    return new Watch<>(client, () -> new Source<>() {
+      @Override
+      public Request request() {
+        return Request.get("instances").option("application", application).option("watch", true)
+            .followingState();
+      }
+
+      @Override
+      public void onLine(Json line, Consumer<List<InstanceInfo>> out) {
+        if (line.text("type").equals("instances")) {
+          out.accept(line.objects("items", InstanceInfo::of));
+        }
+      }
+    });
   }
 }

@@ -1,11 +1,15 @@
 package coterie;
 
+import java.math.BigDecimal;
+import java.math.BigInteger;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.stream.IntStream;
 
 /**
  * Defines when a job runs and which runner (a named handler) executes it. Set the schedule with one
@@ -114,11 +118,58 @@ public final class JobConfig {
   }
 
   /**
-   * Sets the parameters passed to each run: strings, numbers, booleans, or lists of these. The
-   * job's handler receives numbers as {@code Long} or {@code Double}.
+   * Replaces the parameters passed to each run: strings, numbers, booleans, or lists of these. The
+   * job's handler receives numbers as {@code Long} or {@code Double}, a {@code Duration} as a
+   * {@code Long} of milliseconds, and an {@code Instant} as an ISO 8601 string. The
+   * {@code withParameter} methods let the compiler check the types instead.
+   *
+   * @throws IllegalArgumentException if a value would be rounded, such as a {@code BigDecimal} with
+   *     more digits than a {@code Double} has, or a {@code Duration} with a fraction of a
+   *     millisecond
    */
   public JobConfig withParameters(Map<String, ?> parameters) {
+    parameters.forEach(JobConfig::requireExact);
     return with("params", Map.copyOf(parameters));
+  }
+
+  /** Adds a parameter that the job's handler receives as a {@code String}. */
+  public JobConfig withParameter(String name, String value) {
+    return addParameter(name, value);
+  }
+
+  /** Adds a parameter that the job's handler receives as a {@code Long}. */
+  public JobConfig withParameter(String name, long value) {
+    return addParameter(name, value);
+  }
+
+  /** Adds a finite number that the job's handler receives as a {@code Double}. */
+  public JobConfig withParameter(String name, double value) {
+    return addParameter(name, value);
+  }
+
+  /** Adds a parameter that the job's handler receives as a {@code Boolean}. */
+  public JobConfig withParameter(String name, boolean value) {
+    return addParameter(name, value);
+  }
+
+  /** Adds a parameter that the job's handler receives as a {@code List<String>}. */
+  public JobConfig withParameter(String name, String[] values) {
+    return addParameter(name, List.of(values));
+  }
+
+  /** Adds a parameter that the job's handler receives as a {@code List<Long>}. */
+  public JobConfig withParameter(String name, long[] values) {
+    return addParameter(name, Arrays.stream(values).boxed().toList());
+  }
+
+  /** Adds finite numbers that the job's handler receives as a {@code List<Double>}. */
+  public JobConfig withParameter(String name, double[] values) {
+    return addParameter(name, Arrays.stream(values).boxed().toList());
+  }
+
+  /** Adds a parameter that the job's handler receives as a {@code List<Boolean>}. */
+  public JobConfig withParameter(String name, boolean[] values) {
+    return addParameter(name, IntStream.range(0, values.length).mapToObj(i -> values[i]).toList());
   }
 
   /**
@@ -175,6 +226,32 @@ public final class JobConfig {
 
   Map<String, Object> members() {
     return members;
+  }
+
+  private JobConfig addParameter(String name, Object value) {
+    var parameters =
+        new HashMap<Object, Object>((Map<?, ?>) members.getOrDefault("params", Map.of()));
+    parameters.put(name, value);
+    return with("params", Map.copyOf(parameters));
+  }
+
+  private static void requireExact(String name, Object value) {
+    if (value instanceof List<?> items) {
+      items.forEach(item -> requireExact(name, item));
+    } else if (value instanceof Map<?, ?> table) {
+      table.values().forEach(item -> requireExact(name, item));
+    } else if (value instanceof Duration span && span.getNano() % 1_000_000 != 0
+        || value instanceof BigInteger integer && integer.bitLength() >= Long.SIZE
+        || value instanceof BigDecimal decimal && !arrivesExactly(decimal)) {
+      throw new IllegalArgumentException("the job parameter " + name + " would be rounded, because "
+          + value + " does not fit a Long or Double: pass a string, or round it yourself");
+    }
+  }
+
+  private static boolean arrivesExactly(BigDecimal number) {
+    double nearest = number.doubleValue();
+    return number.scale() == 0 && number.unscaledValue().bitLength() < Long.SIZE
+        || Double.isFinite(nearest) && BigDecimal.valueOf(nearest).compareTo(number) == 0;
   }
 
   private JobConfig with(String name, Object value) {

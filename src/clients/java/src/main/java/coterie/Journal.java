@@ -8,6 +8,7 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.UUID;
 import java.util.function.Consumer;
 
@@ -16,6 +17,9 @@ import java.util.function.Consumer;
  * thread-safe.
  */
 public final class Journal {
+  private static final Set<String> OUTAGES =
+      Set.of("timeout", "no_quorum", "unreachable", "unavailable");
+
   private final Client client;
   private final Transport transport;
   private final Calls calls;
@@ -112,6 +116,22 @@ public final class Journal {
   }
 
   /**
+   * Blocks until the client's node has every entry that was acknowledged, anywhere, before this
+   * call. Returns false if the timeout elapses first, e.g. because there is no quorum.
+   */
+  public boolean waitVisible(Duration timeout) {
+    try {
+      calls.call(Request.get("cursors", name).within(timeout));
+      return true;
+    } catch (CoterieException e) {
+      if (OUTAGES.contains(e.code())) {
+        return false;
+      }
+      throw e;
+    }
+  }
+
+  /**
    * Returns a {@link Watch} that delivers new journal entries. Each subscriber receives the entries
    * that are appended after it subscribes.
    */
@@ -160,17 +180,21 @@ public final class Journal {
         });
   }
 
-  /** Returns up to {@code limit} entries that the consumer has not processed, and moves nothing. */
+  /**
+   * Returns up to {@code limit} entries that the consumer has not processed, and moves nothing.
+   * Without a quorum, it reads the replica of a reachable node.
+   */
   public List<Entry> peek(String consumer, int limit) {
     var request = atFirstNode("GET", "pending", consumer).option("limit", limit);
-    return InstanceCursor.find(client, name, consumer).map(cursor -> cursor.peek(limit))
+    return InstanceCursor.peek(client, new CursorTurn.Cursor(name, consumer), limit)
         .orElseGet(() -> calls.json(request)).objects("items", Entry::of);
   }
 
   /** Returns the number of entries that the consumer has not processed. */
   public long count(String consumer) {
     var request = atFirstNode("GET", "cursors", consumer);
-    return InstanceCursor.find(client, name, consumer).map(InstanceCursor::count)
+    return InstanceCursor.peek(client, new CursorTurn.Cursor(name, consumer), 1)
+        .map(page -> page.list("items").size() + page.number("behind"))
         .orElseGet(() -> calls.json(request).number("count"));
   }
 

@@ -10,6 +10,8 @@ import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 
 /**
@@ -77,6 +79,32 @@ public final class Journals {
     } finally {
       turn.close();
     }
+  }
+
+  /**
+   * Processes a batch like {@link #processEntries(String, int, Function)}, and returns the
+   * processor's own value. The result is empty if no entries arrived, or if that value is null.
+   */
+  public <V> Optional<V> processEntriesAs(String journal, int most,
+      Function<List<Journal.Entry>, EntryProcessorResult<V>> processor) {
+    return processEntriesAs(journal, DEFAULT_CONSUMER, most, Duration.ofSeconds(1), processor);
+  }
+
+  /** Does the same for any consumer, and waits up to {@code wait} for entries. */
+  public <V> Optional<V> processEntriesAs(String journal, String consumer, int most, Duration wait,
+      Function<List<Journal.Entry>, EntryProcessorResult<V>> processor) {
+    var value = new AtomicReference<V>();
+    processEntries(journal, consumer, most, wait, entries -> {
+      var outcome = processor.apply(entries);
+      value.set(outcome.value());
+      return outcome.result();
+    });
+    return Optional.ofNullable(value.get());
+  }
+
+  /** Waits until recent entries are readable. See {@link Journal#waitVisible}. */
+  public boolean waitVisible(String journal, Duration timeout) {
+    return new Journal(client, journal).waitVisible(timeout);
   }
 
   /** Returns up to {@code limit} entries that the consumer {@code default} has not processed. */

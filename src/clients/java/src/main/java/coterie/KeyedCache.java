@@ -27,6 +27,11 @@ public final class KeyedCache<K, V> implements AutoCloseable {
     return cache.get(encode(key), encoded -> loader.apply(key));
   }
 
+  /** Stores a value. See {@link Cache#put}. */
+  public void put(K key, V value) {
+    cache.put(encode(key), value);
+  }
+
   /** Evicts the key locally and invalidates it cluster-wide. */
   public void remove(K key) {
     cache.remove(encode(key));
@@ -35,6 +40,11 @@ public final class KeyedCache<K, V> implements AutoCloseable {
   /** Clears this cache locally and invalidates all its entries cluster-wide. */
   public void removeAll() {
     cache.removeAll();
+  }
+
+  /** Returns the statistics. See {@link Cache#stats}. */
+  public CacheStats stats() {
+    return cache.stats();
   }
 
   /** Closes the cache. See {@link Cache#close()}. */

@@ -2,23 +2,32 @@ package coterie;
 
 import coterie.internal.Json;
 import coterie.internal.Loop;
+import coterie.internal.Problem;
 import coterie.internal.Threads;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
+import java.util.stream.LongStream;
+import java.util.stream.Stream;
 
 /** Supplies a worker with the runs of a job that only this client knows. It runs on the loop. */
 final class LocalJob implements Worker.Supply, WorkItem.Origin {
   private static final Set<String> SCHEDULE_FIELDS = Set.of("cron", "zone", "dst_gap",
       "dst_overlap", "every_ms", "at", "begin", "end", "except");
   private static final int PAGE = 100;
+  /** The times that a node computes are fetched this far ahead, to outlast an outage. */
+  private static final Duration HORIZON = Duration.ofDays(1);
+  private static final int MAX_TIMES = 3600;
+  private static final Duration MIN_INTERVAL = Duration.ofMillis(100);
   /** The rules of a time zone can change. */
   private static final Duration REFRESH = Duration.ofMinutes(30);
   /** The wall clock can jump, so it is read at least this often. */
@@ -26,7 +35,8 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
 
   private final Worker worker;
   private final Transport transport;
-  private final Instance instance;
+  private final Lifecycle lifecycle;
+  private final LocalHistory history;
   private final Definition job;
   private final Loop.Timer timer;
   private final Deque<Instant> times = new ArrayDeque<>();
@@ -35,6 +45,8 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
   private boolean fetching;
   private boolean hasTimes;
   private boolean hasLastTime;
+  private boolean isComputedLocally;
+  private boolean hasRunOut;
   private boolean running;
   private boolean stopped;
 
@@ -56,11 +68,33 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
       }
       return new Definition(id, schedule, parameters);
     }
+
+    /**
+     * Returns a page of the times after `from`, if the schedule is a valid interval or single time.
+     * Other schedules need a node, which has the calendar and explains what is invalid.
+     */
+    Optional<List<Instant>> timesAfter(Instant from) {
+      if (schedule.size() == 1 && schedule.get("at") instanceof Instant at) {
+        return Optional.of(Stream.of(toMillis(at)).filter(from::isBefore).toList());
+      }
+      if (Set.of("every_ms", "begin", "end").containsAll(schedule.keySet())
+          && schedule.get("every_ms") instanceof Duration every
+          && every.compareTo(MIN_INTERVAL) >= 0 && schedule.get("begin") instanceof Instant begin
+          && schedule.getOrDefault("end", Instant.MAX) instanceof Instant end
+          && begin.isBefore(end)) {
+        long step = every.toMillis();
+        long first = Math.floorDiv(from.toEpochMilli() - begin.toEpochMilli(), step) + 1;
+        return Optional.of(LongStream.iterate(Math.max(0, first), n -> n + 1).limit(PAGE)
+            .mapToObj(n -> toMillis(begin).plusMillis(n * step)).takeWhile(end::isAfter).toList());
+      }
+      return Optional.empty();
+    }
   }
 
-  LocalJob(Worker worker, Instance instance, Definition job) {
+  LocalJob(Worker worker, Lifecycle lifecycle, Definition job, LocalHistory history) {
     this.worker = worker;
-    this.instance = instance;
+    this.lifecycle = lifecycle;
+    this.history = history;
     this.job = job;
     transport = worker.client().transport();
     timer = transport.loop().timer(this::tick);
@@ -70,14 +104,14 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
   public void recover() {
     running = worker.freeSlots() == 0;
     if (hasTimes) {
-      instance.whenStateIsKnown(this::tick);
+      lifecycle.whenKnown(this::tick);
     }
   }
 
   @Override
   public void start() {
     // A single run that is already due starts at once.
-    fetch(job.schedule().get("at") instanceof Instant at ? at.minusSeconds(1) : now());
+    fetch(job.schedule().get("at") instanceof Instant at ? at.minusSeconds(1) : now(), true);
   }
 
   @Override
@@ -103,6 +137,8 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
   @Override
   public void report(WorkItem item, Result result, Runnable then) {
     running = false;
+    history.addFinished(job.id(), item.line().object("run").time("scheduled").orElseThrow(),
+        item.elapsed(), result);
     transport.loop().post(then);
   }
 
@@ -110,8 +146,17 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
     return Instant.ofEpochMilli(System.currentTimeMillis());
   }
 
+  private static Instant toMillis(Instant time) {
+    return time.truncatedTo(ChronoUnit.MILLIS);
+  }
+
   private void tick() {
     if (stopped) {
+      return;
+    }
+    // A run that a state listener has scheduled must wait for the activation, not be skipped.
+    if (worker.client().state() == Instance.State.ACTIVATING) {
+      timer.setIn(MIN_INTERVAL.toNanos());
       return;
     }
     var now = now();
@@ -120,7 +165,9 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
       lastDue = times.remove();
       isDue = true;
     }
-    if (isDue && !running && instance.active()) {
+    if (isDue && running) {
+      history.addSkipped(job.id(), lastDue);
+    } else if (isDue && lifecycle.startsWork()) {
       running = true;
       var run = Map.of("job", job.id(), "scheduled", lastDue, "attempt", 1,
           "params", job.parameters());
@@ -130,21 +177,43 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
     }
     if (hasLastTime && times.isEmpty() && !running) {
       worker.beginToEnd();
-    } else if (!fetching && (!hasLastTime && times.size() < PAGE / 2
-        || System.nanoTime() - fetchedAt > REFRESH.toNanos())) {
-      fetch(now.isAfter(lastDue) ? now : lastDue);
+    } else {
+      refill(now);
     }
     timer.setIn(Math.min(TICK.toNanos(),
         Threads.nanos(times.isEmpty() ? TICK : Duration.between(now, times.peek()))));
   }
 
-  private void fetch(Instant from) {
+  private void refill(Instant now) {
+    if (fetching) {
+      if (times.isEmpty() && !hasLastTime && !hasRunOut) {
+        hasRunOut = true;
+        transport.loop().reporter().report("the local job " + job.id() + " has run out of times",
+            new Problem("unavailable", "it continues when a node can compute its schedule"));
+      }
+    } else if (times.isEmpty() && !hasLastTime
+        || System.nanoTime() - fetchedAt > REFRESH.toNanos()) {
+      fetch(now.isAfter(lastDue) ? now : lastDue, true);
+    } else if (!hasLastTime && (times.size() < PAGE / 2 || !isComputedLocally
+        && times.size() + PAGE <= MAX_TIMES && times.getLast().isBefore(now.plus(HORIZON)))) {
+      fetch(times.getLast(), false);
+    }
+  }
+
+  /** Obtains the times after `from`, which replace the known times or follow them. */
+  private void fetch(Instant from, boolean replaces) {
     fetching = true;
+    var computed = job.timesAfter(from);
+    isComputedLocally = computed.isPresent();
+    if (isComputedLocally) {
+      transport.loop().post(() -> onTimes(computed.get(), replaces));
+      return;
+    }
     var query = new HashMap<>(job.schedule());
     query.putAll(Map.of("from", from, "count", PAGE));
     transport.fetch(new Request("POST", "schedule").json(query).repeatable(), (body, error) -> {
       if (error == null) {
-        onTimes(body.texts("times"));
+        onTimes(body.texts("times").stream().map(Instant::parse).toList(), replaces);
       } else if (!worker.isReady() || !hasTimes && error.document().text("repeat").equals("no")) {
         worker.onFailed(error);
       } else if (!stopped) {
@@ -156,14 +225,17 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
     });
   }
 
-  private void onTimes(List<String> page) {
+  private void onTimes(List<Instant> page, boolean replaces) {
     fetching = false;
     hasTimes = true;
-    fetchedAt = System.nanoTime();
+    hasRunOut = false;
     hasLastTime = page.size() < PAGE;
-    times.clear();
-    page.stream().map(Instant::parse).filter(lastDue::isBefore).forEach(times::add);
+    if (replaces) {
+      fetchedAt = System.nanoTime();
+      times.clear();
+    }
+    page.stream().filter(lastDue::isBefore).forEach(times::add);
     worker.onReady();
-    instance.whenStateIsKnown(this::tick);
+    lifecycle.whenKnown(this::tick);
   }
 }

@@ -8,13 +8,10 @@ import java.util.OptionalLong;
 
 /**
  * A node that is a member of the cluster. {@code address} is its address for node-to-node traffic,
- * not the HTTP API address that clients use. {@code lag} is the number of committed log entries
- * that it lacks, if known, and {@code brokenLinks} lists the faulty links from it. Both are empty
- * in the changes of a watch, and with nodes before 0.5.0.
+ * not the HTTP API address that clients use.
  */
 public record Member(String name, String id, String address, String state, String role,
-    boolean leader, boolean passive, String version, Map<String, String> tags, OptionalLong lag,
-    List<BrokenLink> brokenLinks) {
+    boolean leader, boolean passive, String version, Map<String, String> tags) {
   /** The state of a member, as seen by the node that reports it. */
   public enum State {
     /** The state is one that only a later version knows. */
@@ -52,11 +49,19 @@ public record Member(String name, String id, String address, String state, Strin
    */
   public record BrokenLink(String to, boolean tcp, boolean udp, boolean oneWay, String text) { }
 
-  /** Creates a member with an unknown lag and no broken links. */
-  public Member(String name, String id, String address, String state, String role, boolean leader,
-      boolean passive, String version, Map<String, String> tags) {
-    this(name, id, address, state, role, leader, passive, version, tags, OptionalLong.empty(),
-        List.of());
+  /**
+   * Returns the number of committed log entries that the member lacks. It is unknown in the changes
+   * of a watch, and with nodes before 0.5.0.
+   */
+  public OptionalLong lag() {
+    var fields = Extensions.of(this);
+    return fields.has("lag") ? OptionalLong.of(fields.number("lag")) : OptionalLong.empty();
+  }
+
+  /** Returns the faulty links from this member. It is empty in the same cases as {@link #lag}. */
+  public List<BrokenLink> brokenLinks() {
+    return Extensions.of(this).objects("broken_links", link -> new BrokenLink(link.text("to"),
+        link.flag("tcp"), link.flag("udp"), link.flag("one_way"), link.text("text")));
   }
 
   /** Returns {@code state} as an enum constant. */
@@ -70,12 +75,10 @@ public record Member(String name, String id, String address, String state, Strin
   }
 
   static Member of(Json j) {
-    return new Member(j.text("name"), j.text("id"), j.text("address"), j.text("state"),
+    var member = new Member(j.text("name"), j.text("id"), j.text("address"), j.text("state"),
         j.text("role"), j.flag("leader"), j.flag("passive"), j.text("version"),
-        j.object("tags").asTexts(),
-        j.has("lag") ? OptionalLong.of(j.number("lag")) : OptionalLong.empty(),
-        j.objects("broken_links", link -> new BrokenLink(link.text("to"), link.flag("tcp"),
-            link.flag("udp"), link.flag("one_way"), link.text("text"))));
+        j.object("tags").asTexts());
+    return Extensions.attach(member, j, "lag", "broken_links");
   }
 
   static <E extends Enum<E>> E constant(E[] all, String name, E otherwise) {

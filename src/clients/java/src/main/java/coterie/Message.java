@@ -2,6 +2,7 @@ package coterie;
 
 import coterie.internal.Json;
 import java.nio.charset.StandardCharsets;
+import java.util.Optional;
 
 /**
  * A message received on a publish/subscribe channel.
@@ -14,8 +15,13 @@ import java.nio.charset.StandardCharsets;
  */
 public record Message(String channel, String sender, String boot, long seq, byte[] bytes) {
   static Message of(Json j, long omitted) {
-    return new Message(j.text("channel"), j.text("sender"), j.text("boot"),
-        j.number("seq") - omitted, j.bytes("body"));
+    return Extensions.withInstance(new Message(j.text("channel"), j.text("sender"), j.text("boot"),
+        j.number("seq") - omitted, j.bytes("body")), j);
+  }
+
+  /** Returns the publisher as {@code APPLICATION/INSTANCE}, if it is a client with sessions. */
+  public Optional<String> instance() {
+    return Extensions.instanceOf(this);
   }
 
   /** Returns the body decoded as UTF-8. */

@@ -30,7 +30,8 @@ public final class Messaging {
 
   /** Sends a binary message to the channel's current subscribers. */
   public void publish(String channel, byte[] bytes) {
-    client.calls().call(new Request("POST", "messages", channel).body(bytes).identified());
+    client.calls().call(new Request("POST", "messages", channel).body(bytes).identified()
+        .sentBy(client.options().qualifiedName()));
   }
 
   /**

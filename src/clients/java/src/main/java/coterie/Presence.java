@@ -2,24 +2,34 @@ package coterie;
 
 import coterie.internal.Loop;
 import coterie.internal.Problem;
+import coterie.internal.compat.Feature;
 import coterie.internal.session.Session;
 import coterie.internal.transport.Failure;
+import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
+import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 
 /** Keeps a session open and polled, and replaces it when it lapses. It runs on the loop. */
 final class Presence implements Session.Participant {
+  private static final long STATUS_INTERVAL = TimeUnit.MILLISECONDS.toNanos(500);
+
   private final Client client;
   private final Transport transport;
   private final Loop.Timer timer;
   private final Lifecycle lifecycle;
+  private final Loop.Timer statusCheck;
   private boolean started;
+  private boolean isRefused;
+  private volatile Session current;
+  private volatile boolean nodeIsReady;
 
   Presence(Client client, Lifecycle lifecycle) {
     this.client = client;
     this.lifecycle = lifecycle;
     transport = client.transport();
     timer = transport.loop().timer(this::open);
+    statusCheck = transport.loop().timer(this::checkStatus);
   }
 
   /** Starts unless it is already running. Any thread may call this. */
@@ -32,6 +42,18 @@ final class Presence implements Session.Participant {
     });
   }
 
+  /** Starts, and keeps reachesQuorum() current even without sessions. Any thread may call this. */
+  void monitorQuorum() {
+    start();
+    transport.loop().post(this::checkStatus);
+  }
+
+  /** Returns whether the latest contact reached a quorum. Any thread may call this. */
+  boolean reachesQuorum() {
+    var session = current;
+    return session == null ? nodeIsReady : session.reachesQuorum();
+  }
+
   @Override
   public void onEnded(Problem why) {
     timer.setIn(0);
@@ -40,6 +62,7 @@ final class Presence implements Session.Participant {
   private void open() {
     client.sessions().open(transport.deadline(), (session, failure) -> {
       if (session != null) {
+        current = session;
         session.join(this);
       } else if (failure == null) {
         transport.fallbacks().atNextCheck(this::open);
@@ -49,11 +72,29 @@ final class Presence implements Session.Participant {
         started = false;
         transport.loop().reporter().report("this instance's token cannot open a session, so the"
             + " instance is not registered and does not follow passivations", failure.error());
+        isRefused = true;
         lifecycle.onUnavailable();
       } else if (!failure.is("client_closed")) {
         transport.loop().reporter().report("cannot register this instance yet", failure.error());
         transport.fallbacks().atNextCheck(this::open);
       }
+    });
+  }
+
+  // Without a session, the node's own readiness stands in for the poll.
+  private void checkStatus() {
+    if (current != null) {
+      return;
+    }
+    if (client.options().enabled() && !isRefused
+        && !transport.fallbacks().isMissing(Feature.SESSIONS)) {
+      statusCheck.setIn(STATUS_INTERVAL);
+      return;
+    }
+    var limit = Duration.ofNanos(2 * transport.options().attemptTimeout());
+    transport.fetch(Request.get("status").within(limit), (status, error) -> {
+      nodeIsReady = error == null && status.flag("ready") && status.flag("quorum");
+      statusCheck.setIn(STATUS_INTERVAL);
     });
   }
 }

@@ -6,6 +6,7 @@ import coterie.internal.Problem;
 import coterie.internal.Promise;
 import coterie.internal.Threads;
 import coterie.internal.compat.NotBefore;
+import coterie.internal.compat.OlderNodes;
 import coterie.internal.session.Sessions;
 import coterie.internal.session.Write;
 import coterie.internal.transport.Failure;
@@ -101,10 +102,13 @@ final class Producer {
         break;
       }
     }
+    if (anyHas(sent, "attempts")) {
+      request.requiring("'attempts' on a queue entry", OlderNodes.INSTANCES_VERSION);
+    }
     return request.json(Map.of("entries", sent));
   }
 
-  private static boolean anyHas(List<Map<String, Object>> entries, String field) {
+  static boolean anyHas(List<? extends Map<String, ?>> entries, String field) {
     return entries.stream().anyMatch(entry -> entry.containsKey(field));
   }
 

@@ -20,6 +20,11 @@ public final class Questions {
    * the request. That node waits up to {@code patience} for the reply.
    */
   public record Question(String sender, Duration patience, byte[] bytes) {
+    /** Returns the requester as {@code APPLICATION/INSTANCE}, if its client has named it. */
+    public Optional<String> instance() {
+      return Extensions.instanceOf(this);
+    }
+
     /** Returns the body decoded as UTF-8. */
     public String text() {
       return new String(bytes, StandardCharsets.UTF_8);
@@ -116,15 +121,14 @@ public final class Questions {
    */
   public Subscription answer(String channel, Answerer answerer) {
     Objects.requireNonNull(answerer);
-    var options = client.options();
     var request = new Request("POST", "work/questions", channel)
-        .identifiedAs(options.application() + "/" + options.instance());
+        .identifiedAs(client.options().qualifiedName());
     return Worker.start(client, request, 1,
         worker -> new StreamSupply(worker, null, worker.request()),
         (line, stop) -> {
           var j = line.object("question");
-          return Result.answer(answerer.answer(new Question(j.text("sender"),
-              Duration.ofMillis(j.number("patience_ms")), j.bytes("body"))));
+          return Result.answer(answerer.answer(Extensions.withInstance(new Question(
+              j.text("sender"), Duration.ofMillis(j.number("patience_ms")), j.bytes("body")), j)));
         });
   }
 
@@ -133,8 +137,8 @@ public final class Questions {
         .objects("items", Answer::of);
   }
 
-  private static Request request(String channel, byte[] question, Duration patience) {
+  private Request request(String channel, byte[] question, Duration patience) {
     return new Request("POST", "questions", channel).option("timeout_ms", patience)
-        .taking(patience).body(question);
+        .taking(patience).body(question).sentBy(client.options().qualifiedName());
   }
 }

@@ -9,6 +9,7 @@ import java.util.Arrays;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.Map;
+import java.util.Optional;
 import java.util.regex.Pattern;
 
 /** An entry to add to a queue. This builder is not thread-safe. */
@@ -31,6 +32,27 @@ public final class QueueItem {
     var text = new String(message, StandardCharsets.UTF_8);
     return Arrays.equals(text.getBytes(StandardCharsets.UTF_8), message) ? new QueueItem(text)
         : new QueueItem(HexFormat.of().formatHex(message)).with("binary", true);
+  }
+
+  /** Returns the message, or its hexadecimal digits if it is not UTF-8. */
+  public String message() {
+    return (String) members.get("message");
+  }
+
+  /** Replaces the message, and keeps the entry's options. */
+  public QueueItem message(String message) {
+    members.remove("binary");
+    return with("message", message);
+  }
+
+  /** Returns the type, or an empty string. */
+  public String type() {
+    return (String) members.getOrDefault("type", "");
+  }
+
+  /** Returns the W3C trace context that the entry carries. */
+  public Optional<String> traceparent() {
+    return Optional.ofNullable((String) members.get("traceparent"));
   }
 
   /** Sets an application-defined type, which workers receive with the message. */
@@ -90,6 +112,14 @@ public final class QueueItem {
     return with("expires_ms", span);
   }
 
+  /**
+   * Overrides the queue's {@link QueueOptions#attempts} for this entry, from 1 to 1,000,000. This
+   * requires 0.5.0 on all nodes.
+   */
+  public QueueItem attempts(int count) {
+    return with("attempts", count);
+  }
+
   /** Overrides the queue's {@link QueueControls#handlerTimeout} for this entry. */
   public QueueItem handlerTimeout(Duration timeout) {
     return with("handler_timeout_ms", timeout);
@@ -108,6 +138,12 @@ public final class QueueItem {
     }
     members.remove("traceparent");
     return this;
+  }
+
+  QueueItem copy() {
+    var copy = new QueueItem(message());
+    copy.members.putAll(members);
+    return copy;
   }
 
   /** Returns a modifiable copy of the entry's fields. */

@@ -3,6 +3,8 @@ package coterie;
 import coterie.internal.Json;
 import coterie.internal.Problem;
 import coterie.internal.transport.Transport;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 
@@ -18,23 +20,38 @@ final class QueueTask implements Worker.Task {
    * WorkQueue.Work, because a new component would break the record patterns of existing programs.
    */
   record Context(String queue, boolean binary, Optional<String> traceparent,
-      ProgressReporter progress) { }
+      long postponements, ProgressReporter progress) { }
 
-  QueueTask(Transport transport, String queue, Handler<WorkQueue.Work> handler) {
-    this.transport = transport;
+  QueueTask(Client client, String queue, Handler<WorkQueue.Work> innermost) {
     this.queue = queue;
-    this.handler = handler;
+    transport = client.transport();
+    var middleware = client.settings().middleware();
+    var chain = innermost;
+    for (int i = middleware.size() - 1; i >= 0; i--) {
+      var layer = middleware.get(i);
+      var next = chain;
+      chain = work -> layer.handle(work, next);
+    }
+    handler = chain;
   }
 
   @Override
-  public Result run(Json line, Signal stop) throws Exception {
+  public Result run(Json line, Signal stop) {
     var fields = line.object("entry");
     var entry = WorkQueue.Entry.of(fields);
     try (var progress = new ProgressReporter(transport, queue, entry, this::warnOnce)) {
-      stop.attach(
-          new Context(queue, fields.flag("binary"), fields.optionalText("traceparent"), progress));
-      var result = handler.handle(new WorkQueue.Work(entry, stop));
-      return result == null ? null : result.forQueue();
+      stop.attach(new Context(queue, fields.flag("binary"), fields.optionalText("traceparent"),
+          fields.number("postponements"), progress));
+      return Objects.requireNonNull(handler.handle(new WorkQueue.Work(entry, stop)),
+          Worker.NULL_RESULT).forQueue(fields);
+    } catch (Exception | Error e) {
+      if (!stop.isSet()) {
+        transport.loop().reporter().reportAndWait(new Problem(HandlerException.CODE,
+            "the handler for entry " + entry.id() + " of the queue '" + queue
+            + "' threw an exception in attempt " + entry.attempt(), e,
+            Json.of(Map.of("queue", queue, "id", entry.id()))));
+      }
+      return Result.retry(e.toString()).causedBy(e).forQueue(fields);
     }
   }
 

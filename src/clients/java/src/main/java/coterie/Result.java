@@ -1,5 +1,6 @@
 package coterie;
 
+import coterie.internal.Json;
 import coterie.internal.transport.Request;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
@@ -8,6 +9,7 @@ import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 
 /**
@@ -23,15 +25,18 @@ public final class Result {
   private final Map<String, ?> more;
   /** The result of a queue entry. Other work items use the shortened message instead. */
   private final byte[] value;
+  /** The failure or the postponement, which only a queue at feature level 6 accepts. */
+  private final Map<String, ?> extension;
 
   private Result(String what, Map<String, ?> more) {
-    this(what, more, new byte[0]);
+    this(what, more, new byte[0], Map.of());
   }
 
-  private Result(String what, Map<String, ?> more, byte[] value) {
+  private Result(String what, Map<String, ?> more, byte[] value, Map<String, ?> extension) {
     this.what = what;
     this.more = more;
     this.value = value;
+    this.extension = extension;
   }
 
   /** Reports that the work item was processed successfully. */
@@ -54,7 +59,7 @@ public final class Result {
   public static Result doneBytes(byte[] result) {
     var value = Arrays.copyOf(result, Math.min(result.length, MAX_SENT_BYTES));
     var message = shortened(new String(value, StandardCharsets.UTF_8));
-    return new Result("done", Map.of("message", message), value);
+    return new Result("done", Map.of("message", message), value, Map.of());
   }
 
   /**
@@ -85,6 +90,17 @@ public final class Result {
   /** Alias of {@link #retry(String, Duration)}. */
   public static Result again(String why, Duration backoff) {
     return retry(why, backoff);
+  }
+
+  /**
+   * Delays a queue entry without counting an attempt, e.g. because of a rate limit. The entry keeps
+   * its place in its group, and {@code why} becomes its error message. With nodes before 0.5.0, and
+   * for other work items, this has the same effect as {@link #retry(String, Duration)}.
+   *
+   * @throws IllegalArgumentException if the delay is negative or longer than 10 years
+   */
+  public static Result postpone(Duration delay, String why) {
+    return retry(why, delay).extendedBy("postpone", true);
   }
 
   /**
@@ -130,6 +146,26 @@ public final class Result {
     return new Result("again", Map.of("failed", failedEntry));
   }
 
+  /**
+   * Returns this retry or rejection with the exception that caused it, which a queue stores as the
+   * entry's {@link EntryStatus#failure}. An exception that a handler throws is stored without this
+   * call. Other outcomes are returned unchanged.
+   */
+  public Result causedBy(Throwable error) {
+    Objects.requireNonNull(error, "error");
+    return isFailure() ? extendedBy("failure", EntryFailure.fieldsOf(error)) : this;
+  }
+
+  /** Returns whether this is a retry or a rejection, as opposed to a success, delay or requeue. */
+  public boolean isFailure() {
+    return (is("again") || is("failed")) && !extension.containsKey("postpone");
+  }
+
+  /** Returns the outcome's message, cut to 1,000 characters, or an empty string. */
+  public String message() {
+    return more.get("message") instanceof String text ? text : "";
+  }
+
   /** A node of 0.3.0 refuses this. The stream is then closed, which has the same effect. */
   static Result lost() {
     return new Result("lost", Map.of());
@@ -157,9 +193,25 @@ public final class Result {
     return before == 0 ? retry("entry " + id + " failed") : partial(entries.get(before - 1).id());
   }
 
-  /** Returns the equivalent result that carries a queue entry's whole result. */
-  Result forQueue() {
-    return value.length == 0 ? this : answer(value);
+  /** Returns the result to send for this queue entry, with all that its cluster can store. */
+  Result forQueue(Json entry) {
+    if (value.length > 0) {
+      return answer(value);
+    }
+    // Only a cluster that accepts the extensions reports this field.
+    if (!entry.has("postponements") || extension.isEmpty()) {
+      return this;
+    }
+    if (extension.containsKey("postpone")) {
+      return new Result("postpone", more);
+    }
+    var all = new HashMap<String, Object>(more);
+    all.putAll(extension);
+    return new Result(what, all);
+  }
+
+  boolean hasFailure() {
+    return more.containsKey("failure");
   }
 
   /** Returns how long a journal consumer waits before its next batch. */
@@ -171,7 +223,7 @@ public final class Result {
   /** Returns a modifiable map of this result's fields in the session protocol. */
   Map<String, Object> sessionFields(Object ticket) {
     var all = new HashMap<String, Object>(more);
-    all.keySet().retainAll(Set.of("message", "message_hex", "pause_ms"));
+    all.keySet().retainAll(Set.of("message", "message_hex", "pause_ms", "failure"));
     all.put("ticket", ticket);
     all.put("what", switch (what) {
       case "again" -> "retry";
@@ -189,6 +241,10 @@ public final class Result {
     all.remove("failed");
     // A node takes a ticket once.
     return new Request("POST", "results").json(all).repeatable();
+  }
+
+  private Result extendedBy(String field, Object content) {
+    return new Result(what, more, value, Map.of(field, content));
   }
 
   private static Duration checked(Duration pause) {

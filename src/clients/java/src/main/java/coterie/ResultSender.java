@@ -1,5 +1,6 @@
 package coterie;
 
+import coterie.internal.Json;
 import coterie.internal.session.Session;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
@@ -24,6 +25,9 @@ final class ResultSender {
 
   private record Pending(Map<String, Object> fields, Runnable then) {
     int resultBytes() {
+      if (fields.containsKey("failure")) {
+        return Request.utf8(Json.write(fields)).length;
+      }
       return fields.get("message_hex") instanceof String digits ? digits.length() : 0;
     }
   }

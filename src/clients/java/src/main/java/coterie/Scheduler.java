@@ -24,6 +24,7 @@ public final class Scheduler {
   private final Calls calls;
   private final Instance instance;
   private final Registry<String> localJobs = new Registry<>();
+  private final LocalHistory localHistory;
   private final Registry<String> runners = new Registry<>();
 
   /**
@@ -53,9 +54,20 @@ public final class Scheduler {
       Optional<Instant> last, Optional<String> lastOutcome, boolean paused, boolean runnable,
       long version, Map<String, Object> parameters) {
     static Job of(Json j) {
-      return new Job(j.text("id"), j.text("runner"), j.text("schedule"), j.time("next"),
+      var job = new Job(j.text("id"), j.text("runner"), j.text("schedule"), j.time("next"),
           j.time("last"), j.optionalText("last_outcome"), j.flag("paused"), j.flag("runnable"),
           j.number("version"), j.object("params").asMap());
+      return Extensions.attach(job, j, "owner", "instance");
+    }
+
+    /** Returns the node of the job's newest active run. No node owns a job between its runs. */
+    public Optional<String> owner() {
+      return Extensions.of(this).optionalText("owner");
+    }
+
+    /** Returns the {@code APPLICATION/INSTANCE} of the newest active run, if a client has it. */
+    public Optional<String> instance() {
+      return Extensions.instanceOf(this);
     }
   }
 
@@ -63,9 +75,15 @@ public final class Scheduler {
   public record PastRun(Instant scheduled, Optional<Instant> started, Optional<Duration> took,
       Optional<String> outcome, int attempt, long fence, Optional<String> node, String message) {
     static PastRun of(Json j) {
-      return new PastRun(j.time("scheduled").orElseThrow(), j.time("started"), j.span("took_ms"),
+      var run = new PastRun(j.time("scheduled").orElseThrow(), j.time("started"), j.span("took_ms"),
           j.optionalText("outcome"), (int) j.number("attempt"), j.number("fence"),
           j.optionalText("node"), j.text("message"));
+      return Extensions.withInstance(run, j);
+    }
+
+    /** Returns the {@code APPLICATION/INSTANCE} that executed the run, if a client did. */
+    public Optional<String> instance() {
+      return Extensions.instanceOf(this);
     }
   }
 
@@ -73,6 +91,7 @@ public final class Scheduler {
     this.instance = instance;
     this.client = client;
     calls = client.calls();
+    localHistory = new LocalHistory(client.options().qualifiedName());
   }
 
   /**
@@ -93,7 +112,11 @@ public final class Scheduler {
   /**
    * Runs the handler in this client on the schedule of a {@link JobConfig#local()} configuration,
    * until the subscription is closed or the schedule ends. The job needs no quorum. It has no
-   * history and no retries, so the handler's result is ignored, and its fencing token is 0.
+   * retries, its fencing token is 0, and its results go to {@link #localHistory}.
+   *
+   * <p>An interval or a single time needs no node. A node computes the times of a cron schedule a
+   * day ahead, but at most 3,600 of them. If they run out during an outage, the job pauses and
+   * reports that to {@link Coterie.Builder#onError}.
    *
    * <p>A run is skipped while the previous one is in progress or the instance is passive. Runs that
    * were missed during a pause of the JVM are combined into one. A named instance, and one that
@@ -101,14 +124,14 @@ public final class Scheduler {
    *
    * @throws IllegalArgumentException if {@code config} has more than a schedule and parameters
    * @throws CoterieException with the code {@code exists} if this client already has a local job
-   *     with this id, or {@code not_found} if the node predates 0.4.0
+   *     with this id, or {@code not_found} if it needs a node and that predates 0.4.0
    */
   public Subscription scheduleLocal(String id, JobConfig config, Handler<Run> handler) {
     Objects.requireNonNull(handler);
     var job = LocalJob.Definition.of(id, config);
     instance.registerInBackground();
     return localJobs.add(id, () -> Worker.start(client, new Request("POST", "schedule", id), 1,
-        worker -> new LocalJob(worker, instance, job),
+        worker -> new LocalJob(worker, instance.lifecycle(), job, localHistory),
         (line, stop) -> handler.handle(Run.of(line.object("run"), stop))));
   }
 
@@ -204,6 +227,15 @@ public final class Scheduler {
   public List<PastRun> history(String id, int limit) {
     return calls.json(Request.get("runs", id).option("limit", limit))
         .objects("items", PastRun::of);
+  }
+
+  /**
+   * Returns up to {@code limit} finished or skipped runs of one of this client's local jobs, newest
+   * first. The client keeps 100 runs for each of the 1,000 most recently used ids, also after a job
+   * has ended.
+   */
+  public List<PastRun> localHistory(String id, int limit) {
+    return localHistory.list(id, limit);
   }
 
   /** Returns the output of the job's latest finished run, or empty if there is no such run. */

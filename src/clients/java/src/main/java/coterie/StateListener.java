@@ -39,9 +39,17 @@ final class StateListener implements Subscription, Client.Part {
     }
   }
 
+  synchronized boolean isIdle() {
+    return !running;
+  }
+
+  synchronized boolean isCaller() {
+    return caller == Thread.currentThread();
+  }
+
   /** Waits until all events are delivered, unless the listener itself is the caller. */
   synchronized boolean awaitIdle(long deadline) {
-    return caller == Thread.currentThread() || Threads.waitUntil(deadline, () -> !running,
+    return isCaller() || Threads.waitUntil(deadline, () -> !running,
         nanos -> TimeUnit.NANOSECONDS.timedWait(this, nanos));
   }
 

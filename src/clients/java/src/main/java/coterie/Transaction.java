@@ -2,6 +2,7 @@ package coterie;
 
 import coterie.internal.Promise;
 import coterie.internal.compat.NotBefore;
+import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
 import java.time.Duration;
@@ -12,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
+import java.util.stream.IntStream;
 
 /**
  * A set of changes to keys, queues and journals that {@link #commit()} applies atomically. This
@@ -21,7 +23,7 @@ public final class Transaction {
   private final Client client;
   private final List<Map<String, ?>> conditions = new ArrayList<>();
   private final List<Map<String, ?>> changes = new ArrayList<>();
-  private final List<Map<String, Object>> entries = new ArrayList<>();
+  private final List<Additions.Entry> entries = new ArrayList<>();
   private final List<Map<String, ?>> appends = new ArrayList<>();
   private final Map<String, Object> delivery = new HashMap<>();
   private Guard guard;
@@ -48,6 +50,15 @@ public final class Transaction {
    */
   public Transaction ifRevision(String key, long revision) {
     conditions.add(Map.of("key", key, "revision", revision));
+    return this;
+  }
+
+  /**
+   * Makes the transaction commit only if the key exists, with any revision. Otherwise, the commit
+   * throws {@link OtherRevisionException} with the revision 0. This requires 0.5.0 on all nodes.
+   */
+  public Transaction ifExists(String key) {
+    conditions.add(Map.of("key", key, "exists", true));
     return this;
   }
 
@@ -106,9 +117,7 @@ public final class Transaction {
 
   /** Adds an operation that adds an entry with options to a queue. */
   public Transaction enqueue(String queue, QueueItem item) {
-    var entry = item.members();
-    entry.put("queue", queue);
-    entries.add(entry);
+    entries.add(new Additions.Entry(queue, item.copy()));
     return this;
   }
 
@@ -173,25 +182,37 @@ public final class Transaction {
 
   /** Commits like {@link #commit()}, and also returns the ids of the new entries. */
   public Outcome commitWithIds() {
-    return outcomeOf(client.calls().await(sending()));
+    var additions = new Additions(client, entries);
+    return additions.call(() -> outcomeOf(client.calls().await(sending(enqueued(additions)))),
+        Outcome::enqueued);
   }
 
   /** Starts {@link #commitWithIds()}. Later changes of this builder do not affect the call. */
   public CompletableFuture<Outcome> commitAsync() {
-    return client.calls().async(request(entries).size(), sending(), Transaction::outcomeOf);
+    var additions = new Additions(client, entries);
+    var enqueued = enqueued(additions);
+    return additions.start(() -> client.calls().async(request(enqueued).size(), sending(enqueued),
+        Transaction::outcomeOf), Outcome::enqueued);
+  }
+
+  private List<Map<String, Object>> enqueued(Additions additions) {
+    return IntStream.range(0, entries.size()).mapToObj(i -> {
+      var fields = additions.items().get(i).members();
+      fields.put("queue", entries.get(i).queue());
+      return fields;
+    }).toList();
   }
 
   // The loop may have to encode the request again, so it gets a copy of the operations.
-  private Supplier<Promise<Response>> sending() {
+  private Supplier<Promise<Response>> sending(List<Map<String, Object>> enqueued) {
     var copy = new Transaction(client).guard(guard);
     copy.conditions.addAll(conditions);
     copy.changes.addAll(changes);
-    copy.entries.addAll(entries);
     copy.appends.addAll(appends);
     copy.delivery.putAll(delivery);
     var transport = client.transport();
-    return () -> NotBefore.send(transport.loop(), transport.fallbacks(), copy.entries,
-        enqueued -> client.calls().send(copy.request(enqueued)));
+    return () -> NotBefore.send(transport.loop(), transport.fallbacks(), enqueued,
+        sent -> client.calls().send(copy.request(sent)));
   }
 
   private static Outcome outcomeOf(Response response) {
@@ -203,12 +224,15 @@ public final class Transaction {
   private Request request(List<Map<String, Object>> enqueued) {
     var request = WriteOptions.guarded(new Request("POST", "transactions"), guard).exactlyOnce();
     var body = new HashMap<String, Object>(Map.of("if", conditions, "then", changes));
-    if (!entries.isEmpty() || !appends.isEmpty() || !delivery.isEmpty()) {
+    if (!enqueued.isEmpty() || !appends.isEmpty() || !delivery.isEmpty()) {
       request.requiring("transactions with queues or journals");
       body.putAll(Map.of("enqueue", enqueued, "append", appends));
     }
     if (!delivery.isEmpty()) {
       body.put("delivery", delivery);
+    }
+    if (Producer.anyHas(conditions, "exists") || Producer.anyHas(enqueued, "attempts")) {
+      request.requiring("ifExists and attempts in transactions", OlderNodes.INSTANCES_VERSION);
     }
     return request.json(body);
   }

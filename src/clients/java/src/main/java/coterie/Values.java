@@ -1,5 +1,6 @@
 package coterie;
 
+import coterie.internal.Json;
 import coterie.internal.Promise;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
@@ -189,11 +190,22 @@ public final class Values {
   }
   /**
    * Returns the values whose keys start with the prefix, in key order. The stream fetches pages
-   * lazily, so it is not a consistent snapshot.
+   * lazily, so it can mix revisions, unlike a {@link #snapshot}.
    */
   public Stream<Value> list(String prefix) {
-    return calls.items(reading(below(prefix)),
-        j -> new Value(j.text("key"), j.number("revision"), j.bytes("value")));
+    return calls.items(reading(below(prefix)), Values::listedValue);
+  }
+
+  /**
+   * Returns the values whose keys start with the prefix, in key order and as of one revision. The
+   * stream fetches pages lazily from one node, which keeps at most 32 snapshots open. Close the
+   * stream unless you read it to its end. This read is never {@link #stale()}.
+   *
+   * @throws CoterieException from the stream, with the code {@code retention_gap} if it was not
+   *     read for 60 s or its node has restarted
+   */
+  public Stream<Value> snapshot(String prefix) {
+    return new Snapshot(client, below(prefix)).stream().map(Values::listedValue);
   }
 
   /** Returns the keys that start with the prefix, in order, without fetching their values. */
@@ -263,6 +275,10 @@ public final class Values {
 
   private static Value valueOf(String key, Response response) {
     return new Value(key, response.revision(), response.body());
+  }
+
+  private static Value listedValue(Json j) {
+    return new Value(j.text("key"), j.number("revision"), j.bytes("value"));
   }
 
   private static long revisionOf(Response response) {

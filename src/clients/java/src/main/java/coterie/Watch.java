@@ -37,6 +37,14 @@ public final class Watch<T> implements Flow.Publisher<T> {
    * subscription. If the listener throws, the exception is logged and delivery continues.
    */
   public Subscription listen(Consumer<? super T> listener) {
+    return listen(listener, client.startsInBackground());
+  }
+
+  Subscription listenInBackground(Consumer<? super T> listener) {
+    return listen(listener, true);
+  }
+
+  private Subscription listen(Consumer<? super T> listener, boolean inBackground) {
     Objects.requireNonNull(listener);
     var delivery = new Delivery<>(client, sources.get(), new Flow.Subscriber<T>() {
       @Override
@@ -59,7 +67,7 @@ public final class Watch<T> implements Flow.Publisher<T> {
       @Override
       public void onComplete() { }
     });
-    delivery.listen();
+    delivery.listen(inBackground);
     return delivery;
   }
 }

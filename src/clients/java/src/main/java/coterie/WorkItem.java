@@ -76,6 +76,14 @@ final class WorkItem {
     return stoppedByCluster;
   }
 
+  /**
+   * Returns whether the cluster has cancelled this delivery or timed it out. A failure then uses no
+   * further attempt, and shows where the handler was stuck.
+   */
+  boolean isOutcomeIgnored() {
+    return stoppedByCluster && origin instanceof Dispatcher;
+  }
+
   /** A started run is never handed back, because another node would start it again. */
   Result resultOfInterruption() {
     if (!line.has("run")) {

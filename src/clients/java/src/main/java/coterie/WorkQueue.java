@@ -60,6 +60,16 @@ public final class WorkQueue {
       return entry.message();
     }
 
+    /** Returns the queue's name, or an empty string if the application constructed this record. */
+    public String queue() {
+      return context().map(QueueTask.Context::queue).orElse("");
+    }
+
+    /** Returns how many times the entry was postponed with {@link Result#postpone}. */
+    public long postponements() {
+      return context().map(QueueTask.Context::postponements).orElse(0L);
+    }
+
     /** Returns a copy of the message's exact bytes, whether it is text or binary. */
     public byte[] bytes() {
       return entry.bytes(context().filter(QueueTask.Context::binary).isPresent());
@@ -126,7 +136,9 @@ public final class WorkQueue {
    * @throws CoterieException with the code {@code limit} if the queue is full
    */
   public long add(QueueItem item) {
-    return calls.await(() -> client.producer().add(name, item));
+    var additions = new Additions(client, name, List.of(item));
+    var entry = additions.items().get(0);
+    return additions.call(() -> calls.await(() -> client.producer().add(name, entry)), List::of);
   }
 
   /** Starts {@link #add(String)}. */
@@ -136,7 +148,10 @@ public final class WorkQueue {
 
   /** Starts {@link #add(QueueItem)}. Concurrently added entries can overtake each other. */
   public CompletableFuture<Long> addAsync(QueueItem item) {
-    return calls.async(item.length(), () -> client.producer().add(name, item), Function.identity());
+    var additions = new Additions(client, name, List.of(item));
+    var entry = additions.items().get(0);
+    return additions.start(() -> calls.async(entry.length(),
+        () -> client.producer().add(name, entry), Function.<Long>identity()), List::of);
   }
   /**
    * Adds the entries atomically and returns their ids once they are durable.
@@ -145,13 +160,18 @@ public final class WorkQueue {
    *     size limits
    */
   public List<Long> addAll(List<QueueItem> items) {
-    return calls.await(() -> client.producer().addAll(name, items)).json().numbers("ids");
+    var additions = new Additions(client, name, items);
+    return additions.call(() -> calls.await(() -> client.producer().addAll(name, additions.items()))
+        .json().numbers("ids"), Function.identity());
   }
 
   /** Starts {@link #addAll}. */
   public CompletableFuture<List<Long>> addAllAsync(List<QueueItem> items) {
-    return calls.async(items.stream().mapToLong(QueueItem::length).sum(),
-        () -> client.producer().addAll(name, items), response -> response.json().numbers("ids"));
+    var additions = new Additions(client, name, items);
+    var entries = additions.items();
+    return additions.start(() -> calls.async(entries.stream().mapToLong(QueueItem::length).sum(),
+        () -> client.producer().addAll(name, entries), response -> response.json().numbers("ids")),
+        Function.identity());
   }
   /**
    * Starts a worker that calls the handler for each entry, on up to {@code concurrency} threads at
@@ -167,7 +187,7 @@ public final class WorkQueue {
         .followingState();
     return Worker.start(client, request, concurrency,
         worker -> new Registration(worker, new Registration.Target(true, name)),
-        new QueueTask(transport, name, handler));
+        new QueueTask(client, name, handler));
   }
 
   /** Returns the queue's statistics, or empty if the queue does not exist. */

@@ -24,6 +24,7 @@ import java.util.function.Function;
 
 /** Runs a handler for the items that its supply delivers. Its state belongs to the loop. */
 final class Worker implements Subscription, Client.Part {
+  static final String NULL_RESULT = "the handler returned null instead of a Result";
   private static final int MOST_WAITING = 1000;
   private static final int MOST_WAITING_BYTES = 64 << 20;
 
@@ -225,7 +226,9 @@ final class Worker implements Subscription, Client.Part {
       // The node tells a gap once.
       boolean goesBack = !item.isGap() && (handsBack || !item.lease().isValid()
           || waiting.size() > Math.max(MOST_WAITING, atATime) || waitingBytes > MOST_WAITING_BYTES);
-      if (!goesBack && (running.size() >= atATime || closing && !item.isGap())) {
+      boolean awaitsActivation = client.state() == Instance.State.ACTIVATING && followsInstance();
+      if (!goesBack
+          && (running.size() >= atATime || awaitsActivation || closing && !item.isGap())) {
         break;
       }
       waitingBytes -= waiting.remove().length();
@@ -278,8 +281,7 @@ final class Worker implements Subscription, Client.Part {
     boolean begins = lease.isValid() || item.isGap();
     try {
       result = Objects.requireNonNull(
-          begins ? task.run(item.line(), lease.lost()) : Result.requeue(),
-          "the handler returned null instead of a Result");
+          begins ? task.run(item.line(), lease.lost()) : Result.requeue(), NULL_RESULT);
     } catch (Exception | Error e) {
       result = Result.retry(e.toString());
       if (item.isGap()) {
@@ -293,7 +295,8 @@ final class Worker implements Subscription, Client.Part {
       item.runsOn(null);
       // A failure after a stop is none.
       boolean interrupted = begins && !lease.isValid()
-          && (result.is("back") || result.is("again") && result.upto() == null);
+          && (result.is("back") || result.is("again") && result.upto() == null)
+          && !(result.hasFailure() && item.isOutcomeIgnored());
       var said = interrupted ? item.resultOfInterruption() : result;
       transport.loop().post(() -> {
         running.remove(item);

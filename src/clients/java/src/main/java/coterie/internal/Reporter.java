@@ -25,6 +25,11 @@ public final class Reporter {
         new Problem(why.code(), what + ": " + why.getMessage(), why, why.document())));
   }
 
+  /** Reports an error on the calling callback thread, so that a slow handler slows its source. */
+  public void reportAndWait(Problem error) {
+    Threads.runAndLog(() -> handler.accept(error));
+  }
+
   /** Reports an error at most every 30 s for each constant description and code. */
   public synchronized void reportRecurring(String what, Problem why) {
     long now = System.nanoTime();

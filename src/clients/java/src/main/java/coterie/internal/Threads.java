@@ -101,7 +101,7 @@ public final class Threads implements Executor {
     }
   }
 
-  static void runAndLog(Runnable task) {
+  public static void runAndLog(Runnable task) {
     try {
       task.run();
     } catch (Throwable e) {

@@ -11,6 +11,8 @@ public enum Feature {
   SHARED_CACHE_POLL("until all nodes run 0.5.0 or later, each cache needs its own connection"),
   NOT_BEFORE("until all nodes run 0.5.0 or later, notBefore is sent as a delay"),
   QUORUM("until an address has a quorum, watches continue locally and may miss recent changes"),
+  CACHE_COPIES("until all nodes run 0.5.0 or later, put invalidates a key instead of copying it"),
+  SENDER(null),
   BATCHES(null),
   CLIENT_ID(null);
 

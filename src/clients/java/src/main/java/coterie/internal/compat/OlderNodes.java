@@ -6,12 +6,14 @@ import java.util.Optional;
 /** Recognizes the errors with which older nodes and clusters refuse what they do not support. */
 public final class OlderNodes {
   public static final String SESSIONS_VERSION = "0.4.0";
+  public static final String INSTANCES_VERSION = "0.5.0";
+  private static final String UNSUPPORTED = "the node does not support ";
 
   private OlderNodes() { }
 
   /** Returns the error for a feature that nodes before this version lack. `cause` may be null. */
   public static Problem unsupported(String feature, String version, Throwable cause) {
-    return new Problem("bad_argument", "the node does not support " + feature
+    return new Problem("bad_argument", UNSUPPORTED + feature
         + ": upgrade all nodes to " + version + " or later", cause);
   }
 
@@ -29,6 +31,17 @@ public final class OlderNodes {
   /** Returns whether the node has refused the parameter that identifies the client. */
   public static boolean lacksClientId(Problem error) {
     return error.is("bad_argument") && error.getMessage().contains("client");
+  }
+
+  /** Returns whether the node has refused this parameter or field as unknown. */
+  public static boolean lacksField(Problem error, String name) {
+    return error.is("bad_argument") && (error.getMessage().contains(name + "' is not known here")
+        || error.getMessage().startsWith("unknown parameter or field '" + name + "'"));
+  }
+
+  /** Returns whether this is the error for a request that requires a newer node. */
+  public static boolean isUnsupported(Problem error) {
+    return error.is("bad_argument") && error.getMessage().startsWith(UNSUPPORTED);
   }
 
   /** Returns the final error to report if this one means that the feature is missing. */

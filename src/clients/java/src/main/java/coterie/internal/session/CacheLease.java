@@ -18,6 +18,7 @@ public final class CacheLease {
 
   private final String name;
   private final Duration maxStaleness;
+  private final Map<String, Object> settings;
   private final Listener listener;
   private final Map<String, Grant> grants = new LinkedHashMap<>();
   private volatile long validUntil = Clock.now();
@@ -31,6 +32,12 @@ public final class CacheLease {
     /** Evicts the key, or everything if it is null. */
     void evict(String key);
 
+    /** Reports an invalidation of the key, or of a tag if it is null. */
+    void onInvalidated(String key);
+
+    /** Offers the value that replaces a key which has just been invalidated. */
+    void onCopy(String key, long schemaVersion, byte[] value);
+
     /** Reports that a node has responded, and whether it supports leases. */
     void onContact(boolean isSupported);
 
@@ -40,11 +47,13 @@ public final class CacheLease {
 
   private record Grant(long position, long until) { }
 
-  /** With a `firstDeadline` of null, the lease never fails. */
-  public CacheLease(String name, Duration maxStaleness, Long firstDeadline, Listener listener) {
+  /** Nodes compare the `settings`. With a `firstDeadline` of null, the lease never fails. */
+  public CacheLease(String name, Duration maxStaleness, Map<String, Object> settings,
+      Long firstDeadline, Listener listener) {
     this.name = name;
     this.maxStaleness = maxStaleness;
     this.firstDeadline = firstDeadline;
+    this.settings = settings;
     this.listener = listener;
   }
 
@@ -58,6 +67,10 @@ public final class CacheLease {
 
   Duration maxStaleness() {
     return maxStaleness;
+  }
+
+  Map<String, Object> settings() {
+    return settings;
   }
 
   boolean isClosed() {
@@ -100,8 +113,13 @@ public final class CacheLease {
       listener.evict(null);
     }
     for (var change : body.objects("invalidated", Function.identity())) {
-      listener.evict(change.has("key") || change.has("key_hex")
-          ? new String(change.bytes("key"), StandardCharsets.UTF_8) : null);
+      var key = change.has("key") || change.has("key_hex")
+          ? new String(change.bytes("key"), StandardCharsets.UTF_8) : null;
+      listener.onInvalidated(key);
+      // Another node's lease may already have delivered a newer change of the key.
+      if (key != null && (change.has("value") || change.has("value_hex")) && grants.isEmpty()) {
+        listener.onCopy(key, change.number("schema"), change.bytes("value"));
+      }
     }
     long until = sentAt + TimeUnit.MILLISECONDS.toNanos(body.number("valid_ms"));
     if (previous != null && previous.until() - until > 0) {

@@ -68,6 +68,7 @@ final class CachePoll extends Retrier {
     return new Request("POST", "leases/caches").json(Map.of("caches", leases.stream().map(lease -> {
       var fields = lease.fields(maxGrants);
       fields.put("name", lease.name());
+      fields.put("settings", lease.settings());
       return fields;
     }).toList()));
   }

@@ -24,7 +24,8 @@ import java.util.function.Function;
 
 /**
  * One open client session: its validity, renewals, poll and latest state. See
- * docs/reference/session-protocol.md. Only isValid() and sign() may be called outside the loop.
+ * docs/reference/session-protocol.md. Other threads may only call isValid(), reachesQuorum() and
+ * sign().
  */
 public final class Session {
   /**
@@ -49,14 +50,19 @@ public final class Session {
   private long validUntil;
   private boolean valid = true;
 
-  /** A snapshot. `locks` maps each request to its fencing token, which is 0 while it waits. */
-  public record State(long index, Map<Long, Long> locks, Set<Object> stop, boolean active) {
+  /**
+   * A snapshot. `locks` maps each request to its fencing token, which is 0 while it waits.
+   * `fromActiveNode` is false if the reporting node is passive or has not stated its own state.
+   */
+  public record State(long index, Map<Long, Long> locks, Set<Object> stop, boolean active,
+      boolean fromActiveNode) {
     static State of(Json j) {
       var locks = new HashMap<Long, Long>();
       for (var lock : j.objects("locks", Function.identity())) {
         locks.put(lock.number("request"), lock.number("fence"));
       }
-      return new State(j.number("index"), locks, Set.copyOf(j.list("stop")), j.flag("active"));
+      return new State(j.number("index"), locks, Set.copyOf(j.list("stop")), j.flag("active"),
+          j.flag("node_active"));
     }
   }
 
@@ -82,7 +88,7 @@ public final class Session {
     handle = opened.text("handle");
     ttl = TimeUnit.MILLISECONDS.toNanos(opened.number("ttl_ms"));
     window = new WriteWindow(opened.number("window"));
-    state = new State(0, Map.of(), Set.of(), opened.flag("active"));
+    state = new State(0, Map.of(), Set.of(), opened.flag("active"), false);
     highestIndex = opened.number("id");
     renewal = new Renewal(transport);
     poll = new Poll(transport);
@@ -96,6 +102,11 @@ public final class Session {
   public synchronized boolean isValid() {
     valid = valid && validUntil - Clock.now() > 0;
     return valid;
+  }
+
+  /** Returns whether the session is valid and its latest poll has reached a quorum. */
+  public boolean reachesQuorum() {
+    return poll.hasSucceeded && isValid();
   }
 
   public State state() {
@@ -271,6 +282,8 @@ public final class Session {
     private List<?> known = List.of();
     private boolean running;
     private boolean delayed;
+    private boolean hasFailed;
+    private volatile boolean hasSucceeded;
 
     Poll(Transport transport) {
       super(transport);
@@ -286,8 +299,10 @@ public final class Session {
     protected void attempt() {
       delayed = false;
       running = checkValidity() && !participants.isEmpty();
+      hasSucceeded &= running;
       if (running) {
-        long wait = Math.min(TimeUnit.SECONDS.toNanos(1), ttl / 8);
+        // After a failure, a short poll shows at once whether the next node has a quorum.
+        long wait = Math.min(TimeUnit.MILLISECONDS.toNanos(hasFailed ? 1 : 1000), ttl / 8);
         var body = Map.of("after", state.index(), "known", known,
             "wait_ms", Duration.ofNanos(wait));
         send(sign(new Request("POST", "session/poll").json(body).requiringQuorum(true)
@@ -300,6 +315,8 @@ public final class Session {
       var body = response.json();
       if (checkValidity()) {
         var node = attempts().node();
+        hasFailed = false;
+        hasSucceeded = true;
         known = body.list("tickets");
         schedule();
         apply(body, node);
@@ -309,6 +326,8 @@ public final class Session {
 
     @Override
     protected void onError(Failure failure) {
+      hasFailed = true;
+      hasSucceeded = false;
       if (!lapsesAfter(failure)) {
         retry(failure, "the client cannot receive locks and work");
       }

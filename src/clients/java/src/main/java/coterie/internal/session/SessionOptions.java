@@ -21,6 +21,11 @@ public record SessionOptions(boolean enabled, String application, String instanc
     fields = Map.copyOf(fields);
   }
 
+  /** Returns the instance's name as APPLICATION/INSTANCE. */
+  public String qualifiedName() {
+    return application + "/" + instance;
+  }
+
   /** Returns the nanoseconds after which a node that has not responded counts as silent. */
   public long attemptTimeout() {
     return Math.min(TimeUnit.SECONDS.toNanos(2), ttl.toNanos() / 4);

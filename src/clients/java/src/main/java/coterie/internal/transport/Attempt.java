@@ -20,6 +20,7 @@ final class Attempt {
   private final Loop.Timer timer;
   private long connectTimeout = Long.MAX_VALUE;
   private boolean sendsClientId;
+  private boolean namesSender;
   private Flight flight;
   private boolean wasSent;
   private boolean over;
@@ -40,6 +41,9 @@ final class Attempt {
     endpoint = transport.endpoint(node);
     sendsClientId = transport.identifies(request)
         && !transport.fallbacks().isMissing(Feature.CLIENT_ID.at(node));
+    namesSender = request.sender() != null && transport.options().failsOverQuickly()
+        && !transport.fallbacks().isMissing(Feature.CLIENT_ID.at(node))
+        && !transport.fallbacks().isMissing(Feature.SENDER.at(node));
     timer = transport.loop().timer(this::onTime);
     timer.setAt(earlier(createdAt + this.silence, deadline));
     endpoint.submit(this);
@@ -87,7 +91,8 @@ final class Attempt {
   Request board(Flight next) {
     flight = next;
     request.shortenTimeout(deadline - System.nanoTime());
-    return sendsClientId ? transport.withClientId(request) : request;
+    var sent = sendsClientId ? transport.withClientId(request) : request;
+    return namesSender ? sent.copy().option("instance", request.sender()) : sent;
   }
 
   /** Returns to the lane, because the node has not started the request. */
@@ -100,9 +105,15 @@ final class Attempt {
   }
 
   private void onRefused(Failure failure) {
-    if (sendsClientId && OlderNodes.lacksClientId(failure.error())) {
+    // This check comes first, because the refusal also lists the client id as a known parameter.
+    if (namesSender && OlderNodes.lacksField(failure.error(), "instance")) {
+      transport.fallbacks().markMissing(Feature.SENDER.at(endpoint.node()));
+      namesSender = false;
+      requeue();
+    } else if (sendsClientId && OlderNodes.lacksClientId(failure.error())) {
       transport.fallbacks().markMissing(Feature.CLIENT_ID.at(endpoint.node()));
       sendsClientId = false;
+      namesSender = false;
       requeue();
     } else {
       fail(failure);

@@ -56,7 +56,7 @@ final class Call implements Receiver {
 
   @Override
   public void onAnswer(Response response) {
-    answer.complete(response);
+    answer.complete(response.from(attempts.node()));
   }
 
   @Override

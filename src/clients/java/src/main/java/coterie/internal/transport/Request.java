@@ -20,6 +20,7 @@ public final class Request {
   /** A larger request travels alone. */
   private static final int MAX_BATCHED_BODY = 64 << 10;
   private static final int MAX_BATCHED_HEAD = 4 << 10;
+  private static final int MAX_SENDER = 255;
 
   private final String method;
   private final String route;
@@ -37,6 +38,7 @@ public final class Request {
   private boolean requiresQuorum;
   private Long resentAfter;
   private String instance;
+  private String sender;
   private String sessionFeature;
   private String feature;
   private String featureVersion;
@@ -235,6 +237,12 @@ public final class Request {
     return identified();
   }
 
+  /** Names the sending instance to nodes that accept it, unless the name is too long for them. */
+  public Request sentBy(String name) {
+    sender = utf8(name).length <= MAX_SENDER ? name : null;
+    return this;
+  }
+
   /** Returns a request with the same content and the default retry policy. */
   public Request copy() {
     var copy = new Request(method, route);
@@ -315,6 +323,10 @@ public final class Request {
 
   String instance() {
     return instance;
+  }
+
+  String sender() {
+    return sender;
   }
 
   public String sessionFeature() {

@@ -9,6 +9,7 @@ public final class Response {
   private final Map<String, String> headers;
   private final byte[] body;
   private Json json;
+  private Address node;
 
   Response(int status, Map<String, String> headers, byte[] body) {
     this.status = status;
@@ -50,6 +51,16 @@ public final class Response {
     } catch (IllegalArgumentException | OutOfMemoryError e) {
       return null;
     }
+  }
+
+  /** Returns the address that responded to a call of Transport.send(). */
+  public Address node() {
+    return node;
+  }
+
+  Response from(Address responder) {
+    node = responder;
+    return this;
   }
 
   int status() {

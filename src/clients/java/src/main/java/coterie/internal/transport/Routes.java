@@ -36,7 +36,8 @@ final class Routes {
     returns("tickets", "POST session/poll");
     returns("fence", "POST session/locks/");
     returns("released", "DELETE session/locks/");
-    returns("position", "GET session/cursors/", "POST session/cursors/");
+    returns("position", "GET session/cursors/", "POST session/cursors/", "GET instance-cursors/");
+    returns("sets", "GET plugins");
     returns("lease", "POST leases/caches/");
   }
 

@@ -19,6 +19,7 @@ import javax.net.ssl.SSLContext;
 /** Sends a client's requests to its nodes, and chooses the node to try first. */
 public final class Transport {
   private static final long FAILBACK_INTERVAL = TimeUnit.SECONDS.toNanos(2);
+  private static final long QUORUM_CHECK_INTERVAL = TimeUnit.MILLISECONDS.toNanos(250);
   private static final long MIN_STREAM_TIMEOUT = TimeUnit.SECONDS.toNanos(1);
 
   private final Loop loop;
@@ -143,6 +144,25 @@ public final class Transport {
   /** Returns how many attempts count as trying every node. An address may be a load balancer. */
   public int attemptsPerRound() {
     return nodes.size() == 1 && nodes.get(0).path() == null ? 6 : Math.max(3, nodes.size());
+  }
+
+  /**
+   * Aborts a slow operation with no_quorum once no address has a quorum, and returns its promise.
+   * Any thread may call this.
+   */
+  public <T> Promise<T> abortWithoutQuorum(Promise<T> operation) {
+    var timer = loop.timer(() -> quorum.find(found -> {
+      if (found == null) {
+        operation.abort(new Problem("no_quorum", "none of the client's nodes has a quorum"));
+      } else if (!operation.isDone()) {
+        abortWithoutQuorum(operation);
+      }
+    }));
+    loop.post(() -> {
+      timer.setIn(QUORUM_CHECK_INTERVAL);
+      operation.then((value, error) -> timer.cancel());
+    });
+    return operation;
   }
 
   QuorumSearch quorum() {

@@ -1,0 +1,61 @@
+package coterie;
+
+import coterie.internal.Threads;
+import java.time.Duration;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Tracks whether an instance accepts requests. It keeps accepting them for the drain delay after it
+ * has left service, so that a load balancer has time to notice. This class is thread-safe.
+ */
+final class Readiness {
+  private final long delay;
+  /** Whether the application has asked for its health. Only then does the delay apply. */
+  private boolean observed;
+  private boolean inService;
+  private boolean closing;
+  private long acceptsUntil = System.nanoTime();
+
+  Readiness(Duration drainDelay) {
+    delay = Threads.nanos(drainDelay);
+  }
+
+  /** Turns the drain delay on, and returns whether this was the first call. */
+  synchronized boolean observe() {
+    boolean isFirst = !observed;
+    observed = true;
+    return isFirst;
+  }
+
+  synchronized boolean isInService() {
+    return inService;
+  }
+
+  synchronized boolean isAccepting() {
+    return inService || remainingDelay() > 0;
+  }
+
+  synchronized void enterService() {
+    inService = !closing;
+  }
+
+  /** Leaves service, and returns the nanoseconds for which requests are still accepted. */
+  synchronized long leaveService() {
+    if (inService) {
+      inService = false;
+      acceptsUntil = System.nanoTime() + (observed ? delay : 0);
+    }
+    return remainingDelay();
+  }
+
+  /** Leaves service permanently, and blocks until the drain delay has elapsed. */
+  synchronized void close() {
+    closing = true;
+    Threads.waitUntil(System.nanoTime() + leaveService(), () -> false,
+        nanos -> TimeUnit.NANOSECONDS.timedWait(this, nanos));
+  }
+
+  private long remainingDelay() {
+    return Math.max(0, acceptsUntil - System.nanoTime());
+  }
+}
