@@ -51,7 +51,8 @@ def build_java(folder: pathlib.Path) -> list[str]:
     path = f"{next(folder.glob('*.jar'))}:{folder}"
     step("the Java driver compiles",
          *run(DRIVERS, "javac", *("-J" + word for word in QUICK_JVM), "-proc:none", "-Xlint:all", "-Werror", "-cp", path, "-d", folder, "Driver.java"))
-    return ["java", *QUICK_JVM, "-cp", path, "Driver"]
+    # Java 17 encodes file names according to the locale.
+    return ["env", "LC_ALL=C.UTF-8", "java", *QUICK_JVM, "-cp", path, "Driver"]
 
 
 # Each function builds in a new folder, and returns the command that starts the driver.

@@ -36,11 +36,16 @@ def is_free(lock: IO[str]) -> bool:
 def share_lock_and_key(top: pathlib.Path, drivers: list[Driver]) -> None:
     names = [driver.language for driver in drivers]
     seeds = [f"127.0.0.1:{port}" for port in free_ports(len(drivers))]
-    starting = [driver.begin("start", name=name, data=str(top / "data" / name), bind=bind, seeds=seeds)
+    starting = [driver.begin("start", name=name, data=str(top / "data" / name), bind=bind, seeds=seeds, plugin={"search": name})
                 for driver, name, bind in zip(drivers, names, seeds)]
     clients = [response.take() for response in starting]
     same("each application uses its own node", [client.node() for client in clients], names)
     check("the nodes form one cluster", eventually(lambda: all(sorted(client.members()) == sorted(names) for client in clients), TIMEOUT))
+    for client, name in zip(clients, names):
+        sets = [{"plugins": {"search": one}, "nodes": [one]} for one in sorted(names)]
+        check(f"the {name} application sees each plugin set",
+              eventually(lambda: sorted(client.plugins()["sets"], key=lambda one: one["nodes"]) == sets, TIMEOUT))
+        same("and knows its own", client.plugins()["plugins"], {"search": name})
 
     hold = clients[0].lock(name="turn")
     for turn, (client, successor) in enumerate(zip(clients, clients[1:] + clients[:1])):

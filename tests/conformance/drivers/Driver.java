@@ -1,22 +1,31 @@
+import coterie.AtomicFiles;
 import coterie.Cache;
 import coterie.CacheSettings;
+import coterie.Codec;
+import coterie.Config;
 import coterie.Coterie;
 import coterie.CoterieException;
 import coterie.Election;
+import coterie.EntryFailure;
 import coterie.EntryFilter;
 import coterie.EntryStatus;
+import coterie.Handler;
 import coterie.Hold;
+import coterie.Instance;
 import coterie.InstanceInfo;
 import coterie.JobConfig;
 import coterie.Journal;
 import coterie.LockOptions;
 import coterie.Member;
+import coterie.Middleware;
+import coterie.Plugins;
 import coterie.Questions;
 import coterie.QueueControls;
 import coterie.QueueDetails;
 import coterie.QueueItem;
 import coterie.Result;
 import coterie.Signal;
+import coterie.Subscription;
 import coterie.Value;
 import coterie.ValueEvent;
 import coterie.WorkQueue;
@@ -25,20 +34,29 @@ import coterie.internal.Json;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HexFormat;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executors;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.LongStream;
+import java.util.stream.Stream;
+
 /** The conformance driver for the Java client. ../README.md describes its protocol. */
 public final class Driver {
   private static final Map<Long, Object> OBJECTS = new ConcurrentHashMap<>();
@@ -51,6 +69,43 @@ public final class Driver {
   private final Coterie c;
 
   private record Work(Signal stop, WorkQueue.Work delivery, CompletableFuture<Json> end) { }
+
+  private record LocalJob(Coterie client, String id, Subscription running)
+      implements AutoCloseable {
+    @Override
+    public void close() {
+      running.close();
+    }
+  }
+
+  private record Snapshot(Stream<Value> values, Iterator<Value> rest) implements AutoCloseable {
+    @Override
+    public void close() {
+      values.close();
+    }
+  }
+
+  /** Marks each new message with its name, and reports each call of a handler. */
+  private record Layer(String name, Consumer<Object> events) implements Middleware {
+    @Override
+    public CompletionStage<Long> add(String queue, QueueItem entry,
+        Function<QueueItem, CompletionStage<Long>> next) {
+      return next.apply(entry.message(entry.message() + " " + name));
+    }
+
+    @Override
+    public Result handle(WorkQueue.Work work, Handler<WorkQueue.Work> next) throws Exception {
+      events.accept(List.of(name, "entered"));
+      var ending = "threw";
+      try {
+        var result = next.handle(work);
+        ending = "returned";
+        return result;
+      } finally {
+        events.accept(List.of(name, ending));
+      }
+    }
+  }
 
   private Driver(Json request) {
     r = request;
@@ -83,6 +138,7 @@ public final class Driver {
       case "connect" -> keep(connect());
       case "start" -> keep(Coterie.node().set("name", name).set("data", r.text("data"))
           .set("bind", r.text("bind")).set("seeds", r.texts("seeds"))
+          .set("plugin", r.has("plugin") ? r.object("plugin").asTexts() : null)
           .set("linger", Duration.ofSeconds(1)).set("wait-for-stop", false).start());
       case "node" -> c.status().node();
       case "members" -> c.members().stream().map(Member::name).toList();
@@ -133,9 +189,25 @@ public final class Driver {
       case "ask" -> c.questions().askAll(name, bytes(r.text("message")), seconds("wait").get())
           .stream().filter(Questions.Answer::isAnswered)
           .collect(Collectors.toMap(Questions.Answer::node, Questions.Answer::text));
+      default -> callState(op);
+    };
+  }
 
+  private Object callState(String op) throws Exception {
+    return switch (op) {
       case "cache" -> keep(openCache());
-      case "load" -> ((Cache<?>) target).get(key);
+      case "load" -> cache().get(key);
+      case "stats" -> Map.of("hits", cache().stats().hits(), "misses", cache().stats().misses(),
+          "loads", cache().stats().loads());
+      case "wait_visible" -> c.journal(name).waitVisible(seconds("timeout").get());
+      case "snapshot" -> {
+        var values = c.values().snapshot(r.text("prefix"));
+        yield keep(new Snapshot(values, values.iterator()));
+      }
+      case "next" -> take(((Snapshot) target).rest());
+      case "config" -> keep(c.config(name, r.text("initial"), Codec.text()));
+      case "value" -> setting().get();
+      case "atomic_read" -> HexFormat.of().formatHex(AtomicFiles.atomicRead(path()));
       default -> callQueue(op);
     };
   }
@@ -170,7 +242,22 @@ public final class Driver {
   private Object callInstance(String op) throws Exception {
     return switch (op) {
       case "active" -> c.instance().active();
-      case "on_state" -> keep(c.instance().onState(state -> emit(lowerCase(state))));
+      case "ready" -> c.instance().ready();
+      case "accepting_requests" -> c.instance().acceptingRequests();
+      case "owners" ->
+          r.texts("keys").stream().map(one -> orNull(c.instance().ownerOf(one))).toList();
+      case "on_state" -> keep(c.instance().onState(this::onState));
+      case "listen_for_senders" -> keep(c.messaging().watch(name)
+          .listen(message -> emit(List.of(message.sender(), orNull(message.instance())))));
+      case "answer_with_sender" ->
+          keep(c.questions().answer(name, question -> bytes(question.instance().orElse(""))));
+      case "holder_instances" ->
+          c.lockInfo(name).holders().stream().map(one -> orNull(one.instance())).toList();
+      case "leader_instance" -> orNull(c.election(name).leader().get().instance());
+      case "run_instances" ->
+          c.scheduler().history(name, 100).stream().map(one -> orNull(one.instance())).toList();
+      case "job_instance" -> orNull(c.scheduler().getJobDetails(name).get().instance());
+      case "plugins" -> describe(c.plugins());
       case "instances" -> describe(c.instances(r.text("application")));
       case "watch_instances" ->
           keep(c.watchInstances(r.text("application")).listen(all -> emit(describe(all))));
@@ -178,11 +265,16 @@ public final class Driver {
           c.questions().askInstances(name, bytes(r.text("message")), seconds("wait").get()).stream()
               .map(one -> List.of(orNull(one.instance()), one.answer().node(), one.answer().text()))
               .toList();
-      case "schedule_local" -> keep(c.scheduler().scheduleLocal(
+      case "schedule_local" -> keep(new LocalJob(c, name, c.scheduler().scheduleLocal(
           name, JobConfig.local().every(seconds("every").get()), run -> {
             emit(run.job());
             return Result.done();
-          }));
+          })));
+      case "outcomes" -> {
+        var job = (LocalJob) target;
+        yield job.client().scheduler().localHistory(job.id(), 100).stream()
+            .map(run -> run.outcome().get()).toList();
+      }
       case "data_directory" -> c.dataDirectory(r.text("folder")).toString();
       case "shared_directory" -> c.sharedDirectory(r.text("folder")).toString();
       default -> {
@@ -208,7 +300,13 @@ public final class Driver {
       case "run_job" -> c.scheduler().runNow(name);
       case "cancel_job" -> c.scheduler().cancelRuns(name);
       case "publish" -> c.messaging().publish(name, r.text("message"));
-      case "invalidate" -> ((Cache<?>) target).remove(key);
+      case "invalidate" -> cache().remove(key);
+      case "put_value" -> cache().put(key, r.text("value"));
+      case "flush_all" -> c.caches().flushAll();
+      case "set_value" -> setting().set(r.text("value"));
+      case "atomic_write" ->
+          AtomicFiles.atomicWrite(path(), HexFormat.of().parseHex(r.text("hex")));
+      case "run_bound" -> runBound();
       case "invalidate_and_wait" -> c.caches().invalidateAndWait(name, key);
       case "register" -> c.instance().register();
       case "activate" -> c.instance().activate();
@@ -228,7 +326,10 @@ public final class Driver {
     // The other clients also give handlers 30 seconds when the instance becomes passive.
     var builder = Coterie.builder().addresses(r.texts("addresses").toArray(String[]::new))
         .tags(r.object("tags").asTexts()).followNode(r.flag("follow_node"))
-        .drain(Duration.ofSeconds(30));
+        .drain(Duration.ofSeconds(30)).localCachesOnly(r.flag("local_caches_only"))
+        .middleware(r.texts("middleware").stream().map(one -> new Layer(one, this::emit))
+            .toArray(Middleware[]::new));
+    seconds("drain_delay").ifPresent(builder::drainDelay);
     r.optionalText("token").ifPresent(builder::token);
     r.optionalText("application").ifPresent(builder::application);
     r.optionalText("instance").ifPresent(builder::instance);
@@ -263,6 +364,7 @@ public final class Driver {
   private Object commit() {
     var transaction = c.values().transaction();
     r.object("puts").asTexts().forEach(transaction::put);
+    r.optionalText("if_exists").ifPresent(transaction::ifExists);
     forEachPair("enqueue", (queue, message) -> transaction.enqueue(queue, scheduled(message)));
     forEachPair("append", (journal, message) -> transaction.append(journal, "entry", message));
     delivery("if_current").ifPresent(transaction::ifCurrent);
@@ -288,11 +390,13 @@ public final class Driver {
     seconds("delay").ifPresent(item::delay);
     r.time("not_before").ifPresent(item::notBefore);
     seconds("handler_timeout").ifPresent(item::handlerTimeout);
+    r.optionalText("attempts").map(Integer::valueOf).ifPresent(item::attempts);
     return item;
   }
 
   private QueueItem scheduled(String message) {
     var item = new QueueItem(message);
+    r.optionalText("attempts").map(Integer::valueOf).ifPresent(item::attempts);
     return r.time("not_before").map(item::notBefore).orElse(item);
   }
 
@@ -320,8 +424,61 @@ public final class Driver {
 
   private Cache<String> openCache() {
     var loads = new AtomicLong();
-    return c.caches().getCache(name, missing -> missing + ":" + loads.incrementAndGet(),
-        new CacheSettings().maxEntries((int) r.number("max_entries")));
+    Function<String, String> loader = missing -> missing + ":" + loads.incrementAndGet();
+    var settings = new CacheSettings().maxEntries((int) r.number("max_entries"));
+    settings = r.flag("local") ? settings.local() : settings;
+    settings = r.flag("synchronous") ? settings.synchronous() : settings;
+    seconds("refresh_after_write").ifPresent(settings::refreshAfterWrite);
+    r.optionalText("flushable").map(Boolean::valueOf).ifPresent(settings::flushable);
+    r.optionalText("statistics").map(Boolean::valueOf).ifPresent(settings::statistics);
+    Codec<String> codec = Codec.text((int) r.number("schema"), text -> text, text -> {
+      if (text.startsWith("!")) {
+        throw new IllegalArgumentException(text);
+      }
+      return text;
+    });
+    return r.flag("by_copy") ? c.caches().getCache(name, loader, settings.replicateViaCopy(codec))
+        : c.caches().getCache(name, loader, settings);
+  }
+
+  @SuppressWarnings("unchecked")
+  private Cache<String> cache() {
+    return (Cache<String>) target;
+  }
+
+  @SuppressWarnings("unchecked")
+  private Config<String> setting() {
+    return (Config<String>) target;
+  }
+
+  private Path path() {
+    return Path.of(r.text("path"));
+  }
+
+  private Object take(Iterator<Value> values) {
+    var pairs = new ArrayList<List<String>>();
+    while (pairs.size() < r.number("count") && values.hasNext()) {
+      var value = values.next();
+      pairs.add(List.of(value.key(), value.text()));
+    }
+    return pairs;
+  }
+
+  private void onState(Instance.State state) {
+    if (lowerCase(state).equals(r.text("block"))) {
+      announce(r.number("id"), null, null, Map.of()).join();
+    } else {
+      emit(lowerCase(state));
+    }
+  }
+
+  private void runBound() throws Exception {
+    try {
+      c.instance().boundExecutor()
+          .submit(() -> announce(r.number("target"), null, null, Map.of()).get()).get();
+    } catch (RejectedExecutionException e) {
+      throw (CoterieException) e.getCause();
+    }
   }
 
   private Result handleEntry(WorkQueue.Work work) throws Exception {
@@ -332,19 +489,28 @@ public final class Driver {
 
   private Result handle(Signal stop, WorkQueue.Work delivery, Map<String, Object> fields)
       throws Exception {
+    var end = announce(r.number("id"), stop, delivery, fields).get();
+    return switch (end.text("outcome")) {
+      case "retry" -> Result.retry(end.text("reason"), Duration.ofMillis(1));
+      case "reject" -> Result.reject(end.text("reason"));
+      case "postpone" ->
+          Result.postpone(Duration.ofSeconds(end.number("delay")), end.text("reason"));
+      case "throw" -> throw new Exception(end.text("reason"), new Exception(end.text("cause")));
+      case "partial" -> Result.partial(end.number("last"));
+      default -> end.has("result") ? Result.done(end.text("result")) : Result.done();
+    };
+  }
+
+  /** Sends a work item on this stream, and returns the request that will finish it. */
+  private static CompletableFuture<Json> announce(long stream, Signal stop, WorkQueue.Work delivery,
+      Map<String, Object> fields) {
     var work = new Work(stop, delivery, new CompletableFuture<>());
     long id = LAST_WORK_ID.decrementAndGet();
     OBJECTS.put(id, work);
     var event = new HashMap<>(fields);
     event.put("object", id);
-    emit(event);
-    var end = work.end().get();
-    return switch (end.text("outcome")) {
-      case "retry" -> Result.retry(end.text("reason"), Duration.ofMillis(1));
-      case "reject" -> Result.reject(end.text("reason"));
-      case "partial" -> Result.partial(end.number("last"));
-      default -> end.has("result") ? Result.done(end.text("result")) : Result.done();
-    };
+    send(Map.of("stream", stream, "event", event));
+    return work.end();
   }
 
   private Object keep(Object value) {
@@ -401,7 +567,21 @@ public final class Driver {
     return Map.of("state", lowerCase(status.state()), "stopping", status.stopping(),
         "attempt", status.entry().attempt(), "progress", orNull(status.progress()),
         "worker", orNull(status.worker()),
-        "error", orNull(status.entry().error()), "result", status.result().orElse(""));
+        "error", orNull(status.entry().error()), "result", status.result().orElse(""),
+        "failure", orNull(status.failure().map(Driver::describe)),
+        "history", status.history().stream().map(one -> Map.of("attempt", one.attempt(),
+            "outcome", one.outcome(), "worker", orNull(one.worker()), "error", orNull(one.error()),
+            "failure", orNull(one.failure().map(Driver::describe)))).toList());
+  }
+
+  private static Object describe(EntryFailure failure) {
+    return Map.of("type", failure.type(), "message", failure.message(), "stack", failure.stack(),
+        "causes", failure.causes().stream().map(Driver::describe).toList());
+  }
+
+  private static Object describe(Plugins all) {
+    return Map.of("plugins", all.plugins(), "silent", all.silent(), "sets", all.sets().stream()
+        .map(set -> Map.of("plugins", orNull(set.plugins()), "nodes", set.nodes())).toList());
   }
 
   private static Object describe(QueueDetails.Controls controls) {
