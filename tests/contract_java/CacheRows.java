@@ -1,0 +1,253 @@
+package contract;
+
+import static contract.Cluster.ALL;
+import static contract.Cluster.ROOT;
+import static contract.Cluster.a;
+import static contract.Cluster.b;
+import static contract.Cluster.freeze;
+import static contract.Cluster.host;
+import static contract.Rows.also;
+import static contract.Rows.need;
+import static contract.Rows.row;
+import static contract.Rows.use;
+import static contract.Tools.compiles;
+import static contract.Tools.fails;
+import static contract.Tools.nap;
+import static contract.Tools.together;
+import static contract.Tools.until;
+import static java.time.Duration.ofMillis;
+import static java.time.Duration.ofMinutes;
+import static java.time.Duration.ofSeconds;
+
+import coterie.CacheSettings;
+import coterie.CacheStats;
+import coterie.CachedReference;
+import coterie.Codec;
+import coterie.Coterie;
+import coterie.KeyedCache;
+import coterie.Value;
+import java.io.IOException;
+import java.net.StandardProtocolFamily;
+import java.net.UnixDomainSocketAddress;
+import java.nio.channels.ServerSocketChannel;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+
+/** The rows about caches and settings. */
+final class CacheRows {
+  private CacheRows() { }
+
+  static void run() {
+    row("C3 C4 C8 C10", CacheRows::loading);
+    row("C5 T4", CacheRows::references);
+    row("C2", CacheRows::config);
+    row("C6", CacheRows::differences);
+    row("C7", CacheRows::types);
+    row("C8", CacheRows::serializers);
+    row("C9", CacheRows::limits);
+    row("C9 P3", CacheRows::copies);
+    row("C9", CacheRows::flushing);
+    row("C9 C11", CacheRows::local);
+    row("P3", CacheRows::reloading);
+  }
+
+  /** Returns a loader whose values count its calls. */
+  private static Function<String, Integer> counter() {
+    var loads = new AtomicInteger();
+    return key -> loads.incrementAndGet();
+  }
+
+  @SuppressWarnings("unchecked")
+  private static <E extends Throwable> Object sneak(Throwable error) throws E {
+    throw (E) error;
+  }
+
+  // Guide: Jira's AvatarCacheLoader.
+  private static void loading() throws Exception {
+    var loads = new AtomicInteger();
+    KeyedCache<Long, Object> avatars =
+        a().caches().getCache("CachingAvatarStore.cache", String::valueOf, id -> {
+          loads.incrementAndGet();
+          nap(200);
+          return new Object();
+        }, new CacheSettings().expireAfterAccess(ofMillis(600)));
+    together(100, i -> avatars.get(7L));
+    for (int i = 0; i < 6; i++) {
+      Thread.sleep(200);
+      avatars.get(7L);
+    }
+    need(loads.get() == 1, loads + " loads of one key");
+    Thread.sleep(700);
+    avatars.get(7L);
+    need(loads.get() == 2, "no expiry");
+    var plain = a().caches().getCache("bounded", counter());
+    var first = plain.get("first");
+    IntStream.range(0, 20_000).forEach(i -> plain.get("" + i));
+    need(!plain.get("first").equals(first), "a cache without settings is unbounded");
+    var errors = new CopyOnWriteArrayList<String>();
+    var failing = a().caches().getCache("failing", key -> {
+      nap(200);
+      return CacheRows.<RuntimeException>sneak(new IOException("database down"));
+    });
+    together(20, i -> errors.add(fails(() -> failing.get("k"))));
+    also("C4", errors.stream().allMatch("IOException"::equals),
+        "after a loader's checked exception, callers get " + errors);
+  }
+
+  // Guide: Jira's projectRoles.
+  private static void references() throws Exception {
+    var database = new AtomicInteger();
+    var roles = ALL.stream()
+        .map(one -> one.caches().<Integer>getCachedReference("projectRoles", database::get))
+        .toList();
+    roles.forEach(CachedReference::get);
+    int next = database.incrementAndGet();
+    need(roles.get(1).get() != next, "not cached");
+    roles.get(0).reset();
+    need(until(500, () -> roles.stream().allMatch(one -> one.get() == next)),
+        "reset did not arrive");
+    use(freeze(1));
+    int later = database.incrementAndGet();
+    roles.get(0).reset();
+    need(until(2100, () -> roles.get(1).get() == later), "stale for over 2 s beside a frozen node");
+  }
+
+  private static void config() throws Exception {
+    Codec<Duration> codec = Codec.text(0, Duration::toString, Duration::parse);
+    var writer = use(host(0).config("timeout", ofSeconds(1), codec));
+    var reader = use(host(1).config("timeout", ofSeconds(1), codec));
+    need(reader.get().equals(ofSeconds(1)), "not the initial value");
+    writer.set(ofMinutes(5));
+    need(until(2000, () -> reader.get().equals(ofMinutes(5))), "not visible within 2 s");
+    var theme = b().caches().getCachedReference("theme",
+        () -> b().values().get("theme").map(Value::text).orElse(""));
+    theme.get();
+    a().values().put("theme", "dark");
+    a().caches().invalidateAll("theme");
+    need(until(2000, () -> theme.get().equals("dark")), "not visible through a reference");
+  }
+
+  private static void differences() throws Exception {
+    var small = use(a().caches().getCache("differ", counter(), new CacheSettings().maxEntries(5)));
+    var large = use(b().caches().getCache("differ", counter(), new CacheSettings().maxEntries(9)));
+    need(until(2500, () -> a().admin().events(0).stream().anyMatch(event ->
+        event.kind().equals("cache.settings_differ") && event.fields().containsValue("differ"))),
+        "no event reports the difference");
+    IntStream.range(0, 9).forEach(i -> List.of(small, large).forEach(cache -> cache.get("" + i)));
+    need(small.stats().evictions() == 4 && large.stats().evictions() == 0,
+        "an instance does not keep its own settings");
+  }
+
+  private static void types() {
+    var caches = a().caches();
+    caches.getCache("n".repeat(255), key -> 1);
+    need(!fails(() -> caches.getCache("n".repeat(256), key -> 1)).isEmpty(),
+        "256 bytes are accepted");
+    var numbers = new CacheSettings().valueType(Integer.class);
+    var cache = use(caches.getCache("typed", key -> 1, numbers));
+    need(caches.getCache("typed", key -> 2, numbers) == cache, "the same type gives another cache");
+    for (var other : List.<Callable<?>>of(
+        () -> caches.getCache("typed", key -> "new", new CacheSettings().valueType(String.class)),
+        () -> caches.getCache("typed", key -> "new"),
+        () -> caches.getCachedReference("typed", () -> 1, numbers))) {
+      need(fails(other).equals("IllegalArgumentException"), "another type is accepted");
+    }
+  }
+
+  private static void serializers() throws IOException {
+    var copied = "Cache<%s> cache = cluster.caches().getCache(\"c\", key -> null,"
+        + " new CacheSettings().replicateViaCopy(Codec.text()))";
+    need(compiles(copied.formatted("String")) && !compiles(copied.formatted("Thread")),
+        "the compiler does not check the codec of copied values");
+    var keyed = "KeyedCache<Thread, Thread> cache = cluster.caches().getCache(\"c\", %s key -> key,"
+        + " new CacheSettings())";
+    need(compiles(keyed.formatted("Thread::getName,")) && !compiles(keyed.formatted("")),
+        "the compiler does not require an encoding of keys");
+  }
+
+  private static void limits() throws Exception {
+    var expiring = use(a().caches()
+        .getCache("written", counter(), new CacheSettings().expireAfterWrite(ofMillis(600))));
+    need(expiring.get("k").equals(expiring.get("k")) && until(1000, () -> expiring.get("k") == 2),
+        "no expiry after write");
+    var refreshed = use(a().caches()
+        .getCache("refreshed", counter(), new CacheSettings().refreshAfterWrite(ofMillis(300))));
+    refreshed.get("k");
+    Thread.sleep(400);
+    need(refreshed.get("k") == 1 && until(1000, () -> refreshed.get("k") == 2)
+        && refreshed.stats().misses() == 1, "no refresh in the background");
+    var small = use(a().caches().getCache("small", counter(), new CacheSettings().maxEntries(2)));
+    need(Stream.of("a", "b", "a", "c", "a", "b").map(small::get).toList()
+        .equals(List.of(1, 2, 1, 3, 1, 4)), "the size limit is ignored");
+  }
+
+  private static void copies() throws Exception {
+    var caches = IntStream.range(0, 3).mapToObj(i -> {
+      Codec<String> codec = Codec.text(i == 2 ? 8 : 7, text -> text, text -> text);
+      return use(ALL.get(i).caches().<String>getCache("copied", key -> "loaded",
+          new CacheSettings().synchronous().replicateViaCopy(codec)));
+    }).toList();
+    for (int i = 0; i < 20; i++) {
+      caches.get(0).put("k", "put " + i);
+      var seen = caches.stream().map(cache -> cache.get("k")).toList();
+      need(seen.equals(List.of("put " + i, "put " + i, "loaded")), "after a put: " + seen);
+      caches.get(0).remove("k");
+      need(caches.get(1).get("k").equals("loaded"), "a synchronous removal has not arrived");
+    }
+  }
+
+  private static void flushing() {
+    var plain = use(a().caches().getCache("flushed", counter()));
+    var kept = use(a().caches()
+        .getCache("kept", counter(), new CacheSettings().flushable(false).statistics(false)));
+    List.of(plain, kept, plain, kept).forEach(cache -> cache.get("k"));
+    a().caches().flushAll();
+    need(plain.get("k") == 2 && kept.get("k") == 1, "flushable is ignored");
+    need(plain.stats().hits() == 1 && plain.stats().misses() == 2 && plain.stats().loads() == 2
+        && kept.stats().equals(new CacheStats(0, 0, 0, 0, 0, 0, 0, 0)), "wrong statistics");
+  }
+
+  // Guide: Crowd has only local caches. The socket stands in for a node, and must stay unused.
+  private static void local() throws Exception {
+    var path = ROOT.resolve("unused.sock");
+    var socket = use(ServerSocketChannel.open(StandardProtocolFamily.UNIX));
+    socket.bind(UnixDomainSocketAddress.of(path)).configureBlocking(false);
+    for (boolean isPerClient : List.of(false, true)) {
+      var settings = isPerClient ? new CacheSettings() : new CacheSettings().local();
+      try (var client = Coterie.builder().addresses(path.toString()).timeout(ofSeconds(1))
+          .localCachesOnly(isPerClient).connect()) {
+        var cache = client.caches().getCache("local", counter(), settings);
+        cache.put("put", 9);
+        need(cache.get("k") == 1 && cache.get("k") == 1 && cache.get("put") == 9, "not cached");
+        cache.remove("k");
+        need(cache.get("k") == 2, "not removed");
+        cache.removeAll();
+      }
+      need(socket.accept() == null, "a local cache causes traffic");
+    }
+    var own = use(a().caches().getCache("local", counter(), new CacheSettings().local()));
+    own.get("k");
+    b().caches().invalidateAndWait("local", "k");
+    need(own.get("k") == 1, "a local cache receives invalidations");
+  }
+
+  private static void reloading() throws Exception {
+    for (int i = 0; i < 3; i++) {
+      var plugin = Plugin.reload();
+      var page = plugin.apply(host(0));
+      need(page.getClass() == plugin.getClass() && plugin.apply(host(0)) == page,
+          "a reloaded plugin gets old objects, or has no cache");
+    }
+    var enabled = a().caches().getCache("disabled", key -> "old");
+    enabled.get("k");
+    enabled.close();
+    need(use(a().caches().getCache("disabled", key -> 1)).get("k") == 1,
+        "disabling a plugin does not clear its cache");
+  }
+}

@@ -1,0 +1,90 @@
+package contract;
+
+import static contract.Rows.need;
+import static contract.Rows.use;
+import static contract.Tools.POOL;
+import static contract.Tools.drain;
+import static contract.Tools.fails;
+import static contract.Tools.nap;
+import static contract.Tools.signal;
+import static contract.Tools.tryOnce;
+import static java.time.Duration.ofSeconds;
+
+import coterie.Coterie;
+import java.io.BufferedReader;
+import java.io.File;
+import java.util.concurrent.TimeUnit;
+
+/** An instance in a JVM of its own, which a check can kill or freeze. */
+record Child(Process process, BufferedReader output) {
+  /** Starts a JVM in one of the modes of main(), and waits until it is ready. */
+  static Child spawn(String mode) throws Exception {
+    var builder = new ProcessBuilder(System.getProperty("java.home") + "/bin/java",
+        "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", System.getProperty("java.class.path"),
+        Child.class.getName(), mode);
+    builder.environment().putAll(Cluster.environment());
+    var process =
+        builder.redirectError(ProcessBuilder.Redirect.appendTo(new File("child.log"))).start();
+    use(process::destroyForcibly);
+    var child = new Child(process, process.inputReader());
+    need(child.line().equals("ready"), "the JVM for '" + mode + "' did not start");
+    return child;
+  }
+
+  String line() throws Exception {
+    return String.valueOf(POOL.submit(output::readLine).get(30, TimeUnit.SECONDS));
+  }
+
+  void send(String signal) throws Exception {
+    signal(signal, process.toHandle());
+  }
+
+  public static void main(String[] arguments) throws Exception {
+    var mode = arguments[0];
+    var me = Coterie.builder().application("shop").instance(mode.equals("exit") ? "exits" : "child")
+        .sessionTtl(ofSeconds(3)).connect();
+    switch (mode) {
+      case "hold" -> {
+        me.lockService().getLockForName("held").lock();
+        Runtime.getRuntime().addShutdownHook(new Thread(me::close));
+        System.out.println("ready");
+      }
+      case "read" -> {
+        System.out.println("ready");
+        int count = 0;
+        while (count < 1000) {
+          count += drain(me, JournalRows.GUIDE_JOURNAL).size();
+        }
+        System.out.println(count);
+        return;
+      }
+      case "crash" -> me.journals().processEntries("crash", 9, entries -> {
+        System.out.println("ready");
+        Runtime.getRuntime().halt(1);
+        return null;
+      });
+      case "work" -> {
+        System.out.println("ready");
+        me.queue("work").work(1, work -> {
+          System.out.println(work.entry().fence());
+          Thread.sleep(60_000);
+          return null;
+        });
+      }
+      default -> workDuringExit(me);
+    }
+    Thread.sleep(60_000);
+  }
+
+  private static void workDuringExit(Coterie me) {
+    drain(me, "exit");
+    me.instance().passivate();
+    Runtime.getRuntime().addShutdownHook(new Thread(() -> {
+      nap(1000);
+      System.out.println(drain(me, "exit").size());
+      System.out.println(fails(() -> tryOnce(me, "exit")).isEmpty());
+      me.close();
+    }));
+    System.out.println("ready");
+  }
+}

@@ -1,0 +1,50 @@
+package contract;
+
+import java.io.PrintStream;
+import java.util.List;
+
+/**
+ * The services contract for an application that uses only the public Java client. The contract's
+ * "node" is an application instance here. Checks marked "Guide" are the examples of the clustering
+ * guides of Jira, Crowd and Confluence. A row holds if all of its checks pass.
+ */
+public final class Contract {
+  private Contract() { }
+
+  public static void main(String[] wanted) throws Exception {
+    System.setErr(new PrintStream("client.log"));
+    Runtime.getRuntime().addShutdownHook(new Thread(() -> exit(2)));
+    try {
+      Rows.select(List.of(wanted));
+      Rows.exclude("P4", "it is a check of manifests by the CLI");
+      Rows.exclude("J24", "the contract has no such mode");
+      Cluster.form();
+      SchedulerRows.scheduleOrphan();
+      SchedulerRows.run();
+      CacheRows.run();
+      LockRows.run();
+      MessageRows.run();
+      JournalRows.run();
+      LifecycleRows.run();
+      HomeRows.run();
+      QueueRows.run();
+      ValueRows.run();
+      TopologyRows.run();
+      SchedulerRows.checkOrphan();
+      OutageRows.run();
+      Cluster.stop();
+      SingleNodeRows.run();
+    } catch (Exception | AssertionError e) {
+      e.printStackTrace(System.out);
+      System.out.println("could not run: " + e);
+      exit(2);
+    }
+    exit(Rows.report() ? 0 : 1);
+  }
+
+  // Halting keeps the clients from restarting the processes that are killed here.
+  private static void exit(int status) {
+    ProcessHandle.current().descendants().toList().forEach(ProcessHandle::destroyForcibly);
+    Runtime.getRuntime().halt(status);
+  }
+}

@@ -1,0 +1,93 @@
+package contract;
+
+import static contract.Cluster.ROOT;
+import static contract.Cluster.SHARED_HOME;
+import static contract.Cluster.a;
+import static contract.Cluster.b;
+import static contract.Cluster.endpoint;
+import static contract.Cluster.host;
+import static contract.Rows.also;
+import static contract.Rows.need;
+import static contract.Rows.row;
+import static contract.Rows.use;
+import static contract.Tools.beside;
+import static contract.Tools.fails;
+import static contract.Tools.together;
+import static contract.Tools.tryOnce;
+
+import coterie.AtomicFiles;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+
+/** The rows about the local and the shared directory. */
+final class HomeRows {
+  private HomeRows() { }
+
+  static void run() {
+    row("H1 H2 H3 H4 T3", HomeRows::homes);
+    row("H1", HomeRows::exclusiveHome);
+    row("H5", HomeRows::atomicFiles);
+  }
+
+  // Guide: getHome and getLocalHome.
+  private static void homes() throws Exception {
+    for (var folder : List.of("data", "caches", "export", "import", "plugins")) {
+      var path = host(0).sharedDirectory(folder);
+      need(Files.isDirectory(path) && path.equals(host(1).sharedDirectory(folder))
+          && path.equals(b().sharedDirectory(folder)), folder);
+    }
+    need(host(0).dataDirectory("logs").isAbsolute() && host(0).sharedDirectory("").isAbsolute(),
+        "relative");
+    for (var folder : List.of("logs", "tmp", "caches")) {
+      var paths = IntStream.range(0, 3).mapToObj(i -> host(i).dataDirectory(folder)).toList();
+      also("H1", Set.copyOf(paths).size() == 3 && paths.stream().allMatch(Files::isDirectory),
+          "instances have the local directories " + paths);
+    }
+    Files.move(SHARED_HOME, ROOT.resolve("gone"));
+    use(() -> Files.move(ROOT.resolve("gone"), SHARED_HOME));
+    need(tryOnce(a(), "homeless") && a().journals().enqueue("homeless", "", "") > 0,
+        "services need the shared home");
+  }
+
+  private static void exclusiveHome() throws Exception {
+    var second = new ProcessBuilder(System.getenv("COTERIE_BIN"), "run", "--name", "n0", "--data",
+        host(0).dataDirectory("").toString(), "--bind", endpoint(9), "--seeds", endpoint(0))
+        .redirectErrorStream(true).start();
+    use(second::destroyForcibly);
+    need(second.waitFor(20, TimeUnit.SECONDS) && second.exitValue() != 0,
+        "a second node starts in the same directory");
+    var output = second.inputReader().lines().collect(Collectors.joining(" "));
+    need(output.contains("in use"), "the second node fails for another reason: " + output);
+  }
+
+  private static void atomicFiles() throws Exception {
+    var written = host(0).sharedDirectory("export").resolve("logo");
+    var read = host(1).sharedDirectory("export").resolve("logo");
+    var versions = IntStream.range(0, 2)
+        .mapToObj(i -> ("" + i).repeat(100_000 + i).getBytes(StandardCharsets.UTF_8)).toList();
+    AtomicFiles.atomicWrite(written, versions.get(0));
+    var writers = beside(() -> together(2, writer -> {
+      for (int i = 0; i < 50; i++) {
+        AtomicFiles.atomicWrite(written, versions.get(writer));
+      }
+    }));
+    do {
+      var content = AtomicFiles.atomicRead(read);
+      need(versions.stream().anyMatch(one -> Arrays.equals(one, content)), "a torn file was read");
+    } while (!writers.isDone());
+    writers.get();
+    need(List.of(read.getParent().toFile().list()).equals(List.of("logo")), "files are left");
+    var bytes = Files.readAllBytes(read);
+    bytes[bytes.length / 2] ^= 1;
+    for (var damaged : List.of(bytes, Arrays.copyOf(bytes, 1000))) {
+      Files.write(read, damaged);
+      need(fails(() -> AtomicFiles.atomicRead(read)).equals("bad_argument"), "damage is accepted");
+    }
+  }
+}

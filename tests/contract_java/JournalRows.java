@@ -1,0 +1,199 @@
+package contract;
+
+import static contract.Cluster.ALL;
+import static contract.Cluster.a;
+import static contract.Cluster.b;
+import static contract.Cluster.host;
+import static contract.Cluster.named;
+import static contract.Rows.also;
+import static contract.Rows.need;
+import static contract.Rows.row;
+import static contract.Rows.use;
+import static contract.Tools.beside;
+import static contract.Tools.drain;
+import static contract.Tools.fails;
+import static contract.Tools.failsToRun;
+import static contract.Tools.nap;
+import static contract.Tools.now;
+import static contract.Tools.together;
+import static contract.Tools.until;
+import static java.time.Duration.ofMinutes;
+import static java.time.Duration.ofSeconds;
+
+import coterie.EntryProcessorResult;
+import coterie.Result;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Supplier;
+import java.util.stream.IntStream;
+
+/** The rows about journals. */
+final class JournalRows {
+  static final String GUIDE_JOURNAL = "com.mycompany.myplugin_myjournal";
+
+  private JournalRows() { }
+
+  static void run() {
+    row("J2 J3 J4 J5 J7 J8 J10 J14 J19 J23 T6", JournalRows::guide);
+    row("J9 J11", JournalRows::limits);
+    row("J12 J13 J15 J16 J17 J20 J21 J22", JournalRows::partialBatches);
+    row("J13 J15 J16", JournalRows::values);
+    row("T2", JournalRows::latency);
+    row("J18", JournalRows::crash);
+    row("J14 J23 N3", JournalRows::exit);
+    row("J6 J4 T6", JournalRows::retention);
+    row("N9 J2 J23", JournalRows::defaultOptions);
+    row("J25", JournalRows::visibility);
+  }
+
+  // Guide: Confluence's batch loop.
+  private static void guide() throws Exception {
+    need(b().journals().countEntries(GUIDE_JOURNAL) == 0, "not empty");
+    try (var early = named("down", 1).connect()) {
+      early.journals().countEntries(GUIDE_JOURNAL);
+    }
+    var writers = beside(() -> together(10, thread -> {
+      for (int i = 0; i < 100; i++) {
+        ALL.get(thread % 3).journals().enqueue(GUIDE_JOURNAL, "my_entry_type", "my_message");
+        nap(10);
+      }
+    }));
+    var joined = Child.spawn("read");
+    writers.get();
+    for (var one : List.of(a(), b(), use(named("down", 2).connect()))) {
+      var seen = drain(one, GUIDE_JOURNAL);
+      need(seen.size() == 1000 && IntStream.range(1, 1000)
+          .allMatch(i -> seen.get(i).id() > seen.get(i - 1).id()
+              && !seen.get(i).created().isBefore(seen.get(i - 1).created())),
+          seen.size() + " entries, or out of order");
+    }
+    need(joined.line().equals("1000")
+        && drain(use(named("down", 0).connect()), GUIDE_JOURNAL).isEmpty(),
+        "a new instance missed entries, or a cursor was lost");
+  }
+
+  private static void limits() {
+    var journals = a().journals();
+    journals.enqueue("a".repeat(255), "t".repeat(255), "\ud83d\ude00".repeat(2047));
+    journals.enqueue("limits", "", "");
+    for (var name : List.of("a".repeat(256), "A", "a-b", "a b", "")) {
+      var code = fails(() -> journals.enqueue(name, "", ""));
+      need(code.equals("bad_name"), "the name '" + name + "' gives " + code);
+    }
+    need(fails(() -> journals.enqueue("limits", "t".repeat(256), "")).equals("limit")
+        && fails(() -> journals.enqueue("limits", "", "m".repeat(2048))).equals("limit"),
+        "over the limit");
+    a().journal("limits").setMaxMessageLength(1 << 20);
+    journals.enqueue("limits", "", "m".repeat(1 << 20));
+  }
+
+  private static void partialBatches() {
+    var journals = a().journals();
+    var stalled = a().values().transaction().append("parts", "", "late");
+    var ids = IntStream.range(0, 10).mapToObj(i -> journals.enqueue("parts", "", "" + i)).toList();
+    Supplier<Long> head = () -> journals.peek("parts", 1).get(0).id();
+    need(journals.peek("parts", 3).equals(journals.peek("parts", 3))
+        && journals.countEntries("parts") == 10, "peek or count");
+    need(journals.processEntries("parts", 4,
+        batch -> batch.size() == 4 ? Result.partial(ids.get(1)) : null) == 2
+        && head.get().equals(ids.get(2)), "partial");
+    need(journals.processEntries("parts", 4, batch -> Result.failure(ids.get(4))) == 2
+        && head.get().equals(ids.get(4)), "failure");
+    var code = fails(() -> journals.processEntries("parts", 4, batch -> {
+      throw new IllegalStateException();
+    }));
+    need(code.equals("IllegalStateException") && journals.countEntries("parts") == 6, "exception");
+    journals.reset("parts");
+    need(journals.countEntries("parts") == 0 && b().journals().countEntries("parts") == 10,
+        "reset");
+    stalled.commit();
+    need(drain(a(), "parts").size() == 1, "a late commit was skipped");
+  }
+
+  private static void values() {
+    var journals = a().journals();
+    var ids = IntStream.range(0, 4).mapToObj(i -> journals.enqueue("values", "", "")).toList();
+    var results = List.of(EntryProcessorResult.partial("3 left", ids.get(0)),
+        EntryProcessorResult.failure("2 left", ids.get(2)), EntryProcessorResult.success("0 left"));
+    for (var result : results) {
+      var returned = journals.processEntriesAs("values", 9, batch -> result);
+      need(returned.equals(Optional.of(journals.countEntries("values") + " left")),
+          returned + " is returned for " + result.value());
+    }
+    need(journals.processEntriesAs("values", 9, batch -> results.get(2)).isEmpty(),
+        "the processor is called without entries");
+  }
+
+  private static void latency() throws Exception {
+    var arrived = new ConcurrentHashMap<Long, Long>();
+    var sent = new HashMap<Long, Long>();
+    use(b().journal("index").process("lucene", 100, entries -> {
+      entries.forEach(entry -> arrived.put(entry.id(), now()));
+      return Result.done();
+    }));
+    for (int i = 0; i < 200; i++) {
+      sent.put(a().journals().enqueue("index", "page", ""), now());
+      nap(5);
+    }
+    need(until(3000, () -> arrived.size() == 200)
+        && sent.keySet().stream().filter(id -> arrived.get(id) - sent.get(id) > 1000).count() <= 2,
+        "over 1 s");
+  }
+
+  private static void crash() throws Exception {
+    a().journals().enqueue("crash", "", "x");
+    Child.spawn("crash").process().waitFor();
+    var journals = use(named("child", 1).connect()).journals();
+    need(journals.processEntries("crash", "default", 9, ofSeconds(9), batch -> Result.done()) == 1,
+        "not delivered again after a crash");
+  }
+
+  private static void exit() throws Exception {
+    for (int i = 0; i < 5; i++) {
+      a().journals().enqueue("exit", "", "");
+    }
+    var child = Child.spawn("exit");
+    child.send("TERM");
+    var again = child.line();
+    also("J14 J23", again.equals("0"),
+        "in the application's shutdown hook, " + again + " of 5 finished entries come again");
+    also("N3", child.line().equals("false"), "a passive instance gets a lock in its shutdown hook");
+  }
+
+  private static void retention() throws Exception {
+    var journal = a().journal("short");
+    journal.setRetention(ofSeconds(1));
+    b().journals().countEntries("short");
+    journal.append("", "old");
+    need(until(62_000, () -> journal.read(0, 9).entries().isEmpty()), "not cleared");
+    journal.setRetention(ofMinutes(9));
+    journal.append("", "new");
+    for (var fresh : List.of(use(named("fresh", 0).connect()), host(1))) {
+      var code = failsToRun(() -> need(drain(fresh, "short").size() == 1, ""));
+      also("J4 T6", code.isEmpty(), "after an expiry, a new instance fails with " + code);
+    }
+  }
+
+  private static void defaultOptions() {
+    for (int i = 0; i < 10; i++) {
+      a().journals().enqueue("plain", "", "");
+    }
+    var counts = IntStream.of(0, 1, 2, 0).mapToObj(i -> drain(host(i), "plain").size()).toList();
+    need(counts.equals(List.of(10, 10, 10, 0)),
+        "instances with default options get " + counts + " of 10 journal entries");
+  }
+
+  private static void visibility() {
+    long last = 0;
+    for (int i = 0; i < 300; i++) {
+      long id = host(i % 3).journals().enqueue("visible", "", "");
+      var reader = host((i + 1) % 3);
+      need(reader.journals().waitVisible("visible", ofSeconds(5))
+          && reader.journal("visible").read(last, 1).entries().size() == 1,
+          "an acknowledged entry is not readable");
+      last = id;
+    }
+  }
+}

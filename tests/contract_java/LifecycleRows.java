@@ -1,0 +1,176 @@
+package contract;
+
+import static contract.Cluster.a;
+import static contract.Cluster.b;
+import static contract.Cluster.host;
+import static contract.Cluster.named;
+import static contract.Cluster.outcomes;
+import static contract.Cluster.schedule;
+import static contract.Rows.also;
+import static contract.Rows.need;
+import static contract.Rows.row;
+import static contract.Rows.use;
+import static contract.Tools.beside;
+import static contract.Tools.counting;
+import static contract.Tools.drain;
+import static contract.Tools.everyTenthOfASecond;
+import static contract.Tools.fails;
+import static contract.Tools.job;
+import static contract.Tools.nap;
+import static contract.Tools.now;
+import static contract.Tools.tryOnce;
+import static contract.Tools.until;
+import static java.time.Duration.ofMillis;
+import static java.time.Duration.ofSeconds;
+
+import coterie.Instance;
+import coterie.JobConfig;
+import coterie.Result;
+import java.time.Instant;
+import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.Lock;
+
+/** The rows about active and passive instances. */
+final class LifecycleRows {
+  private LifecycleRows() { }
+
+  static void run() {
+    row("N1 N3 N4 N5 N8 S1 C1", LifecycleRows::events);
+    row("N2 N3 T11", LifecycleRows::restart);
+    row("N2 T9 T11", LifecycleRows::health);
+    row("N6", LifecycleRows::draining);
+    row("N7", LifecycleRows::executor);
+  }
+
+  // Guide: Jira's four events.
+  private static void events() throws Exception {
+    var me = use(named("standby", 0).connect());
+    var events = new CopyOnWriteArrayList<String>();
+    var others = new CopyOnWriteArrayList<Instance.State>();
+    var runs = new AtomicInteger();
+    var local = new AtomicInteger();
+    var loads = new AtomicInteger();
+    var early = new AtomicInteger();
+    var cache = me.caches().getCache("standby", key -> loads.incrementAndGet());
+    me.instance().onState(state -> {
+      if (state == Instance.State.ACTIVATING) {
+        nap(500);
+        early.set(runs.get() + local.get());
+      }
+      events.add(state.name());
+    });
+    use(a().instance().onState(others::add));
+    me.scheduler().registerJobRunner("standby", counting(runs));
+    schedule("standby", job("standby").every(ofMillis(100)));
+    me.scheduler().scheduleLocal("local", everyTenthOfASecond(), counting(local));
+    need(me.instance().active() && until(3000, () -> runs.get() > 0 && local.get() > 0),
+        "not active by default");
+    me.instance().passivate();
+    cache.get("k");
+    runs.set(0);
+    local.set(0);
+    a().journals().enqueue("standby", "", "");
+    Thread.sleep(1000);
+    need(drain(me, "standby").size() == 1 && fails(() -> tryOnce(me, "any")).equals("passive")
+        && runs.get() + local.get() == 0, "a passive instance works, or reads no journal");
+    long began = now();
+    me.instance().activate();
+    need(until(1000 - (now() - began), () -> runs.get() > 0)
+        && local.get() <= (now() - began) / 100 + 2 && cache.get("k") == 2,
+        "no run within 1 s, a burst, or an old cache entry");
+    need(events.equals(List.of("PASSIVATING", "PASSIVE", "ACTIVATING", "ACTIVE"))
+        && others.isEmpty(), "events " + events + others);
+    also("N5", early.get() == 0, early + " job runs start before the ACTIVATING listener returns");
+  }
+
+  private static void restart() throws Exception {
+    try (var before = named("restarts", 0).connect()) {
+      before.instance().passivate();
+      need(!before.instance().active(), "active while passive");
+    }
+    var ran = new AtomicInteger();
+    for (int i = 0; i < 5; i++) {
+      try (var me = named("restarts", 0).connect()) {
+        Callable<Boolean> serves = () -> me.instance().ready() || me.instance().acceptingRequests();
+        boolean servesAtOnce = serves.call();
+        me.scheduler()
+            .scheduleLocal("at start", JobConfig.local().at(Instant.now()), counting(ran));
+        also("N2 T11", !servesAtOnce && !until(200, serves), "a restarted passive instance serves");
+      }
+    }
+    also("N3", ran.get() == 0, "a local job ran in " + ran + " of 5 starts of a passive instance");
+  }
+
+  // Guide: the load balancer's health check.
+  private static void health() throws Exception {
+    var me = host(2).instance();
+    var accepted = new CopyOnWriteArrayList<Boolean>();
+    use(me.onState(state -> accepted.add(me.ready() || me.acceptingRequests())));
+    use(me::activate);
+    need(until(3000, me::ready) && me.acceptingRequests(), "an active instance is not ready");
+    long began = now();
+    b().admin().passivateInstance("default", "n2");
+    need(until(1000, () -> !me.ready()), "a passivation is not visible within 1 s");
+    need(me.acceptingRequests() && accepted.isEmpty(), "the load balancer gets no time");
+    need(until(4000, () -> !me.acceptingRequests()) && now() - began >= 2000,
+        "requests are accepted for " + (now() - began) + " ms of a drain delay of 2 s");
+    need(until(2000, () -> accepted.size() == 2), "not passive");
+    b().admin().activateInstance("default", "n2");
+    need(until(1000, me::ready), "an activation is not visible within 1 s");
+    need(until(1000, () -> accepted.equals(List.of(false, false, false, true))),
+        "in the four states, requests are accepted as follows: " + accepted);
+  }
+
+  private static void draining() throws Exception {
+    var me = use(named("drains", 0).drain(ofSeconds(4)).connect());
+    var stopped = new CountDownLatch(2);
+    me.scheduler().registerJobRunner("drains", run -> {
+      stopped.countDown();
+      fails(() -> run.stop().await(ofSeconds(20)));
+      stopped.countDown();
+      return Result.requeue();
+    });
+    schedule("drains", job("drains").at(Instant.now()));
+    until(3000, () -> stopped.getCount() == 1);
+    me.instance().passivate();
+    need(stopped.getCount() == 0 && until(2000, () -> outcomes("drains").equals(List.of("lost"))),
+        "the run was not stopped: " + outcomes("drains"));
+    me.instance().activate();
+    Lock lock = me.lockService().getLockForName("import");
+    lock.lock();
+    try {
+      long began = now();
+      b().admin().passivateInstance("shop", "drains");
+      try (var next = b().lock("import")) {
+        need(now() - began > 3900,
+            "a held Lock moves after " + (now() - began) + " ms, although drain is 4 s");
+      }
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  private static void executor() throws Exception {
+    var me = use(named("executes", 0).connect()).instance();
+    var executor = me.boundExecutor();
+    var outcomes = new CopyOnWriteArrayList<String>();
+    var mayEnd = new CountDownLatch(1);
+    use(mayEnd::countDown);
+    me.onState(state -> outcomes.add(fails(() -> executor.submit(() -> 1).get())));
+    var running = executor.submit(() -> mayEnd.await(20, TimeUnit.SECONDS));
+    var passivation = beside(me::passivate);
+    need(until(3000, () -> outcomes.size() == 1) && !until(300, passivation::isDone),
+        "the passivation does not wait for a task");
+    mayEnd.countDown();
+    passivation.get(3, TimeUnit.SECONDS);
+    me.activate();
+    var rejected = "RejectedExecutionException";
+    need(running.get() && outcomes.equals(List.of(rejected, rejected, rejected, "")),
+        "in the four states, tasks end as follows: " + outcomes);
+  }
+}

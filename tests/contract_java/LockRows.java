@@ -1,0 +1,138 @@
+package contract;
+
+import static contract.Cluster.ALL;
+import static contract.Cluster.a;
+import static contract.Cluster.b;
+import static contract.Cluster.c;
+import static contract.Cluster.named;
+import static contract.Rows.also;
+import static contract.Rows.need;
+import static contract.Rows.row;
+import static contract.Rows.use;
+import static contract.Tools.POOL;
+import static contract.Tools.beside;
+import static contract.Tools.fails;
+import static contract.Tools.now;
+import static contract.Tools.together;
+import static contract.Tools.tryOnce;
+import static contract.Tools.until;
+import static java.time.Duration.ofSeconds;
+
+import coterie.Election;
+import coterie.LockOptions;
+import coterie.WriteOptions;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Lock;
+import java.util.stream.IntStream;
+
+/** The rows about locks and elections. */
+final class LockRows {
+  private LockRows() { }
+
+  static void run() {
+    row("T8 L2 L3 L4 L5", LockRows::guide);
+    row("L3 L6", LockRows::fencing);
+    row("L7 L8", LockRows::waiters);
+    row("T7 L9", LockRows::lostHolders);
+    row("E1", LockRows::election);
+  }
+
+  // Guide: Jira's MyService, and Crowd's MyClusterLock.
+  private static void guide() throws Exception {
+    var name = Contract.class.getName() + "$Inner:myLockedTask";
+    Lock lock = a().lockService().getLockForName(name);
+    Callable<Boolean> elsewhere =
+        () -> tryOnce(b(), name) || POOL.submit(() -> tryOnce(a(), name)).get();
+    lock.lock();
+    try {
+      need(!elsewhere.call() && lock.tryLock(), "not exclusive, or not reentrant");
+      long began = now();
+      for (int i = 0; i < 20_000; i++) {
+        lock.lock();
+        lock.unlock();
+      }
+      need(now() - began < 500, "re-locking is not local");
+      lock.unlock();
+      need(!elsewhere.call(), "free after one of two unlocks");
+    } finally {
+      lock.unlock();
+    }
+    need(elsewhere.call() && tryOnce(a(), "\u00e4".repeat(127))
+        && !fails(() -> tryOnce(a(), "x".repeat(256))).isEmpty()
+        && !fails(() -> tryOnce(a(), "")).isEmpty(), "names");
+  }
+
+  private static void fencing() throws Exception {
+    var lock = a().lockService().getLockForName("fenced");
+    lock.lock();
+    var hold = lock.hold();
+    try {
+      also("L6", b().lockInfo("fenced").holders().get(0).instance().equals(Optional.of("shop/a")),
+          "the holder is not the instance");
+      b().admin().breakLock("fenced", hold.fence());
+      try (var next = b().lock("fenced")) {
+        var guarded = new WriteOptions().guard(hold.guard());
+        need(next.fence() > hold.fence()
+            && fails(() -> a().values().put("x", "", guarded)).equals("lock_lost"),
+            "an old fence wrote");
+      }
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  private static void waiters() throws Exception {
+    var order = new CopyOnWriteArrayList<Integer>();
+    var expected = List.of(0, 1, 2, 3, 4, 5);
+    try (var first = a().lock("fifo")) {
+      for (int i : expected) {
+        beside(() -> {
+          try (var held = ALL.get(i % 3).lock("fifo")) {
+            order.add(i);
+          }
+        });
+        until(3000, () -> a().lockInfo("fifo").waiters() > i);
+      }
+    }
+    need(until(3000, () -> order.equals(expected)), "order " + order);
+    together(20, thread -> IntStream.range(0, 100)
+        .forEach(i -> tryOnce(a(), "lock_for_task_" + thread + "." + i)));
+    need(until(3000, () -> b().locks().noneMatch(one -> one.name().startsWith("lock_for"))),
+        "names stay");
+  }
+
+  private static void lostHolders() throws Exception {
+    for (var how : List.of("TERM", "KILL", "STOP")) {
+      var holder = Child.spawn("hold");
+      need(!tryOnce(b(), "held"), "the child holds nothing");
+      holder.send(how);
+      long began = now();
+      try (var next = b().lock("held", new LockOptions().waitAtMost(ofSeconds(9)))) {
+        need(now() - began < (how.equals("TERM") ? 500 : 3500),
+            how + ": free after " + (now() - began) + " ms of a 3 s TTL");
+      }
+      holder.process().destroyForcibly();
+    }
+  }
+
+  private static void election() throws Exception {
+    var labels = new CopyOnWriteArrayList<String>();
+    use(c().election("lead").watch()
+        .listen(leader -> labels.add(leader.map(Election.Leader::label).orElse(""))));
+    var first = use(named("leads", 0).connect());
+    var term = first.election("lead").campaign("first");
+    var second = POOL.submit(() -> b().election("lead").campaign("second"));
+    Thread.sleep(300);
+    var leader = c().election("lead").leader().get();
+    need(!second.isDone() && leader.label().equals("first"), "two leaders");
+    need(leader.instance().equals(Optional.of("shop/leads")), "led by " + leader.instance());
+    first.close();
+    use(second.get(3, TimeUnit.SECONDS));
+    need(term.lost().isSet() && until(2000, () -> labels.containsAll(List.of("first", "second"))),
+        "not notified");
+  }
+}

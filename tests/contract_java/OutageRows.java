@@ -1,0 +1,199 @@
+package contract;
+
+import static contract.Cluster.ALL;
+import static contract.Cluster.a;
+import static contract.Cluster.address;
+import static contract.Cluster.awaitReady;
+import static contract.Cluster.b;
+import static contract.Cluster.c;
+import static contract.Cluster.crash;
+import static contract.Cluster.freeze;
+import static contract.Cluster.host;
+import static contract.Cluster.named;
+import static contract.Cluster.outcomes;
+import static contract.Cluster.revive;
+import static contract.Cluster.schedule;
+import static contract.Cluster.start;
+import static contract.Rows.also;
+import static contract.Rows.need;
+import static contract.Rows.row;
+import static contract.Rows.use;
+import static contract.Tools.beside;
+import static contract.Tools.counting;
+import static contract.Tools.drain;
+import static contract.Tools.everyTenthOfASecond;
+import static contract.Tools.fails;
+import static contract.Tools.failsToRun;
+import static contract.Tools.job;
+import static contract.Tools.nap;
+import static contract.Tools.now;
+import static contract.Tools.together;
+import static contract.Tools.tryOnce;
+import static contract.Tools.until;
+import static java.time.Duration.ofMillis;
+import static java.time.Duration.ofMinutes;
+import static java.time.Duration.ofSeconds;
+
+import coterie.Coterie;
+import coterie.Journal;
+import coterie.Member;
+import coterie.Result;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.Lock;
+import java.util.function.Supplier;
+
+/** The rows about failing nodes. */
+final class OutageRows {
+  private OutageRows() { }
+
+  static void run() {
+    row("L1 S11", OutageRows::leaderFailures);
+    row("T9 T13 J25", OutageRows::minority);
+    row("J1 S8 S16 H3 T1", OutageRows::totalCrash);
+  }
+
+  private static void leaderFailures() throws Exception {
+    var inside = new AtomicInteger();
+    var overlaps = new AtomicInteger();
+    var holds = new AtomicInteger();
+    var stop = new AtomicBoolean();
+    var runs = new CopyOnWriteArrayList<Instant>();
+    for (var one : ALL) {
+      use(one.scheduler()
+          .registerJobRunner("chaos", run -> Result.done("" + runs.add(run.scheduled()))));
+    }
+    schedule("chaos", job("chaos").every(ofMillis(100)));
+    var load = beside(() -> together(6, thread -> {
+      Lock lock = ALL.get(thread % 3).lockService().getLockForName("chaos");
+      while (!stop.get()) {
+        lock.lock();
+        try {
+          overlaps.addAndGet(inside.incrementAndGet() > 1 ? 1 : 0);
+          nap(20);
+          inside.decrementAndGet();
+          holds.incrementAndGet();
+        } finally {
+          lock.unlock();
+        }
+      }
+    }));
+    try {
+      for (var how : List.of("crash", "freeze", "stop", "crash")) {
+        failLeader(how);
+      }
+    } finally {
+      stop.set(true);
+    }
+    load.get();
+    System.out.println("  " + holds + " holds and " + runs.size() + " runs through four failures");
+    need(overlaps.get() == 0 && holds.get() > 100 && runs.size() > 50
+        && Set.copyOf(runs).size() == runs.size(), overlaps + " overlaps, or a run twice");
+  }
+
+  private static void failLeader(String how) throws Exception {
+    int leader = a().status().leader().get().charAt(1) - '0';
+    AutoCloseable repair = switch (how) {
+      case "crash" -> {
+        crash(leader);
+        yield () -> revive(leader);
+      }
+      case "stop" -> {
+        host(leader).close();
+        yield () -> start(leader);
+      }
+      default -> freeze(leader);
+    };
+    try (repair) {
+      Thread.sleep(3000);
+    }
+    awaitReady();
+    Thread.sleep(500);
+  }
+
+  private static void minority() throws Exception {
+    Supplier<Coterie> alone = () -> use(named("minority", 0).addresses(address(0))
+        .timeout(ofSeconds(3)).sessionTtl(ofSeconds(2)).drainDelay(Duration.ZERO).connect());
+    var me = alone.get();
+    var other = alone.get();
+    var local = new AtomicInteger();
+    var heard = new CountDownLatch(1);
+    need(until(3000, () -> me.instance().ready() && host(0).instance().ready()), "not ready");
+    b().admin().passivateInstance("shop", "minority");
+    need(until(1000, () -> !me.instance().ready() && !me.instance().active()),
+        "passivation is not visible");
+    me.instance().activate();
+    var cache = me.caches().getCache("minority", key -> key);
+    me.journals().enqueue("minority", "", "processed");
+    drain(me, "minority");
+    me.journals().enqueue("minority", "", "pending");
+    other.messaging().registerListener("m", message -> heard.countDown());
+    me.scheduler().scheduleLocal("l", everyTenthOfASecond(), counting(local));
+    use(freeze(1, 2));
+    Thread.sleep(4000);
+    local.set(0);
+    also("T9", !me.instance().ready() && !host(0).instance().ready(), "ready without a quorum");
+    me.messaging().publish("m", "");
+    need(cache.get("k").equals("k") && heard.await(1, TimeUnit.SECONDS)
+        && until(1000, () -> local.get() > 2), "cache, message or local job failed");
+    for (var call : List.<Callable<?>>of(() -> me.lock("any"),
+        () -> me.journals().enqueue("minority", "", ""))) {
+      long began = now();
+      var code = fails(call);
+      also("T13", !code.isEmpty() && now() - began < 3500,
+          "a write gave '" + code + "' after " + (now() - began) + " ms");
+    }
+    long began = now();
+    var pending =
+        other.journals().peek("minority", 9).stream().map(Journal.Entry::message).toList();
+    also("T13", pending.equals(List.of("pending")) && me.journals().countEntries("minority") == 1
+        && now() - began < 2000, "peek gave " + pending + " after " + (now() - began) + " ms");
+    also("J25", !me.journals().waitVisible("minority", ofMillis(500)), "visible without a quorum");
+  }
+
+  private static void totalCrash() throws Exception {
+    var quick = use(named("quick", 0).timeout(ofSeconds(1)).connect());
+    Callable<List<Path>> homes = () -> List.of(quick.sharedDirectory("data"),
+        host(0).sharedDirectory("data"), host(0).dataDirectory("tmp"));
+    var homesBefore = homes.call();
+    var local = new AtomicInteger();
+    use(host(0).scheduler().scheduleLocal("l", everyTenthOfASecond(), counting(local)));
+    use(c().scheduler().registerJobRunner("kept", run -> Result.done()));
+    a().scheduler().scheduleJob("kept", job("kept").every(ofMinutes(60)));
+    a().scheduler().runNow("kept");
+    until(5000, () -> outcomes("kept").contains("success") && local.get() > 0);
+    var before = a().scheduler().getJobDetails("kept").get();
+    long id = a().journals().enqueue("durable", "", "");
+    try (AutoCloseable revival = () -> together(3, Cluster::revive)) {
+      crash(0);
+      var code = failsToRun(() -> need(homes.call().equals(homesBefore), ""));
+      also("H3", code.isEmpty(), "the homes are '" + code + "' while the first node is down");
+      together(2, i -> crash(i + 1));
+      local.set(0);
+      also("S16", until(20_000, () -> local.get() > 120), "a local job stops without a node");
+    }
+    awaitReady();
+    var after = b().scheduler().getJobDetails("kept").get();
+    need(b().journals().peek("durable", 1).get(0).id() == id && after.last().equals(before.last())
+        && after.next().equals(before.next()), "lost in a crash of all nodes");
+    c().scheduler().unscheduleJob("kept");
+    need(a().scheduler().getJobDetails("kept").isEmpty(), "not unscheduled");
+    for (int i = 0; i < 3; i++) {
+      var voters = host(i).members().stream().filter(one -> one.typedRole() == Member.Role.VOTER)
+          .map(Member::name).sorted().toList();
+      also("T1", voters.equals(List.of("n0", "n1", "n2")) && tryOnce(host(i), "peer")
+          && host(i).status().node().equals(host(i).instance().name())
+          && drain(host(i), "durable").size() == 1,
+          "application " + i + " is not a working peer among the voters " + voters);
+    }
+  }
+}

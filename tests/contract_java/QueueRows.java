@@ -1,0 +1,82 @@
+package contract;
+
+import static contract.Cluster.ALL;
+import static contract.Cluster.a;
+import static contract.Cluster.b;
+import static contract.Cluster.metrics;
+import static contract.Cluster.named;
+import static contract.Rows.need;
+import static contract.Rows.row;
+import static contract.Rows.use;
+import static contract.Tools.fails;
+import static contract.Tools.now;
+import static contract.Tools.until;
+import static java.time.Duration.ofMillis;
+import static java.time.Duration.ofSeconds;
+
+import coterie.QueueItem;
+import coterie.QueueOptions;
+import coterie.Result;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
+
+/** The rows about work queues. */
+final class QueueRows {
+  private QueueRows() { }
+
+  static void run() {
+    row("Q1", QueueRows::oneWorker);
+    row("Q2 Q4 Q5", QueueRows::retries);
+    row("Q3 Q6", QueueRows::groups);
+  }
+
+  private static void oneWorker() throws Exception {
+    a().queue("work").add("x");
+    var child = Child.spawn("work");
+    long fence = Long.parseLong(child.line());
+    var fences = new LinkedBlockingQueue<Long>();
+    use(b().queue("work").work(1, work -> Result.done("" + fences.add(work.entry().fence()))));
+    need(fences.poll(500, TimeUnit.MILLISECONDS) == null, "two workers at once");
+    child.send("KILL");
+    var second = fences.poll(4, TimeUnit.SECONDS);
+    need(second != null && second > fence, "not delivered within the lease");
+  }
+
+  private static void retries() throws Exception {
+    var queue = a().queue("mail");
+    var times = new CopyOnWriteArrayList<Long>();
+    queue.configure(new QueueOptions().attempts(3).backoff(ofMillis(300), ofSeconds(9)));
+    long began = now();
+    long id = queue.add(new QueueItem("x").key("k").delay(ofMillis(500)));
+    need(b().queue("mail").add(new QueueItem("x").key("k")) == id
+        && queue.info().get().length() == 1, "a duplicate");
+    use(b().queue("mail").work(1, work -> {
+      times.add(now());
+      return times.size() > 3 ? Result.done() : Result.retry("refused");
+    }));
+    need(until(6000, () -> queue.info().get().aside() == 1) && times.get(0) - began >= 500
+        && times.get(2) - times.get(1) > times.get(1) - times.get(0), "times " + times);
+    need(queue.deadLetters().findFirst().get().error().get().equals("refused")
+        && until(3000, () -> metrics(0).contains("queue=\"mail\"")) && queue.retry(id)
+        && until(3000, () -> times.size() == 4), "dead letter or metrics");
+  }
+
+  private static void groups() throws Exception {
+    var done = new CopyOnWriteArrayList<String>();
+    for (var message : List.of("a1", "a2", "b1", "a3")) {
+      a().queue("groups").add(new QueueItem(message).group(message.substring(0, 1)));
+    }
+    for (var one : ALL) {
+      use(one.queue("groups").work(4,
+          work -> work.message().equals("a1") && work.entry().attempt() == 1
+              ? Result.retry("", ofMillis(500)) : Result.done("" + done.add(work.message()))));
+    }
+    need(until(5000, () -> done.equals(List.of("b1", "a1", "a2", "a3"))), "order " + done);
+    var full = use(named("quick", 0).timeout(ofSeconds(2)).connect()).queue("full");
+    full.configure(new QueueOptions().maxEntries(1));
+    full.add("1");
+    need(fails(() -> full.add("2")).equals("limit"), "a full queue accepts");
+  }
+}

@@ -1,0 +1,295 @@
+package contract;
+
+import static contract.Cluster.ALL;
+import static contract.Cluster.a;
+import static contract.Cluster.b;
+import static contract.Cluster.c;
+import static contract.Cluster.host;
+import static contract.Cluster.named;
+import static contract.Cluster.outcomes;
+import static contract.Cluster.schedule;
+import static contract.Rows.also;
+import static contract.Rows.need;
+import static contract.Rows.row;
+import static contract.Rows.use;
+import static contract.Tools.compiles;
+import static contract.Tools.counting;
+import static contract.Tools.everyTenthOfASecond;
+import static contract.Tools.fails;
+import static contract.Tools.job;
+import static contract.Tools.together;
+import static contract.Tools.until;
+import static java.time.Duration.ofMillis;
+import static java.time.Duration.ofMinutes;
+import static java.time.Duration.ofSeconds;
+
+import coterie.Coterie;
+import coterie.Handler;
+import coterie.JobConfig;
+import coterie.Result;
+import coterie.Scheduler;
+import java.io.IOException;
+import java.math.BigDecimal;
+import java.math.BigInteger;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.ZoneId;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+
+/** The rows about jobs. */
+final class SchedulerRows {
+  private static final int JOBS =
+      Integer.parseInt(System.getenv().getOrDefault("JOBS", "10000")) / 50 * 50;
+
+  private SchedulerRows() { }
+
+  static void run() {
+    row("S2 S3 S14 S18 S19 S20", SchedulerRows::guide);
+    row("S4", SchedulerRows::manyJobs);
+    row("S5 S9 T5", SchedulerRows::placement);
+    row("S6", SchedulerRows::parameters);
+    row("S17", SchedulerRows::parameterTypes);
+    row("S7 S21", SchedulerRows::history);
+    row("S21", SchedulerRows::owner);
+    row("S12", SchedulerRows::overlap);
+    row("S13", SchedulerRows::replacement);
+    row("S15 S16", SchedulerRows::localJobs);
+  }
+
+  /** A runner counts as unavailable only after a minute, so other checks run meanwhile. */
+  static void scheduleOrphan() {
+    a().scheduler().scheduleJob("orphan", job("late").every(ofSeconds(1)));
+  }
+
+  static void checkOrphan() {
+    row("S10", () -> {
+      need(until(75_000, () -> outcomes("orphan").contains("unavailable")),
+          "no outcome 'unavailable'");
+      use(c().scheduler().registerJobRunner("late", run -> Result.done()));
+      need(until(3000, () -> outcomes("orphan").contains("success")),
+          "does not run after registration");
+    });
+  }
+
+  /** Schedules a job for now through one client, and returns the run that the other receives. */
+  static Scheduler.Run runOnce(Coterie from, Coterie to, String key, JobConfig config)
+      throws Exception {
+    var received = new CompletableFuture<Scheduler.Run>();
+    try (var runner = to.scheduler()
+        .registerJobRunner(key, run -> Result.done("" + received.complete(run)))) {
+      from.scheduler().scheduleJobWithGeneratedId(config.at(Instant.now()));
+      return received.get(9, TimeUnit.SECONDS);
+    }
+  }
+
+  private static Scheduler.Run runOnce(JobConfig config) throws Exception {
+    return runOnce(a(), b(), "single", config);
+  }
+
+  // Guide: Crowd's MyScheduledJobRunner.
+  private static void guide() throws Exception {
+    var jobs = a().scheduler();
+    var ran = new CountDownLatch(2);
+    Handler<Scheduler.Run> runner = run -> {
+      ran.countDown();
+      return Result.done("Great success!");
+    };
+    use(jobs.registerJobRunner("plugin.runner", runner));
+    need(jobs.getJobDetails("plugin:job").isEmpty() && jobs.scheduleJob("plugin:job",
+        job("plugin.runner").cron("0 0 0/4 * * ?").zone("Asia/Kolkata")), "not scheduled");
+    var next = b().scheduler().getJobDetails("plugin:job").get().next().get()
+        .atZone(ZoneId.of("Asia/Kolkata"));
+    need(next.getHour() % 4 == 0 && next.getMinute() == 0, "next run at " + next);
+    need(!b().scheduler().scheduleJob("plugin:job", job("x").every(ofSeconds(9)))
+        && jobs.getJobDetails("plugin:job").get().runner().equals("plugin.runner"), "overwritten");
+    jobs.runNow("plugin:job");
+    var id = jobs.scheduleJobWithGeneratedId(job("second").at(Instant.now().plusMillis(500)));
+    use(b().scheduler().registerJobRunner("second", runner));
+    need(ran.await(5, TimeUnit.SECONDS) && c().scheduler().getJobDetails(id).isPresent(),
+        "did not run");
+    need(!fails(() -> jobs.scheduleJob("nowhere", JobConfig.local().every(ofSeconds(1)))).isEmpty(),
+        "a job without a runner was accepted");
+  }
+
+  private static void manyJobs() throws Exception {
+    var jobs = a().scheduler();
+    var done = ConcurrentHashMap.newKeySet();
+    use(jobs.registerJobRunner("many", run -> Result.done("" + done.add(run.job()))));
+    need(fails(() -> jobs.registerJobRunner("many", run -> null)).equals("exists"),
+        "a second registration is accepted");
+    use(jobs.registerJobRunner("k".repeat(255), run -> null));
+    need(!fails(() -> jobs.registerJobRunner("k".repeat(256), run -> null)).isEmpty(),
+        "256 bytes are accepted");
+    together(50, thread -> {
+      for (int i = 0; i < JOBS / 50; i++) {
+        b().scheduler()
+            .scheduleJob("m" + thread + "." + i, job("many").at(Instant.now()).keep(ofSeconds(1)));
+      }
+    });
+    need(until(60_000, () -> done.size() == JOBS), done.size() + " of " + JOBS + " jobs ran");
+  }
+
+  private static void placement() throws Exception {
+    var runs = new ConcurrentHashMap<String, List<Coterie>>();
+    for (var one : ALL) {
+      use(one.scheduler().registerJobRunner("tick", run -> {
+        runs.merge(run.job() + run.scheduled(), List.of(one),
+            (old, added) -> Stream.concat(old.stream(), added.stream()).toList());
+        return Result.done();
+      }));
+    }
+    for (int i = 0; i < 20; i++) {
+      schedule("tick" + i, job("tick").every(ofMillis(100)).onOverlap(JobConfig.Overlap.ALLOW));
+    }
+    need(until(20_000, () -> runs.size() >= 1000), "only " + runs.size() + " runs");
+    need(runs.values().stream().allMatch(by -> by.size() == 1)
+        && runs.values().stream().flatMap(List::stream).distinct().count() == 3,
+        "a run twice, or not on all instances");
+    a().scheduler().unregisterJobRunner("tick");
+    runs.clear();
+    Thread.sleep(700);
+    need(!runs.isEmpty() && runs.values().stream().noneMatch(by -> by.contains(a())),
+        "runs after unregistering, or none elsewhere");
+  }
+
+  // Guide: Jira's SUBSCRIPTION_ID.
+  private static void parameters() throws Exception {
+    var given = Map.<String, Object>of("SUBSCRIPTION_ID", Long.MAX_VALUE, "whole", 3.0, "part", 0.1,
+        "on", true, "text", "\"\\\n\u00e4\ud83d\ude00", "list", List.of(1L, 2L), "none", List.of());
+    var run = runOnce(job("single").withParameters(given));
+    need(run.attempt() == 1 && run.fence() > 0 && !run.stop().isSet(), "attempt or fence is wrong");
+    need(run.parameters().equals(given), given + " arrives as " + run.parameters());
+  }
+
+  private static void parameterTypes() throws Exception {
+    var large = job("x").every(ofMinutes(9)).withParameter("p", "x".repeat(70_000));
+    need(fails(() -> a().scheduler().scheduleJob("big", large)).equals("limit"),
+        "over 64 KiB is accepted");
+    var config = job("single").withParameter("n", 7).withParameter("d", 0.5)
+        .withParameter("b", true).withParameter("list", new String[] {"x"});
+    var received = runOnce(config).parameters();
+    need(received.equals(Map.of("n", 7L, "d", 0.5, "b", true, "list", List.of("x"))),
+        "typed parameters arrive as " + received);
+    var call = "JobConfig.local().withParameter(\"p\", %s)";
+    need(compiles(call.formatted("1")), "a number does not compile");
+    for (var value : List.of("Duration.ZERO", "Instant.EPOCH", "java.math.BigDecimal.ONE")) {
+      need(!compiles(call.formatted(value)), value + " compiles");
+    }
+    for (var value : List.of(new BigDecimal("0.12345678901234567890123"), Duration.ofNanos(1),
+        BigInteger.TWO.pow(64), new Object())) {
+      var code = fails(() -> runOnce(job("single").withParameters(Map.of("p", value))));
+      need(code.equals("IllegalArgumentException"), "a map may contain " + value);
+    }
+  }
+
+  private static void history() throws Exception {
+    use(b().scheduler().registerJobRunner("says", run -> {
+      if (run.job().equals("bad")) {
+        throw new IOException("disk gone");
+      }
+      return Result.done("x".repeat(300));
+    }));
+    for (var id : List.of("good", "bad")) {
+      schedule(id, job("says").at(Instant.now()));
+    }
+    need(until(5000, () -> outcomes("good").equals(List.of("success"))
+        && outcomes("bad").equals(List.of("failed"))),
+        "outcomes " + outcomes("good") + outcomes("bad"));
+    var good = c().scheduler().history("good", 1).get(0);
+    need(good.message().length() == 255
+        && c().scheduler().history("bad", 1).get(0).message().contains("disk gone"),
+        "wrong messages");
+    need(c().scheduler().jobs().anyMatch(
+        one -> one.id().equals("bad") && one.last().isPresent() && one.lastOutcome().isPresent()),
+        "not listed");
+    also("S21", good.instance().equals(Optional.of("shop/b")), "run by " + good.instance());
+  }
+
+  private static void owner() throws Exception {
+    var started = new CountDownLatch(1);
+    var mayEnd = new CountDownLatch(1);
+    use(host(1).scheduler().registerJobRunner("owned", run -> {
+      started.countDown();
+      mayEnd.await();
+      return Result.done();
+    }));
+    use(mayEnd::countDown);
+    schedule("owned", job("owned").at(Instant.now()));
+    need(started.await(5, TimeUnit.SECONDS), "did not run");
+    var listed = host(2).scheduler().getJobsByJobRunnerKey("owned").findAny().get();
+    need(listed.instance().equals(Optional.of("default/n1")) && listed.owner().isPresent(),
+        "a running job is listed with " + listed.instance() + " and " + listed.owner());
+  }
+
+  private static void overlap() throws Exception {
+    var running = new AtomicInteger();
+    var most = new AtomicInteger();
+    for (var one : ALL) {
+      use(one.scheduler().registerJobRunner("slow", run -> {
+        int weight = run.job().equals("skip") ? 1 : 0;
+        most.accumulateAndGet(running.addAndGet(weight), Math::max);
+        Thread.sleep(500);
+        running.addAndGet(-weight);
+        return Result.done();
+      }));
+    }
+    schedule("skip", job("slow").every(ofMillis(200)));
+    schedule("allow", job("slow").every(ofMillis(200)).onOverlap(JobConfig.Overlap.ALLOW));
+    Thread.sleep(2000);
+    need(most.get() == 1 && outcomes("skip").contains("skipped")
+        && !outcomes("allow").contains("skipped") && outcomes("allow").size() > 6,
+        "overlap policy ignored");
+  }
+
+  private static void replacement() throws Exception {
+    var times = new CopyOnWriteArrayList<Instant>();
+    var made = new AtomicInteger();
+    Supplier<JobConfig> config = () -> job("second").cron("* * * * * ?");
+    use(c().scheduler()
+        .registerJobRunner("second", run -> Result.done("" + times.add(run.scheduled()))));
+    together(3,
+        i -> made.addAndGet(ALL.get(i).scheduler().scheduleJob("once", config.get()) ? 1 : 0));
+    use(() -> a().scheduler().unscheduleJob("once"));
+    need(made.get() == 1 && !a().scheduler().putJob("once", config.get()),
+        "created " + made + " times");
+    for (int i = 0; i < 40; i++) {
+      ALL.get(i % 3).scheduler().putJob("once", config.get().withParameter("v", i));
+      Thread.sleep(100);
+    }
+    need(times.size() > 2 && IntStream.range(1, times.size())
+        .allMatch(i -> times.get(i).equals(times.get(i - 1).plusSeconds(1))), "times " + times);
+  }
+
+  private static void localJobs() throws Exception {
+    var first = new AtomicInteger();
+    var second = new AtomicInteger();
+    try (var client = named("local", 0).connect()) {
+      client.scheduler().scheduleLocal("sweep", everyTenthOfASecond(), counting(first));
+      use(b().scheduler().scheduleLocal("sweep", everyTenthOfASecond(), counting(second)));
+      need(until(3000, () -> first.get() > 2 && second.get() > 2), "did not run on both");
+      for (var one : List.of(client, b())) {
+        var own = Optional.of("shop/" + one.instance().name());
+        var runs = one.scheduler().localHistory("sweep", 100);
+        also("S16", runs.stream().allMatch(run -> run.instance().equals(own))
+            && runs.stream().filter(run -> run.message().equals("1")).count() == 1,
+            "the history of " + own + " is " + runs);
+      }
+    }
+    int before = first.get();
+    use(named("local", 0).connect()).instance().register();
+    Thread.sleep(400);
+    need(first.get() == before && c().scheduler().getJobDetails("sweep").isEmpty(),
+        "survived its client");
+  }
+}

@@ -1,0 +1,56 @@
+package contract;
+
+import static contract.Cluster.managed;
+import static contract.Rows.need;
+import static contract.Rows.row;
+import static contract.Rows.use;
+import static contract.Tools.drain;
+import static contract.Tools.fails;
+import static contract.Tools.failsToRun;
+import static contract.Tools.job;
+import static contract.Tools.tryOnce;
+import static contract.Tools.until;
+
+import coterie.Coterie;
+import java.io.File;
+
+/** The rows about an application without a cluster, and about development. */
+final class SingleNodeRows {
+  private SingleNodeRows() { }
+
+  static void run() {
+    row("T12 L10 T3 H2 M5", SingleNodeRows::standalone);
+    row("N9", () -> checkServices(use(Coterie.node().set("wait-for-stop", true).start())));
+    row("N10", SingleNodeRows::developmentCluster);
+  }
+
+  private static void checkServices(Coterie only) throws Exception {
+    need(tryOnce(only, "one") && only.journals().enqueue("one", "", "") > 0
+        && drain(only, "one").size() == 1
+        && SchedulerRows.runOnce(only, only, "single", job("single")).attempt() == 1
+        && only.caches().getCache("one", key -> key).get("k").equals("k"), "a service differs");
+  }
+
+  private static void standalone() throws Exception {
+    var only =
+        use(managed("one", 0).set("bootstrap", "single").set("message-profile", "jira").start());
+    checkServices(only);
+    need(fails(() -> only.sharedDirectory("data")).equals("no_shared_home")
+        && failsToRun(() -> only.messaging().publish("EXAMPLE", "x".repeat(201))).equals("limit"),
+        "no error");
+  }
+
+  private static void developmentCluster() throws Exception {
+    var dev = new ProcessBuilder(System.getenv("COTERIE_BIN"), "dev", "--nodes", "3", "--data",
+        "dev").redirectErrorStream(true).redirectOutput(new File("dev.log")).start();
+    use(() -> {
+      dev.destroy();
+      dev.waitFor();
+    });
+    need(until(30_000, () -> failsToRun(() -> {
+      try (var client = Coterie.connect()) {
+        need(client.members().size() == 3 && tryOnce(client, "dev"), "");
+      }
+    }).isEmpty()), "connect() does not find coterie dev");
+  }
+}

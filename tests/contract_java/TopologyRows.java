@@ -1,0 +1,126 @@
+package contract;
+
+import static contract.Cluster.a;
+import static contract.Cluster.host;
+import static contract.Cluster.member;
+import static contract.Cluster.metrics;
+import static contract.Cluster.writeManifest;
+import static contract.Rows.also;
+import static contract.Rows.need;
+import static contract.Rows.row;
+import static contract.Rows.use;
+import static contract.Tools.beside;
+import static contract.Tools.drain;
+import static contract.Tools.fails;
+import static contract.Tools.failsToRun;
+import static contract.Tools.job;
+import static contract.Tools.together;
+import static contract.Tools.tryOnce;
+import static contract.Tools.until;
+import static java.time.Duration.ofSeconds;
+
+import coterie.Coterie;
+import coterie.NodeBuilder;
+import coterie.Plugins;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
+
+/** The rows about the owners of keys, joining applications and their plugins. */
+final class TopologyRows {
+  private TopologyRows() { }
+
+  static void run() {
+    row("T10", TopologyRows::owners);
+    row("T6 J4", TopologyRows::joining);
+    row("P1 P2", TopologyRows::plugins);
+    row("P2", TopologyRows::refusal);
+  }
+
+  private static List<String> ownersAt(int index) {
+    return IntStream.range(0, 300)
+        .mapToObj(i -> host(index).instance().ownerOf("session " + i).orElse("")).toList();
+  }
+
+  /** Starts another application, which is removed from the cluster at the end of the check. */
+  private static Coterie join(String name, NodeBuilder node) {
+    use(() -> until(20_000, () -> failsToRun(() -> a().admin().removeMember(name)).isEmpty()));
+    return use(node.set("non-voter", true).start());
+  }
+
+  // Guide: sticky sessions.
+  private static void owners() throws Exception {
+    together(3, TopologyRows::ownersAt);
+    need(until(2000, () -> Set.copyOf(ownersAt(0)).equals(Set.of("n0", "n1", "n2"))
+        && ownersAt(1).equals(ownersAt(0)) && ownersAt(2).equals(ownersAt(0))),
+        "the instances disagree, or one of them owns nothing");
+    var before = ownersAt(0);
+    use(host(1).instance()::activate);
+    host(1).instance().passivate();
+    need(until(1000, () -> !ownersAt(0).contains("n1") && ownersAt(1).equals(ownersAt(0))),
+        "a passive instance owns keys");
+    var after = ownersAt(0);
+    need(IntStream.range(0, before.size())
+        .allMatch(i -> before.get(i).equals("n1") || before.get(i).equals(after.get(i))),
+        "the keys of other instances move");
+    host(1).instance().activate();
+    need(until(1000, () -> ownersAt(2).equals(before)), "the keys do not return");
+  }
+
+  private static void joining() throws Exception {
+    var stop = new AtomicBoolean();
+    var appended = new AtomicInteger();
+    use(() -> stop.set(true));
+    var load = beside(() -> together(3, i -> {
+      while (!stop.get()) {
+        need(tryOnce(host(i), "joining " + i), "a lock was refused");
+        SchedulerRows.runOnce(host(i), host(i), "joining " + i, job("joining " + i));
+        host(i).journals().enqueue("joining", "", "");
+        appended.incrementAndGet();
+      }
+    }));
+    need(until(10_000, () -> appended.get() > 10), "there is no load");
+    var joined = join("joins", member("joins", 9));
+    need(until(20_000, joined.instance()::ready), "the new instance does not become ready");
+    stop.set(true);
+    load.get();
+    need(drain(joined, "joining").size() == appended.get(), "the new instance missed entries");
+  }
+
+  // Guide: Crowd's plugins directory, with a rolling restart that has reached one instance.
+  private static void plugins() throws Exception {
+    var old = Map.of("search", "2.1");
+    var same = new Plugins.PluginSet(Optional.of(old), List.of("n0", "n1", "n2"));
+    need(until(2000, () -> host(0).plugins().sets().equals(List.of(same))),
+        "the manifest was not read: " + host(0).plugins());
+    writeManifest("2.2");
+    use(() -> writeManifest("2.1"));
+    var upgraded = join("upgraded", member("upgraded", 10).set("plugin", Map.of("mail", "1")));
+    var declared = Map.of("search", "2.2", "mail", "1");
+    need(upgraded.plugins().plugins().equals(declared) && host(0).plugins().plugins().equals(old),
+        "manifests are not read at the start, and only then");
+    need(until(20_000, () -> a().members().stream().anyMatch(one -> one.name().equals("upgraded"))),
+        "the instance does not join");
+    var other = new Plugins.PluginSet(Optional.of(declared), List.of("upgraded"));
+    also("P2", until(2000, () -> host(0).plugins().sets().equals(List.of(same, other))
+        && metrics(0).matches("(?s).*\ncoterie_nodes_with_other_plugins\\S* 1\n.*")
+        && host(0).admin().events(0).stream().anyMatch(event ->
+            event.kind().equals("components.differ") && event.fields().containsValue("upgraded"))),
+        "the difference is not reported within 2 s");
+    need(until(20_000, upgraded.instance()::ready), "by default, a difference is not allowed");
+  }
+
+  private static void refusal() throws Exception {
+    var refused = join("refused", member("refused", 11).set("plugin", Map.of("search", "3"))
+        .set("refuse-on-plugin-mismatch", true).client(Coterie.builder().timeout(ofSeconds(3))));
+    need(until(20_000, () -> refused.status().state().equals("passive")), "the node is active");
+    var me = refused.instance();
+    need(!until(3000, () -> me.ready() || me.acceptingRequests()), "the instance serves requests");
+    need(!me.active() && fails(() -> tryOnce(refused, "any")).equals("passive"),
+        "the instance is active");
+  }
+}

@@ -1,0 +1,60 @@
+#!/usr/bin/env python3
+"""Checks the 118 rows of the services contract from Java, against three managed nodes.
+
+usage: COTERIE=path/to/coterie run.py [ROW...]
+Without a row, such as S4, it checks all of them. Many rows have time bounds, so use a quiet machine.
+JOBS (10000) is the number of jobs in row S4. The status is 0 if the rows hold, 1 if some do not, and 2 if the check could not run.
+"""
+
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(HERE.parent / "integration"))
+
+from ports import free_ports  # noqa: E402
+
+CLIENT = HERE.parents[1] / "src/clients/java"
+QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
+
+
+def require(what: str, *words: object) -> str:
+    """Runs a step of the build, and returns its output."""
+    done = subprocess.run([str(word) for word in words], stdout=subprocess.PIPE, text=True, timeout=600)
+    if done.returncode != 0:
+        print(f"{done.stdout}could not run: {what} has failed")
+        sys.exit(2)
+    return done.stdout.strip()
+
+
+def main() -> int:
+    missing = [tool for tool in ("java", "javac", "jar", "checkstyle") if not shutil.which(tool)]
+    if missing:
+        print("not installed: " + ", ".join(missing))
+        return 77
+    rows = sys.argv[1:]
+    with tempfile.TemporaryDirectory(prefix="coterie-contract-") as name:
+        folder = pathlib.Path(name)
+        (folder / "run").mkdir(mode=0o700)
+        jar = require("building the client", CLIENT / "build.sh", folder)
+        require("compiling the check", "javac", *("-J" + word for word in QUICK), "-encoding", "UTF-8", "-proc:none", "-Xlint:all,-try", "-Werror",
+                "-cp", jar, "-d", folder / "classes", *HERE.glob("*.java"))
+        if not rows:
+            require("Checkstyle", "checkstyle", "-c", CLIENT / "checkstyle.xml", HERE)
+        environment = {key: value for key, value in os.environ.items() if not key.startswith("COTERIE_") and key != "NOTIFY_SOCKET"}
+        environment.update(COTERIE_BIN=os.path.abspath(os.environ["COTERIE"]), PORTS=",".join(map(str, free_ports(12))),
+                           XDG_RUNTIME_DIR=str(folder / "run"), XDG_STATE_HOME=str(folder / "state"))
+        status = subprocess.run(["java", *QUICK, "-cp", f"{jar}:{folder / 'classes'}", "contract.Contract", *rows],
+                                cwd=folder, env=environment, timeout=1100).returncode
+        if status != 0:
+            print("the end of the clients' log:", (folder / "client.log").read_text(errors="replace")[-3000:], file=sys.stderr)
+        return status
+
+
+if __name__ == "__main__":
+    sys.exit(main())
