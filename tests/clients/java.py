@@ -122,7 +122,7 @@ class tested(cluster):
 def run_tests(nodes: tested, jar: pathlib.Path, groups: list[str]) -> None:
     folder = nodes.folder
     words = ["java", *QUICK, f"-Djdk.net.hosts.file={folder / 'hosts'}", "-cp", f"{jar}:{folder / 'classes'}:{FELIX}", "coterie.Main", *groups]
-    settings = {"FOLDER": str(folder), "JAR": str(jar), "RELEASED_API": str(HERE / "java/released-api.txt")}
+    settings = {"FOLDER": str(folder), "JAR": str(jar), "RELEASED_API": str(HERE / "java-released-api.txt")}
     with open(folder / f"java-{groups[0]}.log", "w+") as log, subprocess.Popen(
             words, env=os.environ | nodes.doors | settings, stdin=subprocess.PIPE,
             stdout=subprocess.PIPE, stderr=log, text=True) as tests:

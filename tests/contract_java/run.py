@@ -45,7 +45,7 @@ def main() -> int:
         require("compiling the check", "javac", *("-J" + word for word in QUICK), "-encoding", "UTF-8", "-proc:none", "-Xlint:all,-try", "-Werror",
                 "-cp", jar, "-d", folder / "classes", *HERE.glob("*.java"))
         if not rows:
-            require("Checkstyle", "checkstyle", "-c", CLIENT / "checkstyle.xml", HERE)
+            require("Checkstyle", "checkstyle", "-c", CLIENT / "checkstyle.xml", *HERE.glob("*.java"))
         environment = {key: value for key, value in os.environ.items() if not key.startswith("COTERIE_") and key != "NOTIFY_SOCKET"}
         environment.update(COTERIE_BIN=os.path.abspath(os.environ["COTERIE"]), PORTS=",".join(map(str, free_ports(12))),
                            XDG_RUNTIME_DIR=str(folder / "run"), XDG_STATE_HOME=str(folder / "state"))

@@ -1,7 +1,5 @@
 package coterie;
 
-import static coterie.Kit.next;
-
 import coterie.internal.Json;
 import java.io.IOException;
 import java.net.StandardProtocolFamily;

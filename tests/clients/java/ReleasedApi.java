@@ -19,8 +19,8 @@ import java.util.jar.JarFile;
 import java.util.stream.Stream;
 
 /**
- * Checks binary compatibility: every line of released-api.txt must still describe the jar. After a
- * release, add the lines that main() prints for its jar.
+ * Checks binary compatibility: the jar must still have every line of java-released-api.txt. After
+ * a release, add the lines that main() prints for its jar.
  */
 public final class ReleasedApi {
   private ReleasedApi() { }
