@@ -24,7 +24,7 @@ import java.util.regex.Pattern;
 final class Mock implements AutoCloseable {
   private static int count;
 
-  final Path path = Kit.FOLDER.resolve("mock" + ++count);
+  final Path path = Kit.FOLDER.resolve("mock" + ProcessHandle.current().pid() + "-" + ++count);
   final BlockingQueue<Asked> asked = new LinkedBlockingQueue<>();
   final AtomicInteger probes = new AtomicInteger();
   volatile boolean acceptsBatches;
