@@ -6,20 +6,15 @@ sources = files(
 )
 
 # The dashboard is served as one document, so a load balancer cannot mix the files of two versions.
-# Its modules are joined in the order of the #include lines, without imports, exports, comment lines,
-# indentation and the spaces around these tokens, even in strings. tests/integration/page/mock.py does the same.
-spaced_tokens = {'css': [' { ', ' }', '; ', ': ', ', '], 'js': [' => ', ' === ', ' !== ', ' && ', ' || ', ' ?? ']}
+# Its modules are joined in the order of the #include lines, without imports, exports, comment lines
+# and indentation. tests/integration/page/mock.py does the same.
 page_lines = []
 foreach line : import('fs').read('page/index.html').split('\n')
   if not line.startswith('#include ')
     page_lines += line
     continue
   endif
-  included_text = import('fs').read('page' / line.split()[1])
-  foreach token : spaced_tokens[line.split('.')[-1]]
-    included_text = included_text.replace(token, token.strip())
-  endforeach
-  foreach included : included_text.split('\n')
+  foreach included : import('fs').read('page' / line.split()[1]).split('\n')
     code = included.strip()
     if not code.startswith('import ') and not code.startswith('//')
       page_lines += code.startswith('export ') ? code.substring(7) : code

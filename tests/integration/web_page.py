@@ -326,7 +326,7 @@ def main():
             any_cluster(b, sys.argv[1], "this cluster")
             return finish()
         size = len(mock.page())
-        check("the page has less than 100 KB", size < 100_000, size)
+        check("the page has less than 110 KB", size < 110_000, size)
         server = mock.mock()
         for name in mock.CLUSTERS:
             any_cluster(b, f"{server.address}/{name}/", name)

@@ -16,17 +16,13 @@ import time
 
 SOURCES = pathlib.Path(__file__).resolve().parents[3] / "src/render/page"
 POLICY = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'; img-src data:"
-SPACED_TOKENS = {"css": [" { ", " }", "; ", ": ", ", "], "js": [" => ", " === ", " !== ", " && ", " || ", " ?? "]}
 EVIL = "<img src=x onerror=document.title='broken'>"
 
 
 def page():
     """Assembles the dashboard from its sources, as src/render/meson.build does."""
     def included(match):
-        source = (SOURCES / match[1]).read_text(encoding="utf-8")
-        for token in SPACED_TOKENS[match[1].split(".")[-1]]:
-            source = source.replace(token, token.strip())
-        lines = map(str.strip, source.split("\n"))
+        lines = map(str.strip, (SOURCES / match[1]).read_text(encoding="utf-8").split("\n"))
         return "\n".join(line.removeprefix("export ") for line in lines if not line.startswith(("import ", "//")))
     return re.sub(r"^#include (.*)", included, (SOURCES / "index.html").read_text(encoding="utf-8"), flags=re.M).encode()
 
