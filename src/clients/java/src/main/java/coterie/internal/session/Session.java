@@ -243,14 +243,22 @@ public final class Session {
   private final class Renewal extends Retrier {
     private long sentAt;
     private Problem error;
+    private boolean isUnderWay;
 
     Renewal(Transport transport) {
       super(transport);
     }
 
+    void startNow() {
+      if (!isUnderWay) {
+        startIn(0);
+      }
+    }
+
     @Override
     protected void attempt() {
       if (checkValidity()) {
+        isUnderWay = true;
         sentAt = Clock.now();
         send(renewRequest(), transport.options().attemptTimeout());
       }
@@ -262,6 +270,7 @@ public final class Session {
       if (checkValidity()) {
         var node = attempts().node();
         error = null;
+        isUnderWay = false;
         startIn(sentAt + ttl / 3 - Clock.now());
         // The extension must not apply to a lock that this state revokes.
         apply(body, node);
@@ -315,6 +324,10 @@ public final class Session {
       var body = response.json();
       if (checkValidity()) {
         var node = attempts().node();
+        if (hasFailed) {
+          // The node may have restarted, and cannot notice this process's exit until a renewal.
+          renewal.startNow();
+        }
         hasFailed = false;
         hasSucceeded = true;
         known = body.list("tickets");
