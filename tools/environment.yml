@@ -18,7 +18,6 @@ dependencies:
   - cli11
   - cpp-expected
   - fmt
-  - jemalloc
   - libboost-headers
   - nlohmann_json
   - openssl

@@ -90,7 +90,7 @@ def check_contains(archive, *expected):
 
 
 def check_tarball(folder, packages):
-    root = machine(folder / "cli", packages)
+    root = machine(folder / "cli", packages, "mount")
     root.install_tarball()
     root.prints("it runs a node that keeps its data", "bash cli.sh")
     root.prints("it needs only the system's glibc",
@@ -131,13 +131,17 @@ def check_publishable(folder: pathlib.Path, packages: pathlib.Path) -> None:
         check(" ".join(pathlib.Path(str(word)).name for word in words), status == 0 and re.search(expected, " ".join(out.split())), out)
 
     if PORTABLE:
-        must("micromamba", "create", "--yes", "--prefix", folder / "pypi", "--channel", "conda-forge", "auditwheel", "twine", seconds=900)
-        passes(folder / "pypi/bin/twine", "check", "--strict", WHEEL, platform_wheel(packages))
-        passes(folder / "pypi/bin/auditwheel", "show", platform_wheel(packages), expected='following platform tag: "manylinux_2_(17|2[4-8])_')
+        # The jar tool of JDK 17 crashes when it validates a record class.
+        must("micromamba", "create", "--yes", "--prefix", folder / "checks", "--channel", "conda-forge", "auditwheel", "twine", "openjdk>=21", seconds=900)
+        for name in (*JARS, JAR_BIN):
+            passes(folder / "checks/bin/jar", "--validate", "--file", f"{name}.jar")
+        passes(folder / "checks/bin/twine", "check", "--strict", WHEEL, platform_wheel(packages))
+        passes(folder / "checks/bin/auditwheel", "show", platform_wheel(packages), expected='following platform tag: "manylinux_2_(17|2[4-8])_')
+    else:
+        skip("twine, auditwheel and jar --validate", "they need micromamba")
     for name in (NPM, NPM_BIN):
         passes("npm", "publish", "--dry-run", "--offline", packages / name)
     for name in (*JARS, JAR_BIN):
-        passes("jar", "--validate", "--file", f"{name}.jar")
         present = {element.tag.partition("}")[2] for element in ElementTree.parse(packages / f"{name}.pom").getroot()}
         required = {"groupId", "artifactId", "version", "name", "description", "url", "licenses", "developers", "scm"}
         same(f"{name}.pom has what Maven Central requires", required - present, set())
