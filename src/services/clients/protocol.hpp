@@ -215,7 +215,7 @@ struct get_instance_cursor {
 
   using response_type = cursor_position;
   static constexpr operation traits() {
-    return {access_mode::read, prerequisite::log, first_level, admitted::normally};
+    return {access_mode::read, prerequisite::formed_cluster, first_level, admitted::normally};
   }
 };
 

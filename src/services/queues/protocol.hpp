@@ -318,7 +318,7 @@ struct get_entry_history {
 
   using response_type = entry_history;
   static constexpr operation traits() {
-    return {access_mode::read, prerequisite::log, first_level, admitted::normally};
+    return {access_mode::read, prerequisite::formed_cluster, first_level, admitted::normally};
   }
   static constexpr std::size_t response_limit() {
     return machine::limits().attempts_kept * machine::limits().failure_bytes;
