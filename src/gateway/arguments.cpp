@@ -154,9 +154,11 @@ arguments arguments::of_json(std::string_view text, std::string_view shape) {
 }
 
 arguments arguments::of_object(json object, std::string_view shape) {
-  if (!object.is_object()) is_not(shape, "a JSON object");
+  if (!object.is_object()) is_not(shape.substr(0, shape.find('|')), "a JSON object");
   std::vector<std::string_view> known;
-  for (const auto& m : members_of(shape)) known.push_back(m.name);
+  for (const auto alternative : parts_of(shape, '|'))
+    for (const auto& m : members_of(alternative))
+      if (std::ranges::find(known, m.name) == known.end()) known.push_back(m.name);
   for (const auto& [name, value] : object.items())
     if (std::ranges::find(known, name) == known.end()) is_unknown(name, known);
   arguments out;

@@ -27,6 +27,8 @@ json schema_of(std::string_view type) {
   const auto inner = type.substr(1, type.size() - 2);
   if (type.starts_with('[')) return {{"type", "array"}, {"items", schema_of(inner)}};
   if (type.starts_with('(')) return {{"type", "string"}, {"enum", parts_of(inner, '|')}};
+  if (const auto bar = type.find('|'); bar != type.npos)
+    return member("oneOf", json::array({schema_of(type.substr(0, bar)), schema_of(type.substr(bar + 1))}));
   if (type == "integer") return {{"type", "integer"}, {"format", "int64"}};
   if (type == "object") return {{"type", "object"}, {"additionalProperties", true}};
   if (type == "time") return {{"type", "string"}, {"format", "date-time"}};

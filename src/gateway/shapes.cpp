@@ -100,9 +100,10 @@ constexpr auto all_shapes = std::to_array<shape>({
      "items:[value] next:string? revision:integer view?:string as_of?:as_of"},
     {"value_changed", "The key's new revision.", "key:string revision:integer"},
     {"condition",
-     "A transaction condition: the key must have this revision. Revision 0 means that the key must not exist. With "
-     "`exists` instead, any revision will do.",
-     "key:string revision?:integer exists?:boolean"},
+     "A transaction condition: the key must have this revision. Revision 0 means that the key must not exist.",
+     "key:string revision:integer"},
+    {"existence_condition", "A transaction condition: the key must exist with any revision, or must not exist.",
+     "key:string exists:boolean"},
     {"change",
      "One operation of a transaction. `add` increments a decimal counter by `amount` (default 1), and `touch` replaces "
      "a key's TTL.",
@@ -119,7 +120,7 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"transaction",
      "A transaction. If all conditions in `if` are met, the operations in `then` are applied atomically under one "
      "revision, together with the changes to queues and journals. With such changes, `then` may be empty.",
-     "if?:[condition] then:[change] enqueue?:[transaction_entry] append?:[transaction_append] "
+     "if?:[condition|existence_condition] then:[change] enqueue?:[transaction_entry] append?:[transaction_append] "
      "delivery?:transaction_delivery"},
     {"transaction_done",
      "A committed transaction. `result` comes from the last operation: a counter's new value, or the number of "

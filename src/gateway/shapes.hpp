@@ -15,7 +15,7 @@ struct shape_member {
 };
 
 /// A type is one of string, integer, number, boolean, object, time and fence, the name of a shape, `[type]` for a list,
-/// or `(one|other)` for words; with `?` behind it, it may be null.
+/// `(one|other)` for words, or `shape|shape` for alternatives. A trailing `?` allows null.
 struct shape {
   std::string_view name, help;
   std::string_view members{};  ///< `name:type` with blanks between; `name?:type` may be missing

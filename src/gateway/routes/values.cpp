@@ -213,7 +213,7 @@ void transact(exchange& x) {
   const auto body = x.body("transaction");
   if (!body.has("enqueue") && !body.has("append") && !body.has("delivery")) body.need({"then"});
   machine::step_kv step{{}, {}, x.guard()};
-  for (const auto& c : body.list("if", "condition")) {
+  for (const auto& c : body.list("if", "condition|existence_condition")) {
     c.has("exists") ? c.need({"key"}) : c.need({"key", "revision"});
     if (c.has("exists") && c.has("revision"))
       refuse(errc::bad_argument, "a condition cannot have both 'exists' and 'revision': omit one of them");
