@@ -11,10 +11,10 @@ namespace {
 queue_item with_attempts(std::uint32_t attempts) { return {.message = "m", .group = "g", .attempts = attempts}; }
 
 /// Reports an outcome for the only active entry, and waits until it is delivered again, if it is.
-void report_outcome(queue_world& w, work_outcome what, std::vector<failure_part> failure = {}) {
+void report_outcome(queue_world& w, work_outcome what, const std::vector<failure_part>& failure = {}) {
   REQUIRE(w.given.size() == 1);
   const auto card = std::exchange(w.given, {}).front();
-  REQUIRE(w.send(queue_end{"q", {{card.id, card.fence, what, "why", 1s, std::move(failure)}}}).ok());
+  REQUIRE(w.send(queue_end{"q", {{card.id, card.fence, what, "why", 1s, failure}}}).ok());
   w.restart();
   w.advance(1100ms);
 }
@@ -61,6 +61,7 @@ TEST_CASE("queues: the history says how each unsuccessful delivery ended", "[que
   report_outcome(w, work_outcome::lost);
   w.advance(5s);
   report_outcome(w, work_outcome::failed, {{"Killed"}});
+  w.advance(2s);  // A timeout waits for the queue's backoff.
   report_outcome(w, work_outcome::refused, {{"Late"}});
   const auto history = w.disk.all<entry_attempt>();
   REQUIRE(history.size() == 4);

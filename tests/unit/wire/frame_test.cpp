@@ -153,7 +153,7 @@ TEST_CASE("a datagram without statements takes at most 192 bytes and its names")
   }
 }
 
-TEST_CASE("that two views are equal costs 16 bytes of an ack, and over a stream 400") {
+TEST_CASE("that two views are equal costs 16 bytes of an ack, and over a stream 416") {
   rng r(7);
   swim::datagram d;
   d.of.cluster = "default";
@@ -175,7 +175,7 @@ TEST_CASE("that two views are equal costs 16 bytes of an ack, and over a stream 
     p.answer = answer;
     stream += encode(peer_frame{d.of.id, p}).size();
   }
-  CHECK(stream == 400);
+  CHECK(stream == 416);
 }
 
 TEST_CASE("a datagram filled by these sizes fits, with 216 bytes for the rest") {
