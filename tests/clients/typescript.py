@@ -212,7 +212,7 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
         suite(user, "failover", world, three)
 
     with concurrent.futures.ThreadPoolExecutor(6) as pool:
-        tasks = [pool.submit(lambda: say("eslint", *run(build, "nice", "npm", "run", "lint", *NPM)))]
+        tasks = [pool.submit(lambda: say("eslint", *run(build, "npm", "run", "lint", *NPM)))]
         formed = pool.submit(lambda: one.form() and plain.form() and three.form())
         if install(build, user) and say("the clusters form", formed.result(), [p.read_text()[-500:] for p in top.glob("*/?.log")]):
             # This suite abandons a lock, which would delay the passivation of `one` in "instances".

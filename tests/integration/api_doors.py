@@ -16,6 +16,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "page"))
 import browser  # noqa: E402
 from api import door  # noqa: E402
 from nodes import COTERIE, check, cluster, eventually, finish, same, skip  # noqa: E402
+from operator_ui import operator_ui  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 
@@ -167,6 +168,7 @@ def page(nodes, plain):
         if len(sys.argv) > 1:
             shows("Resume") and b.picture(sys.argv[1])
         press("Retry dead letters")
+        operator_ui(b).click("Retry 1 entry", "dialog")
         same("retries what was put aside", worker.line()["entry"]["message"], "x")
         worker.close()
         press("Passivate")

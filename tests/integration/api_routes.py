@@ -358,7 +358,8 @@ def main():
             nodes.wait(3, seconds="60s")
             check("the cluster has its level", eventually(lambda: all(nodes.json(n, "status")["level"] >= 6 for n in "abc"), 30))
             a, b = (door(nodes.folder / n / "api.sock") for n in "ab")
-            for part in (locks, elections, values, queues, journals, queue_entries, talk, jobs, batches, history_routes.existence, history_routes.views, instance_routes.caches):
+            for part in (locks, elections, values, queues, journals, queue_entries, talk, jobs, batches,
+                         history_routes.existence, history_routes.views, instance_routes.caches):
                 part(a, b)
             session_routes.check_all(a, b, port)
             for part in (history_routes.attempts, instance_routes.reports):

@@ -8,7 +8,8 @@ def attempts(a, b, cli):
     entry, = a("POST", "queues/flaky", "m", attempts=2).body["ids"]
     same("an entry has no history at first", [b("GET", "entry/flaky", id=entry).body[k] for k in ("attempts", "history", "failure")], [2, [], None])
     same("it needs at least one attempt", a("POST", "queues/flaky", "m", attempts=0).code, "bad_argument")
-    failure = {"type": "TypeError", "message": "fetch failed", "stack": "at send\n\x1b[2Jat main", "causes": [{"type": "Error", "message": "ECONNREFUSED", "stack": ""}]}
+    failure = {"type": "TypeError", "message": "fetch failed", "stack": "at send\n\x1b[2Jat main",
+               "causes": [{"type": "Error", "message": "ECONNREFUSED", "stack": ""}]}
     worker, seen = session(a, application="shop", instance="w1"), []
     worker.write(a, "PUT", "session/queues/flaky", concurrency=1)
     for outcome in ({"what": "postpone"}, {"what": "retry", "failure": {"stack": "€" * 9000}}, {"what": "retry", "failure": failure}):
@@ -19,10 +20,12 @@ def attempts(a, b, cli):
     same("a postponement uses no attempt", seen, [[1, 0], [1, 1], [2, 1]])
     dead = b("GET", "entry/flaky", id=entry).body
     same("the dead letter has its failure", [dead["state"], dead["error"], dead["failure"]], ["dead", "no", failure])
-    same("its history names each attempt", [[h["attempt"], h["outcome"], h["worker"]] for h in dead["history"]], [[1, "failed", "shop/w1"], [2, "failed", "shop/w1"]])
+    same("its history names each attempt", [[h["attempt"], h["outcome"], h["worker"]] for h in dead["history"]],
+         [[1, "failed", "shop/w1"], [2, "failed", "shop/w1"]])
     same("a long stack is cut at a character", dead["history"][0]["failure"]["stack"], "€" * (8192 // 3))
     text = cli("queue", "entry", "flaky", str(entry))
-    check("the CLI shows both, harmlessly", all(part in text for part in ("shop/w1", "attempt 2 raised TypeError: fetch failed\nat send\n", "caused by Error: ECONNREFUSED"))
+    check("the CLI shows both, harmlessly",
+          all(part in text for part in ("shop/w1", "attempt 2 raised TypeError: fetch failed\nat send\n", "caused by Error: ECONNREFUSED"))
           and "\x1b" not in text, text)
     a("DELETE", "queues/flaky")
 
@@ -45,7 +48,8 @@ def views(a, b):
     rest = {"prefix": "view/", "view": first["view"], "after": first["next"]}
     same("a view belongs to its node", a("GET", "values", **rest).code, "retention_gap")
     last = b("GET", "values", **rest).body
-    same("its pages show one revision", [[v["value"] for v in first["items"] + last["items"]], last["revision"], "view" in last], [["old"] * 3, first["revision"], False])
+    same("its pages show one revision", [[v["value"] for v in first["items"] + last["items"]], last["revision"], "view" in last],
+         [["old"] * 3, first["revision"], False])
     for _ in range(40):
         rest["view"] = b("GET", "values", prefix="view/", view="new", limit=1).body["view"]
         b("DELETE", "views", view=rest["view"])

@@ -82,7 +82,7 @@ def failing_entry(ui, api):
     ui.click(failing)
     ui.shows("the entry has its error and message", "pre", [ERROR, '{ "order": 73210 }'])
     ui.click("Retry")
-    ui.shows("a retry makes it ready", "#view .tag", ["ready"])
+    ui.shows("a retry makes it ready, and keeps its history", "#view .tag", ["ready", "rejected"])
     ui.click("mail", "#view")
     ui.click("Set controls")
     api("PATCH", "queues/mail", {"max_concurrency": 7})

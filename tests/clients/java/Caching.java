@@ -13,7 +13,6 @@ import static coterie.Kit.test;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
@@ -23,6 +22,7 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -40,18 +40,19 @@ final class Caching {
   private static void refreshes() {
     test("a failed refresh keeps the value, and a put is not overwritten by an older load", () -> {
       try (var c = Kit.at("a")) {
-        var values = new LinkedBlockingQueue<>(List.of("first", ""));
-        var loads = new Semaphore(0);
-        var cache = c.caches().<String>getCache("refreshed", key -> {
-          loads.release();
-          return Optional.of(take(values)).filter(text -> !text.isEmpty()).orElseThrow();
-        }, new CacheSettings().local().refreshAfterWrite(Duration.ZERO));
-        eventually(() -> cache.get("k").equals("first") && loads.availablePermits() == 3);
+        var values = new LinkedBlockingQueue<String>();
+        var loads = new AtomicInteger();
+        var cache = c.caches().<String>getCache("refreshed", key ->
+            switch (loads.incrementAndGet()) {
+              case 1 -> "first";
+              case 3 -> take(values);
+              default -> throw new IllegalStateException("the database is down");
+            }, new CacheSettings().local().refreshAfterWrite(Duration.ZERO));
+        eventually(() -> cache.get("k").equals("first") && loads.get() == 3);
         same(cache.stats().loadFailures(), 1L);
         cache.put("k", "put");
         values.add("outdated");
         eventually(() -> cache.stats().staleLoadsDropped() == 1);
-        values.addAll(List.of("", ""));
         same(cache.get("k"), "put");
       }
     });
