@@ -7,9 +7,21 @@ import subprocess
 import tempfile
 
 import nodes
+from api import door
 from load import load
 from nodes import check, cluster, eventually, finish
 from released import released
+
+
+def check_existence(told, at, level):
+    """Old nodes do not know the condition that a key exists."""
+    if level < 5:
+        return
+    at("PUT", "values/existing", "1")
+    statuses = [at("PUT", f"values/{key}", "2", {"If-Match": "*"}).status for key in ("existing", "missing")]
+    told("If-Match: * works before the level rises", statuses == [200, 412], statuses)
+    refused = at("POST", "transactions", {"if": [{"key": "existing", "exists": True}], "then": [{"op": "remove", "key": "existing"}]})
+    told("a transaction with that condition is refused", refused.code == "not_found" and "level" in refused.body["detail"], refused.body)
 
 
 def upgrade(name, old, new, home):
@@ -54,6 +66,7 @@ def upgrade(name, old, new, home):
             if n != "c":
                 s = now["status"]
                 told("the level waits for the others", s["level"] == was and "c" in s["level_waits_for"], s)
+                check_existence(told, door(c.folder / n / "api.sock"), was)
                 # Each version leads the other.
                 for leader in [n, "c"]:
                     status, _, err = c.run(n, "cluster", "transfer", leader, "--timeout", "20s")

@@ -1,5 +1,6 @@
 #include "services/kv/kv_writes.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace coterie::engine {
@@ -7,7 +8,7 @@ namespace coterie::engine {
 void kv_writes::submit(admitted_call c, machine::command_body body, write_plan plan,
                        const std::optional<machine::lock_guard>& guard, std::size_t value_bytes) {
   body.client = c.client;
-  c.level = level_of(body);
+  c.level = std::max(c.level, level_of(body));
   auto send = [this, id = c.id, body = std::move(body), plan = std::move(plan)](duration left) mutable {
     k_.submissions.submit(id, std::move(body), std::move(plan), left);
   };

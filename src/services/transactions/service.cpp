@@ -20,10 +20,12 @@ void transaction_service::on_call(const admitted_call& c, wire::request& r) {
     // Tracing is often enabled without the application's knowledge, so it must not make writes fail during an upgrade.
     if (k.level() < level_with::trace_states)
       for (auto& e : x.step.entries) e.item.tracestate.clear();
+    auto call = c;
+    call.level = x.traits().level;
     std::size_t size = 0;
     for (const auto& op : x.step.ops) size += op.value.size();
     const auto guard = x.step.guard;
-    writes.submit(c, std::move(x.step), {transaction_response}, guard, size);
+    writes.submit(call, std::move(x.step), {transaction_response}, guard, size);
   });
 }
 
