@@ -14,6 +14,8 @@ namespace {
 
 constexpr std::uint64_t small_queue_entries = 1'000;
 constexpr milliseconds rate_period{10'000};
+/// The size of an erased history row is unknown. This estimate is enough for the store to compact the largest ones.
+constexpr std::uint32_t attempt_row_bytes = 2'560;
 
 void remember_failure(std::vector<session_epoch>& failed_by, session_epoch session) {
   constexpr std::size_t remembered = 8;
@@ -217,7 +219,7 @@ void queue::record_attempt(turn& t, entry_card& c, attempt_outcome outcome, std:
   if (number < t.max.attempts_kept)
     ++r.kept_attempts;
   else
-    t.data.emplace_back(erase{attempt_key(r.name, c.id, number - t.max.attempts_kept), queue_row_bytes});
+    t.data.emplace_back(erase{attempt_key(r.name, c.id, number - t.max.attempts_kept), attempt_row_bytes});
   t.data.emplace_back(put{entry_attempt{r.name, c.id, number, c.attempt, outcome, c.details.started_stamp, t.stamp,
                                         c.details.worker, c.error, std::move(parts)}});
 }
@@ -265,7 +267,7 @@ void queue::forget(turn& t, const entry_card& c) {
   const auto kept = std::min(c.details.failures, t.max.attempts_kept);
   r.kept_attempts -= kept;
   for (auto number = c.details.failures - kept; number < c.details.failures; ++number)
-    t.data.emplace_back(erase{attempt_key(r.name, c.id, number), queue_row_bytes});
+    t.data.emplace_back(erase{attempt_key(r.name, c.id, number), attempt_row_bytes});
   if (c.place == entry_place::finished) return void(r.finished_bytes -= c.size);
   --r.entries;
   r.bytes -= c.size;
