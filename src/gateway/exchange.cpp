@@ -560,8 +560,8 @@ void exchange::on_gone(bool in_order) {
   client_ = nullptr;
   // The node carries out a change that it has received. Its outcome belongs in the log, and its memory in the budget.
   const auto is_single = [](const auto& c) { return !c.second; };
-  if (is_in_ && !activity_ && route_ != nullptr && route_->method != "GET" && std::ranges::any_of(calls_, is_single))
-    return;
+  const bool waits = needs_answer || (route_ != nullptr && route_->method != "GET");
+  if (is_in_ && !activity_ && waits && std::ranges::any_of(calls_, is_single)) return;
   guard_run([&] { activity_ && !response_memory_.is_waiting() ? activity_->on_gone(in_order) : finish(); });
 }
 

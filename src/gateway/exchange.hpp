@@ -59,7 +59,8 @@ class exchange : public std::enable_shared_from_this<exchange> {
   hub& all;
   request asked;
   caller who;
-  std::string name;  ///< of routes that have one
+  bool needs_answer = false;  ///< A GET waits for the node's answer even if its client has gone, as a write does.
+  std::string name;           ///< of routes that have one
   arguments query;
   machine::client_header session;  ///< Every call to the node carries it.
   const int peer_pid;

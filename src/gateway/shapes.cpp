@@ -303,9 +303,9 @@ constexpr auto all_shapes = std::to_array<shape>({
      "The outcome of a work item. For a queue entry, `retry` schedules another attempt after the backoff (`pause_ms` "
      "overrides it), `reject` dead-letters the entry, and `requeue` returns it without counting an attempt. `again`, "
      "`failed` and `back` are aliases of these three, in that order. `lost` reports interrupted work. From feature "
-     "level 6 on, `postpone` delays the entry by `pause_ms` without counting an attempt, and `failure` is stored in "
-     "its history. `message` is the "
-     "reply, the queue entry's result or the error. `upto` is the last journal entry that was processed.",
+     "level 6 on, `postpone` is a retry that counts no attempt, and `failure` is stored in the entry's history. "
+     "`message` is the reply, the queue entry's result or the error. `upto` is the last journal entry that was "
+     "processed.",
      "ticket:string what:(done|again|failed|back|lost|retry|reject|requeue|postpone) message?:string "
      "message_hex?:string "
      "pause_ms?:integer upto?:integer failure?:failure"},

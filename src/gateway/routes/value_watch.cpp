@@ -41,7 +41,7 @@ class value_watch final : public activity {
   }
 
   void list_from(std::string last) {
-    if (!view_slot_) view_slot_ = x.take_slot(shared_table::paged_lists);
+    if (!view_slot_) view_slot_ = take_view_slot(x);
     if (!view_slot_) return retry_.set_in(retry_pause);
     is_paging_ = true;
     x.ask_any(wire::page_kv{key_, view_, {std::move(last), keys_at_once}}, [this](const wire::response& r, bool) {
@@ -135,5 +135,10 @@ class value_watch final : public activity {
 }  // namespace
 
 void watch_values(exchange& x, std::string key, bool is_prefix) { x.start<value_watch>(std::move(key), is_prefix); }
+
+quotas::slot take_view_slot(exchange& x) {
+  std::erase_if(x.all.views, [&](const auto& v) { return v.second.expiry <= x.all.now(); });
+  return x.take_slot(shared_table::paged_lists);
+}
 
 }  // namespace coterie::gateway

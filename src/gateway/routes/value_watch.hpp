@@ -10,4 +10,7 @@ namespace coterie::gateway {
 
 void watch_values(exchange&, std::string key, bool is_prefix);
 
+/// Reserves one of the caller's views, after freeing those of expired listings. Returns null if it has none left.
+quotas::slot take_view_slot(exchange&);
+
 }  // namespace coterie::gateway

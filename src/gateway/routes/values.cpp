@@ -127,12 +127,14 @@ void list_in_view(exchange& x, const std::string& prefix) {
     refuse(errc::bad_argument, "'view' cannot be combined with 'stale', 'max_age_ms' or 'keys_only'");
   const auto view = x.query.text("view") == "new" ? 0 : x.query.number("view");
   auto& open = x.all.views;
-  std::erase_if(open, [&](const auto& v) { return v.second.expiry <= x.all.now(); });
-  const auto slot = open.contains(view) ? open.at(view).slot : x.take_slot(shared_table::paged_lists);
+  const auto slot = open.contains(view) ? open.at(view).slot : take_view_slot(x);
   if (!slot) throw x.all.overloaded_by("this caller has too many open views: finish or close its listings");
-  x.ask(wire::page_kv{prefix, view, {x.query.text("after"), x.limit()}}, [&x, slot](const wire::kv_list& l) {
+  x.needs_answer = true;  // It may name a new view, which someone must close.
+  x.ask(wire::page_kv{prefix, view, {x.query.text("after"), x.limit()}}, [&x, slot, view](const wire::kv_list& l) {
     auto page = page_of_values(l, true);
-    if (l.more) {
+    if (l.more && view == 0 && !x.has_client()) {
+      x.all.tell(wire::close_pages{l.view});
+    } else if (l.more) {
       x.all.views[l.view] = {slot, x.all.now() + wire::view_lifetime};
       page["view"] = fmt::to_string(l.view);
     } else {
