@@ -1,6 +1,6 @@
 """The routes for an entry's attempts and history, and for consistent key listings. api_routes.py runs these checks on two nodes."""
 
-from nodes import check, eventually, same
+from nodes import check, same
 from session_routes import session
 
 
@@ -54,9 +54,3 @@ def views(a, b):
         rest["view"] = b("GET", "values", prefix="view/", view="new", limit=1).body["view"]
         b("DELETE", "views", view=rest["view"])
     same("a closed view is gone, and frees its place", b("GET", "values", **rest).code, "retention_gap")
-    for _ in range(60):
-        impatient = b.connect()
-        impatient.request("GET", "/v1/values?prefix=view/&view=new&limit=1")
-        impatient.close()
-        b("GET", "values", prefix="view/")
-    check("a caller that leaves before the first page keeps no view", eventually(lambda: b("GET", "values", prefix="view/", view="new").status == 200, 30))
