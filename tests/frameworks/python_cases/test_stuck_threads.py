@@ -7,7 +7,8 @@ import pytest
 
 import coterie
 from coterie.tasks import TaskFailed, TaskWorker, _slots, _worker, task
-from support import PATIENCE, until
+from shop.pool_tasks import hang_in_thread_pool
+from support import PATIENCE, read_until, until
 
 
 @pytest.fixture
@@ -46,6 +47,18 @@ def test_stuck_threads_are_logged_and_replaced_up_to_a_limit(queue, released, mo
         assert "timed out" in first.status().error and f"({first.id}) is stuck" in caplog.text and "in hang" in caplog.text
         hang.enqueue()
         worker.wait()
+
+
+def test_the_commands_exit_although_a_task_is_stuck_in_a_thread_pool(django_project, python, queue):
+    limited = "from coterie.tasks import _command, _worker; _worker.MAX_STUCK_THREADS = 1; _command.main()"
+    failing = python("-c", limited, "shop.pool_tasks", f"--queue={queue}")
+    stopped = python("-m", "django", "coterie_worker", "shop.pool_tasks", "--settings=shop.settings", f"--queue={queue}-django")
+    for name in (queue, f"{queue}-django"):
+        hang_in_thread_pool.using(queue=name).enqueue()
+    read_until(stopped, "is stuck")
+    stopped.terminate()
+    assert "1 threads are stuck" in failing.communicate(timeout=PATIENCE)[0]
+    assert (failing.returncode, stopped.wait(PATIENCE)) == (1, 0)
 
 
 def test_a_cancelled_task_that_still_runs_blocks_its_group(queue, released, monkeypatch, caplog):

@@ -32,6 +32,11 @@ async def hang_in_coroutine():
 
 
 @task(timeout=1)
+async def hang_in_thread_pool():
+    await asyncio.to_thread(threading.Event().wait)
+
+
+@task(timeout=1)
 def spin():
     sum(range(10**15))  # This call never releases the GIL.
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from importlib import import_module
 from typing import Any, Coroutine
 
@@ -50,8 +51,15 @@ class DjangoWorker(TaskWorker):
         return super()._find_handler(name, message)
 
     def _run_coroutine(self, coroutine: Coroutine[Any, Any, object]) -> object:
+        async def run() -> object:
+            try:
+                return await cancellable(coroutine)
+            except InterruptedError:
+                # Older versions of asgiref would leave a hung `to_thread` call behind unnoticed.
+                await asyncio.get_running_loop().shutdown_default_executor()
+                raise
         # Unlike asyncio.run, this runs ORM calls in this thread, whose connections are recycled.
-        return async_to_sync(cancellable)(coroutine)
+        return async_to_sync(run)()
 
     def _run_task(self, context: TaskContext, handler: Handler, message: dict[str, Any]) -> None:
         db.reset_queries()

@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import argparse
+import contextlib
 import dataclasses
 import importlib
 import logging
 import os
 import re
 import sys
-from typing import Any, Mapping
+from typing import Any, Iterator, Mapping
 
 from .. import BadArgument, Error
+from .._blocking.lifetime import close_at_exit
 from .._shared import require_node
 from ._execution import log
+from ._fork_server import flush_output
 from ._pool import ProcessPool
 from ._signals import handling_stop_signals
+from ._slots import has_slot_threads
 from ._worker import DEFAULT_CONCURRENCY, TaskWorker
 
 DESCRIPTION = ("Run background tasks until SIGTERM or SIGINT, and then wait for the running ones. "
@@ -94,6 +98,28 @@ def run(worker_class: type[TaskWorker], options: Mapping[str, Any]) -> None:
         worker.wait()
 
 
+@contextlib.contextmanager
+def exiting_despite_stuck_threads() -> Iterator[None]:
+    """Encloses a whole command, and ends the process immediately if a task's thread is stuck.
+
+    A normal exit waits for all thread pools, so it would hang if the task is stuck in one.
+    """
+    def exit_if_stuck(status: int) -> None:
+        if has_slot_threads():
+            close_at_exit()
+            logging.shutdown()
+            flush_output()
+            os._exit(status)
+
+    try:
+        yield
+    except SystemExit:
+        exit_if_stuck(1)
+        raise
+    exit_if_stuck(0)
+
+
+@exiting_despite_stuck_threads()
 def main() -> None:
     parser = argparse.ArgumentParser(prog="coterie-worker", description=DESCRIPTION)
     parser.add_argument("modules", nargs="+", metavar="MODULE",
@@ -109,4 +135,4 @@ def main() -> None:
         parser.error(f"cannot find the module {error.name!r}: pass a dotted name such as "
                      "shop.tasks, and run the command in the directory that contains it")
     except Error as error:
-        sys.exit(f"coterie-worker: {error}")
+        parser.exit(1, f"coterie-worker: {error}\n")

@@ -17,6 +17,7 @@ from ._execution import label, log
 
 STUCK_AFTER = 5.0  # The cluster also gives a handler this long to return after its timeout.
 _LOOKUP_INTERVAL = 1.0
+_THREAD_NAME = "coterie-task"
 
 # It provides the function that handles a slot's items, and cleans up when the slot ends.
 OpenHandler = Callable[[], ContextManager[Callable[[Any], None]]]
@@ -39,7 +40,7 @@ class Slot:
         self._revoked: Task | None = None
         self._logged: Task | None = None
         self._check_at = math.inf
-        self.thread = start_handler("coterie-task", self._serve)
+        self.thread = start_handler(_THREAD_NAME, self._serve)
 
     def _serve(self) -> None:
         failure = None
@@ -100,6 +101,11 @@ class Slot:
     def _stack(self) -> str:
         frame = sys._current_frames().get(self.thread.ident or 0)
         return "".join(traceback.format_stack(frame)).rstrip() if frame else ""
+
+
+def has_slot_threads() -> bool:
+    """After a worker's shutdown, only the threads that are stuck in tasks remain."""
+    return any(thread.name == _THREAD_NAME for thread in threading.enumerate())
 
 
 def _is_still_active(task: Task) -> bool:

@@ -18,6 +18,10 @@ class Command(BaseCommand):
                             "addition to the `tasks` module of each installed application.")
         _command.add_options(parser)
 
+    def run_from_argv(self, argv: list[str]) -> None:
+        with _command.exiting_despite_stuck_threads():
+            super().run_from_argv(argv)
+
     def handle(self, *args: str, **options: Any) -> None:
         try:
             _command.run(DjangoWorker, options)
