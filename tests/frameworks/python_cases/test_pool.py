@@ -113,6 +113,12 @@ def test_a_task_can_choose_its_outcome(start_pool, queue):
     assert pool_tasks.postpone_once.using(queue=queue).enqueue().get(PATIENCE) == [1, 1]
 
 
+def test_a_death_after_the_outcome_is_not_logged_as_a_failed_attempt(start_pool, queue):
+    worker = start_pool()
+    assert pool_tasks.exit_after_completing.using(queue=queue).enqueue().get(PATIENCE) == 17
+    assert "has reported its outcome" in read_until(worker, "exited with status 3")
+
+
 def test_a_stop_signal_for_all_processes_lets_the_task_finish(start_pool, queue):
     worker = start_pool()
     child = process_id.using(queue=queue).enqueue().get(PATIENCE)

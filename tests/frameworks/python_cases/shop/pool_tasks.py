@@ -82,3 +82,9 @@ def postpone_once():
     if delivery.postponements == 0:
         delivery.postpone(0, "not yet")
     return [running_task().attempt, delivery.postponements]
+
+
+@task
+def exit_after_completing():
+    running_task().delivery.done("17")
+    os._exit(3)

@@ -18,7 +18,7 @@ from .. import BadArgument, Duration, Failure, Task
 from .._core.common.shapes import in_seconds
 from ._child import Channel
 from ._execution import (
-    POLL_INTERVAL, Handler, TaskContext, log, report_failure, report_interruption)
+    POLL_INTERVAL, Handler, TaskContext, label, log, report_failure, report_interruption)
 from ._fork_server import ForkServer, read_number
 
 # A revoked task has this long to end. The cluster waits 5 s before it delivers the entry again.
@@ -72,7 +72,10 @@ class PoolRunner:
             failure = self._run(context.delivery)
         except OSError as error:
             raise PoolFailed(f"cannot run tasks in the process pool: {error}") from error
-        if failure and context.delivery._is_revoked():
+        if failure and context.delivery._piece.is_settled:
+            log.warning("%s has reported its outcome, but then %s", label(context.delivery),
+                        failure.message)
+        elif failure and context.delivery._is_revoked():
             report_interruption(context, failure)
         elif failure:
             report_failure(context, handler.policy, failure)
