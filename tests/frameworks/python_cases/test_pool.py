@@ -152,6 +152,13 @@ def test_a_script_runs_its_own_tasks_inside_its_middleware(python, queue):
     assert script.returncode == 0 and output.count("handled") == output.count("Handled(outcome='done', message='true')") == 1, output
 
 
+def test_a_pool_needs_no_temporary_directory(python, queue):
+    without_directory = "import tempfile, coterie.tasks._command as command; tempfile.tempdir = '/dev/null'; command.main()"
+    worker = python("-c", without_directory, "shop.pool_tasks", "--pool=processes", f"--queue={queue}")
+    process_id.using(queue=queue).enqueue()
+    read_until(worker, "returned after")
+
+
 def test_the_django_command_gives_each_task_a_fresh_connection(django_project, python, queue):
     worker = python("-m", "django", "coterie_worker", "--settings=shop.settings", "--queue", queue, "--concurrency=1", "--pool=processes")
     for function in [has_fresh_connection, has_fresh_connection_in_coroutine] * 2:

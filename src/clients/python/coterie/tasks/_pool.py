@@ -12,7 +12,7 @@ import tempfile
 import time
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 from .. import BadArgument, Duration, Failure, Task
 from .._core.common.shapes import in_seconds
@@ -104,7 +104,7 @@ class _Child:
 
     def __init__(self, server: ForkServer) -> None:
         with contextlib.ExitStack() as cleanup:
-            self._stack_file = cleanup.enter_context(tempfile.TemporaryFile())
+            self._stack_file = cleanup.enter_context(_anonymous_file())
             ours, theirs = socket.socketpair()
             cleanup.enter_context(ours)
             with theirs:
@@ -216,6 +216,14 @@ class _Child:
                 self._channel.socket.shutdown(socket.SHUT_RDWR)
                 self.has_exited(_EXIT_TIME)
             self._lifeline.shutdown(socket.SHUT_WR)
+
+
+def _anonymous_file() -> IO[bytes]:
+    """Prefers memory, because a container may have no writable directory."""
+    try:
+        return open(os.memfd_create("coterie-stack"), "rb")
+    except (AttributeError, OSError):
+        return tempfile.TemporaryFile()
 
 
 def _wait_for(sockets: list[socket.socket], timeout: float) -> list[object]:
