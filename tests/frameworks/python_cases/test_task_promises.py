@@ -10,7 +10,7 @@ import pytest
 
 import coterie
 from coterie import _shared
-from coterie.tasks import TaskFailed, TaskResult, TaskWorker, running_task, task
+from coterie.tasks import TaskFailed, TaskResult, TaskWorker, _worker, running_task, task
 from support import PATIENCE, until
 
 
@@ -111,6 +111,13 @@ def test_a_worker_declares_everything_again_after_the_cluster_has_lost_its_data(
         ticks.clear()
         until(lambda: client.jobs.get("restored/restored.tick") and ticks)
         assert client.queue("restored").info().controls.result_ttl == 24 * 3600
+
+
+def test_a_worker_survives_an_overload_while_it_declares_a_queue_again(queue):
+    overload = coterie.Limit("the node is overloaded", {"retry_after": 1})
+    with TaskWorker(queue) as worker, mock.patch.object(_worker, "prepare_queue", side_effect=[overload, None]) as prepare:
+        worker._declared_in[queue] = "an earlier session"
+        until(lambda: prepare.call_count == 2 or worker._is_finishing)
 
 
 def test_the_worker_fixture_checks_schedules(python, tmp_path):

@@ -9,10 +9,10 @@ import threading
 import time
 from typing import Any, Callable, Coroutine, Iterable, Iterator
 
-from .. import (
-    BadArgument, Closed, Duration, Error, Indeterminate, Task, Timeout, Unavailable, Worker)
+from .. import BadArgument, Closed, Duration, Error, Indeterminate, Task, Timeout, Worker
 from .._blocking.thread import start_handler
 from .._core.common.shapes import in_seconds
+from .._core.transport.retries import passes
 from .._shared import cluster, middleware
 from .._workarounds import needed_queue_attempts, raise_queue_attempts
 from ._child import serve_tasks
@@ -186,11 +186,12 @@ class TaskWorker:
             try:
                 steps[0]()
                 del steps[0]
-            except (Unavailable, Indeterminate) as error:
-                log.warning("cannot start the worker yet: %s", error)
-                time.sleep(_START_RETRY)
             except BaseException as error:
-                self._stop(error)
+                if _is_temporary(error):
+                    log.warning("cannot start the worker yet: %s", error)
+                    time.sleep(_START_RETRY)
+                else:
+                    self._stop(error)
 
     # ---- running tasks
 
@@ -274,13 +275,19 @@ class TaskWorker:
                     for function in self._scheduled_tasks([name]):
                         declare_schedule(function, replace=False)
                     self._declared_in[name] = shift
-            except (Unavailable, Indeterminate, Closed) as error:
-                log.warning("cannot declare queue %s and its schedules again yet: %s", name, error)
             except Error as error:
-                self._stop(error)
+                if _is_temporary(error) or isinstance(error, Closed):
+                    log.warning("cannot declare queue %s and its schedules again yet: %s", name,
+                                error)
+                else:
+                    self._stop(error)
 
     def _stop(self, error: BaseException | None) -> None:
         if isinstance(error, PoolFailed):
             error = Error(str(error))
         self._failure = self._failure or error
         self.finish()
+
+
+def _is_temporary(error: BaseException) -> bool:
+    return isinstance(error, Indeterminate) or isinstance(error, Error) and passes(error)
