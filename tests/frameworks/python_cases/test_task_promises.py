@@ -87,6 +87,22 @@ def test_middleware_encloses_each_attempt(local, queue, monkeypatch):
     assert seen == [(1,), coterie.Handled("done", '"second"')]
 
 
+def test_an_unstorable_result_is_not_retried_if_middleware_replaces_the_error(local, queue, monkeypatch):
+    class Wrapping:
+        def handle(self, delivery):
+            try:
+                yield
+            except Exception as error:
+                raise OSError("wrapped") from error
+
+    runs = []
+    monkeypatch.setattr(_shared, "_overrides", [])
+    monkeypatch.setattr(_shared, "_configured", {"middleware": [Wrapping()]})
+    with local.as_default(), TaskWorker(queue), pytest.raises(TaskFailed):
+        task(queue=queue, retries=1, backoff=0)(lambda: runs.append(None) or object()).enqueue().get(PATIENCE)
+    assert len(runs) == 1
+
+
 def test_a_periodic_task_keeps_one_entry_waiting(client, queue):
     job, started, released = f"{queue}/slow", threading.Event(), threading.Event()
     task(queue=queue, name="slow", every=0.1)(lambda: started.set() or released.wait(PATIENCE))

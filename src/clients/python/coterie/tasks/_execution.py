@@ -166,11 +166,12 @@ def run_task(context: TaskContext, handler: Handler, message: dict[str, Any],
              middleware: Sequence[object]) -> None:
     """Runs the task in this thread and reports its outcome. Raises only if that report fails."""
     started, token = time.monotonic(), _current.set(context)
-    hooks, result = Hooks(), "null"
+    hooks, result, unstorable = Hooks(), "null", None
     try:
         hooks = enter_handle_hooks(middleware, context.delivery)
         result = handler.call(context, message)
     except BaseException as raised:  # A task's sys.exit() must not end the worker's thread.
+        unstorable = raised.error if isinstance(raised, UnstorableResult) else None
         error = hooks.leave(Handled("done", result), raised)
     else:
         error = hooks.leave(Handled("done", result), None)
@@ -179,8 +180,8 @@ def run_task(context: TaskContext, handler: Handler, message: dict[str, Any],
     if error is None:
         context.delivery.done(result)
         log.info("%s returned after %.3f s", label(context.delivery), time.monotonic() - started)
-    elif isinstance(error, UnstorableResult):
-        _dead_letter(context, context.attempt, describe(error.error), error.error)
+    elif unstorable is not None:  # A hook may have replaced the error, but the work is finished.
+        _dead_letter(context, context.attempt, describe(unstorable), unstorable)
     elif context.delivery.stop.is_set():
         report_interruption(context, error)
     else:
