@@ -10,6 +10,7 @@ import threading
 from unittest import mock
 
 import coterie
+from coterie._core.common.middleware import Hooks
 from coterie._core.services.failures import MAX_BYTES, failure_json, failure_of
 from coterie.testing import LocalCluster
 
@@ -172,6 +173,15 @@ def case_below_level_6_results_have_no_additions_and_new_options_fail(folder):
                 calling = beside(call)
                 node.next(f"POST {route}").respond(status, detail=detail)
                 assert "0.5.0" in str(raises(coterie.Unavailable, calling.result, PATIENCE))
+
+
+def case_a_hook_passes_on_a_stop_iteration(folder):
+    def hook():
+        yield
+
+    hooks, error = Hooks(), StopIteration()
+    hooks.enter(hook())
+    assert hooks.leave(None, error) is error
 
 
 def case_a_failure_is_bounded_and_keeps_the_innermost_call(folder):

@@ -56,7 +56,10 @@ class Hooks:
             except StopIteration:
                 error = None
             except BaseException as raised:
-                error = raised
+                # A generator turns the handler's StopIteration into a RuntimeError.
+                if not (isinstance(error, StopIteration) and isinstance(raised, RuntimeError)
+                        and raised.__cause__ is error):
+                    error = raised
         return error
 
 
