@@ -47,20 +47,25 @@ for nodes in (None, "./none.sock"):
 """
 
 FROZEN = """
-import coterie, freezegun
+import coterie, coterie.tasks, freezegun
 with coterie.connect(timeout=90, session_ttl=90) as cluster, freezegun.freeze_time("2020-01-01"):
     with cluster.lock("frozen"), cluster.values.watch("frozen/", after="now") as watch:
         try:
             cluster.lock("frozen", wait=0.1)
         except coterie.Busy:
             print(watch.take(0.1), cluster.lock_info("frozen").acquired.year > 2020)
+    cluster.queue("frozen").add("")
+    try:
+        coterie.tasks.TaskWorker("frozen").wait_until_idle(0.1)
+    except coterie.Timeout as error:
+        print(error.code)
 """
 
 
 def case_timeouts_expire_while_a_test_has_frozen_the_time(nodes):
     done = subprocess.run([python_with("freezegun"), "-c", FROZEN], env=nodes.for_programs("a"),
                           capture_output=True, text=True, timeout=PATIENCE)
-    equal((done.stdout, done.stderr), ("None True\n", ""))
+    equal((done.stdout, done.stderr), ("None True\ntimeout\n", ""))
 
 
 def case_a_number_is_an_idempotency_key_of_a_journal(nodes):

@@ -17,6 +17,7 @@ from dataclasses import replace
 from typing import Callable, TypeVar, Union
 
 from ._blocking.cluster import Cluster
+from ._core.common.clock import monotonic
 from ._core.common.fallbacks import Fallback
 from ._core.compat import BelowLevel6
 from .errors import OtherRevision
@@ -105,12 +106,12 @@ def compare_and_set(client: Cluster, step: Put | Remove | Add) -> Committed | No
 
     Raises OtherRevision if concurrent writers win every attempt for 30 s.
     """
-    backoff, deadline = 0.002, time.monotonic() + _CONFLICT_TIMEOUT
+    backoff, deadline = 0.002, monotonic() + _CONFLICT_TIMEOUT
     while current := client.values.get(step.key):
         try:
             return client.values.transact(step, if_revisions={step.key: current.revision})
         except OtherRevision:
-            if time.monotonic() > deadline:
+            if monotonic() > deadline:
                 raise
         time.sleep(random.SystemRandom().uniform(0, backoff))
         backoff = min(2 * backoff, _MAX_CONFLICT_BACKOFF)

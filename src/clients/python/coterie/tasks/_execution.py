@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 import logging
 import random
-import time
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, Callable, Coroutine, Optional, Sequence
 
 from .. import BadArgument, Duration, Failure, Handled, LockLost, Task
+from .._core.common.clock import monotonic
 from .._core.common.middleware import Hooks, enter_handle_hooks
 from .._core.common.shapes import in_seconds
 from .._workarounds import (
@@ -165,7 +165,7 @@ def _dispatch(context: TaskContext, find_handler: FindHandler, run: Runner) -> N
 def run_task(context: TaskContext, handler: Handler, message: dict[str, Any],
              middleware: Sequence[object]) -> None:
     """Runs the task in this thread and reports its outcome. Raises only if that report fails."""
-    started, token = time.monotonic(), _current.set(context)
+    started, token = monotonic(), _current.set(context)
     hooks, result, unstorable = Hooks(), "null", None
     try:
         hooks = enter_handle_hooks(middleware, context.delivery)
@@ -179,7 +179,7 @@ def run_task(context: TaskContext, handler: Handler, message: dict[str, Any],
         _current.reset(token)
     if error is None:
         context.delivery.done(result)
-        log.info("%s returned after %.3f s", label(context.delivery), time.monotonic() - started)
+        log.info("%s returned after %.3f s", label(context.delivery), monotonic() - started)
     elif unstorable is not None:  # A hook may have replaced the error, but the work is finished.
         _dead_letter(context, context.attempt, describe(unstorable), unstorable)
     elif context.delivery.stop.is_set():

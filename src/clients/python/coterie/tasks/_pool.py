@@ -9,12 +9,12 @@ import selectors
 import signal
 import socket
 import tempfile
-import time
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
 
 from .. import BadArgument, Duration, Failure, Task
+from .._core.common.clock import monotonic
 from .._core.common.shapes import in_seconds
 from ._child import Channel
 from ._execution import (
@@ -134,7 +134,7 @@ class _Child:
     def _serve(self, task: Task, pool: ProcessPool) -> str | None:
         """Returns None when the task has finished, or else the reason to kill it."""
         time_limit = in_seconds(pool.time_limit) or math.inf
-        started, kill_at, notified = time.monotonic(), math.inf, (False, False)
+        started, kill_at, notified = monotonic(), math.inf, (False, False)
         while True:
             readable = _wait_for([self._channel.socket, self._lifeline], POLL_INTERVAL)
             if self._channel.socket in readable:
@@ -142,7 +142,7 @@ class _Child:
                     return None
             elif readable:
                 raise ConnectionError("the process has exited")
-            now, is_revoked = time.monotonic(), task._is_revoked()
+            now, is_revoked = monotonic(), task._is_revoked()
             if is_revoked:
                 kill_at = min(kill_at, now + KILL_AFTER)
             if (state := (task.stop.is_set() or is_revoked, is_revoked)) > notified:

@@ -6,12 +6,12 @@ import contextlib
 import math
 import sys
 import threading
-import time
 import traceback
 from typing import Any, Callable, ContextManager
 
 from .. import Error, LockLost, Task, Work, Worker
 from .._blocking.thread import start_handler
+from .._core.common.clock import monotonic
 from .._shared import cluster
 from ._execution import label, log
 
@@ -76,11 +76,11 @@ class Slot:
             return False
         if task is not self._revoked:
             if task._is_revoked():
-                self._revoked, self._check_at = task, time.monotonic() + STUCK_AFTER
+                self._revoked, self._check_at = task, monotonic() + STUCK_AFTER
             return False
-        if time.monotonic() < self._check_at:
+        if monotonic() < self._check_at:
             return False
-        self._check_at = time.monotonic() + _LOOKUP_INTERVAL
+        self._check_at = monotonic() + _LOOKUP_INTERVAL
         if task is not self._logged:
             self._logged = task
             log.error("%s is stuck: it has timed out, was cancelled or has lost its session, but "

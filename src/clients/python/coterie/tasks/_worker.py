@@ -11,6 +11,7 @@ from typing import Any, Callable, Coroutine, Iterable, Iterator
 
 from .. import BadArgument, Closed, Duration, Error, Indeterminate, Task, Timeout, Worker
 from .._blocking.thread import start_handler
+from .._core.common.clock import monotonic
 from .._core.common.shapes import in_seconds
 from .._core.transport.retries import passes
 from .._shared import cluster, middleware
@@ -123,7 +124,7 @@ class TaskWorker:
         It does not wait for delays or retry backoffs. Raises Timeout after `timeout` seconds.
         """
         timeout = in_seconds(timeout)
-        deadline, earlier_totals = time.monotonic() + timeout, None
+        deadline, earlier_totals = monotonic() + timeout, None
         while True:
             queues = [cluster().queue(name).info() for name in self.queues]
             busy = [queue.name for queue in queues if queue.due or queue.taken]
@@ -131,7 +132,7 @@ class TaskWorker:
             totals = None if busy else [queue.totals for queue in queues]
             if totals and totals == earlier_totals:
                 return
-            if (busy or earlier_totals) and time.monotonic() >= deadline:
+            if (busy or earlier_totals) and monotonic() >= deadline:
                 raise Timeout(f"these queues still have tasks after {timeout} s: "
                               f"{', '.join(busy or self.queues)}")
             earlier_totals = totals

@@ -13,6 +13,7 @@ from typing import Any, Callable, Iterator, Mapping, Sequence, TypeVar
 
 from .. import _shared
 from .._blocking.cluster import Cluster, connect
+from .._core.common.clock import monotonic
 from .._core.common.shapes import in_seconds
 from .._core.managed.program import find_program
 from ..errors import BadArgument, Closed, Unavailable
@@ -161,8 +162,8 @@ class LocalCluster:
             self._wait_for("the nodes to be ready", lambda: all(map(is_ready, self._running())))
 
     def _wait_for(self, goal: str, attempt: Callable[[], T | None]) -> T:
-        deadline = time.monotonic() + self._timeout
-        while time.monotonic() < deadline:
+        deadline = monotonic() + self._timeout
+        while monotonic() < deadline:
             for node in self.nodes:
                 if (status := node._exit_status()) is not None:
                     raise self._failure(f"node {node.name} exited with status {status}")
