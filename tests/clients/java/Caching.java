@@ -22,6 +22,7 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.stream.Collectors;
@@ -35,6 +36,7 @@ final class Caching {
     polls();
     loads();
     refreshes();
+    puts();
   }
 
   private static void refreshes() {
@@ -68,6 +70,43 @@ final class Caching {
         c.values().put("limit", "3");
         eventually(() -> limit.get() == 3);
         fails("bad_argument", () -> c.caches().getCache("plain", key -> key).put("k", "v"));
+      }
+    });
+  }
+
+  private static void puts() {
+    test("a put is not overwritten by a load that starts at the same time", () -> {
+      try (var c = Kit.at("a")) {
+        var cache = c.caches().getCache("raced", key -> -1, new CacheSettings().local());
+        var isOver = new AtomicBoolean();
+        var reader = beside(() -> {
+          while (!isOver.get()) {
+            cache.get("k");
+          }
+          return null;
+        });
+        try {
+          for (int i = 0; i < 200_000; i++) {
+            cache.put("k", i);
+            same(cache.get("k"), i);
+          }
+        } finally {
+          isOver.set(true);
+        }
+        done(reader);
+      }
+    });
+    test("a put is not overwritten by a refresh that an earlier read has requested", () -> {
+      try (var c = Kit.at("a")) {
+        var cache = c.caches().getCache("overtaken", key -> "loaded",
+            new CacheSettings().local().refreshAfterWrite(Duration.ZERO));
+        var keys = IntStream.range(0, 1000).mapToObj(String::valueOf).toList();
+        for (var key : keys) {
+          cache.put(key, "old");
+          cache.get(key);
+          cache.put(key, "new");
+        }
+        same(keys.stream().map(cache::get).distinct().toList(), List.of("new"));
       }
     });
   }

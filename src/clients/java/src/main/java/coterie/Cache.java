@@ -43,6 +43,8 @@ public final class Cache<V> implements AutoCloseable {
    * this map's lock, so no loader runs under it.
    */
   private final Map<String, Load> loading = new HashMap<>();
+  /** Orders local puts with each other and with the start of a refresh. The loop never takes it. */
+  private final Object puts = new Object();
   private volatile long finishedLoads;
 
   private final class Load {
@@ -100,7 +102,7 @@ public final class Cache<V> implements AutoCloseable {
         if (!hasMissed) {
           counters.count(CacheCounters.Event.HIT);
         }
-        refreshIfDue(key, function);
+        refreshIfDue(key, value, function);
         return value;
       }
       if (!hasMissed) {
@@ -162,8 +164,7 @@ public final class Cache<V> implements AutoCloseable {
     Objects.requireNonNull(key, "key");
     Objects.requireNonNull(value, "value");
     if (isLocal()) {
-      forget(key);
-      entries.put(key, value, System.nanoTime(), coherence::isTrusted);
+      putLocally(key, value);
     } else if (codec != null) {
       var bytes = codec.encode(value);
       forget(key);
@@ -236,7 +237,24 @@ public final class Cache<V> implements AutoCloseable {
     }
   }
 
-  private void refreshIfDue(String key, Function<String, ? extends V> function) {
+  /** The put takes the place of the key's load, so that a concurrent miss starts no other. */
+  private void putLocally(String key, V value) {
+    var load = new Load();
+    load.cacheable = coherence.isTrusted();
+    load.value = value;
+    synchronized (puts) {
+      synchronized (loading) {
+        loading.put(key, load);
+      }
+      try {
+        entries.put(key, value, load.began, () -> load.cacheable && isCurrent(key, load));
+      } finally {
+        finish(key, load);
+      }
+    }
+  }
+
+  private void refreshIfDue(String key, V old, Function<String, ? extends V> function) {
     if (refreshes == null || !refreshes.tryAcquire()) {
       return;
     }
@@ -246,7 +264,7 @@ public final class Cache<V> implements AutoCloseable {
     }
     threads.execute(Context.current().bind(() -> {
       try {
-        refresh(key, function);
+        refresh(key, old, function);
       } catch (Exception e) {
         Log.warn("cache " + name + " keeps an old value because its refresh has failed", e);
       } finally {
@@ -255,12 +273,18 @@ public final class Cache<V> implements AutoCloseable {
     }));
   }
 
-  private void refresh(String key, Function<String, ? extends V> function) {
+  private void refresh(String key, V old, Function<String, ? extends V> function) {
     var load = new Load();
     load.cacheable = coherence.isTrusted();
-    synchronized (loading) {
-      if (loading.putIfAbsent(key, load) != null) {
+    synchronized (puts) {
+      // The value may have been replaced since the read that found it due.
+      if (entries.get(key) != old) {
         return;
+      }
+      synchronized (loading) {
+        if (loading.putIfAbsent(key, load) != null) {
+          return;
+        }
       }
     }
     if (run(key, load, function) == null) {
@@ -281,12 +305,16 @@ public final class Cache<V> implements AutoCloseable {
       load.error = e;
       throw e;
     } finally {
-      synchronized (loading) {
-        loading.remove(key, load);
-        finishedLoads++;
-      }
-      load.done.complete(null);
+      finish(key, load);
     }
+  }
+
+  private void finish(String key, Load load) {
+    synchronized (loading) {
+      loading.remove(key, load);
+      finishedLoads++;
+    }
+    load.done.complete(null);
   }
 
   private boolean isCurrent(String key, Load load) {
