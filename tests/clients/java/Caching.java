@@ -37,6 +37,7 @@ final class Caching {
     loads();
     refreshes();
     puts();
+    codecs();
   }
 
   private static void refreshes() {
@@ -108,6 +109,23 @@ final class Caching {
         }
         same(keys.stream().map(cache::get).distinct().toList(), List.of("new"));
       }
+    });
+  }
+
+  private static void codecs() {
+    test("a codec's default schema version is that of the other languages", () -> {
+      var codec = new Codec<byte[]>() {
+        @Override
+        public byte[] encode(byte[] value) {
+          return value;
+        }
+
+        @Override
+        public byte[] decode(byte[] bytes) {
+          return bytes;
+        }
+      };
+      same(List.of(codec.schemaVersion(), Codec.text().schemaVersion()), List.of(1, 1));
     });
   }
 

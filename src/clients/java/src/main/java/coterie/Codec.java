@@ -21,16 +21,16 @@ public interface Codec<T> {
   T decode(byte[] bytes);
 
   /**
-   * Returns the version of the encoding, which must not be negative (default: 0). A cache ignores
+   * Returns the version of the encoding, which must not be negative (default: 1). A cache ignores
    * copies with another version, so raise it with each incompatible change.
    */
   default int schemaVersion() {
-    return 0;
+    return 1;
   }
 
   /** Returns a codec that stores a string as UTF-8. */
   static Codec<String> text() {
-    return text(0, Function.identity(), Function.identity());
+    return text(1, Function.identity(), Function.identity());
   }
 
   /** Returns a codec that converts values to strings, e.g. to JSON, and stores those as UTF-8. */
