@@ -18,6 +18,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
+import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
@@ -43,6 +44,23 @@ final class Serving {
         eventually(client.instance()::ready);
         client.close();
         holds(!client.instance().ready() && !client.instance().acceptingRequests());
+      }
+    });
+    test("requests can still acquire locks during the drain delay of passivate", () -> {
+      var delay = Duration.ofSeconds(2);
+      try (var client = Kit.builder("a").drainDelay(delay).connect()) {
+        var me = client.instance();
+        eventually(me::ready);
+        long end = System.nanoTime() + delay.toNanos();
+        var passivated = beside(Executors.callable(() -> me.passivate()));
+        eventually(() -> !me.ready());
+        try {
+          client.lock("late request").close();
+        } catch (CoterieException e) {
+          holds(System.nanoTime() - end >= 0);
+        }
+        done(passivated);
+        holds(!me.acceptingRequests());
       }
     });
     test("an activation during the drain delay cancels the passivation", () -> {

@@ -160,7 +160,8 @@ public final class Instance {
   public void passivate(Duration drain) {
     lifecycle.setDrainTime(Objects.requireNonNull(drain, "drain"));
     try {
-      setPassive(true);
+      // The delay comes first, so that the requests which arrive during it can still take locks.
+      client.readiness().passivateAfterDelay(() -> setPassive(true));
     } finally {
       lifecycle.setDrainTime(client.drain());
     }

@@ -14,6 +14,8 @@ final class Readiness {
   private boolean observed;
   private boolean inService;
   private boolean closing;
+  /** The number of this client's own passivations that are in progress. */
+  private int passivations;
   private long acceptsUntil = System.nanoTime();
 
   Readiness(Duration drainDelay) {
@@ -28,7 +30,7 @@ final class Readiness {
   }
 
   synchronized boolean isInService() {
-    return inService;
+    return inService && passivations == 0;
   }
 
   synchronized boolean isAccepting() {
@@ -41,17 +43,42 @@ final class Readiness {
 
   /** Leaves service, and returns the nanoseconds for which requests are still accepted. */
   synchronized long leaveService() {
-    if (inService) {
-      inService = false;
-      acceptsUntil = System.nanoTime() + (observed ? delay : 0);
-    }
+    startDelay();
+    inService = false;
     return remainingDelay();
+  }
+
+  /** Runs a passivation after the drain delay, and is out of service until it has returned. */
+  void passivateAfterDelay(Runnable passivation) {
+    synchronized (this) {
+      startDelay();
+      passivations++;
+      awaitDelay();
+    }
+    try {
+      passivation.run();
+    } finally {
+      synchronized (this) {
+        passivations--;
+      }
+    }
   }
 
   /** Leaves service permanently, and blocks until the drain delay has elapsed. */
   synchronized void close() {
     closing = true;
-    Threads.waitUntil(System.nanoTime() + leaveService(), () -> false,
+    leaveService();
+    awaitDelay();
+  }
+
+  private void startDelay() {
+    if (isInService()) {
+      acceptsUntil = System.nanoTime() + (observed ? delay : 0);
+    }
+  }
+
+  private void awaitDelay() {
+    Threads.waitUntil(acceptsUntil, () -> false,
         nanos -> TimeUnit.NANOSECONDS.timedWait(this, nanos));
   }
 
