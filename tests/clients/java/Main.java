@@ -22,6 +22,7 @@ public final class Main {
     scripted.put("older", OlderVersions::run);
     scripted.put("released", ReleasedApi::run);
     scripted.put("jobs", Jobs::run);
+    scripted.put("files", AtomicWrites::run);
     scripted.put("mocks", Mocks::run);
     scripted.put("lanes", Lanes::run);
     var live = new LinkedHashMap<String, Kit.Body>();

@@ -26,6 +26,8 @@ public final class AtomicFiles {
   private static final String NATIVE_MAGIC = "coterie1";
   private static final int HEADER_SIZE = 32;
   private static final int MAX_SIZE = Integer.MAX_VALUE - 2 * HEADER_SIZE;
+  /** The JVM copies each write to a native buffer, which the thread then keeps. */
+  private static final int MAX_WRITE = 64 << 10;
   /** A network file system may drop a file that is replaced while it is being read. */
   private static final int READ_ATTEMPTS = 3;
 
@@ -82,7 +84,10 @@ public final class AtomicFiles {
         copyPermissions(file, part);
         var out = Channels.newOutputStream(channel);
         out.write(headerOf(content));
-        out.write(content);
+        for (int at = 0, length; at < content.length; at += length) {
+          length = Math.min(MAX_WRITE, content.length - at);
+          out.write(content, at, length);
+        }
         sync(channel);
       }
       Files.move(part, file, StandardCopyOption.ATOMIC_MOVE);
