@@ -162,6 +162,21 @@ await test("middleware sees each id and error, and cannot break a batch", async 
   await assert.rejects(open(data, { middleware: [() => {}] }), { code: "bad_argument" });
 });
 
+await test("with middleware, a caller can still reuse its arguments at once", async (use) => {
+  const client = use(await open(data, { middleware: [{ add: (_, entry, next) => next() }] }));
+  const [queue, message] = [client.queue("failures.reused"), Buffer.from("a")];
+  const then = [{ op: "put", key: "failures/reused", value: message }];
+  const calls = [
+    queue.add(message), queue.addAll([message]),
+    client.values.transact({ then, enqueue: [{ queue: queue.name, message }] }),
+  ];
+  message.write("b");
+  then.pop();
+  await Promise.all(calls);
+  assert.deepEqual((await all(queue.entries())).map((one) => one.message), ["a", "a", "a"]);
+  assert.equal((await client.values.get("failures/reused"))?.text, "a");
+});
+
 await test("an entry waits for its handler even if the middleware does not", async (use) => {
   const careless = { handle: (entry, next) => void next({ ...entry, message: "replaced" }) };
   const queue = use(await open(data, { middleware: [careless] })).queue("failures.careless");

@@ -1,4 +1,6 @@
 // The client's middleware, which surrounds each add of a queue entry and each queue handler.
+import { types } from "node:util";
+
 import { CoterieError, ignore } from "../common/errors.js";
 import type { Data } from "../common/types.js";
 import { decodeEntry } from "./queue-codec.js";
@@ -36,6 +38,14 @@ function misuse(): CoterieError {
   return new CoterieError("bad_argument", "a middleware's add must call next exactly once");
 }
 
+/** @internal Copies an argument that is encoded after the hooks, since the caller may reuse it. */
+export function copyOf<T>(value: T): T {
+  if (typeof value !== "object" || value === null || types.isDate(value)) return value;
+  if (types.isUint8Array(value)) return Buffer.from(value) as T;
+  if (Array.isArray(value)) return value.map(copyOf) as T;
+  return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, copyOf(one)])) as T;
+}
+
 /** @internal */
 export class Chain {
   readonly #adding: Middleware[];
@@ -67,7 +77,7 @@ export class Chain {
   ): Promise<R> {
     const ends: Promise<unknown>[] = [];
     const arrivals = all.map(([queue, entry], i) => new Promise<NewEntry>((arrive, fail) => {
-      const end = this.#through(0, queue, { ...entry }, async (changed) => {
+      const end = this.#through(0, queue, copyOf(entry), async (changed) => {
         arrive(changed);
         // A synchronous chain gets here before `sent` is assigned.
         await Promise.resolve();

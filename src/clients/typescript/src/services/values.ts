@@ -10,7 +10,7 @@ import { contentOf, guardQuery, MOST_BYTES, type Request } from "../common/wire.
 import { Feed, type Cut } from "../transport/feed.js";
 import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
-import type { Chain } from "./middleware.js";
+import { copyOf, type Chain } from "./middleware.js";
 import { listSnapshot } from "./snapshot.js";
 import { transactionRequest } from "./transaction-codec.js";
 import type { Transaction, TransactionOutcome } from "./transaction-types.js";
@@ -248,13 +248,13 @@ export class Values {
     options: GuardedOptions = {},
   ): Promise<TransactionOutcome> {
     warnUnknown("values.transact", options, GUARDED);
-    const { enqueue } = transaction;
-    if (!this.#chain.interceptsAdds || !Array.isArray(enqueue)) {
+    if (!this.#chain.interceptsAdds || !Array.isArray(transaction.enqueue)) {
       return this.#commit(transaction, options);
     }
+    const { enqueue = [], ...rest } = copyOf(transaction);
     return this.#chain.add(enqueue.map(({ queue, ...entry }) => [queue, entry]), (entries) => {
       const changed = enqueue.map((one, i) => ({ ...entries[i] ?? one, queue: one.queue }));
-      return this.#commit({ ...transaction, enqueue: changed }, options);
+      return this.#commit({ ...rest, enqueue: changed }, options);
     }, (outcome) => outcome.enqueued);
   }
 
