@@ -28,6 +28,12 @@ test("the calls for one key take effect in call order", async (t) => {
   assert((await Promise.all(writes)).every(Boolean));
 });
 
+test("disconnect sends the writes that wait for earlier ones", async () => {
+  const store = new KeyvCoterie({ cluster, prefix: "flushed/" });
+  await Promise.all([store.set("k", "old"), store.set("k", "new"), store.disconnect()]);
+  assert.equal(await new KeyvCoterie({ cluster, prefix: "flushed/" }).get("k"), "new");
+});
+
 test("calls do not wait in turn for an unavailable cluster", async (t) => {
   const store = new KeyvCoterie({ cluster, prefix: "ordered/" });
   t.mock.method(cluster.values, "put", () => Promise.reject(new CoterieError("no_quorum", "down")));

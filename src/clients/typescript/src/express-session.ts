@@ -143,8 +143,9 @@ export class CoterieStore extends Store {
   }
 
   /** Closes the store, and its client unless that is shared. */
-  close(): Promise<void> {
-    return this.#connection.close();
+  async close(): Promise<void> {
+    await this.#keys.flush();
+    await this.#connection.close();
   }
 
   async *#sessions(): AsyncGenerator<[string, SessionData], void> {

@@ -142,6 +142,7 @@ export class KeyvCoterie extends EventEmitter {
 
   /** Closes the store, and its client unless that is shared. */
   async disconnect(): Promise<void> {
+    await this.#current?.keys.flush();
     await Promise.all([this.#connection.close(), this.#current?.keys.close()]);
   }
 }

@@ -3,6 +3,8 @@ import { CoterieError, hasCode, isOutage } from "../common/errors.js";
 
 interface Write {
   result: Promise<unknown>;
+  /** Whether the write was made while an earlier one was unfinished. */
+  isQueued?: boolean;
   /** The action of a write that has not begun, and that a later write may replace. */
   waiting?: (() => Promise<unknown>) | undefined;
 }
@@ -43,16 +45,23 @@ export class KeyOrder {
       return previous.result as Promise<T>;
     }
     const begin = (): Promise<unknown> => {
-      const { waiting = action } = write;
+      const latest = write.waiting ?? action;
       write.waiting = undefined;
-      return waiting();
+      return latest();
     };
+    const waiting = overwrites ? action : undefined;
     const write: Write = previous
-      ? { result: settled(previous).then(begin), waiting: overwrites ? action : undefined }
+      ? { result: settled(previous).then(begin), isQueued: true, waiting }
       : { result: action() };
     const forget = (): boolean => this.#writes.get(key) === write && this.#writes.delete(key);
     this.#writes.set(key, write);
     write.result.then(forget, forget);
     return write.result as Promise<T>;
+  }
+
+  /** Waits for the queued writes. Without them, their keys would keep an earlier value. */
+  async flush(): Promise<void> {
+    const queued = [...this.#writes.values()].filter((write) => write.isQueued);
+    await Promise.allSettled(queued.map((write) => write.result));
   }
 }

@@ -135,6 +135,11 @@ export class KeySpace {
     for await (const value of values.list(this.#prefix)) yield this.#decode(value);
   }
 
+  /** Waits for the writes that closing the connection would drop. */
+  flush(): Promise<void> {
+    return this.#order.flush();
+  }
+
   /** Closes the near cache. */
   async close(): Promise<void> {
     await this.#near?.close();
