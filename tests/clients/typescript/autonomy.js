@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { request } from "node:http";
 import { json } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
 import { aborted, all, eventually, finish, gate, open, test, world } from "./harness.js";
@@ -54,6 +55,21 @@ await test("an activation does not overtake a passivation in its drain delay", a
   assert.deepEqual(healthOf(client), [false, true]);
   await Promise.all([passivating, client.instance.activate()]);
   assert.deepEqual(states, ["passivating", "passive", "activating", "active"]);
+});
+
+await test("a local job that falls due during an activation waits for it", async (use) => {
+  const { instance, jobs } = use(await open(data));
+  await instance.passivate();
+  let job;
+  instance.onState(async (state) => {
+    if (state !== "activating") return;
+    job = await jobs.scheduleLocal("warm", { at: new Date(0) }, () => `${instance.active}`);
+    // The job falls due while this listener is running.
+    await sleep(20);
+  });
+  await instance.activate();
+  await (await eventually(() => job)).done;
+  assert.deepEqual(job.history().map((run) => run.message), ["true"]);
 });
 
 await test("without a session, readiness follows the node", async (use) => {

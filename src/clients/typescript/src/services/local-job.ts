@@ -86,6 +86,8 @@ export class LocalJob implements AsyncDisposable {
       // Short pauses notice a change of the wall clock.
       await pause(Math.min(due - Date.now(), 1_000), signal);
       if (Date.now() < due) continue;
+      // A run that a state listener has scheduled must wait for the activation, not be skipped.
+      await lifecycle.changed.until(() => lifecycle.state !== "activating", Infinity, signal);
       const isPassive = !lifecycle.isActive || this.#sessions.current?.state.active === false;
       if (!isPassive) await this.#run(due);
       from = Math.max(Date.now(), due);
