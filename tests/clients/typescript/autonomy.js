@@ -216,6 +216,7 @@ await test("an interval has the times that a node computes, without asking one",
   for (const bad of [
     {}, { everyMs: 99 }, { everyMs: 100, at: from }, { everyMs: 100, zone: "UTC" },
     { everyMs: 100, except: ["02-30"] }, { at: "2031-12-22" }, { at: new Date(NaN) },
+    { at: "2031-02-30T00:00:00Z" },
   ]) await assert.rejects(jobs.scheduleLocal("j", bad, assert.fail), { code: "bad_argument" });
 });
 

@@ -41,7 +41,8 @@ function invalid(why: string): CoterieError {
 
 function timeOf(name: string, value: Date | string | undefined): number | undefined {
   if (value === undefined) return undefined;
-  const time = typeof value === "string" && !RFC_3339.test(value) ? NaN : new Date(value).getTime();
+  const isValid = typeof value !== "string" || (RFC_3339.test(value) && isDay(value.slice(0, 10)));
+  const time = isValid ? new Date(value).getTime() : NaN;
   if (time >= 0) return time;
   throw invalid(`'${name}' must be a Date or an RFC 3339 time, e.g. 2026-11-21T02:30:00Z`);
 }
@@ -51,11 +52,15 @@ function dayOf(time: number): string | undefined {
   return (new Date(time).toJSON() as string | null)?.slice(0, 10);
 }
 
+/** `Date` alone would turn February 30 into a day in March. */
+function isDay(date: string): boolean {
+  return dayOf(Date.parse(date)) === date;
+}
+
 function excludedDays(except: readonly string[] = []): Set<string | undefined> {
   for (const day of except) {
     // The year 2000 has every day that any year has.
-    const date = day.length === 5 ? `2000-${day}` : day;
-    if (dayOf(Date.parse(date)) === date) continue;
+    if (isDay(day.length === 5 ? `2000-${day}` : day)) continue;
     throw invalid(`'${day}' in 'except' is no date: use 2026-12-24, or 12-24 for every year`);
   }
   return new Set(except);
