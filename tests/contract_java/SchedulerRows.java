@@ -29,9 +29,6 @@ import coterie.JobConfig;
 import coterie.Result;
 import coterie.Scheduler;
 import java.io.IOException;
-import java.math.BigDecimal;
-import java.math.BigInteger;
-import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneId;
 import java.util.List;
@@ -186,11 +183,8 @@ final class SchedulerRows {
     for (var value : List.of("Duration.ZERO", "Instant.EPOCH", "java.math.BigDecimal.ONE")) {
       need(!compiles(call.formatted(value)), value + " compiles");
     }
-    for (var value : List.of(new BigDecimal("0.12345678901234567890123"), Duration.ofNanos(1),
-        BigInteger.TWO.pow(64), new Object())) {
-      var code = fails(() -> runOnce(job("single").withParameters(Map.of("p", value))));
-      need(code.equals("IllegalArgumentException"), "a map may contain " + value);
-    }
+    var code = fails(() -> runOnce(job("single").withParameters(Map.of("p", new Object()))));
+    need(code.equals("IllegalArgumentException"), "a map may contain any object");
   }
 
   private static void history() throws Exception {

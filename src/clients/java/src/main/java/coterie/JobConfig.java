@@ -1,7 +1,5 @@
 package coterie;
 
-import java.math.BigDecimal;
-import java.math.BigInteger;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Arrays;
@@ -119,16 +117,11 @@ public final class JobConfig {
 
   /**
    * Replaces the parameters passed to each run: strings, numbers, booleans, or lists of these. The
-   * job's handler receives numbers as {@code Long} or {@code Double}, a {@code Duration} as a
-   * {@code Long} of milliseconds, and an {@code Instant} as an ISO 8601 string. The
-   * {@code withParameter} methods let the compiler check the types instead.
-   *
-   * @throws IllegalArgumentException if a value would be rounded, such as a {@code BigDecimal} with
-   *     more digits than a {@code Double} has, or a {@code Duration} with a fraction of a
-   *     millisecond
+   * job's handler receives numbers as {@code Long} or {@code Double}, which may round them, a
+   * {@code Duration} as a {@code Long} of milliseconds, and an {@code Instant} as an ISO 8601
+   * string. The {@code withParameter} methods accept only types that arrive unchanged.
    */
   public JobConfig withParameters(Map<String, ?> parameters) {
-    parameters.forEach(JobConfig::requireExact);
     return with("params", Map.copyOf(parameters));
   }
 
@@ -233,25 +226,6 @@ public final class JobConfig {
         new HashMap<Object, Object>((Map<?, ?>) members.getOrDefault("params", Map.of()));
     parameters.put(name, value);
     return with("params", Map.copyOf(parameters));
-  }
-
-  private static void requireExact(String name, Object value) {
-    if (value instanceof List<?> items) {
-      items.forEach(item -> requireExact(name, item));
-    } else if (value instanceof Map<?, ?> table) {
-      table.values().forEach(item -> requireExact(name, item));
-    } else if (value instanceof Duration span && span.getNano() % 1_000_000 != 0
-        || value instanceof BigInteger integer && integer.bitLength() >= Long.SIZE
-        || value instanceof BigDecimal decimal && !arrivesExactly(decimal)) {
-      throw new IllegalArgumentException("the job parameter " + name + " would be rounded, because "
-          + value + " does not fit a Long or Double: pass a string, or round it yourself");
-    }
-  }
-
-  private static boolean arrivesExactly(BigDecimal number) {
-    double nearest = number.doubleValue();
-    return number.scale() == 0 && number.unscaledValue().bitLength() < Long.SIZE
-        || Double.isFinite(nearest) && BigDecimal.valueOf(nearest).compareTo(number) == 0;
   }
 
   private JobConfig with(String name, Object value) {
