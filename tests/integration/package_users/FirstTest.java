@@ -1,4 +1,5 @@
 import coterie.Coterie;
+import coterie.Result;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
@@ -13,7 +14,10 @@ public final class FirstTest {
       try (var held = cluster.lock("deploy")) {
         cluster.queue("mail").add("hello");
       }
-      cluster.queue("mail").work(1, work -> received.complete(work.message()));
+      cluster.queue("mail").work(1, work -> {
+        received.complete(work.message());
+        return Result.done();
+      });
       assert received.get(120, TimeUnit.SECONDS).equals("hello");
     }
   }
