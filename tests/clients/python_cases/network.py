@@ -155,9 +155,10 @@ def case_a_response_that_is_not_a_nodes_counts_as_lost(folder):
                for status in (200, 302, 400, 403, 404, 413, 429)]
     foreign += [answer(200, {"ok": True}, "Connection: close\r\n"),
                 answer(404, {"title": "no such upstream"}, "Connection: close\r\n")]
+    hello = HELLO.replace(HEAD, HEAD + b"Connection: close\r\n")
     for response in foreign:
         status = response.split()[1].decode()
-        with script(folder, response, HELLO, *[response] * 4) as node:
+        with script(folder, response, hello, *[response] * 4) as node:
             values = node.cluster.values
             equal(values.get("k").value, b"hello")
             with last_attempt():
