@@ -722,7 +722,7 @@ int main(int argc, char** argv) {
       c.run();
       return 0;
     }
-    const auto end = end_of(child, 120s);
+    const auto end = end_of(child, 600s);  // With TSan, the longest case takes minutes on a busy machine.
     std::printf("%s a host that %s%s%s\n", end.empty() ? "ok    " : "failed", c.name, end.empty() ? "" : ": ",
                 end.c_str());
     failed += !end.empty();
