@@ -10,9 +10,18 @@ log=$build/${0##*/}.log
 mkdir -p "$build"
 : >"$log"
 
+# Meson uses ccache if it is installed. With relative paths in its keys, all checkouts share the results.
+export CCACHE_BASEDIR=$root
+
 # The default Boost of Debian 12 is too old, so it needs the versioned package. Later releases do not have that one.
 boost_package=libboost-dev
 ! grep -qsx VERSION_CODENAME=bookworm /etc/os-release || boost_package=libboost1.81-dev
+
+# All tools configure build/ with these options, because a change of options recompiles everything. Warnings are errors
+# on the platform of CI. Other compilers and libraries have other warnings, which must not stop a user's build.
+werror=false
+! grep -qsx VERSION_CODENAME=bookworm /etc/os-release || [ "$(uname -m)${CXX-}" != x86_64 ] || werror=true
+release_options=(-Dbuildtype=release -Doptimization=2 "-Dwerror=$werror")
 
 # The programs and libraries that the tools need, as Debian names them.
 command_packages=(g++ meson ninja-build pkg-config capnproto)
@@ -21,7 +30,7 @@ header_packages=(libexpected-dev libxxhash-dev libasio-dev libcli11-dev libtomlp
 build_packages=("${command_packages[@]}" "${header_packages[@]}" libcapnp-dev libfmt-dev librocksdb-dev libssl-dev
   prometheus-cpp-dev libjemalloc-dev tzdata)
 # Without dpkg-dev, Meson installs to lib64, where Debian does not look.
-! command -v apt-get >/dev/null || build_packages+=(dpkg-dev)
+! command -v apt-get >/dev/null || build_packages+=(dpkg-dev ccache)
 test_packages=(catch2 clang-format flake8 mypy python3 iproute2 iptables openssl curl git procps)
 # The clients' builds need these.
 wheel_packages=(python3-pip python3-setuptools python3-wheel)
