@@ -1,5 +1,5 @@
 project('coterie', 'cpp',
-  version: '0.5.0',
+  version: '0.6.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: [
@@ -29,6 +29,9 @@ endif
 # Beside what g++ on Debian does by itself: position-independent programs, and no executable stack.
 add_project_arguments('-fstack-protector-strong', language: 'cpp')
 add_project_link_arguments('-Wl,-z,relro', '-Wl,-z,now', language: 'cpp')
+
+# Merged files are included by their absolute paths, which must not reach the programs or the keys of ccache.
+add_project_arguments('-fmacro-prefix-map=@0@/='.format(meson.project_source_root()), language: 'cpp')
 
 # With merged files g++ spends up to a tenth of its time on collecting garbage, and finds little.
 if get_option('merged') and cpp.get_id() == 'gcc'

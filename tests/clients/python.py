@@ -61,7 +61,7 @@ def builder():
 
 def install(python, copy, site):
     pip = [python, "-m", "pip", "--isolated", "--disable-pip-version-check", "--no-cache-dir"]
-    wheel = copy.parent / "coterie-0.5.0-py3-none-any.whl"
+    wheel = copy.parent / "coterie-0.6.0-py3-none-any.whl"
     return (ends_well("the wheel is built", start(*pip, "wheel", "--no-index", "--no-deps",
                                                   "--no-build-isolation", "-w", copy.parent, copy))
             and ends_well("it is installed, and needs nothing else",

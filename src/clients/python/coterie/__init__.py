@@ -29,7 +29,7 @@ from .records import (
     QueueOptions, Remove, RemovePrefix, Removed, Reset, RunOutput, Scheduled, Status, Step, Token,
     Touch, Value, Verified, WorkerInfo)
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 __all__ = [
     "Add", "Admin", "Answer", "Append", "Asked", "BadArgument", "Batch", "BrokenLink", "Busy",
     "Cache", "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster", "Codec",
