@@ -5,7 +5,7 @@ usage: COTERIE=path/to/coterie python.py [--long] [PYTEST_OPTION...]
 
 --long adds the expensive cases, and those for Django 6 and OpenTelemetry, which it installs temporarily from conda-forge.
 To test another Django version, run this script with a Python that has it and pytest.
-The cases with version 0.4.0 take its client from git, and its node from COTERIE_RELEASED.
+The cases with released versions take their clients from git, and the node of 0.4.0 from COTERIE_RELEASED.
 tests/clients/python.py runs the linter and the type checker on the package itself.
 """
 
@@ -19,7 +19,7 @@ import tempfile
 HERE = pathlib.Path(__file__).resolve().parent
 CASES = HERE / "python_cases"
 SOURCE = HERE.parents[1] / "src/clients/python"
-RELEASE = "5a01cdf"  # 0.4.0
+RELEASES = {"0.4.0": "5a01cdf", "0.5.0": "941ede3"}
 CONDA_CASES = ["test_django_tasks.py", "test_django_results.py", "test_tracing.py"]
 
 sys.dont_write_bytecode = True
@@ -34,15 +34,15 @@ def has_pytest(python):
 
 
 def released_parts(folder: pathlib.Path) -> dict[str, str]:
-    """Returns variables with the paths of the released client and node, as far as they are available."""
+    """Returns variables with the paths of the released clients and node, as far as they are available."""
     folder.mkdir()
-    parts = {}
-    archive = subprocess.run(["git", "-C", HERE.parents[1], "archive", f"{RELEASE}:src/clients/python"], capture_output=True)
-    if archive.returncode == 0:
-        subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-        parts["RELEASED_CLIENT"] = str(folder)
-    if RELEASE in os.environ.get("COTERIE_RELEASED", ""):
-        parts["RELEASED_NODE"] = released(folder / "nodes", "coterie").get(RELEASE, "")
+    parts = {"RELEASES": " ".join(RELEASES), "RELEASED_CLIENTS": str(folder)}
+    for version, commit in RELEASES.items():
+        archive = subprocess.run(["git", "-C", HERE.parents[1], "archive", f"--prefix={version}/", f"{commit}:src/clients/python"], capture_output=True)
+        if archive.returncode == 0:
+            subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+    if RELEASES["0.4.0"] in os.environ.get("COTERIE_RELEASED", ""):
+        parts["RELEASED_NODE"] = released(folder / "nodes", "coterie").get(RELEASES["0.4.0"], "")
     return parts
 
 

@@ -1,4 +1,4 @@
-"""Tasks and the Django back ends beside the client of version 0.4.0, and on its node."""
+"""Tasks and the Django back ends beside the released clients, and on a node of version 0.4.0."""
 
 import os
 from concurrent.futures import ThreadPoolExecutor
@@ -14,10 +14,15 @@ from shop.versioned_tasks import succeed_in
 from support import PATIENCE, read_until, until
 
 
+@pytest.fixture(params=os.environ.get("RELEASES", "").split())
+def version(request: pytest.FixtureRequest) -> str:
+    return request.param
+
+
 @pytest.fixture
-def released_python(python, tmp_path):
-    if not (path := os.environ.get("RELEASED_CLIENT")):
-        pytest.skip("git does not have version 0.4.0")
+def released_python(python, tmp_path, version):
+    if not os.path.isdir(path := os.path.join(os.environ.get("RELEASED_CLIENTS", ""), version)):
+        pytest.skip(f"git does not have version {version}")
     return lambda *args: python(*args, cwd=tmp_path, env={**os.environ, "PYTHONPATH": os.pathsep.join([path, os.getcwd()])})
 
 
@@ -39,7 +44,7 @@ def assert_retry_policy(queue):
         doomed.get(PATIENCE)
 
 
-def test_a_released_producer_with_a_new_worker(released_python, queue):
+def test_a_released_producer_with_a_new_worker(released_python, version, queue):
     with TaskWorker(queue):
         producer = released_python("-c", f"""if True:
             import coterie, coterie.tasks
@@ -48,22 +53,23 @@ def test_a_released_producer_with_a_new_worker(released_python, queue):
             print(coterie.__version__, saved.get({PATIENCE}))
             doomed.get({PATIENCE})""")
         output = producer.communicate(timeout=PATIENCE)[0]
-    assert output.startswith("0.4.0 12\n") and "'dead': builtins.OSError: attempt 12\n" in output, output
+    assert output.startswith(f"{version} 12\n") and "'dead': builtins.OSError: attempt 12\n" in output, output
 
 
-def test_a_new_producer_with_a_released_worker_and_with_both(released_python, queue):
+def test_a_new_producer_with_a_released_worker_and_with_both(released_python, version, queue):
     worker = released_python("-c", f"""if True:
         import logging, coterie.tasks, shop.versioned_tasks
         logging.disable()
         with coterie.tasks.TaskWorker({queue!r}, concurrency=1):
             print(coterie.__version__)
             input()""")
-    read_until(worker, "0.4.0")
+    read_until(worker, version)
     assert_retry_policy(queue)
     with TaskWorker(queue, concurrency=1):
         assert_retry_policy(queue)
 
 
+@pytest.mark.parametrize("version", ["0.4.0"])  # Later workers postpone an entry without using an attempt.
 def test_an_entry_that_a_released_worker_has_postponed_keeps_its_retries(released_python, client, queue):
     entry = client.queue(queue).add('{"args": [12]}', type=succeed_in.name)
     result = TaskResult(f"{queue}:{entry}")
