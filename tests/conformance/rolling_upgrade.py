@@ -5,7 +5,6 @@ COTERIE must name the built CLI, and COTERIE_RELEASED the released versions.
 """
 
 import pathlib
-import subprocess
 import sys
 import tempfile
 
@@ -17,27 +16,23 @@ import nodes  # noqa: E402
 from api import door  # noqa: E402
 from expect import becomes  # noqa: E402
 from languages import LANGUAGES  # noqa: E402
-from released import released  # noqa: E402
+from released import released, version_of  # noqa: E402
 from testbed import NODES, open_testbed  # noqa: E402
 from workload import Application, survive  # noqa: E402
 
 INCREMENTS_PER_NODE = 200
 
 
-def has_sessions(command: str) -> bool:
-    version = subprocess.check_output([command, "--version"], text=True).split()[1]
-    return [int(part) for part in version.split(".")] >= [0, 4]
-
-
 def upgrade(name: str, old: str, new: str) -> None:
     nodes.COTERIE, door.described = old, None
     with open_testbed(list(LANGUAGES)) as bed, bed.case(f"{name}: no application loses a hold or a write, or repeats one"):
-        level = bed.http("a", "GET", "status")["level"]
         applications = [Application(bed.connect(NODES, language=language, tcp=True), language.lower()) for language in LANGUAGES]
         nodes.COTERIE = new
         for node in NODES:
             survive(bed, applications, "restart", node, INCREMENTS_PER_NODE)
-        becomes(lambda: all(bed.http(node, "GET", "status")["level"] > level for node in NODES))
+        door.described = None  # Responses now follow this version's OpenAPI document.
+        supported = bed.http("a", "GET", "status")["level_supported"]
+        becomes(lambda: [bed.http(node, "GET", "status")["level"] for node in NODES], [supported] * len(NODES))
         survive(bed, applications, "kill", bed.nodes.leader(), INCREMENTS_PER_NODE)
         for application in applications:
             application.complete(bed, (len(NODES) + 1) * INCREMENTS_PER_NODE)
@@ -47,7 +42,7 @@ def main() -> None:
     new = nodes.COTERIE
     with tempfile.TemporaryDirectory(prefix="coterie-released-") as folder:
         for name, old in released(folder, "coterie").items():
-            if has_sessions(old):
+            if version_of(old) >= [0, 4]:  # Earlier versions have no client sessions.
                 upgrade(name, old, new)
     nodes.finish()
 

@@ -56,11 +56,10 @@ scripts = [
   'unread.py',
   'program_packages.py',
   'replace.py',
-  'upgrade.py',
   'web_details.py',
   'web_page.py',
 ]
-slow_scripts = ['bench.py', 'faults.py', 'keys.py', 'replace.py', 'slow_consumer.py', 'upgrade.py', 'web_page.py']
+slow_scripts = ['bench.py', 'faults.py', 'keys.py', 'replace.py', 'slow_consumer.py', 'web_page.py']
 if scripts.length() > 0 and is_variable('coterie_command')
   foreach script : scripts
     test('integration_' + fs.stem(script), files(script),
@@ -71,6 +70,10 @@ if scripts.length() > 0 and is_variable('coterie_command')
       priority: script in slow_scripts + ['api_holds.py', 'crontab.py', 'queues.py'] ? 1 : 0, # they take longest
     )
   endforeach
+  test('integration_upgrade', files('upgrade.py'), args: 'newest', suite: ['integration', 'slow'],
+    env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300, priority: 1)
+  test('long_upgrade', files('upgrade.py'), args: 'older', suite: 'long',
+    env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 1200)
   # Its flood saturates the CPUs. Beside other tests, the leader can be preempted for longer than the election timeout.
   test('integration_strangers', files('strangers.py'), suite: 'integration', env: {'COTERIE': coterie_command.full_path()},
     depends: coterie_command, is_parallel: false, priority: -1, timeout: 300)

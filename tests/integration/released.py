@@ -2,8 +2,14 @@
 
 import os
 import pathlib
+import subprocess
 import sys
 import tarfile
+
+
+def version_of(command: str) -> list[int]:
+    """Returns the version of a CLI, e.g. [0, 5, 0]."""
+    return [int(part) for part in subprocess.check_output([command, "--version"], text=True).split()[1].split(".")]
 
 
 def released(folder, program):

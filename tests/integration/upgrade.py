@@ -1,27 +1,50 @@
 #!/usr/bin/env python3
-"""A rolling upgrade under load, from each released version to this one: nodes are replaced one at a time, and nothing is lost."""
+"""Upgrades a cluster of each released version under load, one node at a time, and checks that nothing is lost.
 
+If this version has the same feature level, the cluster is then rolled back. Otherwise the released version must refuse the data.
+"""
+
+import argparse
 import os
 import pathlib
 import subprocess
 import tempfile
+from collections.abc import Callable
 
 import nodes
 from api import door
 from load import load
-from nodes import check, cluster, eventually, finish
-from released import released
+from nodes import check, cluster, eventually, finish, skip
+from released import released, version_of
 
 
 def check_existence(told, at, level):
-    """Old nodes do not know the condition that a key exists."""
+    """Transactions have the condition that a key exists since level 6."""
     if level < 5:
         return
     at("PUT", "values/existing", "1")
     statuses = [at("PUT", f"values/{key}", "2", {"If-Match": "*"}).status for key in ("existing", "missing")]
-    told("If-Match: * works before the level rises", statuses == [200, 412], statuses)
-    refused = at("POST", "transactions", {"if": [{"key": "existing", "exists": True}], "then": [{"op": "remove", "key": "existing"}]})
-    told("a transaction with that condition is refused", refused.code == "not_found" and "level" in refused.body["detail"], refused.body)
+    told("If-Match: * works beside the released version", statuses == [200, 412], statuses)
+    answer = at("POST", "transactions", {"if": [{"key": "existing", "exists": True}], "then": [{"op": "remove", "key": "existing"}]})
+    if level == 5:
+        told("a transaction with that condition is refused", answer.code == "not_found" and "level" in answer.body["detail"], answer.body)
+    else:
+        told("a transaction with that condition is applied", [answer.status, at("GET", "values/existing").status] == [200, 404], answer.body)
+
+
+def roll_back(told: Callable[..., bool], c: cluster, work: load, old: str) -> None:
+    """Returns each node to the released version, while the load continues."""
+    nodes.COTERIE = old
+    for n in "abc":
+        work.avoid(n)
+        told(f"{n} stops gracefully for the rollback", c.stop(n) == 0, c.nodes[n].returncode)
+        c.start(n)
+        told(f"{n} is ready with the released version", c.wait(3, n, "60s") == [0] and c.all_ready(n), c.run(n, "status"))
+        work.away = None
+        before = len(work.appended)
+        told("and appends continue", eventually(lambda: len(work.appended) > before + 10, 30), work.refused[-3:])
+    versions = [m["version"] for m in c.json("a", "members")]
+    told("all nodes run the released version again", versions == [".".join(map(str, version_of(old)))] * 3, versions)
 
 
 def upgrade(name, old, new, home):
@@ -65,7 +88,10 @@ def upgrade(name, old, new, home):
             told("released keys stay", not any(lost.values()), lost)
             if n != "c":
                 s = now["status"]
-                told("the level waits for the others", s["level"] == was and "c" in s["level_waits_for"], s)
+                if s["level_supported"] > was:
+                    told("the level waits for the others", s["level"] == was and "c" in s["level_waits_for"], s)
+                else:
+                    told("the level waits for no node", s["level"] == was and not s["level_waits_for"], s)
                 check_existence(told, door(c.folder / n / "api.sock"), was)
                 # Each version leads the other.
                 for leader in [n, "c"]:
@@ -76,19 +102,22 @@ def upgrade(name, old, new, home):
         nodes.COTERIE = new
         unread = {n: c.json(n, "status")["counters"].get("frame.undecodable", 0) for n in "abc"}
         told("each version reads what the other says", not any(unread.values()), unread)
-        level = eventually(lambda: all((c.json(n, "status") or {}).get("level", 0) > was for n in "abc"), 30)
-        told("with the last one the next level holds", level, c.json("a", "status"))
+        supported = c.json("a", "status")["level_supported"]
+        level = eventually(lambda: all((c.json(n, "status") or {}).get("level") == supported for n in "abc"), 30)
+        told(f"after the last node, the cluster has level {supported}", level, c.json("a", "status"))
+        if supported == was:
+            roll_back(told, c, work, old)
         work.settle()
         told("the job is there", [j["id"] for j in c.json("b", "job", "list")] == ["nightly"])
         if has_cut_backoff:
             told("a queue whose backoff exceeds its maximum can still be changed", c.run("a", "queue", "set", "slow", "--attempts", "3")[0] == 0)
-        # The way back ends with the next level.
-        c.stop("c")
-        nodes.COTERIE = old
-        c.start("c")
-        told("the released version refuses what is newer", c.nodes["c"].wait(20) != 0)
-        said = (home / "c.log").read_text()
-        told("and says what to do", "run that version" in said, said[-300:])
+        if supported > was:
+            c.stop("c")
+            nodes.COTERIE = old
+            c.start("c")
+            told("the released version refuses what is newer", c.nodes["c"].wait(20) != 0)
+            said = (home / "c.log").read_text()
+            told("and says what to do", "run that version" in said, said[-300:])
     except subprocess.TimeoutExpired as e:
         told("every command ends", False, e)
     finally:
@@ -101,11 +130,17 @@ def first(answer):
 
 
 def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("releases", nargs="?", choices=["all", "newest", "older"], default="all")
+    releases = parser.parse_args().releases
     new = nodes.COTERIE
     with tempfile.TemporaryDirectory(prefix="coterie-upgrade-") as folder:
         versions = released(folder, "coterie")
         os.environ.pop("LD_LIBRARY_PATH", None)  # each command has its own library
-        for name, old in versions.items():
+        *older, newest = sorted(versions.items(), key=lambda version: version_of(version[1]))
+        if releases == "older" and not older:
+            skip("upgrades from older releases", "COTERIE_RELEASED names only one version")
+        for name, old in {"all": [*older, newest], "newest": [newest], "older": older}[releases]:
             home = pathlib.Path(folder) / f"nodes-{name}"
             home.mkdir()
             upgrade(name, old, new, home)
