@@ -5,10 +5,11 @@ decide nothing. What is promised at any speed is checked.
 usage: COTERIE=path/to/coterie CROWD_HOST=path crowd.py [--nodes N,...] [--only PART,...] [--seconds S] [--crashes N]
          [--together N] [--hold MS] [--key] [--keep DIR]
 The parts:
-  work   they start, are idle, work, and some crash
-  roll   hosts of the newest version in COTERIE_RELEASED that has libcoterie.so.1 are replaced by today's, while they work. Their headers
-         come from git, their compiler is CXX. Without such a version today's are replaced.
-  serf   agents of Serf start, are idle, and some crash
+  work     they start, are idle, work, and some crash
+  roll     all hosts are restarted while they work
+  upgrade  the same, but they first run the newest version in COTERIE_RELEASED that has libcoterie.so.1. Its headers come from git, and
+           the compiler is CXX.
+  serf     agents of Serf start, are idle, and some crash
 Needs root, iproute2 and iptables; without them it exits with 77 and says what is missing.
 """
 
@@ -221,7 +222,7 @@ def roll(h: hosts, today: str, o: argparse.Namespace, tell: Tell) -> None:
     start(h, o.together)
     wait("all are ready", lambda: h.all_say("ready"))
     begin_work(h, o.together)
-    level, upgrades, h.program = wait("a status", lambda: h.json(h.names[0], "status"))["level"], h.program != today, today
+    h.program = today
     begun, left, statuses = time.monotonic(), list(h.names), {}
     random.shuffle(left)
     while left:
@@ -237,9 +238,9 @@ def roll(h: hosts, today: str, o: argparse.Namespace, tell: Tell) -> None:
     tell("roll: all are replaced (s)", time.monotonic() - begun)
     check("each host stopped in order", not any(statuses.values()), {n: s for n, s in statuses.items() if s})
     wait("all know all", h.know_all)
-    if upgrades:
-        wait("all have a higher feature level", lambda: all((h.json(n, "status") or {}).get("level", 0) > level for n in h.names))
-        check("the feature level has risen", True)
+    level = wait("a status", lambda: h.json(h.names[0], "status"))["level_supported"]
+    wait(f"all have feature level {level}", lambda: all((h.json(n, "status") or {}).get("level") == level for n in h.names))
+    check("the cluster has the newest feature level", True)
     judge(h, tell, "roll")
 
 
@@ -256,9 +257,8 @@ def released_host(folder: pathlib.Path) -> str | None:
             # An RPATH counts before LD_LIBRARY_PATH, which may name today's library.
             subprocess.run([*os.environ.get("CXX", "c++").split(), "-std=c++20", "-pthread", f"-I{beside}/include", HERE / "crowd_host.cpp", library,
                             f"-Wl,--disable-new-dtags,-rpath,{beside}", "-o", beside / "crowd_host"], check=True)
-            print(f"the roll begins with {name}")
+            print(f"the upgrade begins with {name}")
             return str(beside / "crowd_host")
-    print("the roll begins with today's version")
     return None
 
 
@@ -310,7 +310,7 @@ def shown(value: float) -> str:
 def main() -> None:
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("--nodes", type=lambda s: [int(n) for n in s.split(",")], default=[20, 200], help="a column for each")
-    p.add_argument("--only", type=lambda s: s.split(","), default=["work", "roll", "serf"])
+    p.add_argument("--only", type=lambda s: s.split(","), default=["work", "roll", "upgrade", "serf"])
     p.add_argument("--seconds", type=float, default=10, help="for which costs are counted")
     p.add_argument("--crashes", type=int, default=5)
     p.add_argument("--together", type=int, default=10, help="so many start at a time")
@@ -318,21 +318,24 @@ def main() -> None:
     p.add_argument("--key", action="store_true", help="coterie encrypts")
     p.add_argument("--keep", type=pathlib.Path)
     o = p.parse_args()
-    if min(o.nodes) < 10 or min(o.crashes, o.together) < 1 or not set(o.only) <= {"work", "roll", "serf"}:
-        p.error("at least 10 nodes, one crash and one start at a time; the parts are work, roll and serf")
+    if min(o.nodes) < 10 or min(o.crashes, o.together) < 1 or not set(o.only) <= {"work", "roll", "upgrade", "serf"}:
+        p.error("at least 10 nodes, one crash and one start at a time; the parts are work, roll, upgrade and serf")
     if o.keep:
         o.keep.mkdir(parents=True, exist_ok=True)
     folder, today = pathlib.Path(tempfile.mkdtemp(prefix="coterie-crowd-", dir=o.keep)), os.environ["CROWD_HOST"]
     with network.ended_in_any_case(lambda: crowd(max(o.nodes)), folder) as c:
-        former = "roll" in o.only and released_host(folder) or today
-        if "roll" in o.only and former == today:
+        former = released_host(folder) if "upgrade" in o.only else None
+        if "upgrade" in o.only and not former:
             skip("an upgrade from a released version", "it needs COTERIE_RELEASED and that version's headers in git")
         for n in o.nodes:
             if "work" in o.only:
                 with c.part(hosts(c.net, folder / f"work-{n}", n, today, o.key, o.hold), f"coterie {n}") as (h, tell):
                     work(h, o, tell)
             if "roll" in o.only:
-                with c.part(hosts(c.net, folder / f"roll-{n}", n, former, o.key, o.hold), f"coterie {n}") as (h, tell):
+                with c.part(hosts(c.net, folder / f"roll-{n}", n, today, o.key, o.hold), f"coterie {n}") as (h, tell):
+                    roll(h, today, o, tell)
+            if former:
+                with c.part(hosts(c.net, folder / f"upgrade-{n}", n, former, o.key, o.hold), f"upgrade {n}") as (h, tell):
                     roll(h, today, o, tell)
             if "serf" in o.only and not shutil.which("serf"):
                 skip("the comparison with Serf", "apt-get install serf")

@@ -48,8 +48,10 @@ endif
 if is_variable('coterie_command') and have_libcoterie
   crowd_host = executable('crowd_host', 'crowd_host.cpp', include_directories: public_include, link_with: libcoterie,
     dependencies: dependency('threads'), override_options: quickly_compiled)
-  test('chaos_crowd', files('crowd.py'), suite: ['chaos', 'slow'],
-    env: {'COTERIE': coterie_command.full_path(), 'CROWD_HOST': crowd_host.full_path(), 'CXX': ' '.join(cpp.cmd_array())},
+  crowd_env = {'COTERIE': coterie_command.full_path(), 'CROWD_HOST': crowd_host.full_path(), 'CXX': ' '.join(cpp.cmd_array())}
+  test('long_crowd_upgrade', files('crowd.py'), suite: 'long', env: crowd_env, args: ['--nodes', '12', '--only', 'upgrade'],
+    depends: [coterie_command, crowd_host], timeout: 600)
+  test('chaos_crowd', files('crowd.py'), suite: ['chaos', 'slow'], env: crowd_env,
     args: ['--nodes', '12', '--only', 'work,roll', '--seconds', '1', '--crashes', '1'],
     depends: [coterie_command, crowd_host], timeout: 300, priority: 1)
 endif
