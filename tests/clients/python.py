@@ -117,7 +117,8 @@ def use(folder, site, examples, word):
         if not check("three nodes are ready", nodes.is_ready(), nodes.logs()):
             return
         for path, prints in examples if word in "readme" else []:
-            program = start(sys.executable, "-X", "dev", path, env=nodes.for_programs("ab"))
+            program = start(sys.executable, "-X", "dev", path, cwd=path.parent,
+                            env=nodes.for_programs("ab"))
             ends_well(f"the README's {path.stem} prints what it says", program, prints)
         for module in (services, processes, servers, instances, concurrency, bursts, native, health,
                        local_jobs, shared_state):

@@ -16,7 +16,7 @@ from datetime import timedelta
 from unittest import mock
 
 import coterie
-from nodes import alive
+from nodes import COTERIE, alive
 
 from .servers import python_with_servers
 from .support import PATIENCE, equal, raises, take, until
@@ -73,10 +73,97 @@ cluster = coterie.start(**SETTINGS)
 cluster.instance.register()
 """}
 
+# The work goes on for longer than any grace period, and the loop then requests the lock again.
+WORKING = """
+import os, signal, sys, threading, time, coterie
+cluster, holding = coterie.start(**SETTINGS), threading.Event()
+def work():
+    while True:
+        with cluster.lock("work") as held:
+            holding.set()
+            while not held.ending.wait(0.05):  # CPython can miss a signal just before it blocks.
+                pass
+            time.sleep(2.5)
+            cluster.values.put("finished", "", guard=held.guard)
+            print("finished", flush=True)
+def work_until_closed():
+    try:
+        work()
+    except coterie.Closed:
+        pass
+"""
+IN_THREAD = "threading.Thread(target=work_until_closed, daemon=True).start(); holding.wait()\n"
+TERMINATE = "os.kill(os.getpid(), signal.SIGTERM)"
+WORKING_ASYNC = f"""
+import asyncio, os, signal, coterie
+async def work(cluster, then):
+    async with cluster.lock("work") as held:
+        then()
+        await held.ending.wait()
+        await asyncio.sleep(2.5)
+        await cluster.values.put("finished", "", guard=held.guard)
+        print("finished", flush=True)
+async def close():
+    holding = asyncio.Event()
+    async with coterie.aio.start(**SETTINGS) as cluster:
+        task = asyncio.ensure_future(work(cluster, holding.set))
+        await holding.wait()
+    await task
+async def terminate():
+    await work(await coterie.aio.start(**SETTINGS), lambda: {TERMINATE})
+"""
+WAYS_OUT = {
+    "close": (WORKING + IN_THREAD + "cluster.close()", 0),
+    "exit": (WORKING + IN_THREAD, 0),
+    "handler": (WORKING + IN_THREAD + "signal.signal(signal.SIGTERM, lambda *_: sys.exit(3))\n"
+                + f"{TERMINATE}; time.sleep(600)", 3),
+    "SIGTERM": (WORKING + f"threading.Thread(target=lambda: holding.wait() and {TERMINATE}).start()"
+                + "\nwork()", -signal.SIGTERM),
+    "asyncio close": (WORKING_ASYNC + "asyncio.run(close())", 0),
+    "asyncio SIGTERM": (WORKING_ASYNC + "asyncio.run(terminate())", -signal.SIGTERM)}
+
+OVERDUE = """
+import threading, coterie
+coterie._core.services.holders.DRAIN = 0.1
+coterie._core.common.process.identity = lambda: None  # The node must not detect the exit by itself.
+cluster, holding = coterie.start(**SETTINGS), threading.Event()
+def work():
+    held = cluster.lock("work")
+    holding.set()
+    UNTIL.wait()
+threading.Thread(target=work, daemon=True).start()
+holding.wait()
+"""
+
+CHAINING = f"""
+import os, signal, coterie
+cluster = coterie.start(**SETTINGS)
+if (child := os.fork()) == 0:
+    os._exit(signal.getsignal(signal.SIGTERM) is not signal.SIG_DFL)
+previous = signal.signal(signal.SIGTERM, lambda *arguments: previous(*arguments))
+{TERMINATE}
+print(os.waitpid(child, 0)[1], cluster.lock("alive").name)
+own = signal.getsignal(signal.SIGTERM)
+coterie.start(**SETTINGS)
+print(signal.getsignal(signal.SIGTERM) is own)
+"""
+
+CRON_JOB = """
+import sys, coterie
+try:
+    coterie.start(development=True if sys.argv[1:] else None, wait_for_stop=True).close()
+    print("started")
+except coterie.BadArgument as error:
+    print("refused", "development" in str(error))
+"""
+
 
 def single(folder):
+    """The key keeps the node's warning about a missing one out of the programs' output."""
+    if not (key := pathlib.Path(folder, "managed.key")).exists():
+        subprocess.run([COTERIE, "key", "generate", key], check=True, capture_output=True)
     return {"data": tempfile.mkdtemp(dir=folder), "bind": "127.0.0.1:0", "bootstrap": "single",
-            "wait_for_stop": True, "client": CLIENT}
+            "key_file": str(key), "wait_for_stop": True, "client": CLIENT}
 
 
 def nodes_of(settings):
@@ -219,6 +306,88 @@ def case_an_exit_ends_the_session_and_waits_for_the_node(folder):
         equal((kind, nodes_of(settings)), (kind, []))
     with coterie.start(**settings) as cluster:
         equal((cluster.instances(), cluster.values.get("last").text), ([], "word"))
+
+
+def case_lock_holders_finish_and_the_session_ends_on_every_way_out(folder):
+    """The node stops before the process does, so it cannot notice the exit."""
+    settings = {way: single(folder) for way in WAYS_OUT}
+    processes = {way: program(code, settings[way]) for way, (code, _) in WAYS_OUT.items()}
+    try:
+        for way, process in processes.items():
+            equal((way, process.communicate(timeout=PATIENCE)[0], process.returncode),
+                  (way, "finished\n", WAYS_OUT[way][1]))
+            equal((way, nodes_of(settings[way])), (way, []))
+            with coterie.start(**settings[way]) as cluster:
+                equal((way, cluster.instances(), list(cluster.locks())), (way, [], []))
+    finally:
+        for process in processes.values():
+            process.kill()
+
+
+def case_an_exit_keeps_the_session_and_the_node_of_an_overdue_lock_holder(folder):
+    for waits_for, is_kept in (("held.lost", False), ("threading.Event()", True)):
+        settings, seen = single(folder), pathlib.Path(tempfile.mkdtemp(dir=folder), "seen")
+        # A process that detaches waits for the command, so it is still the parent after the pause.
+        with script(folder, f'{os.environ["COTERIE_BIN"]} "$@"; sleep 0.5; '
+                            f'grep PPid /proc/$$/status >{seen}'):
+            with program(OVERDUE.replace("UNTIL", waits_for), settings) as process:
+                equal((process.communicate(timeout=PATIENCE)[0], process.returncode), ("", 0))
+        until(lambda: seen.exists() and seen.read_text())
+        parent = seen.read_text().split()[1]
+        with coterie.start(**settings) as cluster:
+            equal((int(parent) != process.pid, len(list(cluster.locks()))), (is_kept, int(is_kept)))
+
+
+def case_forks_and_the_handlers_of_the_application_keep_their_sigterm(folder):
+    with program(CHAINING, single(folder)) as process:
+        equal((process.communicate(timeout=PATIENCE)[0], process.returncode),
+              ("0 alive\nTrue\n", 0))
+
+
+def case_a_script_without_its_environment_is_refused_beside_production(folder):
+    def run(project, directory, *arguments):
+        kept = {"COTERIE_BIN": os.environ["COTERIE_BIN"], "HOME": folder,
+                "PYTHONPATH": pathlib.Path(coterie.__file__).parents[1]}
+        return subprocess.run(
+            ["env", "-i", *(f"{name}={value}" for name, value in kept.items()), sys.executable,
+             project / "jobs/nightly.py", *arguments],
+            cwd=directory, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
+            timeout=PATIENCE).stdout
+
+    shop, other = (pathlib.Path(tempfile.mkdtemp(dir=folder)) for _ in range(2))
+    for project in (shop, other):
+        (project / "jobs").mkdir()
+        (project / "pyproject.toml").touch()
+        (project / "jobs/nightly.py").write_text(CRON_JOB)
+    serving = f"import os, coterie; os.chdir({str(shop)!r})\nwith coterie.start(**SETTINGS): "
+    with program(serving + "print(flush=True); input()", single(folder)) as production:
+        production.stdout.readline()
+        equal([run(shop, "/"), run(shop, other), run(shop, "/", "on purpose"), run(other, other)],
+              ["refused True\n", "refused True\n", "started\n", "started\n"])
+        production.communicate("\n", timeout=PATIENCE)
+
+
+def case_the_command_learns_the_file_of_the_application(folder):
+    project = pathlib.Path(tempfile.mkdtemp(dir=folder)).resolve()
+    for name, code in {"blocking": "coterie.start()",
+                       "later": "async def main(): await opening\nopening = coterie.aio.start()",
+                       "configured": "tasks.configure(start=True)",
+                       "unconfigured": "tasks.task(name='idle')(lambda: None)"}.items():
+        (project / f"{name}.py").write_text(f"import coterie; from coterie import tasks\n{code}\n")
+    (project / "link.py").symlink_to("blocking.py")
+    environment = {"PYTHONPATH": str(pathlib.Path(coterie.__file__).parents[1]),
+                   "COTERIE_CALLER": "/inherited"}
+    with script(folder, 'echo "caller ${COTERIE_CALLER-unset}."; exit 1'):
+        for caller, *arguments in (
+                (project / "blocking.py", "link.py"),
+                (project / "later.py", "-c", "import asyncio, later; asyncio.run(later.main())"),
+                (project / "configured.py", "-c", "from configured import *; tasks.cluster()"),
+                (project / "unconfigured.py", "-m", "coterie.tasks", "--start", "unconfigured"),
+                ("unset", "-c", "import coterie; coterie.start()")):
+            errors = subprocess.run([sys.executable, *arguments], cwd=project, text=True,
+                                    env={**os.environ, **environment}, stderr=subprocess.PIPE,
+                                    timeout=PATIENCE).stderr
+            assert f"caller {caller}." in errors, (caller, errors)
 
 
 def case_processes_share_the_name_and_cursor_of_their_instance(folder):

@@ -40,6 +40,15 @@ def test_only_a_django_server_starts_its_node_before_the_first_use(django_projec
         assert (process.returncode, (tmp_path / "data").exists()) == (0, starts), output
 
 
+def test_the_settings_module_identifies_a_django_project(django_project, python, tmp_path):
+    (tmp_path / "managed.py").write_text("from shop.settings import *\nCOTERIE = {'start': True}")
+    (program := tmp_path / "program").write_text('#!/bin/sh\necho "caller $COTERIE_CALLER."')
+    program.chmod(0o700)
+    process = python("-c", "from django.core.wsgi import *; get_wsgi_application()", cwd=tmp_path,
+                     env={**os.environ, "COTERIE_BIN": str(program), "DJANGO_SETTINGS_MODULE": "managed"})
+    assert f"caller {tmp_path.resolve()}/managed.py." in process.communicate(timeout=PATIENCE)[0]
+
+
 @pytest.mark.coterie(managed=True, timeout=PATIENCE)
 def test_start_uses_the_cluster_of_the_fixture(coterie_client):
     with coterie.start() as started:

@@ -7,11 +7,14 @@ import os
 import sys
 from typing import Any, Iterator, Mapping
 
-from ._blocking.cluster import Cluster, connect, start
+from ._blocking.cluster import Cluster, connect, start_for
 from ._core.common.middleware import checked_middleware
+from ._core.managed.caller import calling_file, resolved
 from .errors import BadArgument
 
 _configured: dict[str, Any] | None = None
+_configuring_file: str | None = None
+_main_module = "__main__"
 _connected: tuple[dict[str, Any], Cluster] | None = None
 _overrides: list[Cluster] = []
 _is_node_required = False
@@ -23,14 +26,20 @@ def configure(**options: Any) -> None:
     With the additional option `start`, the client uses a managed node. Its value is True, or a
     dictionary of node settings for `coterie.start`.
     """
-    global _configured
-    _configured = options
+    global _configured, _configuring_file
+    _configured, _configuring_file = options, calling_file()
 
 
 def require_node() -> None:
     """Makes the shared client use a managed node even if its options lack `start`."""
     global _is_node_required
     _is_node_required = True
+
+
+def set_main_module(name: str) -> None:
+    """Names the module that identifies the project if the application has no configuration."""
+    global _main_module
+    _main_module = name
 
 
 def has_node() -> bool:
@@ -71,7 +80,15 @@ def _create(**options: Any) -> Cluster:
     if not isinstance(settings, Mapping) or "client" in settings:
         raise BadArgument("invalid option start: use True or a dictionary of node settings, and "
                           "put the client's options beside it")
-    return start(client=options, **settings)
+    return start_for(_project_file(), client=options, **settings)
+
+
+def _project_file() -> str | None:
+    """Returns the file that has configured the shared client."""
+    if _configured is not None:
+        return _configuring_file
+    name = getattr(_django_settings(), "SETTINGS_MODULE", None) or _main_module
+    return resolved(getattr(sys.modules.get(name), "__file__", None))
 
 
 @contextlib.contextmanager
@@ -88,7 +105,11 @@ def options() -> dict[str, Any]:
     """Returns the shared client's configuration."""
     if _configured is not None:
         return _configured
+    return getattr(_django_settings(), "COTERIE", {})
+
+
+def _django_settings() -> object:
     settings = getattr(sys.modules.get("django.conf"), "settings", None)
     if settings is not None and (settings.configured or os.environ.get("DJANGO_SETTINGS_MODULE")):
-        return getattr(settings, "COTERIE", {})
-    return {}
+        return settings
+    return None

@@ -8,12 +8,14 @@ from typing import Any, Callable, Generator, Iterable, Literal, Mapping, cast
 from .. import aio
 from .._core.common.codec import Codec
 from .._core.common.runtime import ErrorHandler
-from .._core.services import values
+from .._core.managed.caller import calling_file
+from .._core.services import holders, values
 from .._core.services.cache_feed import MAX_STALENESS
 from .._core.services.cache_store import Policy, bounds_of, encode_key
 from .._core.services.directories import DataFolder, SharedFolder, locate
 from .._core.services.finding import Addresses, Trust
 from .._core.services.views import View
+from ..aio import _start
 from ..aio._caches import K, V
 from ..errors import Error
 from ..records import Duration, Value
@@ -88,13 +90,18 @@ def start(*, client: Mapping[str, Any] | None = None, start_timeout: Duration = 
           **settings: object) -> Cluster:
     """Starts or shares a managed node, and returns its client. Close it with `with` or `close()`.
 
-    The node is a child process, which all processes with the same data directory share. It is
-    restarted if it crashes, and stops after its last client has closed. Its log goes to the logger
-    `coterie`. The program comes from COTERIE_BIN, the package coterie-bin or the PATH.
+    The node is a separate process, which all processes with the same data directory share. It
+    is restarted if it crashes, and stops after its last client has closed. Its log goes to the
+    logger `coterie`. The program comes from COTERIE_BIN, the package coterie-bin or the PATH.
 
     `settings` are those of the node's configuration file, with `_` instead of `-`, and default to
-    the COTERIE_NODE_* variables. Without `data`, the node is a development node for this project.
-    In production, pass `data`, `bind`, `seeds` and `key_file`.
+    the COTERIE_NODE_* variables. In production, pass `data`, `bind`, `seeds` and `key_file`, or the
+    path of a file that has them as `config`. Without `data`, the node is a development node, which
+    is refused while the project of the working directory or of the calling file runs a node with
+    `data`. `development=True` starts it anyway, and `development=False` always requires `data`.
+
+    If SIGTERM has its default handling and this is the main thread, the signal from now on drains
+    the process's clients and ends their sessions before it terminates the process.
 
     `client` holds the arguments of `connect`. Its `nodes` are fallbacks for the managed node, and
     COTERIE_API is ignored. The default name of the instance is the node's name.
@@ -102,10 +109,16 @@ def start(*, client: Mapping[str, Any] | None = None, start_timeout: Duration = 
     Raises BadArgument for an invalid setting, and StartFailed if the program is missing, or if the
     node fails or is not ready within `start_timeout` seconds. It does not wait for other machines.
     """
+    return start_for(calling_file(), client=client, start_timeout=start_timeout, **settings)
+
+
+def start_for(caller: str | None, /, *, client: Mapping[str, Any] | None,
+              start_timeout: Duration = 60, **settings: object) -> Cluster:
+    """Implements `start` for the project of the file `caller`."""
     options = dict(client or {})
     if options.get("on_error"):
         options["on_error"] = _in_own_thread(options["on_error"])
-    return _open(aio.start(client=options, start_timeout=start_timeout, **settings))
+    return _open(_start.start_for(caller, options, start_timeout, settings))
 
 
 def _open(opening: aio.Opening[aio.Cluster]) -> Cluster:
@@ -339,11 +352,13 @@ class Cluster(Facade[aio.Cluster]):
     def close(self) -> None:
         """Closes all workers and watches, releases all locks, and disconnects.
 
-        This method first waits for work items that are being processed. If you still hold a lock,
-        the client sets its `lost` event and then releases it. Later calls on the client raise
-        Closed. If you use `Instance.ready`, all of this follows the drain delay.
+        This method first waits for work items that are being processed. It then sets `ending` on
+        the locks of other threads, and waits for their release until 10 s after its start. If a
+        lock is still held, the client sets its `lost` event and releases it. Later calls on the
+        client raise Closed. If you use `Instance.ready`, all of this follows the drain delay.
         """
-        self._thread.stop(self._inner.close)
+        with holders.calling_from_thread():
+            self._thread.stop(self._inner.close)
 
     def __enter__(self) -> Cluster:
         return self

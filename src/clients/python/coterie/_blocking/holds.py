@@ -6,6 +6,7 @@ import functools
 from typing import TYPE_CHECKING, Any, Callable
 
 from .. import aio
+from .._core.services import holders
 from ..aio._holds import HoldFacts
 from ..errors import Closed, LockLost
 from .facade import A, Facade
@@ -24,9 +25,9 @@ class Hold(HoldFacts):
     make a write fail if the lock is no longer held.
 
     The `ending` event asks you to finish your work and release the lock. It is set when the
-    instance is becoming passive or, without a session, its node is stopping. The `lost` event is
-    set, along with `ending`, when the lock is lost. In that case, stop working immediately. The
-    `with` block then raises LockLost when it exits.
+    client is closing, the instance is becoming passive or, without a session, its node is stopping.
+    The `lost` event is set, along with `ending`, when the lock is lost. In that case, stop working
+    immediately. The `with` block then raises LockLost when it exits.
 
     A Hold is thread-safe. It represents one acquisition, so using it in a second `with` block
     raises RuntimeError.
@@ -51,7 +52,7 @@ class Hold(HoldFacts):
                 raise LockLost(f"lock {self.name} was lost: the client was closed") from None
 
     def __enter__(self) -> Hold:
-        self._held.enter()
+        self._held.enter(holders.current_thread())
         return self
 
     def __exit__(self, kind: Any, error: BaseException | None, trace: Any) -> None:
@@ -65,7 +66,8 @@ class Hold(HoldFacts):
 def holding(method: Callable[Concatenate[A, P], aio.Opening[aio.Hold]]
             ) -> Callable[Concatenate[Facade[A], P], Hold]:
     def blocking(self: Facade[A], /, *args: P.args, **options: P.kwargs) -> Hold:
-        return Hold(self._thread, self._thread.run(
-            lambda: method(self._inner, *args, **options), undo=aio.Hold.release))
+        with holders.calling_from_thread():
+            return Hold(self._thread, self._thread.run(
+                lambda: method(self._inner, *args, **options), undo=aio.Hold.release))
     functools.update_wrapper(blocking, method)
     return blocking

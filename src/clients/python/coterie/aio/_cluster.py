@@ -11,6 +11,7 @@ from .._core.common.middleware import checked_middleware
 from .._core.common.runtime import ErrorHandler
 from .._core.common.shapes import Json, as_bytes, in_seconds, ms, parse
 from .._core.compat import requires
+from .._core.services import holders
 from .._core.services.cache_feed import MAX_STALENESS
 from .._core.services.cache_store import Policy, bounds_of, encode_key
 from .._core.services.directories import DataFolder, SharedFolder, locate
@@ -140,7 +141,11 @@ class Cluster(Service):
         request = Request("POST", "session/locks", fallback.name, {**query, "try": seconds == 0})
 
         async def make() -> Hold:
-            return Hold(await acquire(self._client, request, fallback, seconds))
+            client, holder = self._client, holders.caller()
+            await client.holders.admit(holder)
+            held = await acquire(client, request, fallback, seconds)
+            held.holder = holder
+            return Hold(held)
         return Opening(make)
 
     async def lock_info(self, name: str, *, stale: bool = False) -> LockInfo:
@@ -297,9 +302,10 @@ class Cluster(Service):
     async def close(self) -> None:
         """Closes all workers and watches, releases all locks, and disconnects.
 
-        This method first waits for work items that are being processed. If you still hold a lock,
-        the client sets its `lost` event and then releases it. Later calls on the client raise
-        Closed. If you use `Instance.ready`, all of this follows the drain delay.
+        This method first waits for work items that are being processed. It then sets `ending` on
+        the locks of other tasks, and waits for their release until 10 s after its start. If a lock
+        is still held, the client sets its `lost` event and releases it. Later calls on the client
+        raise Closed. If you use `Instance.ready`, all of this follows the drain delay.
         """
         await self._client.close()
 

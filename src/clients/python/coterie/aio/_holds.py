@@ -68,9 +68,9 @@ class Hold(HoldFacts):
     make a write fail if the lock is no longer held.
 
     The `ending` event asks you to finish your work and release the lock. It is set when the
-    instance is becoming passive or, without a session, its node is stopping. The `lost` event is
-    set, along with `ending`, when the lock is lost. The body of the `async with` is then cancelled,
-    and LockLost is raised.
+    client is closing, the instance is becoming passive or, without a session, its node is stopping.
+    The `lost` event is set, along with `ending`, when the lock is lost. The body of the
+    `async with` is then cancelled, and LockLost is raised.
     """
 
     def __init__(self, held: Held) -> None:
@@ -87,7 +87,7 @@ class Hold(HoldFacts):
         await self._held.release()
 
     async def __aenter__(self) -> Hold:
-        self._held.enter()
+        self._held.enter(asyncio.current_task())
         self._interruption = Interruption(self.lost)
         return self
 

@@ -8,8 +8,10 @@ from typing import Any, Mapping
 
 from .._core.common.shapes import ms
 from .._core.managed.attachment import Attachment
+from .._core.managed.caller import calling_file
 from .._core.managed.command import Invocation
 from .._core.managed.settings import settings_line
+from .._core.services import exits
 from .._core.services.finding import listed
 from ..errors import BadArgument
 from ..records import Duration
@@ -25,6 +27,14 @@ def start(*, client: Mapping[str, Any] | None = None, start_timeout: Duration = 
 
     See `coterie.start` for the arguments and errors.
     """
+    return start_for(calling_file(), client, start_timeout, settings)
+
+
+def start_for(caller: str | None, client: Mapping[str, Any] | None, start_timeout: Duration,
+              settings: Mapping[str, object]) -> Opening[Cluster]:
+    """Implements `start` for the project of the file `caller`."""
+    exits.close_on_sigterm()
+
     async def make() -> Cluster:
         options = dict(client or {})
         for name in options:
@@ -33,7 +43,7 @@ def start(*, client: Mapping[str, Any] | None = None, start_timeout: Duration = 
                                   f"{', '.join(_CLIENT_OPTIONS)}, or pass it outside client")
         fallbacks = listed(options.pop("nodes", None) or [])
         line = settings_line(settings, _CLIENT_OPTIONS)
-        attachment = Attachment(Invocation.here(line, ms(start_timeout) or 1))
+        attachment = Attachment(Invocation.here(line, ms(start_timeout) or 1, caller))
         try:
             ready = await attachment.until_ready()
             if options.get("instance") is None:
@@ -46,5 +56,6 @@ def start(*, client: Mapping[str, Any] | None = None, start_timeout: Duration = 
             attachment.detach()
             raise
         cluster._client.adopt(attachment)
+        exits.track(cluster._client)
         return cluster
     return Opening(make)

@@ -13,12 +13,12 @@ import sys
 from typing import Any, Iterator, Mapping
 
 from .. import BadArgument, Error
-from .._blocking.lifetime import close_at_exit
-from .._shared import require_node
+from .._core.common.signals import handling_stop_signals
+from .._core.services.exits import close_at_exit
+from .._shared import require_node, set_main_module
 from ._execution import log
 from ._fork_server import flush_output
 from ._pool import ProcessPool
-from ._signals import handling_stop_signals
 from ._slots import has_slot_threads
 from ._worker import DEFAULT_CONCURRENCY, TaskWorker
 
@@ -45,8 +45,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
                         help="Replace a process that uses more memory than this after a task.")
     parser.add_argument("--start", action="store_true",
                         help="Start or share a managed node instead of connecting to a cluster. "
-                        "The COTERIE_NODE_* variables configure it. Default: as the application "
-                        "is configured.")
+                        "The COTERIE_NODE_* variables configure it, so prefer the application's "
+                        "option start in production. Default: as the application is configured.")
     parser.add_argument("--log-level", choices=("debug", "info", "warning", "error"),
                         help="Log at this level and above. If the application configures logging, "
                         "this affects only coterie's messages. Default: its level, or else info.")
@@ -75,6 +75,8 @@ def run(worker_class: type[TaskWorker], options: Mapping[str, Any]) -> None:
     """Imports the modules, and runs a worker until a signal or a permanent error stops it."""
     if options["start"]:
         require_node()
+    if options["modules"]:
+        set_main_module(options["modules"][0])
     for module in options["modules"]:
         importlib.import_module(module)
     worker = worker_class(options["queue"], concurrency=options["concurrency"],

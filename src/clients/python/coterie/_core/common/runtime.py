@@ -50,6 +50,9 @@ class Runtime:
     def is_attached(self) -> bool:
         return self._loop is not None
 
+    def is_running(self) -> bool:
+        return bool(self._loop and self._loop.is_running())
+
     def on_loop(self, action: Callable[[], object]) -> None:
         """Runs `action` immediately in the loop's thread, or schedules it from any other."""
         if native.thread_id() == self._thread:
@@ -111,7 +114,7 @@ class Runtime:
 
     def report_from_thread(self, error: Error) -> None:
         """Calls `report` on the event loop, or logs the error if no loop is running."""
-        if self._loop and self._loop.is_running():
+        if self.is_running():
             self.schedule(lambda: self.report(error))
         else:
             log.warning("a background operation keeps failing: %s", error)

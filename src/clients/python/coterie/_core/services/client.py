@@ -8,6 +8,7 @@ import weakref
 from typing import Any, AsyncIterator, Awaitable, Callable, Generator, Protocol, TypeVar, cast
 
 from ...errors import Error
+from ..common.clock import monotonic
 from ..common.runtime import Runtime
 from ..common.shapes import Json, parse
 from ..managed.attachment import Attachment
@@ -20,6 +21,7 @@ from ..transport.http import Reply, Request
 from ..transport.nodes import Node
 from ..transport.retries import Tries
 from ..transport.transport import Transport
+from . import holders
 
 T = TypeVar("T")
 
@@ -61,6 +63,7 @@ class Client:
         # They need the client in order to end. Workers go first, for handlers may hold locks.
         self.workers: set[Callable[[], Awaitable[None]]] = set()
         self.streams: set[Callable[[], Awaitable[None]]] = set()
+        self.holders = holders.Holders()
         self.spawn, self.check_open = runtime.spawn, runtime.check_open
         self.is_inherited = runtime.is_inherited
         self._attachment: Attachment | None = None
@@ -160,17 +163,27 @@ class Client:
         if not self.is_inherited():
             for piece in handlers.of_caller():
                 piece.on_closing(self)
-            self._closing = self._closing or asyncio.ensure_future(self._close())
+            self._closing = self._closing or asyncio.ensure_future(self._close(holders.caller()))
             await asyncio.shield(self._closing)
 
-    async def close_session_at_exit(self) -> None:
-        """Frees what the session holds. Unlike `close`, it applies lock delays and never hangs."""
-        await self.lifecycle.close(waits=False)
+    async def close_session_at_exit(self, closer: object, is_serving: bool) -> None:
+        """Frees what the session holds, unless a thread other than `closer` keeps using a lock.
+
+        Unlike `close`, it applies lock delays and never hangs. The drain delay applies only if the
+        application `is_serving`.
+        """
+        await self.lifecycle.close(waits=is_serving)
+        end = monotonic() + holders.DRAIN
         if self.sessions.latest and self.workers:
             await asyncio.wait([self.spawn(drain()) for drain in self.workers],
                                timeout=EXIT_DRAIN)
-        self.sessions.is_exiting = True
-        await self.sessions.close()
+        if await self.holders.drain_for_exit(closer, end):
+            self.sessions.is_exiting = True
+            await self.sessions.close()
+
+    def has_open_session(self) -> bool:
+        """This method is thread-safe."""
+        return bool(self.sessions.latest and not self.sessions.latest.closed.done())
 
     def close_when_dropped(self) -> None:
         """Closes the client without a task that the end of asyncio.run() could leave pending."""
@@ -185,13 +198,21 @@ class Client:
         if self._attachment:
             self._attachment.detach()
 
-    async def _close(self) -> None:
+    async def _close(self, closer: object) -> None:
         await self.lifecycle.close()
-        while some := self.workers or self.streams:
-            closers = list(some)
-            some.clear()
-            await asyncio.gather(*(close() for close in closers), return_exceptions=True)
+        end = monotonic() + holders.DRAIN
+        await self._close_all(self.workers)
+        await self.holders.drain(closer, end)
+        self.holders.close()
+        await self._close_all(self.workers, self.streams)
         await self.sessions.close()
         await self.transport.close()
         if self._attachment:
             await self._attachment.close()
+
+    @staticmethod
+    async def _close_all(*groups: set[Callable[[], Awaitable[None]]]) -> None:
+        while some := next(filter(None, groups), None):
+            closers = list(some)
+            some.clear()
+            await asyncio.gather(*(close() for close in closers), return_exceptions=True)

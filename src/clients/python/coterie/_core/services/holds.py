@@ -26,6 +26,7 @@ class Held:
     def __init__(self, client: Client, name: str, fence: int) -> None:
         self.name = name
         self.fence = fence
+        self.holder: object = None  # The thread, greenlet or task that uses the lock.
         self.lost = Signal(self._has_run_out)
         self.ending = Signal(self._has_run_out)
         self._client = client
@@ -34,19 +35,25 @@ class Held:
         self._entered = native.new_lock()  # acquired by the first `with`, and never released
         self._releasing: asyncio.Task[None] | None = None
         client.streams.add(self._close)
+        client.holders.locks.add(self)
 
-    def enter(self) -> None:
+    def enter(self, holder: object) -> None:
         """Raises unless this is the first `with` of a hold that has not been released."""
         self._client.check_open()
         if self._releasing or self._is_let_go or not self._entered.acquire(blocking=False):
             raise RuntimeError(f"this hold of {self.name} has already been used: "
                                "call lock() or campaign() again for each `with`")
+        self.holder = holder
 
     def valid_for(self) -> float:
         raise NotImplementedError
 
     async def release(self) -> None:
         """Raises LockLost when the hold has not lasted until now."""
+        raise NotImplementedError
+
+    def lose(self, reason: str) -> None:
+        """Notifies the holder that the lock is lost, without freeing it."""
         raise NotImplementedError
 
     async def revoke(self) -> None:
@@ -78,6 +85,10 @@ class StreamHeld(Held):
 
     def _has_run_out(self) -> bool:
         return self.validity.is_over() and not self._is_let_go
+
+    def lose(self, reason: str) -> None:
+        self._why = reason
+        self._lose()
 
     def _lose(self) -> None:
         self.validity.cancel()
@@ -120,8 +131,7 @@ class StreamHeld(Held):
     async def revoke(self) -> None:
         """Closes the connection, so the lock's delay applies."""
         if not self._releasing:
-            self._why = "the instance became passive"
-            self._lose()
+            self.lose("the instance became passive")
             self._releasing = self._client.spawn(self._release(frees=False))
         await asyncio.wait([self._releasing])
 
@@ -143,14 +153,14 @@ class StreamHeld(Held):
             self._reader.cancel()
             client.transport.give_back(self._connection)
             client.streams.discard(self._close)
+            client.holders.locks.discard(self)
             client.lifecycle.holds.discard(self)
             client.lifecycle.on_progress()
 
     async def _close(self) -> None:
         """With the client. Whoever still uses the hold is told before it is given back."""
         if not self._releasing and not self.validity.is_over():
-            self._why = "the client was closed"
-            self._lose()
+            self.lose("the client was closed")
             self._releasing = self._client.spawn(self._release(frees=True))
         with contextlib.suppress(LockLost):
             await self.release()

@@ -91,7 +91,10 @@ class SessionHeld(holds.Held):
             self.lose(self._session.end_reason)
         self._is_let_go = True
         self._detach()
-        await self._free(self._client.transport.timeout)
+        try:
+            await self._free(self._client.transport.timeout)
+        finally:
+            self._client.holders.locks.discard(self)
         self._owner = None
         if self.lost.is_set():
             raise LockLost(f"lock {self.name} was lost: {self._why}")
