@@ -1,12 +1,15 @@
 // `start`. tests/integration/managed_node.py tests the command that it runs.
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { pathToFileURL } from "node:url";
+import { promisify } from "node:util";
 
 import { start } from "coterie";
 
@@ -16,9 +19,14 @@ const COTERIE = resolve(process.env.COTERIE_BIN);
 const top = mkdtempSync(join(tmpdir(), "managed-"));
 Object.assign(process.env, { XDG_STATE_HOME: top, XDG_RUNTIME_DIR: top, COTERIE_API: top });
 
+// Without a key, each start would log a warning.
+const keyFile = join(top, "cluster.key");
+execFileSync(COTERIE, ["key", "generate", keyFile], { stdio: "ignore" });
+
 function single(name, more = {}) {
   const data = join(top, name);
-  return { data, name, bind: "127.0.0.1:0", bootstrap: "single", waitForStop: true, ...more };
+  const bind = "127.0.0.1:0";
+  return { data, name, bind, keyFile, bootstrap: "single", waitForStop: true, ...more };
 }
 
 function commandLineOf(pid) {
@@ -56,7 +64,8 @@ function runProgram(use, settings, source) {
   const child = spawn(process.execPath, [file], { detached: true });
   use({ [Symbol.asyncDispose]: () => child.kill("SIGKILL") });
   const result = Promise.all([text(child.stdout), text(child.stderr), once(child, "exit")]);
-  return result.then(([stdout, stderr, [status]]) => ({ stdout, stderr, status }));
+  return result.then(([stdout, stderr, [status, signal]]) =>
+    ({ stdout, stderr, status: status ?? signal }));
 }
 
 await test("settings reach the node in the protocol's form", async (use) => {
@@ -146,7 +155,8 @@ await test("the client's addresses are fallbacks", async (use) => {
 });
 
 await test("a program that never closes ends its session, then stops the node", async (use) => {
-  const { stdout, stderr, status } = await runProgram(use, { name: "idle", waitForStop: true }, `
+  const settings = { name: "idle", development: true, waitForStop: true };
+  const { stdout, stderr, status } = await runProgram(use, settings, `
     const cluster = await start(settings);
     await cluster.values.put("online", "", { ephemeral: true });
     console.log(await cluster.dataDirectory());
@@ -155,7 +165,7 @@ await test("a program that never closes ends its session, then stops the node", 
   assert.match(stderr, /^coterie: warn: this is a development node/m);
   assert.doesNotMatch(stderr, /^coterie: info/m);
   assert(stdout.startsWith(top) && !hasNode(stdout.trim()), stdout);
-  const { values } = use(await start({ name: "idle", waitForStop: true, onLog() {} }));
+  const { values } = use(await start({ ...settings, onLog() {} }));
   assert.deepEqual([...(await values.getMany(["online", "last"])).keys()], ["last"]);
 });
 
@@ -171,6 +181,84 @@ await test("the node outlasts Ctrl-C, and process.exit waits for it", async (use
   assert.deepEqual([stdout, status], ["true\n", 3], stderr);
   assert.doesNotMatch(stderr, /restarted/);
   assert(!hasNode(join(top, "exit")));
+});
+
+// The work goes on for longer than the grace period of a lost lock.
+const WORK = `process.kill(process.pid, "SIGTERM");
+  await new Promise((resolve) => held.ending.addEventListener("abort", resolve));
+  await new Promise((resolve) => setTimeout(resolve, 1_500));
+  await cluster.values.put("finished", "", { guard: held });
+  await held.release();
+  console.log("finished");`;
+const WAYS_OUT = {
+  exited: ["process.exit(3);", "", 3],
+  thrown: ['throw new Error("crash");', "", 1],
+  interrupted: ['process.kill(process.pid, "SIGINT");', "", "SIGINT"],
+  terminated: [`setInterval(() => {}, 1_000); ${WORK}`, "finished\n", "SIGTERM"],
+  closed: [`process.once("SIGTERM", () => cluster.close()); ${WORK}`, "finished\n", 0],
+};
+
+await test("lock holders finish, and the session ends on every way out", async (use) => {
+  // The node stops before the process does, so it cannot notice the exit.
+  await Promise.all(Object.entries(WAYS_OUT).map(async ([way, [source, ...wanted]]) => {
+    const settings = single(`way-${way}`, { client: { sessionTtlMs: 600_000 } });
+    const { stdout, stderr, status } = await runProgram(use, settings, `
+      const cluster = await start(settings);
+      const held = await cluster.lock("work");
+      ${source}`);
+    assert.deepEqual([stdout, status, hasNode(settings.data)], [...wanted, false],
+      `${way}: ${stdout} ${status} ${stderr}`);
+    const cluster = use(await start({ ...settings, onLog() {} }));
+    assert.deepEqual([way, await cluster.instances()], [way, []]);
+  }));
+});
+
+// The package signal-exit works like this.
+await test("a listener that acts only if it is alone still terminates the process", async (use) => {
+  const { stderr, status } = await runProgram(use, single("alone"), `
+    process.on("SIGTERM", function last() {
+      if (process.listenerCount("SIGTERM") === 1) process.off("SIGTERM", last).kill(process.pid);
+    });
+    await (await start(settings)).lock("work");
+    setTimeout(() => {}, 60_000);
+    process.kill(process.pid);`);
+  assert.equal(status, "SIGTERM", stderr);
+  await eventually(() => !hasNode(join(top, "alone")));
+});
+
+await test("the application's exit listeners still have its locks", async (use) => {
+  const { stdout, stderr } = await runProgram(use, single("listener"), `
+    import { execFileSync } from "node:child_process";
+    const cluster = await start(settings);
+    process.on("exit", () => execFileSync(process.env.COTERIE_BIN,
+      ["--node", settings.data, "lock", "list"], { stdio: "inherit" }));
+    await cluster.lock("until-the-end");
+    process.exit();`);
+  assert.match(stdout, /until-the-end/, stderr);
+});
+
+await test("a script without its environment is refused beside production", async (use) => {
+  const [shop, other] = ["shop-", "other-"].map((name) => mkdtempSync(join(top, name)));
+  for (const project of [shop, other]) {
+    writeFileSync(join(project, "package.json"), "{}");
+    symlinkSync(realpathSync("node_modules"), join(project, "node_modules"));
+    writeFileSync(join(project, "job.mjs"), `import { start } from "coterie";
+      const settings = { waitForStop: true, ...JSON.parse(process.argv[2]) };
+      await start(settings).then(() => console.log("started"),
+        (error) => console.log(error.code, /development/.test(error.message)));
+      if (settings.data) process.stdin.resume();`);
+  }
+  const command = (project, settings) => ["-i", `COTERIE_BIN=${COTERIE}`, `HOME=${top}`,
+    process.execPath, join(project, "job.mjs"), JSON.stringify(settings)];
+  const run = async (project, cwd, settings = {}) =>
+    (await promisify(execFile)("env", command(project, settings), { cwd })).stdout.trim();
+  const production = spawn("env", command(shop, single("production")), { cwd: shop });
+  use({ [Symbol.asyncDispose]: () => (production.stdin.end(), once(production, "exit")) });
+  assert.equal(String(await once(production.stdout, "data")), "started\n");
+  assert.equal(await run(shop, "/"), "bad_argument true");
+  assert.equal(await run(shop, other), "bad_argument true");
+  assert.equal(await run(shop, "/", { development: true }), "started");
+  assert.equal(await run(other, other), "started");
 });
 
 await test("the workers of node:cluster share one node", async (use) => {

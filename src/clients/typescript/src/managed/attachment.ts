@@ -49,26 +49,14 @@ function hasExited(child: ChildProcess): boolean {
   }
 }
 
-/**
- * Blocks until all commands have exited, because a container kills the node when this process ends.
- * Unlike `beforeExit`, this runs after the application's last call, and also on `process.exit()`.
- */
-function detachOnExit(): void {
+/** @internal Detaches from all nodes at the exit, and blocks until the commands have exited. */
+export function detachAll(): void {
   for (const child of running) child.stdin?.destroy();
   const deadline = now() + DETACH_MS;
   const neverNotified = new Int32Array(new SharedArrayBuffer(4));
   while (![...running].every(hasExited) && now() < deadline) {
     Atomics.wait(neverNotified, 0, 0, EXIT_POLL_MS);
   }
-}
-
-function track(child: ChildProcess): void {
-  if (running.size === 0) process.on("exit", detachOnExit);
-  running.add(child);
-  child.once("exit", () => {
-    running.delete(child);
-    if (running.size === 0) process.off("exit", detachOnExit);
-  });
 }
 
 function parse(text: string): Line | undefined {
@@ -137,8 +125,8 @@ export class Attachment {
 
   #communicate(): void {
     const [stdin, stdout, stderr] = this.#child.stdio as unknown as [Socket, Socket, Socket];
-    track(this.#child);
-    this.#child.unref();
+    running.add(this.#child);
+    this.#child.once("exit", () => running.delete(this.#child)).unref();
     for (const pipe of [stdin, stdout, stderr]) pipe.unref().on("error", ignore);
     stderr.setEncoding("utf8").on("data", (text: string) => {
       this.#stderr = (this.#stderr + text).slice(-STDERR_TAIL_LENGTH);

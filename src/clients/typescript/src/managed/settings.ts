@@ -11,6 +11,12 @@ import { CONNECT } from "../services/cluster.js";
 export interface NodeSettings {
   /** The data directory, on a persistent local disk. It requires `seeds` or `bootstrap`. */
   data?: string | URL | undefined;
+  /**
+   * Without `data`, the node is a development node, which is refused while the project of the
+   * working directory or of the main script runs a node with `data`. If true, it starts anyway, and
+   * `data` is an error. If false, `data` is always required.
+   */
+  development?: boolean | undefined;
   /** The addresses at which the node forms or joins its cluster. Use one list on all machines. */
   seeds?: string | readonly string[] | undefined;
   /** Forms a cluster of one node, which others can join. */
@@ -28,8 +34,8 @@ export interface NodeSettings {
   /** How long the node keeps running after its last process has gone. Defaults to 5 seconds. */
   linger?: number | string | undefined;
   /**
-   * If true, the last process stops the node at once, and waits until it has handed over its
-   * leadership. Defaults to true in a container.
+   * By default, the last process waits until the node has handed over its leadership. If true, it
+   * also stops the node at once and waits for that. If false, it does not wait at all.
    */
   waitForStop?: boolean | undefined;
   [setting: string]: unknown;

@@ -1,4 +1,7 @@
 // `start`: a client that keeps its own node running.
+import { existsSync, realpathSync } from "node:fs";
+import { resolve } from "node:path";
+
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, ignore, messageOf } from "../common/errors.js";
 import { checkInteger, rejectUnknown } from "../common/options.js";
@@ -8,6 +11,7 @@ import {
   CONNECT, connectWith, splitAddresses, type Cluster, type ConnectOptions,
 } from "../services/cluster.js";
 import { Attachment, type Command, type LogLevel } from "./attachment.js";
+import { closeOnExit } from "./exit.js";
 import { requestOf, type NodeSettings } from "./settings.js";
 
 /** A command that has run for this long resets the backoff. */
@@ -41,6 +45,14 @@ function loggerOf(onLog = logToStderr): Command["log"] {
       process.emitWarning(messageOf(error), "CoterieListener");
     }
   });
+}
+
+/** Returns the file by which the node recognizes the project of this process, if there is one. */
+function mainScript(): string | undefined {
+  // PM2 loads the application from a script of its own.
+  const script = process.env.pm_exec_path ?? process.argv[1];
+  if (!script) return undefined;
+  return existsSync(script) ? realpathSync(script) : resolve(script);
 }
 
 /** Runs the command again whenever it dies. The command in turn restarts the node. */
@@ -98,7 +110,11 @@ class Supervisor {
 /**
  * Resolves to a client of the managed node in the directory `data`, and launches that node unless
  * it is running. All processes that use the directory share the node, which is restarted if it
- * crashes and stops after the last of them has gone. Without settings, it is a development node.
+ * crashes and stops after the last of them has gone. Without `data`, it is a development node.
+ *
+ * The client ends its session before the process exits, also on `process.exit()`. If the
+ * application has no listener for SIGTERM, that signal drains the client for up to 10 seconds
+ * before it terminates the process.
  *
  * The program comes from `COTERIE_BIN`, the platform package or the PATH. If it cannot start,
  * this throws a `CoterieError` with the node's message. The code is `bad_argument` for an invalid
@@ -113,6 +129,7 @@ export async function start(options: StartOptions = {}): Promise<Cluster> {
   client.signal?.throwIfAborted();
   // A later run must find the same node, even if the process has changed these in the meantime.
   const [env, cwd] = [{ ...process.env }, process.cwd()];
+  env.COTERIE_CALLER = mainScript();
   const command = { env, cwd, request, timeoutMs, log: loggerOf(onLog) };
   const attachment = new Attachment(command);
   const { data, node } = await attachment.ready(client.signal);
@@ -120,9 +137,10 @@ export async function start(options: StartOptions = {}): Promise<Cluster> {
   const instance = client.instance ?? (env.COTERIE_INSTANCE?.trim() || node);
   try {
     const addresses = [data, ...fallbacks];
-    return await connectWith({ ...client, addresses, instance }, env, (transport) => {
-      transport.afterClose = () => supervisor.close();
-      supervisor.run(transport.errors).catch(ignore);
+    return await connectWith({ ...client, addresses, instance }, env, (sessions) => {
+      const forget = closeOnExit(sessions, data);
+      sessions.transport.afterClose = () => supervisor.close().finally(forget);
+      supervisor.run(sessions.transport.errors).catch(ignore);
     });
   } catch (error) {
     await supervisor.close();

@@ -134,7 +134,7 @@ export function connect(options: ConnectOptions = {}): Promise<Cluster> {
 export async function connectWith(
   options: ConnectOptions,
   env: Environment,
-  prepare?: (transport: Transport) => void,
+  prepare?: (sessions: Sessions) => void,
 ): Promise<Cluster> {
   warnUnknown("connect", options, CONNECT);
   const identity = identityOf(options, env);
@@ -149,8 +149,8 @@ export async function connectWith(
     isLazy: options.lazyConnect ?? false,
     onError: options.onError,
   });
-  prepare?.(transport);
   const sessions = new Sessions(transport, identity);
+  prepare?.(sessions);
   const cluster = new Cluster(sessions, chain, options.localCachesOnly ?? false);
   try {
     options.signal?.throwIfAborted();
@@ -365,6 +365,8 @@ export class Cluster implements AsyncDisposable {
    * its ephemeral keys. Finally, a client from `start` detaches from its node.
    *
    * If the application reports its health with `instance.ready()`, the drain delay comes first.
+   * After SIGTERM or SIGINT, a client from `start` also aborts the `ending` signal of its locks,
+   * and gives their holders up to 10 seconds to release them.
    */
   close(): Promise<void> {
     const close = (): Promise<void> => this.#transport.close();

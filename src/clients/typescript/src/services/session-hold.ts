@@ -87,23 +87,23 @@ class SessionHold extends Hold {
     this.#claim = claim;
     this.#delayMs = delayMs;
     const abandon = (): Promise<void> => this.#giveNotice("the client is closed");
-    const participant: Participant = {
-      drain: (why, drainMs) => {
-        this.announceEnd(why);
-        return pause(drainMs, this.#finished);
-      },
-      surrender: (why) => this.#surrender(why),
+    const drain = (why: Error, drainMs: number): Promise<void> => {
+      this.announceEnd(why);
+      return pause(drainMs, this.#finished);
     };
+    const participant: Participant = { drain, surrender: (why) => this.#surrender(why) };
     let unwatch = ignore;
     const timer = later(POLL_DELAY_MS, () => (unwatch = claim.session.watch()));
     const unsubscribe = claim.session.changed.subscribe(() => { this.#update(); });
     transport.holds.add(abandon);
+    transport.lockHolders.add(drain);
     lifecycle.participants.add(participant);
     onAbort(this.#finished, () => {
       clearTimeout(timer);
       unwatch();
       unsubscribe();
       transport.holds.delete(abandon);
+      transport.lockHolders.delete(drain);
       lifecycle.participants.delete(participant);
     });
   }

@@ -22,12 +22,13 @@ export class StreamHold extends Hold {
   /** Aborts when the stream has failed or is closed. */
   readonly #broken = new Scope();
   readonly #reading: Promise<void>;
+  readonly #drain = (why: Error, drainMs: number): Promise<void> => {
+    this.announceEnd(why);
+    return pause(drainMs, this.#broken);
+  };
   /** The hold can outlast an upgrade, after which the instance can become passive. */
   readonly #participant: Participant = {
-    drain: (why, drainMs) => {
-      this.announceEnd(why);
-      return pause(drainMs, this.#broken);
-    },
+    drain: this.#drain,
     surrender: (why) => this.#giveUp(why.message, why),
   };
   #closing: Promise<void> | undefined;
@@ -43,6 +44,7 @@ export class StreamHold extends Hold {
     });
     this.#validity.hear(opened.first);
     transport.holds.add(this.#abandon);
+    transport.lockHolders.add(this.#drain);
     lifecycle.participants.add(this.#participant);
     this.#reading = this.#read();
   }
@@ -105,6 +107,7 @@ export class StreamHold extends Hold {
     this.#broken.abort();
     this.#opened.stream.close();
     this.#transport.holds.delete(this.#abandon);
+    this.#transport.lockHolders.delete(this.#drain);
     this.#lifecycle.participants.delete(this.#participant);
   }
 }

@@ -148,6 +148,12 @@ export class Session {
     return (this.#closing ??= this.#close().catch(ignore).finally(this.#onClosed));
   }
 
+  closeRequest(): Request {
+    const body = toJson({ started: [...this.started] });
+    const headers = this.#headers(this.#sequence.header(0));
+    return { method: "POST", path: "session/close", body, headers };
+  }
+
   /** Keeps a poll open until the returned function is called, which must happen only once. */
   watch({ keepsProcessAlive = true } = {}): () => void {
     const timer = keepsProcessAlive ? setInterval(ignore, 3_600_000) : undefined;
@@ -365,10 +371,7 @@ export class Session {
   }
 
   async #sendClose(limits: CallLimits): Promise<void> {
-    const body = toJson({ started: [...this.started] });
-    const request = { method: "POST", path: "session/close", body, isIdempotent: true } as const;
-    const headers = this.#headers(this.#sequence.header(0));
-    const signed = { ...request, headers, hasOwnConnection: true };
+    const signed: Request = { ...this.closeRequest(), isIdempotent: true, hasOwnConnection: true };
     await unless("session_ended", this.transport.send(signed, { ...limits, tidies: true }));
     this.#isEndConfirmed = true;
   }

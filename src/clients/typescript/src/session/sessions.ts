@@ -164,6 +164,11 @@ export class Sessions {
     return (await this.write(request, options)).json as T;
   }
 
+  /** Returns the requests that close the sessions, for use after the event loop has ended. */
+  closeRequests(): Request[] {
+    return this.#unclosed().map((session) => session.closeRequest());
+  }
+
   #write(request: Request, options: UseOptions, resentAfter?: number): Promise<Answer> {
     const hasKey = request.headers?.["Idempotency-Key"] !== undefined;
     if (hasKey) return this.#writeKeyed(request, options, resentAfter);
@@ -281,9 +286,12 @@ export class Sessions {
     });
   }
 
+  #unclosed(): Session[] {
+    return [...unclosed].filter((session) => session.transport === this.transport);
+  }
+
   async #close(): Promise<void> {
-    const own = [...unclosed].filter((session) => session.transport === this.transport);
-    await Promise.all(own.map(async (session) => {
+    await Promise.all(this.#unclosed().map(async (session) => {
       // Pending releases go first, because closing would apply their lock delays.
       await session.changed.until(() => !session.isWriting, GRACE_MS);
       await session.close();

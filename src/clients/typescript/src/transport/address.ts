@@ -76,6 +76,6 @@ function urlOf(address: string): URL | undefined {
 }
 
 /** Links are resolved here, because their paths may be too long for a socket's address. */
-function socketAt(path: string): string {
+export function socketAt(path: string): string {
   return realpathSync.native(statSync(path).isDirectory() ? join(path, "api.sock") : path);
 }

@@ -99,6 +99,9 @@ export class Transport {
   /** What `close()` ends, in this order: handlers may hold locks. */
   readonly workers = new Set<() => Promise<void>>();
   readonly holds = new Set<() => Promise<void>>();
+  /** Each of these asks a lock's holder to finish, and waits for that for the given time. */
+  readonly lockHolders = new Set<(why: Error, drainMs: number) => Promise<unknown>>();
+  lockDrainMs = 0;
   /** Closes the client's sessions, after the workers and holds have ended. */
   onClose: (() => Promise<void>) | undefined;
   /** Detaches from a managed node, after the last connection has been closed. */
@@ -253,15 +256,24 @@ export class Transport {
   }
 
   async close(): Promise<void> {
-    const why = new CoterieError("closed", "the client is closed");
-    this.#closing.abort(why);
-    await Promise.allSettled([...this.workers].map((end) => end()));
-    this.#closed.abort(why);
+    await this.drain();
+    this.#closed.abort(this.#closing.reason);
     await Promise.allSettled([...this.holds].map((end) => end()));
     await this.onClose?.();
     this.fallbacks.close();
     for (const endpoint of this.endpoints) endpoint.close();
     await this.afterClose?.();
+  }
+
+  /** Ends the workers, and then waits for the lock holders for the rest of `lockDrainMs`. */
+  async drain(): Promise<void> {
+    const [why, began] = [new CoterieError("closed", "the client is closed"), now()];
+    const leftMs = (): number => began + this.lockDrainMs - now();
+    this.#closing.abort(why);
+    await Promise.allSettled([...this.workers].map((end) => end()));
+    while (this.lockHolders.size > 0 && leftMs() > 0) {
+      await Promise.allSettled([...this.lockHolders].map((drain) => drain(why, leftMs())));
+    }
   }
 
   #limits(course: Course, failures: number, leftMs: number): Limits {
