@@ -46,8 +46,8 @@ public class Examples {{
 """
 
 
-def run(*words: object, **environment: str) -> tuple[bool, str]:
-    done = subprocess.run([str(w) for w in words], env=os.environ | environment, stdin=subprocess.DEVNULL,
+def run(*words: object, cwd: pathlib.Path | None = None, **environment: str) -> tuple[bool, str]:
+    done = subprocess.run([str(w) for w in words], cwd=cwd, env=os.environ | environment, stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=PATIENCE)
     return done.returncode == 0, done.stdout
 
@@ -171,7 +171,7 @@ def main() -> None:
             if lint:
                 check("checkstyle finds nothing", *lint.result())
                 for example, says in (("Hello", "hello with fencing token"), ("Examples", "leads 3 members")):
-                    good, out = run("java", *QUICK, "-cp", f"{jar}:{folder / 'classes'}", example,
+                    good, out = run("java", *QUICK, "-cp", f"{jar}:{folder / 'classes'}", example, cwd=folder,
                                     COTERIE_API=",".join(str(folder / node) for node in "abc"))
                     warnings = [line for line in out.splitlines() if "WARNING" in line and "this is a development node" not in line]
                     check(f"the README's {example} runs", good and says in out and not warnings, out)

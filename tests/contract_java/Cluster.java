@@ -98,7 +98,7 @@ final class Cluster {
     return "127.0.0.1:" + System.getenv("PORTS").split(",")[index];
   }
 
-  /** Returns the settings of a node that stops with its application, as in a container. */
+  /** Returns the settings of a node that stops with its application. */
   static NodeBuilder managed(String name, int port) {
     return Coterie.node().set("name", name).set("data", ROOT.resolve(name))
         .set("bind", endpoint(port)).set("no-busy-wait", true).set("wait-for-stop", true);

@@ -20,7 +20,8 @@ final class SingleNodeRows {
 
   static void run() {
     row("T12 L10 T3 H2 M5", SingleNodeRows::standalone);
-    row("N9", () -> checkServices(use(Coterie.node().set("wait-for-stop", true).start())));
+    row("N9", () -> checkServices(use(
+        Coterie.node().set("development", true).set("wait-for-stop", true).start())));
     row("N10", SingleNodeRows::developmentCluster);
   }
 

@@ -17,6 +17,7 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.logging.Logger;
@@ -37,12 +38,14 @@ final class Managed {
       failedStarts();
       restarts();
       exits();
+      lockHolders();
+      projects();
     } finally {
       logger.setFilter(null);
     }
   }
 
-  /** Returns the settings of a single node that stops as it does in a container. */
+  /** Returns the settings of a single node that stops with its last process. */
   static NodeBuilder single(String name) {
     return Coterie.node().set("name", name).set("data", Path.of(System.getenv("FOLDER"), name))
         .set("bootstrap", "single").set("bind", "127.0.0.1:0").set("wait_for_stop", true)
@@ -131,7 +134,7 @@ final class Managed {
       var options = Coterie.builder().timeout(LONG).sessionTtl(Duration.ofMinutes(10));
       try (var cluster = single("own").client(options).start(); var held = cluster.lock("kept")) {
         var command = commands().get(0);
-        var node = command.children().findFirst().orElseThrow();
+        var node = nodeIn("own").orElseThrow();
         command.destroyForcibly();
         node.destroyForcibly();
         eventually(() -> !commands().isEmpty() && !commands().contains(command));
@@ -155,20 +158,7 @@ final class Managed {
   private static void exits() {
     for (var mode : List.of("hooks", "closing", "sessionless")) {
       test("an exiting JVM uses its node to the end, and waits for it to stop: " + mode, () -> {
-        var log = FOLDER.resolve(mode + ".log");
-        var builder = new ProcessBuilder("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
-            "-cp", System.getProperty("java.class.path"), "coterie.ManagedExit", mode);
-        // The pause gives a JVM that does not wait the time to halt.
-        builder.environment().putAll(script("'" + System.getenv("COTERIE_BIN") + "' \"$@\"\n"
-            + "sleep 0.2; echo '{\"type\":\"log\",\"message\":\"last\"}'"));
-        var process = builder.redirectOutput(log.toFile())
-            .redirectError(ProcessBuilder.Redirect.INHERIT).start();
-        try {
-          same(done(process.onExit()).exitValue(), 0);
-        } finally {
-          process.destroyForcibly();
-        }
-        holds(Files.readAllLines(log).containsAll(List.of("stopped", "last")));
+        holds(exit(mode, 0).containsAll(List.of("stopped", "last")));
         if (mode.equals("hooks")) {
           try (var cluster = single(mode).start()) {
             same(cluster.values().keys("").toList(), List.of("by handler", "by hook"));
@@ -176,6 +166,93 @@ final class Managed {
         }
       });
     }
+  }
+
+  private static void lockHolders() {
+    for (var mode : List.of("terminated", "daemon", "closed", "overdue")) {
+      test("a lock holder finishes, and the session ends before the node stops: " + mode, () -> {
+        int status = mode.equals("terminated") || mode.equals("overdue") ? 143 : 0;
+        var log = exit(mode, status);
+        same(log.stream().filter(List.of("finished", "stopped", "last")::contains).toList(),
+            List.of("finished", "stopped", "last"));
+        try (var cluster = single(mode).start()) {
+          cluster.tryLock("work").orElseThrow();
+        }
+      });
+    }
+    test("a JVM whose lock holder never finishes does not detach", () -> {
+      holds(exit("stuck", 143).stream().noneMatch(List.of("stopped", "last")::contains));
+      eventually(() -> nodeIn("stuck").isEmpty());
+    });
+  }
+
+  /** Runs ManagedExit, checks its exit status, and returns its output. */
+  private static List<String> exit(String mode, int status) throws Exception {
+    var log = FOLDER.resolve(mode + ".log");
+    var builder = new ProcessBuilder("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
+        "-cp", System.getProperty("java.class.path"), "coterie.ManagedExit", mode);
+    // The pause gives a JVM that does not wait the time to halt.
+    builder.environment().putAll(script("'" + System.getenv("COTERIE_BIN") + "' \"$@\"\n"
+        + "sleep 0.2; echo '{\"type\":\"log\",\"message\":\"last\"}'"));
+    var process = builder.redirectOutput(log.toFile())
+        .redirectError(ProcessBuilder.Redirect.INHERIT).start();
+    try {
+      same(done(process.onExit()).exitValue(), status);
+    } finally {
+      process.destroyForcibly();
+    }
+    return Files.readAllLines(log);
+  }
+
+  private static void projects() {
+    test("a program without its environment is refused beside production", () -> {
+      var shop = Files.createDirectories(FOLDER.resolve("a+b shop"));
+      var other = Files.createDirectories(FOLDER.resolve("other"));
+      for (var project : List.of(shop, other)) {
+        Files.createFile(project.resolve("pom.xml"));
+        Files.copy(FOLDER.resolve("classes/coterie/CronJob.class"), Files
+            .createDirectories(project.resolve("target/coterie")).resolve("CronJob.class"));
+      }
+      var production = cronJob(shop, shop, FOLDER.resolve("production").toString());
+      try {
+        same(production.inputReader().readLine(), "started");
+        same(outputOf(cronJob(shop, Path.of("/"))), "bad_argument true");
+        same(outputOf(cronJob(shop, other)), "bad_argument true");
+        same(outputOf(cronJob(shop, Path.of("/"), "development")), "started");
+        same(outputOf(cronJob(other, other)), "started");
+      } finally {
+        outputOf(production);
+      }
+    });
+    test("the project of a nested class is that of its outermost jar", () -> {
+      same(NodeBuilder.pathOf("jar:file:/srv/a%20b.jar!/BOOT-INF/classes!/"), "/srv/a b.jar");
+      same(NodeBuilder.pathOf("jar:nested:/srv/a.jar/!BOOT-INF/classes/!/"), "/srv/a.jar");
+      same(NodeBuilder.pathOf("jrt:/java.sql"), null);
+    });
+  }
+
+  private static Process cronJob(Path project, Path directory, String... arguments)
+      throws IOException {
+    var builder = new ProcessBuilder("env", "-i", "HOME=" + FOLDER,
+        "COTERIE_BIN=" + System.getenv("COTERIE_BIN"),
+        System.getProperty("java.home") + "/bin/java", "-XX:TieredStopAtLevel=1",
+        "-cp", System.getenv("JAR") + ":" + project.resolve("target"), "coterie.CronJob");
+    builder.command().addAll(List.of(arguments));
+    return builder.directory(directory.toFile()).redirectError(ProcessBuilder.Redirect.DISCARD)
+        .start();
+  }
+
+  /** Lets the process exit, and returns its next line. */
+  private static String outputOf(Process process) throws Exception {
+    process.getOutputStream().close();
+    try (var output = done(process.onExit()).inputReader()) {
+      return output.readLine();
+    }
+  }
+
+  private static Optional<ProcessHandle> nodeIn(String name) {
+    return ProcessHandle.allProcesses().filter(one -> one.info().commandLine().orElse("")
+        .endsWith("--managed-node=" + FOLDER.resolve(name))).findFirst();
   }
 
   private static void failsWith(String code, String text, Kit.Body body) {

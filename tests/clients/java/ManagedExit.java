@@ -1,7 +1,9 @@
 package coterie;
 
 import java.time.Duration;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
 import java.util.logging.Logger;
 
 /** A program that prints the log of its managed node, and exits while it has that node. */
@@ -18,7 +20,8 @@ public final class ManagedExit {
       return false;
     });
     var mode = arguments[0];
-    var options = Coterie.builder().sessionTtl(Duration.ofMinutes(10)).drain(Kit.LONG);
+    var options = Coterie.builder().sessionTtl(Duration.ofMinutes(10))
+        .drain(mode.equals("overdue") || mode.equals("stuck") ? PAUSE : Kit.LONG);
     var cluster = Managed.single(mode).client(options.sessions(!mode.equals("sessionless")))
         .start();
     var worker = cluster.queue("idle").work(1, work -> Result.done());
@@ -32,6 +35,41 @@ public final class ManagedExit {
         return null;
       });
       cluster.close();
+    } else if (!mode.equals("sessionless")) {
+      leaveWhileWorking(cluster, mode);
+    }
+  }
+
+  private static void leaveWhileWorking(Coterie cluster, String mode) throws Exception {
+    var holding = new Semaphore(0);
+    var thread = new Thread(new FutureTask<>(() -> {
+      while (true) {
+        try (var held = cluster.lock("work")) {
+          holding.release();
+          work(cluster, held, mode);
+          System.out.println("finished");
+        }
+      }
+    }));
+    thread.setDaemon(mode.equals("daemon"));
+    thread.start();
+    holding.acquire();
+    switch (mode) {
+      case "closed" -> cluster.close();
+      case "daemon" -> { }
+      default -> new ProcessBuilder("sh", "-c", "kill $PPID").start();
+    }
+  }
+
+  private static void work(Coterie cluster, Hold held, String mode) throws InterruptedException {
+    switch (mode) {
+      case "overdue" -> held.lost().await();
+      case "stuck" -> new Semaphore(0).acquire();
+      default -> {
+        held.ending().await();
+        Thread.sleep(TimeUnit.NANOSECONDS.toMillis(Lifecycle.GRACE) + PAUSE.toMillis());
+        cluster.values().put("finished", "", new WriteOptions().guard(held.guard()));
+      }
     }
   }
 

@@ -115,9 +115,8 @@ class LocalClusterTest {
     var state = Path.of(local.addresses()[0]).resolveSibling("state");
     var command = local.configure(java(Mailer.class)).redirectErrorStream(true);
     command.environment().put("XDG_STATE_HOME", state.toString());
-    // In a container, the node stops with the worker instead of lingering.
-    command.environment().put("container", "test");
-    var worker = command.start();
+    // Other tests may run nodes with data in the repository's project.
+    var worker = command.directory(state.getParent().toFile()).start();
     try {
       var lines = worker.inputReader().lines().iterator();
       var warning = lines.next();

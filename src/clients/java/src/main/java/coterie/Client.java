@@ -3,6 +3,7 @@ package coterie;
 import coterie.internal.Attachment;
 import coterie.internal.Problem;
 import coterie.internal.Promise;
+import coterie.internal.Threads;
 import coterie.internal.session.CacheLeases;
 import coterie.internal.session.Session;
 import coterie.internal.session.SessionOptions;
@@ -16,6 +17,8 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
 
 /** What the services share, and what is open and has to be ended by close(). */
 final class Client {
@@ -36,6 +39,8 @@ final class Client {
   private final ExitHook exitHook;
   private volatile Instance.State state = Instance.State.ACTIVE;
   private Dispatcher dispatcher;
+  /** The number of calls of `withoutNewHolders` in progress. */
+  private int lockDrains;
   private boolean closing;
   private boolean closed;
 
@@ -181,6 +186,9 @@ final class Client {
   }
 
   synchronized void add(Part part) {
+    if (part instanceof HeldLock lock) {
+      admit(lock.owner());
+    }
     if (part.endsLast() ? closed : closing) {
       throw Errors.of(Problem.closed());
     }
@@ -191,8 +199,30 @@ final class Client {
     parts.remove(part);
   }
 
+  /** Runs the action. Meanwhile, a thread that has no lock blocks if it requests one. */
+  void withoutNewHolders(Runnable action) {
+    changeLockDrains(1);
+    try {
+      action.run();
+    } finally {
+      changeLockDrains(-1);
+    }
+  }
+
+  /** Asks for the release of the selected locks, and blocks until that or the deadline. */
+  void drainLocks(long deadline, Predicate<HeldLock> selected) {
+    Threads.waitUntil(deadline, () -> parts(HeldLock.class).isEmpty() || calls.<Boolean>onLoop(
+        isDrained -> {
+          var locks = parts(HeldLock.class).stream().filter(HeldLock::isOutstanding)
+              .filter(selected).toList();
+          locks.forEach(HeldLock::signalEnding);
+          isDrained.complete(locks.isEmpty());
+        }), remaining -> Thread.sleep(20));
+  }
+
   void close() {
     readiness.close();
+    long deadline = System.nanoTime() + Threads.nanos(drain());
     List<Part> some;
     synchronized (this) {
       if (closing) {
@@ -202,11 +232,14 @@ final class Client {
       some = parts.stream().filter(part -> !part.endsLast()).toList();
     }
     end(some);
-    synchronized (this) {
-      closed = true;
-      some = parts.stream().filter(Part::endsLast).toList();
-    }
-    end(some);
+    var closer = Thread.currentThread();
+    withoutNewHolders(() -> {
+      drainLocks(deadline, lock -> lock.owner() != closer && ExitHook.isRunning(lock.owner()));
+      synchronized (this) {
+        closed = true;
+      }
+    });
+    end(parts(Part.class).stream().filter(Part::endsLast).toList());
     transport.loop().post(sessions::end);
     try {
       closeEndedSessions();
@@ -223,6 +256,22 @@ final class Client {
   /** Blocks until the sessions that have ended are closed in the cluster. */
   void closeEndedSessions() {
     calls.onLoop(result -> sessions.close(() -> result.complete(null)));
+  }
+
+  private synchronized void admit(Thread owner) {
+    if (exitHook != null) {
+      exitHook.onLockRequest(owner);
+    }
+    if (lockDrains > 0
+        && parts(HeldLock.class).stream().noneMatch(one -> one.owner() == owner && one.isHeld())) {
+      Threads.waitUntil(transport.deadline(), () -> lockDrains == 0,
+          nanos -> TimeUnit.NANOSECONDS.timedWait(this, nanos));
+    }
+  }
+
+  private synchronized void changeLockDrains(int change) {
+    lockDrains += change;
+    notifyAll();
   }
 
   private void setExitHookInstalled(boolean installed) {

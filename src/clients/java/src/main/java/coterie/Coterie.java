@@ -54,7 +54,7 @@ public final class Coterie implements AutoCloseable {
   /**
    * Returns a client of this machine's managed node, and launches that node unless it is running.
    * Without {@code COTERIE_NODE_*} variables, it is a development node that forms a cluster of its
-   * own. See {@link NodeBuilder#start()} for errors.
+   * own. In production, use {@link #node()}. See {@link NodeBuilder#start()} for errors.
    */
   public static Coterie start() {
     return node().start();
@@ -273,10 +273,11 @@ public final class Coterie implements AutoCloseable {
 
   /**
    * Shuts down the client and blocks until its sockets and threads are closed. After the
-   * {@link Builder#drainDelay}, workers and listeners stop. Locks that are still held are then
-   * signalled as lost, and closing the session frees them. Pending calls fail. A client from
-   * {@link #start()} then detaches from its node. The last one in a container waits up to 25 s for
-   * the node to hand over and stop.
+   * {@link Builder#drainDelay}, workers and listeners stop. Other threads have the
+   * {@link Builder#drain} time to release the locks that they have acquired. Locks that are still
+   * held are then signalled as lost, and closing the session frees them. Pending calls fail. A
+   * client from {@link #start()} then detaches from its node, and the last one waits until the node
+   * has handed over its leadership.
    */
   @Override
   public void close() {
@@ -352,7 +353,7 @@ public final class Coterie implements AutoCloseable {
 
     /**
      * Sets how long {@code close()} and passivation wait for running callbacks before they
-     * interrupt them, and how long passivation waits for locks to be released (default: 10 s).
+     * interrupt them, and how long they wait for locks to be released (default: 10 s).
      */
     public Builder drain(Duration span) {
       toFinish = span;
@@ -452,9 +453,10 @@ public final class Coterie implements AutoCloseable {
 
     /**
      * Sets whether the client installs a JVM shutdown hook (default: true). The hook drains the
-     * workers, and closes the session after the application's own hooks have finished. Disable it
-     * if a framework closes the client, so that workers run until then. A client without sessions
-     * has a hook only if it has a managed node, from which the hook detaches last.
+     * workers and the lock holders, and closes the session after the application's own hooks have
+     * finished. Disable it if a framework closes the client, so that workers run until then. A
+     * client without sessions has a hook only if it has a managed node, from which the hook
+     * detaches last.
      */
     public Builder shutdownHook(boolean install) {
       shutdownHook = install;

@@ -56,9 +56,9 @@ public final class Hold implements AutoCloseable {
   }
 
   /**
-   * Returns a signal that is set when this instance is becoming passive or, without a session, when
-   * the node that granted the lock is shutting down or being drained. The lock is still valid at
-   * that point: finish your work and release it.
+   * Returns a signal that is set when the client is closing, when this instance is becoming passive
+   * or, without a session, when the node that granted the lock is shutting down or being drained.
+   * The lock is still valid at that point: finish your work and release it.
    */
   public Signal ending() {
     return ending;

@@ -26,6 +26,7 @@ final class Holding implements Receiver, Client.Part, HeldLock {
 
   private final Client client;
   private final Transport transport;
+  private final Thread owner = Thread.currentThread();
   private final Request request;
   private final Duration patience;
   private final long began = System.nanoTime();
@@ -41,7 +42,7 @@ final class Holding implements Receiver, Client.Part, HeldLock {
   private final CompletableFuture<Void> streamEnded = new CompletableFuture<>();
   private final AtomicBoolean closed = new AtomicBoolean();
   private EventStream exchange;
-  private Hold hold;
+  private volatile Hold hold;
   private long openedAt;
   private long triesSince = began;
   private int overdueFailures;
@@ -120,6 +121,16 @@ final class Holding implements Receiver, Client.Part, HeldLock {
   @Override
   public void end() {
     released.joinOr(null);
+  }
+
+  @Override
+  public Thread owner() {
+    return owner;
+  }
+
+  @Override
+  public boolean isHeld() {
+    return hold != null && lease.isValid();
   }
 
   @Override

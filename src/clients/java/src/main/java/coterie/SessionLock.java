@@ -26,6 +26,7 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
 
   private final Client client;
   private final Transport transport;
+  private final Thread owner = Thread.currentThread();
   private final String name;
   private final Request request;
   private final Duration delay;
@@ -85,8 +86,14 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
     return waitsUntil == null ? null : Duration.ofNanos(waitsUntil - System.nanoTime());
   }
 
-  boolean isHeld() {
+  @Override
+  public boolean isHeld() {
     return lease != null && lease.isValid();
+  }
+
+  @Override
+  public Thread owner() {
+    return owner;
   }
 
   @Override

@@ -33,8 +33,12 @@ public final class Attachment {
   private Problem startError;
   private boolean closed;
 
-  /** Describes the command. `settings` is one line of JSON, and `timeout` limits each start. */
-  public record Command(Map<String, String> environment, byte[] settings, Duration timeout) { }
+  /**
+   * Describes the command. `settings` is one line of JSON, `timeout` limits each start, and
+   * `caller` is the path of the application's code, or null if that is unknown.
+   */
+  public record Command(Map<String, String> environment, byte[] settings, Duration timeout,
+      String caller) { }
 
   public Attachment(Command command, Reporter reporter) {
     this.command = command;
@@ -66,8 +70,8 @@ public final class Attachment {
   }
 
   /**
-   * Detaches, and blocks until the command has exited. If this was the node's last process in a
-   * container, the node has then handed over its leadership. Several threads may call this.
+   * Detaches, and blocks until the command has exited. If this was the node's last process, the
+   * node has then handed over its leadership. Several threads may call this.
    */
   public void close() {
     Process last;
@@ -149,6 +153,7 @@ public final class Attachment {
       builder.environment().clear();
       builder.environment().putAll(command.environment());
     }
+    builder.environment().compute("COTERIE_CALLER", (name, inherited) -> command.caller());
     process = builder.redirectErrorStream(true).start();
     return process;
   }
