@@ -35,7 +35,7 @@ void local_clients::check(int pid) {
   std::erase_if(p.sessions, [&](const auto& s) { return s.second.second < now; });
   if (const auto found = hub_.node.process_identity(pid); found && *found != p.identity) {
     for (const auto& [epoch, session] : std::exchange(p.sessions, {})) {
-      wire::request close = wire::client_close{{.exited = true}};
+      wire::request close = wire::client_exited{};
       close.client = session.first;
       hub_.tell(std::move(close));
     }

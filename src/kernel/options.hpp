@@ -29,6 +29,8 @@ struct voter_rules {
   duration dead_grace = 30s;    ///< gone, silent, or far behind for so long: its vote goes to another
   std::size_t standbys = 2;     ///< learners that are kept ready; more only while more votes are missing
   duration forget_after = 72h;  ///< gone for so long, and without a vote: it is no member any more
+  /// This period applies instead to a transient member that has stopped gracefully.
+  duration forget_transient_after = 1min;
 };
 
 /// When gossip's verdicts make a view (leader/views.hpp).

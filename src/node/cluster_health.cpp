@@ -39,6 +39,7 @@ void cluster_health::add_to(wire::status_info& s) const {
   warn_of_missing_members(s.warnings);
   warn_of_lag(s.warnings);
   warn_of_machines(s.warnings);
+  warn_of_outdated_nodes(s.warnings);
   if (!s.may_fail) return;
   // A connection that only one side can open still carries both directions.
   voter_pairs broken;
@@ -139,6 +140,16 @@ void cluster_health::warn_of_machines(std::vector<std::string>& out) const {
     else
       others.insert(others.end(), names.begin(), names.end());
   if (!others.empty()) out.push_back(fmt::format("run coterie status on {} for more warnings", some_names(others)));
+}
+
+void cluster_health::warn_of_outdated_nodes(std::vector<std::string>& out) const {
+  std::map<std::string, std::set<std::string>> names_by_obstacle;
+  for (const auto& m : all_.members.everybody())
+    if (const auto tag = m.info.tags.find(wire::outdated_tag); tag != m.info.tags.end() && is_living(m.state))
+      names_by_obstacle[tag->second].insert(m.info.name);
+  for (const auto& [obstacle, names] : names_by_obstacle)
+    out.push_back(fmt::format("{} {} for {}", fmt::join(names, ", "),
+                              names.size() == 1 ? "is outdated, and waits" : "are outdated, and wait", obstacle));
 }
 
 }  // namespace coterie::engine

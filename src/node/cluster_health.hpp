@@ -30,6 +30,7 @@ class cluster_health {
 
   void on_member(const swim::event&);
   void on_forgotten(node_id id) { stopped_.erase(id); }
+  bool has_announced_stop(node_id id) const { return stopped_.contains(id); }
 
   /// Adds warnings, and lowers `may_fail` if voters cannot reach each other.
   void add_to(wire::status_info&) const;
@@ -41,6 +42,7 @@ class cluster_health {
   void warn_of_missing_members(std::vector<std::string>&) const;
   void warn_of_lag(std::vector<std::string>&) const;
   void warn_of_machines(std::vector<std::string>&) const;
+  void warn_of_outdated_nodes(std::vector<std::string>&) const;
 
   const context& ctx_;
   parts all_;

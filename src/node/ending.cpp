@@ -14,9 +14,11 @@ namespace coterie::engine {
 namespace {
 constexpr duration removal_period = 500ms;
 constexpr duration next_leader_within = 1s;
+constexpr duration min_timeout = 1s;
 }  // namespace
 
 void ending::begin(call_id id, end_wanted how, duration timeout) {
+  if (now_) return complete_announced_stop(id, timeout);
   const bool leaving = how == end_wanted::leave;
   if (leaving) {
     if (!all_.joining.is_member())
@@ -38,7 +40,7 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
                          "leaving the cluster requires contact with a majority of the voters: stop the node instead");
   }
   ctx_.end = how;
-  const auto patience = std::max<duration>(timeout, 1s);
+  const auto patience = std::max(timeout, min_timeout);
   now_ = state{.call = id, .deadline = ctx_.now.steady + patience, .drain_until = ctx_.now.steady + patience / 2};
   if (!leaving) all_.members.say_stopping(ctx_.now);
   if (all_.session.epoch()) all_.outbox.submit_quietly(machine::set_activity{false, true});
@@ -53,8 +55,35 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
   all_.handovers.begin_stop();
 }
 
+void ending::announce(call_id id, duration timeout) {
+  const auto is_peer = [this](const swim::member& m) { return m.info.id != ctx_.self && !is_gone(m.state); };
+  if (now_ || std::ranges::none_of(all_.members.everybody(), is_peer)) return ctx_.reply(id, wire::done{});
+  begin(id, end_wanted::stop, timeout);
+  now_->is_reversible = true;
+}
+
+void ending::complete_announced_stop(call_id id, duration timeout) {
+  if (!now_->is_reversible) return ctx_.refuse(id, errc::unavailable, "the node is already stopping");
+  if (!now_->done) ctx_.reply(now_->call, wire::done{});
+  now_->call = id;
+  now_->is_reversible = now_->done = false;
+  now_->deadline = ctx_.now.steady + std::max(timeout, min_timeout);
+}
+
+void ending::resume(call_id id) {
+  if (now_ && !now_->is_reversible) return ctx_.refuse(id, errc::unavailable, "the node is stopping and cannot resume");
+  if (now_) {
+    if (!now_->done) ctx_.reply(now_->call, wire::done{});
+    all_.members.say_alive(ctx_.now);
+    keep_running();
+  }
+  ctx_.reply(id, wire::done{});
+}
+
 // Drain, (leave the registry,) close the session, hand over leadership, go.
 bool ending::settle() {
+  // A node that has announced its stop still votes, so it can be elected again.
+  if (now_ && now_->done && now_->is_reversible) hands_over();
   if (!now_ || now_->done) return false;
   auto& e = *now_;
   const auto now = ctx_.now.steady;
@@ -95,14 +124,22 @@ bool ending::settle() {
     if (!e.closed && contact) return false;
   }
   if (!e.closed && contact && !late) return false;
-  if (!leaving && !late && contact && all_.handovers.hand_over()) return false;
+  if (!leaving && !late && contact && hands_over()) return false;
   e.done = true;
   ctx_.reply(e.call, wire::done{});
   if (leaving)
     all_.members.say_left(ctx_.now);
-  else
+  else if (!e.is_reversible)
     ctx_.halt(node_end::stopped, "stopped");
   return leaving;
+}
+
+// If all voters have only announced their stops, as during a reload of all machines, the leader stays.
+bool ending::hands_over() { return (!now_->is_reversible || has_staying_voter()) && all_.handovers.hand_over(); }
+
+bool ending::has_staying_voter() const {
+  const auto stays = [this](node_id id) { return all_.members.lives(id); };
+  return all_.replica && std::ranges::any_of(all_.replica->core().conf().voters, stays);
 }
 
 // Else the others would have one voter less until this node is back, and might need it. The leader sees to it, and so
@@ -112,16 +149,14 @@ bool ending::hands_vote_on() {
   // The next leader is not known at once.
   if (!all_.replica || !outbox::quorum_contact(&*all_.replica, now)) return now < now_->led_by_others;
   const auto& conf = all_.replica->core().conf();
-  const auto stays = [&](node_id id) { return all_.members.lives(id); };
   const auto leader = all_.replica->leader();
   // A joint configuration needs a majority of the old voters, too.
-  const bool needed = conf.joint() ? std::ranges::any_of(conf.voters, stays) : votes_can_move();
+  const bool needed = conf.joint() ? has_staying_voter() : votes_can_move();
   const bool waits = conf.is_voter(ctx_.self) && needed &&
                      (leader == ctx_.self ? conf.voters.size() > 1 : follows_votes(leader, all_.members));
   now_->led_by_others = waits ? now + next_leader_within : instant::min();
   // If all voters are stopping, this leader first moves the votes of the others.
-  if (waits && leader == ctx_.self && !conf.joint() && std::ranges::any_of(conf.voters, stays))
-    all_.handovers.hand_over();
+  if (waits && leader == ctx_.self && !conf.joint() && has_staying_voter()) all_.handovers.hand_over();
   return waits;
 }
 
@@ -147,6 +182,10 @@ void ending::give_up_leaving() {
     ctx_.refuse(
         now_->call, errc::indeterminate,
         "leaving was not confirmed in time: the node keeps running, but may still be removed; see coterie members");
+  keep_running();
+}
+
+void ending::keep_running() {
   now_.reset();
   ctx_.end = end_wanted::none;
   all_.activity.resume();

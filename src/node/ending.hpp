@@ -42,6 +42,9 @@ class ending {
   ending(context& c, const parts& p) : ctx_(c), all_(p) {}
 
   void begin(call_id, end_wanted, duration timeout);
+  /// Begins a stop that does not halt the node. Either begin() completes that stop, or resume() reverses it.
+  void announce(call_id, duration timeout);
+  void resume(call_id);
   /// True when this node has left: what members_ says of it is to be sent, then it is written down.
   bool settle();
   /// No other session is wanted.
@@ -54,10 +57,16 @@ class ending {
   struct state {
     call_id call;
     bool out = false, closed = false, session_abandoned = false, done = false, late_told = false;
+    bool is_reversible = false;
     instant deadline, drain_until, next_removal = instant::min();
     instant led_by_others = instant::min();  // at the latest, while it waits to hand its vote on
   };
+  void complete_announced_stop(call_id, duration timeout);
   void give_up_leaving();
+  void keep_running();
+  /// Returns true while this node leads and may yet hand that over.
+  bool hands_over();
+  bool has_staying_voter() const;
   /// Its vote is on its way to another member.
   bool hands_vote_on();
   /// Returns true if the leader can still move votes to the members that keep running.

@@ -96,6 +96,7 @@ wire::status_info reporter::status() const {
     s.commit = c.commit().value;
     s.applied = c.applied().value;
     s.quorum = outbox::quorum_contact(&*all_.replica, ctx_.now.steady);
+    if (!s.quorum) s.without_quorum_ms = static_cast<std::uint64_t>((ctx_.now.steady - had_quorum_) / 1ms);
     s.read_lease_ms = static_cast<std::uint32_t>(c.conf().read_lease.count());
     s.quorum_size = static_cast<std::uint32_t>(c.conf().voters.size());
     const auto lives = [&](node_id id) { return id == ctx_.self || all_.members.lives(id); };
@@ -283,8 +284,11 @@ void reporter::say(const swim::event& e) {
                                                {"evidence", e.evidence}};
   if (e.accuser) fields["by"] = all_.names.of(e.accuser);
   events_.say("member." + what, fields);
-  if (e.kind == swim::event_kind::unreachable)
-    ctx_.log(log_level::warn, fmt::format("{} is unreachable: {}", e.who.info.name, e.evidence));
+  if (e.kind == swim::event_kind::unreachable) {
+    const bool is_expected = all_.health.has_announced_stop(e.who.info.id) && is_non_voter(e.who.info.id, all_.members);
+    ctx_.log(is_expected ? log_level::info : log_level::warn,
+             fmt::format("{} is unreachable: {}", e.who.info.name, e.evidence));
+  }
   if (e.kind == swim::event_kind::joined)
     ctx_.log(log_level::info, fmt::format("{} joined at {}", e.who.info.name, e.who.info.at.str()));
 }
@@ -335,6 +339,7 @@ void reporter::watch_log() {
 
 void reporter::watch_phase() {
   if (all_.replica) watch_log();
+  if (all_.replica && outbox::quorum_contact(&*all_.replica, ctx_.now.steady)) had_quorum_ = ctx_.now.steady;
   has_had_session_ = has_had_session_ || all_.session.valid();
   const auto now = phase(), before = std::exchange(shown_, now);
   const bool open = all_.activity.wanted(), was_open = std::exchange(shown_open_, open);

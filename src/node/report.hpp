@@ -78,6 +78,7 @@ class reporter {
   wire::node_phase shown_ = wire::node_phase::unknown;
   bool shown_open_ = false;
   bool has_had_session_ = false;  // since this start
+  instant had_quorum_ = ctx_.now.steady;
   struct mark {
     log_index committed;
     instant at = instant::min();

@@ -357,15 +357,27 @@ result<void> membership::set_user(std::string key, shared_bytes value, const tim
 }
 
 void membership::say_stopping(const times& now) {
-  if (active()) withdraw(member_state::stopping, now);
+  if (active()) declare(member_state::stopping, now);
+}
+
+void membership::say_alive(const times& now) {
+  if (self_state_ != member_state::stopping) return;
+  declare(member_state::alive, now);
+  for (auto& [id, r] : roster_.all()) {
+    start_probing(r, now);
+    if (r.m.state == member_state::unreachable) timers_.arm({chore::retry, id}, now.steady + r.retry);
+    if (!r.doubt) continue;
+    r.doubt->restart(now.steady);
+    timers_.arm({chore::suspicion, id}, r.doubt->deadline());
+  }
 }
 
 void membership::say_left(const times& now) {
-  if (self_state_ != member_state::left) withdraw(member_state::left, now);
+  if (self_state_ != member_state::left) declare(member_state::left, now);
 }
 
-/// Tells several members at once that this node stops or leaves, and stops probing.
-void membership::withdraw(member_state s, const times& now) {
+/// Changes this node's own state, notifies several members at once, and cancels all probes.
+void membership::declare(member_state s, const times& now) {
   observe(now);
   self_state_ = s;
   record& own = *roster_.find(self_);

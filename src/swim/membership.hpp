@@ -148,6 +148,8 @@ class membership {
   result<void> set_user(std::string key, shared_bytes value, const times& now);  ///< version = +1; errc::limit
   void say_stopping(const times& now);                                           ///< SIGTERM: keeps its place
   void say_left(const times& now);                                               ///< gives its place up
+  /// Reverses say_stopping(). The higher incarnation overrides whatever other members have concluded meanwhile.
+  void say_alive(const times& now);
   /// Forget a removed node.
   void forget(node_id);
 
@@ -233,7 +235,7 @@ class membership {
   void settle(const times&);
   void recover_from_pause(duration late, const times&);
   void doubt_self(const times&);
-  void withdraw(member_state, const times&);
+  void declare(member_state, const times&);
   bool active() const { return self_state_ == member_state::alive; }
   void sweep(const times&);
   instant gossip_due() const;

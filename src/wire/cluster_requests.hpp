@@ -17,6 +17,11 @@
 
 namespace coterie::wire {
 
+/// A managed node with this tag waits to be restarted with a new version or settings. The value says what it waits for.
+inline constexpr const char* outdated_tag = "coterie.outdated";
+/// If this tag is "true", a member that has stopped gracefully and has no vote is removed soon.
+inline constexpr const char* transient_tag = "coterie.transient";
+
 enum class key_change : std::uint8_t { install, use, remove };
 
 /// What a node does to its key file, and then goes by.
@@ -74,6 +79,8 @@ struct status_info {
   std::string lead_zone{};      ///< as of set_lead_zone
   /// The node has applied everything that was committed before it started. Versions up to 0.4.0 report false.
   bool has_recovered = false;
+  /// How long the node has been without a quorum. Versions up to 0.5.0 report 0.
+  std::uint64_t without_quorum_ms = 0;
 
   static constexpr std::size_t payload_size() { return 0; }
 };
@@ -415,7 +422,19 @@ struct passivate_node {
 struct stop_node {
   using response_type = done;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::none, first_level, admitted::under_overload,
+    return {access_mode::write, prerequisite::none, first_level, admitted::always,
+            "only the owner of the node's process may end it"};
+  }
+};
+
+/// Takes every step of stop_node but the last: the node keeps running and voting, but is ready to be killed. With
+/// `is_stopping` false, it reverses those steps. A node without other members has nothing to do.
+struct announce_stop {
+  bool is_stopping = false;
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return {access_mode::write, prerequisite::none, first_level, admitted::always,
             "only the owner of the node's process may end it"};
   }
 };
@@ -453,7 +472,7 @@ using cluster_requests =
     type_list<get_status, get_members, wait_members, follow_events, explain_member, get_round_trip, init_without,
               discard_record, set_tags, leave_cluster, remove_node, transfer_leadership, get_replaceable,
               set_read_lease, set_lead_zone, hold_level, get_plugins, get_directories, activate_node, passivate_node,
-              stop_node, change_keys, follow_quorum, watch_members>;
+              stop_node, change_keys, follow_quorum, watch_members, announce_stop>;
 template <listed_in<cluster_requests> T>
 struct request_list<T> : cluster_requests {};
 

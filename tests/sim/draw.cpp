@@ -288,4 +288,18 @@ schedule generate(std::uint64_t seed) {
   return s;
 }
 
+schedule with_reloads(schedule s) {
+  rng r(~s.seed);
+  const auto size = s.set.nodes + s.set.joiners;
+  for (int i = 0; i < 6; ++i)
+    s.faults.push_back(
+        {.at = draw_time(r, 3s, std::chrono::milliseconds(s.set.end_ms)),
+         .what = fault_kind::reload,
+         .other = static_cast<std::uint32_t>(r.chance(0.7) ? 0 : r.below(std::min<std::uint64_t>(size, 3))),
+         .lasts = draw_time(r, 0ms, r.chance(0.3) ? 20ms : 4s),
+         .x = r.chance(0.5) ? 1ull << r.below(size) : 1 + r.below((1ull << size) - 1)});
+  std::ranges::stable_sort(s.faults, {}, &fault::at);
+  return s;
+}
+
 }  // namespace coterie::sim

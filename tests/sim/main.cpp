@@ -28,11 +28,12 @@ struct arguments {
   run_options run;
   std::string schedule, seed_file, marks_file;
   bool shrink = false, print = false, progress = false, list_marks = false, matrix = false, founding = false,
-       queues = false, values = false, clients = false;
+       queues = false, values = false, clients = false, reloads = false;
 
   /// In the matrix four of each cell.
   std::uint64_t count() const { return seeds.value_or(matrix ? 4 * matrix_cells : 200); }
-  sim::schedule draw(std::uint64_t seed) const {
+  sim::schedule draw(std::uint64_t seed) const { return reloads ? with_reloads(draw_kind(seed)) : draw_kind(seed); }
+  sim::schedule draw_kind(std::uint64_t seed) const {
     if (clients) return generate_clients(seed);
     if (queues) return generate_queues(seed);
     if (values) return generate_values(seed);
@@ -53,6 +54,7 @@ int usage() {
              "                     and a pipeline of transactions, also with --clients\n"
              "  --values           the same faults, with steps of the kv store and values that end\n"
              "  --clients          the same faults, with applications that have client sessions\n"
+             "  --reloads          in addition, nodes announce stops, and usually reverse them\n"
              "  --seeds N          that many seeds (200; in the matrix 360, four of each cell)\n"
              "  --first S          beginning with this one (1)\n"
              "  --seed S           this one alone\n"
@@ -104,6 +106,8 @@ std::optional<arguments> parse(int argc, char** argv) {
       a.values = true;
     } else if (o == "--clients") {
       a.clients = true;
+    } else if (o == "--reloads") {
+      a.reloads = true;
     } else if (o == "--trace") {
       a.run.trace = true;
     } else if (o == "--once") {
@@ -193,7 +197,7 @@ struct session {
     if (args.progress) std::fflush(stdout);
     if (r.violations.empty()) return true;
     ++failed;
-    const auto again = fmt::format("sim {}--seed {}", args.kind(), s.seed);
+    const auto again = fmt::format("sim {}{}--seed {}", args.kind(), args.reloads ? "--reloads " : "", s.seed);
     fmt::print("seed {} failed (again: {} --trace; its needed faults: {} --shrink)\n", s.seed, again, again);
     for (const auto& v : r.violations) fmt::print("  {}\n", v);
     if (args.shrink || args.run.bug != planted_bug::none) {

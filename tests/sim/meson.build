@@ -92,6 +92,8 @@ foreach bug : ['repeated_client_write', 'stale_renewal', 'silent_isolation', 'mi
   test('sim_finds_' + bug, sim, args: ['--clients', '--bug', bug, '--once', '--seeds', '200'],
     suite: bug == 'silent_isolation' ? ['sim', 'slow'] : 'sim', timeout: 300)
 endforeach
+# Managed nodes announce stops, and reverse them.
+test('sim_reloads', sim, args: ['--clients', '--reloads', '--seeds', '20', '--repeat-every', '10'], suite: 'sim', timeout: 300)
 # Seeds above 1,000 add queue controls and a pipeline of transactions.
 test('sim_controls', sim, args: ['--queues', '--first', '1001', '--seeds', '7', '--repeat-every', '7', '--marks', files('control_marks.txt')],
   suite: 'sim', timeout: 300)

@@ -237,6 +237,10 @@ class scenario {
         return later([this](auto i) { world_.thaw_clock(i); });
       case fault_kind::outage:
         return outage(f);
+      case fault_kind::reload:
+        for (std::size_t i = 0; i < world_.size(); ++i)
+          if ((f.x >> i & 1) != 0 && world_.up(i)) reload(i, f);
+        return;
       case fault_kind::upgrade:
         world_.upgrade(n);
         return stop(n, f.lasts);
@@ -302,6 +306,19 @@ class scenario {
     world_.call(i, wire::stop_node{}, stop_timeout);
     world_.after(2 * stop_timeout, [this, i, life = world_.life(i)] {
       if (world_.life(i) == life) world_.kill(i, false);
+    });
+  }
+
+  void reload(std::size_t i, const fault& f) {
+    world_.call(i, wire::announce_stop{true}, stop_timeout);
+    world_.after(f.lasts, [this, i, f, life = world_.life(i)] {
+      if (world_.life(i) != life || !world_.up(i)) return;
+      if (f.other == 0 || healed_)
+        world_.call(i, wire::announce_stop{false});
+      else if (f.other == 1)
+        crash(i, crash_point::now, false, restart_after);
+      else
+        stop(i, restart_after);
     });
   }
 

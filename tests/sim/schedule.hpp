@@ -93,6 +93,8 @@ enum class fault_kind : std::uint8_t {
   founding,  ///< three machines are founded carelessly, as `x` draws
   restore,   ///< what `node` has now is kept, and a new cluster is made of it after the heal; `x` = 1: with its tail
   by_name,   ///< machines form a cluster from one DNS name, as `x` draws
+  // managed nodes
+  reload,  ///< The nodes in `x` announce a stop. Later they resume, are killed or stop, for `other` = 0, 1 or 2.
 };
 inline constexpr std::uint64_t outage_how = 512, wall_set_zero = 10'000'000'000;
 inline constexpr std::size_t key_versions = 4;
@@ -187,6 +189,8 @@ schedule generate_queues(std::uint64_t seed);
 schedule generate_values(std::uint64_t seed);
 /// The same with applications whose client sessions compete with the nodes for locks, queue entries and job runs.
 schedule generate_clients(std::uint64_t seed);
+/// Adds reloads of applications to any schedule.
+schedule with_reloads(schedule);
 /// Adds troubles of a whole cluster, each kind from a stream of its own, so that none moves another's draws. What is
 /// there keeps its order, and may come later.
 void draw_troubles(schedule&);

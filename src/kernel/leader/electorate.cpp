@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "kernel/members/non_voters.hpp"
+#include "wire/cluster_requests.hpp"
 
 namespace coterie::engine {
 
@@ -173,12 +174,15 @@ std::vector<machine::command_body> electorate::forgettable(wall_time lived) cons
   const auto& conf = replica_->core().conf();
   const auto& rules = ctx_.opt->voters;
   for (const auto& [id, m] : replica_->machine().members()) {
-    const bool gone = !m.removed && m.away != wall_time() && lived - m.away >= rules.forget_after;
+    if (m.removed || m.away == wall_time()) continue;
+    const bool is_transient = m.stopped && has_flag(id, wire::transient_tag, members_);
+    const bool gone = lived - m.away >= (is_transient ? rules.forget_transient_after : rules.forget_after);
     if (!gone || conf.is_voter(id) || silent_for(id) < rules.dead_grace || replica_->machine().has_session(id))
       continue;
-    ctx_.log(log_level::warn,
-             fmt::format("{} ({}) was unreachable for {} h and is no longer a member", m.name, id.short_str(),
-                         std::chrono::duration_cast<std::chrono::hours>(lived - m.away).count()));
+    const auto hours = std::chrono::duration_cast<std::chrono::hours>(lived - m.away).count();
+    ctx_.log(is_transient ? log_level::info : log_level::warn,
+             fmt::format("{} ({}) {} and is no longer a member", m.name, id.short_str(),
+                         is_transient ? "has stopped" : fmt::format("was unreachable for {} h", hours)));
     out.emplace_back(machine::remove_member{id, false, true});
     if (out.size() >= most_forgotten) break;
   }

@@ -8,12 +8,14 @@ namespace coterie::engine {
 
 inline constexpr const char* non_voter_tag = "coterie.non-voter";
 
-/// Returns false for a member that gossip does not know.
-inline bool is_non_voter(node_id id, const swim::membership& members) {
+/// Returns whether the member's tag is "true", or false for a member that gossip does not know.
+inline bool has_flag(node_id id, const char* name, const swim::membership& members) {
   const auto* m = members.find(id);
   if (m == nullptr) return false;
-  const auto tag = m->info.tags.find(non_voter_tag);
+  const auto tag = m->info.tags.find(name);
   return tag != m->info.tags.end() && tag->second == "true";
 }
+
+inline bool is_non_voter(node_id id, const swim::membership& members) { return has_flag(id, non_voter_tag, members); }
 
 }  // namespace coterie::engine

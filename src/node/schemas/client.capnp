@@ -399,6 +399,8 @@ struct Request $C.variant("wire") {
       instance @210 :InstanceId;
       journal @211 :Text $C.name;
     }
+    announceStop @214 :Bool $C.member("is_stopping");
+    clientExited @215 :Void;
   }
 }
 
@@ -491,6 +493,7 @@ struct Status {
   counters @19 :List(Count);
   otherClusters @33 :List(OtherCluster);
   hasRecovered @36 :Bool;
+  withoutQuorumMs @37 :UInt64;
 }
 
 struct OtherCluster {

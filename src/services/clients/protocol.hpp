@@ -135,6 +135,15 @@ struct client_close {
   static constexpr operation traits() { return session_release; }
 };
 
+/// Ends the session of a local process that has exited. A stopping node makes one attempt, and does not await its
+/// result.
+struct client_exited {
+  using response_type = done;
+  static constexpr operation traits() {
+    return {access_mode::write, prerequisite::client_session, first_level, admitted::always};
+  }
+};
+
 struct client_update {
   machine::update_client update;
 
@@ -263,7 +272,7 @@ struct revoke_session {
 using client_requests =
     type_list<client_open, client_renew, client_poll, client_close, client_update, client_acquire, client_release,
               client_work, client_results, client_runner, client_finish, client_use_cursor, client_get_cursor,
-              list_clients, watch_clients, set_instance_state, revoke_session, get_instance_cursor>;
+              list_clients, watch_clients, set_instance_state, revoke_session, get_instance_cursor, client_exited>;
 template <listed_in<client_requests> T>
 struct request_list<T> : client_requests {};
 

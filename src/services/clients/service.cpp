@@ -4,6 +4,7 @@
 
 #include "base/overloaded.hpp"
 #include "machine/check.hpp"
+#include "services/clients/client_states.hpp"
 
 namespace coterie::engine {
 namespace {
@@ -32,6 +33,13 @@ void client_service::on_call(const admitted_call& c, wire::request& r) {
                [&](wire::client_close& x) {
                  std::ranges::sort(x.close.started);
                  submit(std::move(x.close));
+               },
+               [&](wire::client_exited&) {
+                 if (k.ctx.end == end_wanted::none) return submit(machine::close_client{.exited = true});
+                 // This node may have closed its own session, which the other command needs.
+                 if (standing_of(c.client, *k.replica) == client_standing::live)
+                   k.leadership.submit(machine::close_session{c.client.session});
+                 k.ctx.reply(c.id, wire::done{});
                },
                [&](wire::client_update& x) { submit(x.update); },
                [&](wire::client_acquire& x) { locks.acquire(c.id, c.client, x, c.deadline); },

@@ -263,6 +263,7 @@ void bus::on_member(const swim::event& e) {
     known = {boot};
   }
   if (e.kind == swim::event_kind::stopping || e.kind == swim::event_kind::left) known.stopped = true;
+  if (has_returned) known.stopped = false;
   if (e.kind != swim::event_kind::unreachable && e.kind != swim::event_kind::left) return;
   // Its last words may have been said while there was no way here, and nobody keeps them.
   if (e.kind == swim::event_kind::left && !links_.up(who)) forget_all(who, boot);

@@ -260,6 +260,13 @@ TEST_CASE("a node that starts again clears the caches of others, unless it had s
     w.drop(0, "2");
     REQUIRE(w.told(id) == texts{"a:1", "a:*", "a:2"});
   }
+  SECTION("killed after it has reversed an announced stop") {
+    for (const bool is_stopping : {true, false}) REQUIRE(is<wire::done>(w.ask(0, wire::announce_stop{is_stopping})));
+    REQUIRE(w.run_until_active());
+    w.restart(0);
+    REQUIRE(w.run_until_active());
+    REQUIRE(w.told(id) == texts{"a:1", "a:*"});
+  }
   SECTION("stopped") {
     w.call(0, wire::stop_node{});
     REQUIRE(w.run_until([&] { return w.end_of(0).has_value(); }));

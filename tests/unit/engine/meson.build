@@ -1,5 +1,6 @@
 sources = files(
   'activity_test.cpp',
+  'announced_stop_test.cpp',
   'bus_test.cpp',
   'cache_leases_test.cpp',
   'calls_test.cpp',

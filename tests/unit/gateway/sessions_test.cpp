@@ -94,12 +94,12 @@ TEST_CASE("api: a session ends early only on proof that its process has exited")
   s.pass(3s);
   s.processes.erase(client_pid);
   s.pass(3s);
-  CHECK(s.last<wire::client_close>() == 0);
+  CHECK(s.last<wire::client_exited>() == 0);
   SECTION("the process is gone") { s.processes[client_pid] = ""; }
   SECTION("its PID was reused") { s.processes[client_pid] = "successor"; }
   s.pass(3s);
-  CHECK(s.asked<wire::client_close>().close.exited);
-  const auto header = s.calls.at(s.last<wire::client_close>()).client;
+  REQUIRE(s.last<wire::client_exited>() != 0);
+  const auto header = s.calls.at(s.last<wire::client_exited>()).client;
   CHECK(header.session.value == 7);
   CHECK(header.credential.key == s.asked<wire::client_open>().open.credential.key);
 }
@@ -109,5 +109,5 @@ TEST_CASE("api: the exit of a proxy does not end its client's session") {
   open_from(s, proxy_pid);
   s.processes[proxy_pid] = "";
   s.pass(1min);
-  CHECK(s.last<wire::client_close>() == 0);
+  CHECK(s.last<wire::client_exited>() == 0);
 }
