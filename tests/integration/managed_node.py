@@ -7,55 +7,15 @@ usage: COTERIE=path/to/coterie managed_node.py
 import json
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
-import tempfile
-import threading
-from concurrent.futures import ThreadPoolExecutor
 
-from nodes import COTERIE, check, eventually, finish, same
+from managed_apps import PATIENCE, Application, Machines, cli, install, next_node, node_pid, run_parts, single, told
+from nodes import COTERIE, alive, check, eventually, same, skip
 from ports import free_ports
 
-PATIENCE = 60
-attached = []
-
-
-class Application:
-    def __init__(self, settings, *, environment=None, cwd=None):
-        self.lines = []
-        self.process = subprocess.Popen([COTERIE, "attach", "--timeout", f"{PATIENCE}s"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                        text=True, cwd=cwd, env={**os.environ, **(environment or {})})
-        attached.append(self)
-        line = settings if isinstance(settings, str) else json.dumps({"wait_for_stop": True, **settings}, default=str)
-        print(line, file=self.process.stdin, flush=True)
-        self.reader = threading.Thread(target=lambda: [self.lines.append(json.loads(text)) for text in self.process.stdout])
-        self.reader.start()
-
-    def outcome(self):
-        return eventually(lambda: next((line for line in self.lines if line["type"] != "log"), None), 2 * PATIENCE) or {}
-
-    def logged(self, text):
-        return any(text in line["message"] for line in self.lines if line["type"] == "log")
-
-    def close(self):
-        self.process.stdin.close()
-        self.process.wait(PATIENCE)
-        self.reader.join()
-
-
-def single(data, **more):
-    return {"data": data, "bind": "127.0.0.1:0", "bootstrap": "single", **more}
-
-
-def cli(data, *words):
-    return subprocess.run([COTERIE, "--node", data, "--timeout", "30s", *words], capture_output=True, text=True).stdout.strip()
-
-
-def is_running(pid):
-    try:
-        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
-    except OSError:
-        return False
+USER = 54322
 
 
 def development(folder):
@@ -68,7 +28,7 @@ def development(folder):
     check("the log says what it is", first.logged("this is a development node"), first.lines)
     check("it is ready", json.loads(cli(ready["data"], "status", "--json"))["ready"])
     first.close()
-    check("it outlives one of its processes", is_running(ready["pid"]))
+    check("it outlives one of its processes", alive(ready["pid"]))
     second.close()
     check("the last process waits until it has stopped", second.logged("stopping: no application") and not cli(ready["data"], "status"), second.lines)
 
@@ -112,16 +72,17 @@ def lingering(folder):
         for worker in workers:
             worker.close()
     os.kill(pid, signal.SIGTERM)
-    check("a signal ends the linger time", eventually(lambda: not is_running(pid), PATIENCE))
+    check("a signal ends the linger time", eventually(lambda: not alive(pid), PATIENCE))
     third = Application(single(folder, linger="100ms"))
     pid = third.outcome()["pid"]
     third.process.kill()
-    check("a killed process leaves no node behind", eventually(lambda: not is_running(pid), PATIENCE))
+    check("a killed process leaves no node behind", eventually(lambda: not alive(pid), PATIENCE))
 
 
 def refusals(folder):
     for settings, cause in [({"data": folder}, "data is set but seeds is not"), ({"seeds": ["a"]}, "seeds is set but data is not"),
                             ({"data": ""}, "data is empty"), ({"seed": "a"}, "did you mean seeds"), ({"max_voters": 1.5}, "whole number"),
+                            ({"development": False}, "data is not set"), (single(folder, development=True), "data is set: remove one"),
                             ("[", "JSON object"), ('{"a":' * 5_000, "nested too deeply"),
                             (single(folder, key_file=folder / "missing"), "missing"), (single("/dev/null/x"), "cannot create")]:
         refused = Application(settings, environment={"XDG_STATE_HOME": str(folder)}).outcome()
@@ -167,18 +128,151 @@ def external(folder):
         node.wait()
 
 
-def main():
-    parts = (development, racing_and_crashing, lingering, refusals, three_machines, external)
-    with tempfile.TemporaryDirectory(prefix="coterie-managed-") as folder:
-        try:
-            with ThreadPoolExecutor(len(parts)) as pool:
-                for running in [pool.submit(part, pathlib.Path(folder) / part.__name__) for part in parts]:
-                    running.result()
-        finally:
-            for application in attached:
-                application.close()
-    finish()
+def production_and_development(folder):
+    (folder / "shop/scripts").mkdir(parents=True)
+    (folder / "shop/manage.py").touch()
+    (folder / "shop/scripts/import.py").touch()
+    (folder / "blog").mkdir()
+    home = {"HOME": str(folder), "XDG_STATE_HOME": ""}
+    web = Application(single(folder / "data"), cwd=folder / "shop")
+    web.outcome()
+    check("a node without a key gets a warning", web.logged("has no cluster key"), web.lines)
+    caller = f"COTERIE_CALLER={folder}/shop/scripts/import.py"
+    for how, options in {"in the project": {"cwd": folder / "shop/scripts", "environment": home},
+                         "with env -i": {"cwd": folder / "shop", "command": ["env", "-i", COTERIE]},
+                         "from /": {"cwd": "/", "command": ["env", "-i", f"HOME={folder}", caller, COTERIE]}}.items():
+        refused = Application({}, **options).outcome()
+        check(f"no development node starts beside production {how}", f"{folder}/shop runs a node with data" in refused.get("message", ""), refused)
+    check("another project is not affected", Application({}, cwd=folder / "blog", environment=home).outcome().get("development"))
+    explicit = Application({"development": True}, cwd=folder / "shop", environment=home)
+    ready = explicit.outcome()
+    check("development can be requested", ready.get("development") and not explicit.logged("has no cluster key"), explicit.lines)
+    address = told(ready["data"], "members")[0]["address"]
+    stranger = Application({"data": folder / "stranger", "name": "stranger", "bind": "127.0.0.1:0", "seeds": [address]})
+    check("a node without its key cannot join it", eventually(lambda: explicit.logged("without encryption"), PATIENCE), explicit.lines)
+    same("and it stays alone", len(told(ready["data"], "members")), 1)
+    stranger.close()
+    web.close()
+    check("after production has stopped, the project may use it", Application({}, cwd=folder / "shop", environment=home).outcome() == ready)
+
+
+def context(folder):
+    folder.mkdir()
+    with open(folder / "cron.lock", "w") as held:
+        application = Application(single(folder / "data"), pass_fds=[held.fileno()])
+    pid = application.outcome()["pid"]
+    check("the node inherits no descriptor", folder / "cron.lock" not in [fd.resolve() for fd in pathlib.Path(f"/proc/{pid}/fd").iterdir()])
+    parent = int(pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1])
+    check("it is no descendant of the application", parent not in (application.process.pid, os.getpid()), parent)
+
+
+def root(folder):
+    if os.geteuid() != 0 or not shutil.which("setpriv"):
+        return skip("root switches to the owner of the data", "it needs root and setpriv")
+    folder.parent.chmod(0o711)
+    (folder / "data").mkdir(parents=True)
+    os.chown(folder / "data", USER, USER)
+    program = install(COTERIE, folder)
+    as_user = ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", "env", "-i", program]
+    refused = Application(single(folder / "data"), command=["setpriv", "--bounding-set=-setuid", "--inh-caps=-setuid", program]).outcome()
+    check("root refuses if it cannot become the data's owner", "cannot switch to that user" in refused.get("message", ""), refused)
+    command = Application(single(folder / "data"), command=[program])
+    pid = command.outcome().get("pid")
+    same("root's node belongs to the data's owner", pathlib.Path(f"/proc/{pid}").stat().st_uid, USER)
+    web = Application(single(folder / "data"), command=as_user, cwd=folder)
+    same("the application shares it", web.outcome().get("pid"), pid)
+    refused = Application({}, command=["env", "-i", "HOME=/nonexistent", program], cwd=folder).outcome()
+    check("root sees that another user runs the project in production", "runs a node with data" in refused.get("message", ""), refused)
+    command.close()
+    web.close()
+    same("root has left no file of its own", {path.lstat().st_uid for path in (folder / "data").rglob("*")}, {USER})
+
+
+def reinstalled(folder):
+    program = install(COTERIE, folder / "package")
+    pid = Application(single(folder / "data"), command=[program]).outcome()["pid"]
+    for state, expected in (("replaced", str(program)), ("deleted", f"{folder}/old/coterie (deleted)")):
+        if state == "replaced":
+            install((folder / "package").rename(folder / "old") / "coterie", folder / "package")
+        shutil.rmtree(folder / ("old" if state == "replaced" else "package"))
+        os.kill(pid, signal.SIGKILL)
+        pid = next_node(folder / "data", pid)
+        check(f"a crashed node returns after its package was {state}", pid and os.readlink(f"/proc/{pid}/exe") == expected, pid)
+
+
+def two_services(folder):
+    web = Application(single(folder, wait_for_stop=None), environment={"SERVICE": "web"})
+    first = web.outcome()["pid"]
+    worker = Application(single(folder, wait_for_stop=None), environment={"SERVICE": "worker"})
+    worker.outcome()
+    for target in (first, web.process.pid):
+        os.kill(target, signal.SIGTERM)
+    check("a signalled node serves while its service drains", not eventually(lambda: not alive(first), 2) and cli(folder, "kv", "put", "k", "v", "--json"))
+    web.close()
+    second = next_node(folder, first)
+    check("it stops with that service, and the other one restarts it", second and b"SERVICE=worker" in pathlib.Path(f"/proc/{second}/environ").read_bytes())
+    os.kill(second, signal.SIGTERM)
+    third = next_node(folder, second)
+    check("a signal to the node alone restarts it", third)
+    same("both stops were graceful", (folder / "run/log").read_text().count("stopping: received a signal"), 2)
+    os.kill(worker.process.pid, signal.SIGTERM)
+    os.kill(third, signal.SIGKILL)
+    check("a signalled process launches no node", not eventually(lambda: node_pid(folder) not in (None, third), 3), worker.lines)
+
+
+def reloading(folder):
+    machines = Machines(folder, wait_for_stop=None, linger="10m")
+    processes = machines.start()
+    pids = {name: process.outcome()["pid"] for name, process in processes.items()}
+    leader = machines.leader()
+    other = next(name for name in pids if name != leader)
+    processes[leader].close()
+    status = told(folder / leader, "status")
+    check("the last process exits after the node has handed over", status["state"] == "stopping" and status["leader"] != leader, status)
+    check("a node that lingers for long serves again", eventually(lambda: told(folder / leader, "status").get("ready"), PATIENCE))
+    processes[leader] = machines.application(leader)
+    processes[leader].outcome()
+    for process in processes.values():
+        process.close()
+    processes[other] = machines.application(other)
+    same("a reload of all machines keeps the node", processes[other].outcome().get("pid"), pids[other])
+    check("and the quorum", cli(folder / other, "kv", "put", "k", "v", "--json"))
+    for name in pids.keys() - {other}:
+        machines.application(name)
+    check("new processes reverse the announcements", eventually(lambda: machines.all_healthy(), PATIENCE), told(folder / other, "status"))
+    processes[other].close()
+    os.kill(pids[other], signal.SIGKILL)
+    witness = folder / next(name for name in pids if name != other)
+    check("a node that dies with its container has not failed",
+          eventually(lambda: f"{other} stopped but can still vote" in str(told(witness, "status")), PATIENCE), told(witness, "status"))
+
+
+def identity(folder):
+    if subprocess.run(["unshare", "--uts", "true"], capture_output=True).returncode != 0:
+        return skip("the name follows the disk", "it needs a namespace with its own host name")
+
+    def name_on(host, **more):
+        rename = f"import os, socket, sys; socket.sethostname('{host}'); os.execv(sys.argv[1], sys.argv[1:])"
+        application = Application(single(folder, **more), command=["unshare", "--uts", "python3", "-c", rename, COTERIE])
+        name = application.outcome().get("node")
+        application.close()
+        return name
+
+    same("the default name is the first host name", [name_on("pod-1"), name_on("pod-2")], ["pod-1", "pod-1"])
+    (folder / "run/name").unlink()
+    same("a directory without that file takes the name of its last start", name_on("pod-3"), "pod-1")
+    same("a setting overrides it", name_on("pod-4", name="web"), "web")
+
+
+def non_voter(folder):
+    voter, worker = (f"127.0.0.1:{port}" for port in free_ports(2))
+    web = Application(single(folder / "a", name="a", bind=voter))
+    web.outcome()
+    Application({"data": folder / "b", "name": "b", "bind": worker, "seeds": [voter], "non_voter": True}).outcome()
+    check("a managed non-voter is transient",
+          eventually(lambda: any(m["tags"].get("coterie.transient") == "true" for m in told(folder / "a", "members")), PATIENCE))
 
 
 if __name__ == "__main__":
-    main()
+    run_parts(development, racing_and_crashing, lingering, refusals, three_machines, external, production_and_development, context, root, reinstalled,
+              two_services, reloading, identity, non_voter)

@@ -36,7 +36,9 @@ scripts = [
   'key_commands.py',
   'keys.py',
   'kv.py',
+  'managed_freeze.py',
   'managed_node.py',
+  'managed_updates.py',
   'non_voters.py',
   'observers.py',
   'operating.py',
@@ -59,7 +61,7 @@ scripts = [
   'web_details.py',
   'web_page.py',
 ]
-slow_scripts = ['bench.py', 'faults.py', 'keys.py', 'replace.py', 'slow_consumer.py', 'web_page.py']
+slow_scripts = ['bench.py', 'faults.py', 'keys.py', 'managed_freeze.py', 'managed_updates.py', 'replace.py', 'slow_consumer.py', 'web_page.py']
 if scripts.length() > 0 and is_variable('coterie_command')
   foreach script : scripts
     test('integration_' + fs.stem(script), files(script),

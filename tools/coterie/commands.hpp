@@ -62,21 +62,26 @@ struct runner_options {
 };
 struct run_options : settings::values {
   run_options() { names_of_the_command = true; }
-  std::string config;  ///< the file
+  std::string config;                      ///< the file
+  std::optional<std::string> config_text;  ///< If it is set, the file is not read again.
   std::map<std::string, runner_options> runners;
   std::vector<std::string> given;  ///< names of those that the command line sets: the file does not change them
   std::map<std::string, std::string> from;  ///< where one was set, by its name; the others have their defaults
+  bool has_key() const { return !key_file.empty() || key_data; }
 };
 /// Adds the settings from the environment and the file to those of the command line.
 run_options configured(const run_options&);
 /// The applications that a managed node serves. They decide when it stops, and signals do not.
 class node_owner {
  public:
+  virtual const run_options& settings() const = 0;
   virtual void on_started() = 0;
+  /// Another thread calls it every second for as long as the node's event loop responds.
+  virtual void on_alive() = 0;
   virtual void on_signal() = 0;
   virtual void on_failed(std::string_view why) = 0;
-  /// Returns true if the node should stop now.
-  virtual bool has_gone() = 0;
+  /// Returns why the node should stop now, or an empty string. It is called frequently.
+  virtual std::string_view reason_to_stop() = 0;
 
  protected:
   ~node_owner() = default;
@@ -96,7 +101,7 @@ int dev(const common&, const dev_options&);
 
 // ---- managed/
 int attach(const common&);
-int run_managed(const common&);
+int run_managed(const common&, const std::string& data);
 
 // ---- init/init.cpp
 struct init_options {

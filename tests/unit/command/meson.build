@@ -2,5 +2,6 @@
 sources = files(
   'crontab_test.cpp',
   'line_writer_test.cpp',
+  'watchdog_test.cpp',
 )
 uses = [crontab_dep, line_writer_dep, calendar_dep]

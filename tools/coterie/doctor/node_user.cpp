@@ -1,20 +1,17 @@
 #include "doctor/node_user.hpp"
 
-#include <array>
 #include <fstream>
 #include <iterator>
 #include <optional>
 #include <sstream>
 
 #include <grp.h>
-#include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
 
 #include "base/assert.hpp"
-#include "shell/account.hpp"
 
 namespace coterie::command {
 
@@ -26,13 +23,6 @@ struct node_identity {
   std::vector<gid_t> groups{};
   std::string evidence{};
 };
-
-std::optional<std::string> registered_name(uid_t id) {
-  passwd entry{}, *found = nullptr;
-  std::array<char, 16'384> room{};
-  ::getpwuid_r(id, &entry, room.data(), room.size(), &found);
-  return found != nullptr ? std::optional<std::string>(entry.pw_name) : std::nullopt;
-}
 
 std::optional<node_identity> identity_of_process(pid_t pid) {
   std::ifstream in(fmt::format("/proc/{}/status", pid));
@@ -58,20 +48,13 @@ node_identity identity_of_node(const looked_at& l) {
   for (const auto& file : {l.home, o.key_file, o.certificate_key_file, o.api_certificate_key}) {
     struct stat s {};
     if (::stat(file.c_str(), &s) != 0 || s.st_uid == 0) continue;
-    node_identity owner{s.st_uid, s.st_gid, {}, "who owns " + file.string()};
-    if (const auto name = registered_name(s.st_uid)) {
-      const auto a = account_to_run_as(*name);
-      owner.group = a.group;
-      owner.groups = a.groups;
-    }
-    return owner;
+    const auto owner = account_of_owner(s);
+    return {owner.user, owner.group, owner.groups, "who owns " + file.string()};
   }
   return {};
 }
 
 }  // namespace
-
-std::string user_name(uid_t id) { return registered_name(id).value_or(fmt::format("user {}", id)); }
 
 as_node_user::as_node_user(const looked_at& l) {
   if (::getuid() != 0 || ::geteuid() != 0) return;

@@ -8,11 +8,9 @@
 #include <sys/types.h>
 
 #include "run/settings.hpp"
+#include "shell/account.hpp"
 
 namespace coterie::command {
-
-/// Returns the name of a user, or "user UID" if it has none.
-std::string user_name(uid_t);
 
 /// If this process is root's, all of its threads have the node's user and groups while this object exists. That user is
 /// the one of the running node, or else the first owner other than root of the data directory and the private keys.

@@ -1,15 +1,19 @@
 #include "managed/admission.hpp"
 
 #include <algorithm>
+#include <cerrno>
+
+#include <unistd.h>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "base/version.hpp"
 #include "net/host_names.hpp"
-#include "run/manifests.hpp"
+#include "net/listening.hpp"
 #include "run/run_notes.hpp"
 #include "run/settings.hpp"
+#include "secure/key_file.hpp"
 
 namespace coterie::command {
 
@@ -24,7 +28,92 @@ constexpr ms status_timeout{1'000}, time_for_seeds{2'000};
                   r.settings.local_home.string(), why),
       errc::bad_argument);
 }
+
+struct node_report {
+  wire::status_info status;
+  std::vector<wire::member_info> members;
+  pid_t process = 0;
+};
+
+/// Returns nothing unless the node responds. Throws if it is not for this application.
+std::optional<node_report> ask_running_node(const run_options& wanted) {
+  const auto socket = wanted.local_home / "control.sock";
+  node_report r;
+  try {
+    client node(socket);
+    r = {node.ask(wire::get_status{}, status_timeout), node.ask(wire::get_members{false}, status_timeout).members,
+         process_behind(node)};
+  } catch (const command_error&) {
+    if (::access(socket.c_str(), W_OK) == 0 || errno != EACCES) return std::nullopt;
+    throw command_error(failed, fmt::format("another user's node has used {}: stop that node, and give everything in "
+                                            "that directory to this user",
+                                            wanted.local_home.string()));
+  }
+  if (r.status.cluster != wanted.cluster)
+    throw command_error(
+        failed,
+        fmt::format("the node in {} belongs to the cluster '{}', not to '{}': use another data directory",
+                    wanted.local_home.string(), r.status.cluster, wanted.cluster),
+        errc::bad_argument);
+  std::erase_if(r.members, [](const auto& m) { return m.state == wire::member_standing::left; });
+  return r;
+}
+
+std::vector<address> listeners_of(const run_options& o) {
+  std::vector<address> all;
+  for (const auto& [text, port] : {std::pair(o.bind, default_port),
+                                   {o.http, default_port},
+                                   {o.control, default_control_port},
+                                   {o.api, default_api_port}})
+    if (const auto at = address::parse(text, port)) all.push_back(*at);
+  return all;
+}
+
+void refuse_unusable_listeners(const run_options& running, const run_options& wanted) {
+  const auto taken = listeners_of(running);
+  for (auto at : listeners_of(in_force(wanted))) {
+    if (std::ranges::find(taken, at.port, &address::port) != taken.end()) at.port = 0;
+    const auto listener = net::listen_at(at);
+    if (!listener) throw command_error(failed, listener.error().message, listener.error().code);
+    ::close(listener->fd);
+  }
+  for (const auto& socket : {wanted.read_socket, wanted.api_socket})
+    if (!socket.empty() && ::access(absolute(socket).parent_path().c_str(), W_OK) != 0)
+      throw command_error(
+          failed, fmt::format("cannot create the socket {} ({}): check its directory", socket.string(), reason(errno)),
+          errc::bad_argument);
+}
+
+[[noreturn]] void refuse_keys(std::string_view why) {
+  throw command_error(failed, fmt::format("a node with these settings could not talk to the cluster: {}", why),
+                      errc::bad_argument);
+}
+
+void refuse_unusable_keys(const run_options& running, const run_options& wanted, const wire::member_info& peer) {
+  if (running.has_key() != wanted.has_key() && !(wanted.has_key() ? wanted : running).accept_unencrypted)
+    refuse_keys("to add or remove the cluster key, first deploy the key together with accept-unencrypted");
+  const auto keys = secure::load_keys(wanted.key_file, wanted.key_data, wanted.cluster);
+  if (!wanted.has_key() || !keys || peer.keys.empty()) return;
+  std::vector<std::string> names;
+  for (std::size_t i = 0; i < (*keys)->size(); ++i) names.push_back((*keys)->id(i).str());
+  if (const auto used = peer.keys.substr(0, peer.keys.find(' ')); std::ranges::find(names, used) == names.end())
+    refuse_keys(fmt::format("{} encrypts with the key {}, so deploy the cluster's current key file", peer.name, used));
+  if (peer.keys.find(names.front()) == std::string::npos)
+    refuse_keys(fmt::format("{} lacks the key {}, so run coterie key install first", peer.name, names.front()));
+}
+
 }  // namespace
+
+void refuse_what_cannot_replace(const run_options& wanted) {
+  const auto node = ask_running_node(wanted);
+  const auto notes = run_notes{wanted.local_home}.settings();
+  if (!node || !notes) return;
+  const auto running = options_from(notes->at("settings"));
+  refuse_unusable_listeners(running, wanted);
+  if (wanted.rejoin) return;  // The node is meant to leave its present peers.
+  for (const auto& m : node->members)
+    if (!m.self && m.state == wire::member_standing::alive) refuse_unusable_keys(running, wanted, m);
+}
 
 bool admission::has_foreign_seeds(const wire::member_info& self) const {
   const auto own = net::addresses_of(self.at.host);
@@ -39,24 +128,9 @@ bool admission::has_foreign_seeds(const wire::member_info& self) const {
 // A node that waits for its seeds is admitted, because they may be started only when this application is running.
 std::optional<json> admission::check() {
   const auto& wanted = request_.settings;
-  wire::status_info s;
-  std::vector<wire::member_info> members;
-  pid_t process = 0;
-  try {
-    client node(wanted.local_home / "control.sock");
-    s = node.ask(wire::get_status{}, status_timeout);
-    members = node.ask(wire::get_members{}, status_timeout).members;
-    process = process_behind(node);
-  } catch (const command_error&) {
-    return std::nullopt;
-  }
-  if (s.cluster != wanted.cluster)
-    throw command_error(
-        failed,
-        fmt::format("the node in {} belongs to the cluster '{}', not to '{}': use another data directory",
-                    wanted.local_home.string(), s.cluster, wanted.cluster),
-        errc::bad_argument);
-  std::erase_if(members, [](const auto& m) { return m.state == wire::member_standing::left; });
+  const auto node = ask_running_node(wanted);
+  if (!node || node->status.state == wire::node_phase::stopping) return std::nullopt;
+  const auto& [s, members, process] = *node;
   const bool is_alone = members.size() == 1 && (s.id ? s.quorum_size == 1 : wanted.seeds.empty());
   const bool has_recovered = s.has_recovered || s.version.starts_with("0.4.");  // That version does not report it.
   if (is_alone && !(s.quorum && has_recovered)) return std::nullopt;
@@ -82,20 +156,6 @@ std::string admission::differences(const std::string& node_version) const {
       if (row.name != "data" && value_of(row, running) != value_of(row, wanted)) all.emplace_back(row.name);
   }
   return fmt::format("{}", fmt::join(all, ", "));
-}
-
-std::string admission::reason_to_restart() const {
-  try {
-    client node(request_.settings.local_home / "control.sock");
-    const auto s = node.ask(wire::get_status{}, status_timeout);
-    if (s.cluster != request_.settings.cluster) return {};
-    if (auto others = differences(s.version); !others.empty()) return others;
-    settings::values wanted = request_.settings;
-    add_manifests(wanted, [](const std::string&) {});
-    return node.ask(wire::get_plugins{}, status_timeout).sets.front().plugins == wanted.plugins ? "" : "its plugins";
-  } catch (const command_error&) {
-    return {};
-  }
 }
 
 }  // namespace coterie::command

@@ -11,6 +11,10 @@
 
 namespace coterie::command {
 
+/// Throws command_error if a node with these settings could not take the place of the one that is running in their data
+/// directory. It briefly opens their new ports, so the caller must hold the entrance lock.
+void refuse_what_cannot_replace(const run_options&);
+
 class admission {
  public:
   explicit admission(const node_request& r) : request_(r) {}
@@ -19,8 +23,6 @@ class admission {
   std::optional<json> check();
   /// Describes how the running node's version and settings differ from the request, or returns an empty string.
   std::string differences(const std::string& node_version) const;
-  /// The same, including the plugins' manifests. It is empty unless a node of the requested cluster responds.
-  std::string reason_to_restart() const;
 
  private:
   bool has_foreign_seeds(const wire::member_info& self) const;

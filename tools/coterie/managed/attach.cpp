@@ -7,34 +7,38 @@
 
 #include <poll.h>
 
+#include "base/hash.hpp"
 #include "managed/admission.hpp"
-#include "managed/launcher.hpp"
-#include "managed/lock_files.hpp"
-#include "managed/log_relay.hpp"
+#include "managed/context.hpp"
+#include "managed/project.hpp"
+#include "managed/updater.hpp"
+#include "managed/watchdog.hpp"
 #include "run/run_notes.hpp"
+#include "run/settings.hpp"
+#include "secure/keyring.hpp"
 #include "shell/line_writer.hpp"
+#include "shell/process.hpp"
 
 namespace coterie::command {
 
 namespace {
 
-constexpr ms starting_interval{10}, attached_interval{100}, max_wait_for_stop{25'000};
+constexpr ms starting_interval{10}, attached_interval{100};
+constexpr ms max_wait_for_stop{25'000}, max_wait_for_announcement{5'000};
+constexpr ms head_start{1'000};  // of the process whose request should run next
 
-std::filesystem::path private_directory(const std::filesystem::path& path) {
-  std::filesystem::path made;
-  for (const auto& part : std::filesystem::absolute(path))
-    if (made /= part; ::access(made.c_str(), F_OK) != 0 && ::mkdir(made.c_str(), 0700) != 0 && errno != EEXIST)
-      throw command_error(
-          failed, fmt::format("cannot create {} ({}): choose another data directory", made.string(), reason(errno)));
-  return made;
+/// Every user can see the locks of `claims`, so a private salt keeps the secrets of a request from being guessed.
+std::uint64_t fingerprint_of(const node_request& r, const std::filesystem::path& directory) {
+  return hash64(stored_line(directory / claims_name, secure::new_key()) + r.describe()) & claims::max_value;
 }
 
 class attachment {
  public:
-  attachment(const node_request& r, line_writer& out) : request_(r), out_(out) {}
+  attachment(const node_request& r, const signal_queue* signals, line_writer& out)
+      : request_(r), signals_(signals), out_(out) {}
 
-  /// Returns false if the application has gone before the node was ready.
-  bool start(ms timeout) {
+  /// Returns once the node is ready, or the application has gone.
+  void start(ms timeout) {
     const auto until = in(timeout);
     const auto pause = [&] {
       if (in(ms(0)) > until)
@@ -43,24 +47,21 @@ class attachment {
             errc::timeout);
       return is_attached_after(starting_interval);
     };
-    const lock_file entrance(directory_ / entrance_lock_name);
-    while (!entrance.try_lock(LOCK_EX))
-      if (!pause()) return false;
-    stop_outdated_node();
-    while (!users_.try_lock(LOCK_SH))
-      if (!pause()) return false;
-    entrance.unlock();
-    users_.set_flag(false);
+    start_deadline_ = until;
+    if (!join(pause)) return;
+    bool may_restart = true;  // A member that the cluster has forgotten exits once, and then joins as a new node.
     for (admission rules(request_);;) {
-      if (const auto why = launcher_.take_exit())
-        throw command_error(failed, why->empty() ? "the node stopped while it was starting" : *why);
-      launcher_.launch_if_needed();
-      if (const auto ready = launcher_.has_started() ? rules.check() : std::nullopt) {
+      const auto exit = launcher_.take_exit();
+      if (exit && !exit->failure.empty() && !(exit->had_started && std::exchange(may_restart, false)))
+        throw command_error(failed, exit->failure);
+      launch_if_needed();
+      if (const auto ready = is_serving() ? rules.check() : std::nullopt) {
         describe_node(rules, ready->at("version").get<std::string>());
-        out_.add(json_text(*ready));
-        return true;
+        start_deadline_ = deadline::max();
+        return out_.add(json_text(*ready));
       }
-      if (!pause()) return false;
+      if (is_signalled_) throw command_error(failed, "the application was asked to terminate while it was starting");
+      if (!pause()) return;
     }
   }
 
@@ -68,44 +69,90 @@ class attachment {
     while (is_attached_after(attached_interval)) {
       if (users_.is_deleted()) throw command_error(failed, fmt::format("{} was deleted while it was in use", data()));
       try {
-        if (const auto why = launcher_.take_exit(); why && !why->empty()) log("error", *why);
-        if (launcher_.launch_if_needed()) log("warn", "the node is not running, so it is being restarted");
+        if (const auto exit = launcher_.take_exit(); exit && !exit->failure.empty()) log("error", exit->failure);
+        if (launch_if_needed()) log("warn", "the node is not running, so it is being restarted");
+        if (!is_signalled_) updater_.update_when_due();
       } catch (const command_error& e) {
         log("error", e.what());
       }
     }
   }
 
-  /// If this is the last process, stops the node at once and waits for its exit.
-  void stop_unused_node() {
+  /// If this is the last process, it waits until the node is ready to be killed, or else stops it if asked to.
+  void detach(bool has_failed) {
+    updater_.resign();
+    claims_.withdraw(process_fingerprint);
+    claims_.withdraw(process_signalled);
     users_.unlock();
-    if (users_.is_deleted()) return;
+    const bool stops_node = has_failed ? launcher_.has_launched() : request_.waits_for_stop == true;
+    if (users_.is_deleted() || own_.order == 0 || (!stops_node && request_.waits_for_stop == false)) return;
     const lock_file node(directory_ / node_lock_name);
-    for (const auto until = in(max_wait_for_stop); !has_users() && !node.is_free() && in(ms(0)) < until;) {
-      users_.set_flag(true);
+    const auto until = in(stops_node ? max_wait_for_stop : max_wait_for_announcement);
+    while (!claims_.find(process_fingerprint) && !relay_.has_old_reader() &&
+           (stops_node ? node.is_held() : claims_.find(node_use).has_value()) && in(ms(0)) < until) {
+      if (stops_node) users_.set_flag(true);
       std::this_thread::sleep_for(starting_interval);
       relay_.forward();
     }
-    std::ignore = launcher_.take_exit();
   }
 
  private:
+  using enum claims::fact;
+
   std::string data() const { return directory_.parent_path().string(); }
 
-  // Probes of the lock hold it exclusively for an instant, and so does a node that stops. Users hold it shared.
-  bool has_users() const {
-    if (users_.is_free() || !users_.try_lock(LOCK_SH)) return false;
-    users_.unlock();
-    return !users_.is_free();
+  /// Returns false if the application has gone meanwhile.
+  bool join(const std::function<bool()>& pause) {
+    const lock_file entrance(directory_ / entrance_lock_name);
+    while (!entrance.try_lock(LOCK_EX))
+      if (!pause()) return false;
+    const auto node = claims_.node();
+    if (launcher_.has_started() && !(node && node->request.fingerprint == own_.fingerprint))
+      refuse_what_cannot_replace(request_.settings);
+    const bool is_first = users_.is_free();
+    while (!users_.try_lock(LOCK_SH))
+      if (!pause()) return false;
+    users_.set_flag(false);
+    own_.order = claims_.next_order();
+    claims_.publish(process_fingerprint, own_.fingerprint);
+    claims_.publish(process_order, own_.order);
+    if (is_first) updater_.update_unused_node();
+    return true;
   }
 
-  /// A lingering node would otherwise outlive the restart of an application that has new settings or plugins.
-  void stop_outdated_node() {
-    if (has_users() || lock_file(directory_ / node_lock_name).is_free()) return;
-    const auto reason = admission(request_).reason_to_restart();
-    if (reason.empty()) return;
-    log("info", fmt::format("restarting the unused node, which differs from this process's request in {}", reason));
-    stop_unused_node();
+  /// A node that has announced its stop must first reverse that.
+  bool is_serving() const {
+    return launcher_.has_started() && (!claims_.node() || claims_.has(node_use, claims::serving));
+  }
+
+  // A restart keeps the last node's request for as long as a process wants it, and otherwise takes the latest one.
+  bool launch_if_needed() {
+    if (launcher_.has_started() || lock_file(directory_ / entrance_lock_name).is_held()) {
+      others_may_launch_ = in(head_start);
+      return false;
+    }
+    const bool is_same = last_node_.fingerprint == own_.fingerprint;
+    const bool is_next = is_same || (!claims_.has(process_fingerprint, last_node_.fingerprint) &&
+                                     !claims_.find(process_order, own_.order + 1));
+    if (is_signalled_ || (!is_next && in(ms(0)) < others_may_launch_)) return false;
+    return launcher_.launch({own_.fingerprint, is_same ? std::min(last_node_.order, own_.order) : own_.order});
+  }
+
+  void launch_next_node() {
+    const auto until = in(max_wait_for_stop);
+    while (!launcher_.launch(own_))
+      if (!is_attached_after(starting_interval) || is_signalled_ || in(ms(0)) > until) return;
+    while (!launcher_.has_started() && is_attached_after(starting_interval) && in(ms(0)) < start_deadline_)
+      if (const auto exit = launcher_.take_exit()) throw command_error(failed, exit->failure);
+  }
+
+  void watch_node() {
+    const auto node = claims_.node();
+    if (node) last_node_ = node->request;
+    if (!watchdog_.is_frozen(node, std::chrono::steady_clock::now())) return;
+    const bool is_killed = node->heartbeat.process > 0 && ::kill(node->heartbeat.process, SIGKILL) == 0;
+    log("error", fmt::format("the node has not responded for {}, {}", human(watchdog::timeout),
+                             is_killed ? "so it was killed" : "but this process cannot kill it"));
   }
 
   void log(std::string_view level, std::string_view message) {
@@ -118,48 +165,80 @@ class attachment {
                               "in production, set data and seeds",
                               data()));
     if (launcher_.is_external())
+      return log("warn", fmt::format("the node in {} is not a managed node, so it keeps its own settings and is "
+                                     "neither restarted nor stopped",
+                                     data()));
+    if (!request_.settings.has_key())
       log("warn",
-          fmt::format(
-              "the node in {} is not a managed node, so it keeps its own settings and is neither restarted nor stopped",
-              data()));
-    else if (const auto others = rules.differences(version); !others.empty())
-      log("warn", fmt::format("the running node differs from this process's request in {}; the request applies when "
-                              "the node restarts, after its last process has gone",
+          "the node has no cluster key, so anyone who can reach its port can join it and read its data, "
+          "including other users of this machine: set key-file");
+    if (const auto others = rules.differences(version); !others.empty())
+      log("warn", fmt::format("the running node differs from this process's request in {}; it is updated once no "
+                              "process wants it as it is, and coterie status shows what it waits for",
                               others));
   }
 
-  /// Relays the log for at most this long. Returns false once standard input has ended.
+  /// Relays the log and watches the node for at most this long. Returns false once standard input has ended.
   bool is_attached_after(ms interval) {
-    std::array<pollfd, 2> watched{pollfd{STDIN_FILENO, POLLIN, 0}, pollfd{relay_.fd(), POLLIN, 0}};
+    std::array<pollfd, 3> watched{pollfd{STDIN_FILENO, POLLIN, 0}, pollfd{relay_.fd(), POLLIN, 0},
+                                  pollfd{signals_ != nullptr ? signals_->fd() : -1, POLLIN, 0}};
     ::poll(watched.data(), watched.size(), static_cast<int>(interval.count()));
     relay_.forward();
+    watch_node();
+    if (watched[2].revents != 0 && signals_->next() != SIGHUP && !std::exchange(is_signalled_, true)) {
+      claims_.publish(process_signalled);
+      updater_.resign();
+    }
     std::array<char, 256> ignored;
     return watched[0].revents == 0 || ::read(STDIN_FILENO, ignored.data(), ignored.size()) > 0;
   }
 
   const node_request& request_;
+  const signal_queue* const signals_;
   line_writer& out_;
-  const std::filesystem::path directory_ = private_directory(run_notes{request_.settings.local_home}.directory());
+  const log_relay::receiver log_ = [this](std::string_view level, std::string_view message) { log(level, message); };
+  const std::filesystem::path directory_ = absolute(run_notes{request_.settings.local_home}.directory());
+  request_id own_{fingerprint_of(request_, directory_)}, last_node_;
+  const claims claims_{directory_};
   const lock_file users_{directory_ / users_lock_name};
-  log_relay relay_{directory_, [this](std::string_view level, std::string_view message) { log(level, message); }};
+  log_relay relay_{directory_, log_};
   launcher launcher_{request_, directory_};
+  updater updater_{{request_, own_, claims_, launcher_, relay_, directory_, log_, [this] { launch_next_node(); }}};
+  watchdog watchdog_;
+  deadline start_deadline_, others_may_launch_ = in(head_start);
+  bool is_signalled_ = false;
 };
 
-// The application decides when this process ends, so that the node keeps serving while the application drains. The
-// signals are blocked rather than ignored, because the node inherits that state and reads them from a descriptor.
-void ignore_termination_signals() {
-  if (::isatty(STDIN_FILENO) != 0) return;
-  ::setsid();
-  sigset_t set;
-  ::sigemptyset(&set);
-  for (const int s : {SIGINT, SIGTERM, SIGHUP}) ::sigaddset(&set, s);
-  ::pthread_sigmask(SIG_BLOCK, &set, nullptr);
+/// Reads the request, takes on the node's user, and checks that a node could run with the settings.
+node_request prepare_request() {
+  auto request = node_request::read(node_request::sender::application);
+  if (!request.is_development)
+    mark_production();
+  else if (!request.wants_development)
+    refuse_development_beside_production();
+  const auto data = request.is_development ? development_directory() : request.settings.local_home;
+  const auto owner = become_owner_of(data);
+  try {
+    request.use_directory(data);
+    refuse_what_cannot_run(request.settings);
+  } catch (const command_error& e) {
+    if (owner.empty()) throw;
+    throw command_error(e.exit_status(), fmt::format("{} (as {}, who owns {})", e.what(), owner, data.string()),
+                        e.code());
+  }
+  return request;
 }
 
 }  // namespace
 
 int attach(const common& c) {
-  ignore_termination_signals();
+  close_descriptors_from(STDERR_FILENO + 1);
+  // The application decides when this process ends, so that the node keeps serving while the application drains.
+  std::optional<signal_queue> signals;
+  if (::isatty(STDIN_FILENO) == 0) {
+    ::setsid();
+    signals.emplace({SIGINT, SIGTERM, SIGHUP});
+  }
   std::signal(SIGCHLD, SIG_DFL);
   line_writer out(STDOUT_FILENO, {.gap = [](std::uint64_t count) {
                     const auto message = fmt::format("{} lines of the node's log were not read in time", count);
@@ -168,14 +247,15 @@ int attach(const common& c) {
   std::optional<node_request> request;
   std::optional<attachment> node;
   try {
-    request = node_request::read();
-    node.emplace(*request, out);
-    if (node->start(c.timeout)) node->supervise();
-    if (request->waits_for_stop) node->stop_unused_node();
+    request = prepare_request();
+    node.emplace(*request, signals ? &*signals : nullptr, out);
+    node->start(c.timeout);
+    node->supervise();
+    node->detach(false);
     return ok;
   } catch (const std::exception& e) {
     const auto why = error_of(e);
-    if (node) node->stop_unused_node();
+    if (node) node->detach(true);
     const auto code = why.exit_status() == wrong_usage ? errc::bad_argument : why.code();
     out.add(json_text(
         {{"type", "error"}, {"code", to_string(code == errc{} ? errc::unavailable : code)}, {"message", why.what()}}));

@@ -19,7 +19,7 @@ namespace coterie::command {
 /// Each attached process holds it shared. The node holds it exclusively while it stops. Its flag cancels the linger
 /// time.
 inline constexpr const char* users_lock_name = "users.lock";
-/// A process holds it until it has joined the users, so that racing processes do not keep an outdated node alive.
+/// A process holds it while it joins the users or exchanges the node. No other process launches a node meanwhile.
 inline constexpr const char* entrance_lock_name = "entrance.lock";
 /// The process that launches the node takes it, and passes it on to the node. Its flag means that the node has started.
 inline constexpr const char* node_lock_name = "node.lock";
@@ -45,15 +45,17 @@ class lock_file {
   bool try_lock(int mode) const {
     if (::flock(fd_, mode | LOCK_NB) == 0) return true;
     if (errno == EWOULDBLOCK || errno == EINTR) return false;
+    throw_lock_error();
+  }
+  [[noreturn]] static void throw_lock_error() {
     throw command_error(failed,
                         fmt::format("cannot lock a file in the data directory ({}): use a local disk", reason(errno)));
   }
   void unlock() const { ::flock(fd_, LOCK_UN); }
-  bool is_free() const {
-    if (!try_lock(LOCK_EX)) return false;
-    unlock();
-    return true;
-  }
+  /// Returns true if nobody holds the lock. This object must not hold it, here or in is_held().
+  bool is_free() const { return can_lock(LOCK_EX); }
+  /// Returns true if somebody holds the lock exclusively. Concurrent calls do not disturb each other.
+  bool is_held() const { return !can_lock(LOCK_SH); }
 
   bool flag() const { return status().st_size > 0; }
   void set_flag(bool on) const { [[maybe_unused]] const int failed_to = ::ftruncate(fd_, on ? 1 : 0); }
@@ -62,6 +64,11 @@ class lock_file {
   int fd() const { return fd_; }
 
  private:
+  bool can_lock(int mode) const {
+    if (!try_lock(mode)) return false;
+    unlock();
+    return true;
+  }
   struct stat status() const {
     struct stat s {};
     ::fstat(fd_, &s);

@@ -1,54 +1,152 @@
-// The process of a managed node: `coterie run`, which stops when no application has been attached for a while.
+// The process of a managed node: `coterie run`, whose applications decide when it stops.
+#include <atomic>
 #include <chrono>
+#include <csignal>
 #include <cstdlib>
+#include <sstream>
+#include <thread>
 
 #include <sys/prctl.h>
 
-#include "managed/lock_files.hpp"
-#include "managed/request.hpp"
+#include "managed/claims.hpp"
+#include "managed/launcher.hpp"
+#include "managed/log_relay.hpp"
 #include "run/run_notes.hpp"
 #include "shell/new_file.hpp"
+#include "wire/cluster_requests.hpp"
 
 namespace coterie::command {
 
 namespace {
 
+constexpr ms announcement_timeout{4'000};
+// A container that still runs after this long was not ending, so a node that lingers longer serves again.
+constexpr ms max_announcement{10'000};
+// A service manager signals its processes one by one, and each needs a moment to publish that.
+constexpr ms time_for_signals{500};
+
+void write_to_launcher(std::string_view text) { std::ignore = write_fully(STDOUT_FILENO, as_bytes(text)); }
+
 class attached_applications final : public node_owner {
  public:
-  explicit attached_applications(const node_request& r)
-      : linger_(r.linger), users_(run_notes{r.settings.local_home}.directory() / users_lock_name) {}
+  explicit attached_applications(const node_request& r) : request_(r) {
+    const char* id = std::getenv(request_id_variable);
+    std::istringstream(id != nullptr ? id : "") >> id_.fingerprint >> id_.order;
+    ::unsetenv(request_id_variable);
+  }
 
-  void on_started() override { own_.set_flag(true); }
-  void on_signal() override { users_.set_flag(true); }
-  void on_failed(std::string_view why) override { std::ignore = write_fully(STDOUT_FILENO, as_bytes(why)); }
+  const run_options& settings() const override { return request_.settings; }
+  void on_alive() override { claims_.publish(node_heartbeat, ++heartbeats_); }
+  void on_signal() override { signalled_ = signalled_.value_or(clock::now()); }
+  void on_failed(std::string_view why) override { write_to_launcher(why); }
 
-  // The lock is kept from here on, so a new application waits for the exit and then launches another node.
-  bool has_gone() override {
-    const auto now = std::chrono::steady_clock::now();
+  void on_started() override {
+    claims_.publish(node_fingerprint, id_.fingerprint);
+    claims_.publish(node_order, id_.order);
+    claims_.publish(node_use, claims::serving);
+    on_alive();
+    if (settings().non_voter && !settings().tags.contains(wire::transient_tag))
+      ask(wire::set_tags{{{wire::transient_tag, "true"}}, {}});
+    own_.set_flag(true);
+    write_to_launcher(started_line);
+    last_used_ = clock::now();
+    is_announced_ = false;
+  }
+
+  std::string_view reason_to_stop() override {
+    const auto now = clock::now();
     if (!users_.try_lock(LOCK_EX)) {
       last_used_ = now;
-      return false;
+      if (announce_stop(false)) claims_.publish(node_use, claims::serving);
+      const bool have_signalled_left = signalled_ && now - *signalled_ >= time_for_signals &&
+                                       !claims_.find(process_signalled) && !old_reader_.is_held();
+      return have_signalled_left ? "received a signal" : "";
     }
-    if (users_.flag() || now - last_used_ >= linger_) return true;
+    // If the node stops, it keeps the lock, so that a new process waits for the exit and then launches another node.
+    is_unused_ = users_.flag() || signalled_ || now - last_used_ >= request_.linger;
+    if (is_unused_) return "no application is attached";
+    claims_.publish(node_use, claims::announcing_stop);
     users_.unlock();
+    announce_stop(now - last_used_ < max_announcement);
+    claims_.withdraw(node_use);
+    return "";
+  }
+
+  /// Returns true if the node was stopped for an update, and no other node has started in its place.
+  bool must_resume() {
+    const lock_file entrance(directory_ / entrance_lock_name);
+    if (is_unused_ || signalled_ || !entrance.is_held()) return false;
+    own_.set_flag(false);
+    for (const auto f : {node_heartbeat, node_fingerprint, node_order, node_use}) claims_.withdraw(f);
+    own_.unlock();
+    while (!own_.flag() && !is_signal_pending()) {
+      if (!entrance.is_held() && own_.try_lock(LOCK_EX)) return true;
+      std::this_thread::sleep_for(ms(10));
+    }
     return false;
   }
 
  private:
-  const ms linger_;
-  const lock_file own_{node_lock_descriptor}, users_;
-  std::chrono::steady_clock::time_point last_used_ = std::chrono::steady_clock::now();
+  using clock = std::chrono::steady_clock;
+  using enum claims::fact;
+
+  static bool is_signal_pending() {
+    sigset_t pending;
+    ::sigpending(&pending);
+    return ::sigismember(&pending, SIGTERM) == 1 || ::sigismember(&pending, SIGINT) == 1;
+  }
+
+  template <class Request>
+  bool ask(Request r) const try {
+    client(settings().local_home / "control.sock").ask(std::move(r), announcement_timeout);
+    return true;
+  } catch (const command_error&) {
+    return false;
+  }
+
+  /// Returns false if the outcome is unknown, in which case the next call repeats the request.
+  bool announce_stop(bool is_stopping) {
+    if (is_announced_ != is_stopping)
+      is_announced_ = ask(wire::announce_stop{is_stopping}) ? std::optional(is_stopping) : std::nullopt;
+    return is_announced_.has_value();
+  }
+
+  const node_request& request_;
+  const std::filesystem::path directory_ = run_notes{request_.settings.local_home}.directory();
+  const lock_file own_{node_lock_descriptor}, users_{directory_ / users_lock_name},
+      old_reader_{directory_ / old_reader_lock_name};
+  const claims claims_{directory_};
+  request_id id_;
+  std::atomic<std::uint64_t> heartbeats_ = 0;
+  clock::time_point last_used_;
+  std::optional<clock::time_point> signalled_;
+  std::optional<bool> is_announced_;
+  bool is_unused_ = false;
 };
 
 }  // namespace
 
-int run_managed(const common& c) {
+int run_managed(const common& c, const std::string& data) try {
+  // Process managers signal the descendants of an application's process, so the node becomes an orphan.
+  if (const auto node = ::fork(); node != 0) {
+    if (node < 0) throw command_error(failed, fmt::format("cannot launch the node ({})", reason(errno)));
+    ::_exit(ok);
+  }
   ::prctl(PR_SET_NAME, "coterie");
   // The service manager listens to the application, not to its node.
   for (const auto* name : {"NOTIFY_SOCKET", "WATCHDOG_USEC"}) ::unsetenv(name);
-  const auto request = node_request::read();
+  auto request = node_request::read(node_request::sender::launcher);
+  request.use_directory(data);
   attached_applications applications(request);
-  return run(c, request.given, &applications);
+  do {
+    // An application may adopt this process, and gunicorn halts if a child exits with certain other statuses.
+    if (run(c, request.given, &applications) != ok) return failed;
+  } while (applications.must_resume());
+  write_to_launcher(stopped_line);
+  return ok;
+} catch (const std::exception& e) {
+  write_to_launcher(error_of(e).what());
+  return failed;
 }
 
 }  // namespace coterie::command

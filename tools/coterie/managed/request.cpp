@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdlib>
 #include <filesystem>
 
 #include <unistd.h>
@@ -10,15 +9,21 @@
 #include <fmt/format.h>
 
 #include "base/duration_text.hpp"
-#include "base/hash.hpp"
+#include "base/version.hpp"
+#include "managed/context.hpp"
+#include "run/manifests.hpp"
+#include "run/run_notes.hpp"
+#include "run/settings.hpp"
+#include "secure/keyring.hpp"
 #include "settings/assign.hpp"
 #include "shell/output.hpp"
+#include "shell/text.hpp"
 
 namespace coterie::command {
 
 namespace {
 
-constexpr std::size_t max_request_bytes = 60'000;  // It must fit into a pipe.
+constexpr std::size_t max_request_bytes = 60'000, max_config_bytes = 4u << 20;
 
 [[noreturn]] void refuse_request(const std::string& why) { throw command_error(wrong_usage, why, errc::bad_argument); }
 
@@ -56,9 +61,9 @@ void apply_setting(node_request& r, std::string name, const json& value) {
     const auto linger = value.is_string() ? parse_duration(value.get<std::string>()) : std::nullopt;
     if (!linger) refuse_request("linger must be a duration such as 5s or 1m30s");
     r.linger = *linger;
-  } else if (name == "wait-for-stop") {
-    if (!value.is_boolean()) refuse_request("wait-for-stop must be true or false");
-    r.waits_for_stop = value.get<bool>();
+  } else if (name == "wait-for-stop" || name == "development") {
+    if (!value.is_boolean()) refuse_request(name + " must be true or false");
+    (name == "development" ? r.wants_development : r.waits_for_stop) = value.get<bool>();
   } else {
     const auto* row = settings::find(name);
     const auto given = given_value_of(name, value);
@@ -69,35 +74,21 @@ void apply_setting(node_request& r, std::string name, const json& value) {
   }
 }
 
-bool is_in_container() {
-  return std::getenv("container") != nullptr || std::getenv("KUBERNETES_SERVICE_HOST") != nullptr || ::getppid() == 1 ||
-         ::access("/.dockerenv", F_OK) == 0 || ::access("/run/.containerenv", F_OK) == 0;
-}
-
-std::filesystem::path project_directory() {
-  const auto here = std::filesystem::current_path();
-  for (auto at = here; at != at.root_path(); at = at.parent_path())
-    for (const auto* marker :
-         {".git", "pyproject.toml", "manage.py", "package.json", "pom.xml", "build.gradle", "build.gradle.kts"})
-      if (::access((at / marker).c_str(), F_OK) == 0) return at;
-  return here;
-}
-
-// It lies outside the project, where no file watcher, image build or version control system sees it.
-std::filesystem::path development_directory() {
-  const char *state = std::getenv("XDG_STATE_HOME"), *home = std::getenv("HOME");
-  const bool has_state = state != nullptr && *state == '/';
-  if (!has_state && (home == nullptr || *home != '/'))
-    refuse_request("a development node needs HOME or XDG_STATE_HOME: set one of them, or pass data and bootstrap");
-  const auto project = project_directory();
-  return (has_state ? std::filesystem::path(state) : std::filesystem::path(home) / ".local/state") / "coterie" /
-         fmt::format("{}-{:08x}", project.filename().string().substr(0, 64), hash64(project.string()) >> 32);
+// `given` does not keep the file's text, so that SIGHUP reads the file again.
+void resolve(node_request& r) {
+  auto given = r.given;
+  given.config_text = r.settings.config_text;
+  r.settings = configured(given);
 }
 
 void choose_mode(node_request& r) {
   const auto& s = r.settings;
   if (s.gossip_only) refuse_request("a managed node cannot be gossip-only");
   r.is_development = s.local_home.empty();
+  if (r.wants_development == !r.is_development)
+    refuse_request(r.is_development
+                       ? "development is false but data is not set: set data to a directory on a persistent disk"
+                       : "development is true but data is set: remove one of them");
   if (!r.is_development && s.seeds.empty() && !s.bootstrap_single)
     refuse_request(
         "data is set but seeds is not, so each machine would form its own cluster: set seeds, or set bootstrap to "
@@ -106,19 +97,19 @@ void choose_mode(node_request& r) {
   for (const auto* name : {"seeds", "bootstrap-expect", "bind", "advertise"})
     if (s.from.contains(name))
       refuse_request(fmt::format("{} is set but data is not: set data to a directory on a persistent disk", name));
-  r.given.local_home = development_directory();
-  r.given.bind = "127.0.0.1:0";
-  r.given.bootstrap_single = true;
-  r.given.given.insert(r.given.given.end(), {"data", "bind", "bootstrap"});
-  r.settings = configured(r.given);
+}
+
+/// Returns the name of the node that last ran in the directory, or else the host name.
+std::string first_name(const run_notes& notes) {
+  const auto last = notes.settings();
+  return in_force(last ? options_from(last->at("settings")) : run_options()).name;
 }
 
 }  // namespace
 
-node_request node_request::read() {
+node_request node_request::read(sender from) {
   node_request r;
   r.line = read_request_line();
-  r.waits_for_stop = is_in_container();
   const auto is_shallow = [](int depth, json::parse_event_t, const json&) {
     if (depth > 2) refuse_request("the node's settings are nested too deeply");
     return true;
@@ -130,9 +121,47 @@ node_request node_request::read() {
     if (!value.is_null()) apply_setting(r, name, value);
   r.given.log_format = "json";
   r.given.given.emplace_back("log-format");
-  r.settings = configured(r.given);
+  if (from == sender::launcher) r.settings.config_text = read_standard_input("configuration", max_config_bytes);
+  resolve(r);
   choose_mode(r);
   return r;
+}
+
+void node_request::use_directory(const std::filesystem::path& data) {
+  const run_notes notes{data};
+  const auto directory = private_directory(notes.directory());
+  if (settings.name.empty()) {
+    given.name = stored_line(directory / "name", first_name(notes));
+    given.given.emplace_back("name");
+  }
+  if (is_development) {
+    given.local_home = data;
+    given.bind = "127.0.0.1:0";
+    given.bootstrap_single = true;
+    given.given.insert(given.given.end(), {"data", "bind", "bootstrap"});
+  }
+  // Without a key, any user of the machine could join through the loopback port.
+  if (is_development && !settings.has_key()) {
+    stored_line(given.key_file = directory / "development.key", secure::new_key());
+    given.given.emplace_back("key");
+  }
+  resolve(*this);
+}
+
+// Paths are absolute, so that a node does not keep using the files of a release that is about to be deleted.
+std::string node_request::describe() const {
+  auto all = in_force(settings);
+  all.local_home.clear();
+  add_manifests(all, [](const std::string&) {});
+  std::error_code unknown;
+  json parts{coterie_version, all.give_up, all.key_data ? all.key_data->view() : ""};
+  for (const auto& row : settings::table())
+    if (const auto* path = std::get_if<std::filesystem::path settings::values::*>(&row.where))
+      all.** path = absolute(all.**path, unknown).lexically_normal();
+  for (const auto& setting : to_json(all)) parts.push_back({setting["name"], setting["value"]});
+  for (const auto& [name, runner] : all.runners)
+    parts.push_back({runner.environment, std::filesystem::current_path(unknown).string()});
+  return json_text(parts);
 }
 
 }  // namespace coterie::command

@@ -126,7 +126,7 @@ class foreground {
         node_(start_node(opt_, log)) {
     leave_notes();
     introduce();
-    if (const auto period = watchdog_period())
+    if (const auto period = owner != nullptr ? 1s : watchdog_period())
       watchdog_ = std::jthread([=, this](const auto& s) { say_alive(*period, s); });
     if (opt_.job_places != machine::usual_places) node_.jobs().set_places(opt_.job_places);
     offer(opt_.runners);
@@ -146,7 +146,7 @@ class foreground {
     bool settled = false;
     for (;;) {
       std::array<pollfd, 2> p{pollfd{signals_.fd(), POLLIN, 0}, pollfd{over_, POLLIN, 0}};
-      ::poll(p.data(), p.size(), settled && owner_ == nullptr ? patience : 100);
+      ::poll(p.data(), p.size(), owner_ != nullptr ? 50 : settled ? patience : 100);
       watcher_.revive();
       reap_orphans();
       if (const int s = signals_.next(); s == SIGHUP)
@@ -155,12 +155,12 @@ class foreground {
         owner_->on_signal();
       else if (s != 0)
         return stop("received a signal; a second one exits immediately");
-      if (owner_ != nullptr && owner_->has_gone()) return stop("no application is attached");
+      if (const auto why = owner_ != nullptr ? owner_->reason_to_stop() : ""; !why.empty()) return stop(why);
       std::uint64_t n = 0;
       [[maybe_unused]] const auto r = ::read(over_, &n, sizeof n);
       const auto s = state_.load();
       if (s == node_state::left) return left();
-      if (s == node_state::stopped) return left("stopped");
+      if (s == node_state::stopped) return left(owner_ != nullptr ? "stopped for an update" : "stopped");
       if (s == node_state::failed) throw command_error(failed, node_.end_reason());
       if (s == node_state::passive && std::exchange(told_, s) != s) notify("STATUS=passive");
       if (s == node_state::active && told_ != s && node_.ready()) {
@@ -201,7 +201,7 @@ class foreground {
     while (!over.stop_requested()) {
       std::error_code silent;
       std::ignore = node_.members(silent);
-      if (!silent) notify("WATCHDOG=1");
+      if (!silent) owner_ != nullptr ? owner_->on_alive() : notify("WATCHDOG=1");
       wake.wait_for(lock, over, period, [] { return false; });
     }
   }
@@ -310,7 +310,7 @@ int run(const common& c, const run_options& said, node_owner* owner) {
   std::optional<node_log> log;
   try {
     log.emplace(said.log_format == "json", in_force(said).name);
-    const auto o = configured(said);
+    const auto o = owner != nullptr ? owner->settings() : configured(said);
     log.emplace(o.log_format == "json", in_force(o).name);
     log->least(o.log_level);
     return foreground(said, o, w, *log, owner).run();

@@ -1,6 +1,8 @@
 #include "shell/account.hpp"
 
+#include <array>
 #include <cerrno>
+#include <optional>
 
 #include <grp.h>
 #include <pwd.h>
@@ -11,6 +13,22 @@
 #include "shell/errors.hpp"
 
 namespace coterie::command {
+
+namespace {
+std::optional<std::string> registered_name(uid_t id) {
+  passwd entry{}, *found = nullptr;
+  std::array<char, 16'384> room{};
+  ::getpwuid_r(id, &entry, room.data(), room.size(), &found);
+  return found != nullptr ? std::optional<std::string>(entry.pw_name) : std::nullopt;
+}
+}  // namespace
+
+std::string user_name(uid_t id) { return registered_name(id).value_or(fmt::format("user {}", id)); }
+
+account account_of_owner(const struct stat& file) {
+  const auto name = registered_name(file.st_uid);
+  return name ? account_to_run_as(*name) : account{user_name(file.st_uid), "/", file.st_uid, file.st_gid, {}};
+}
 
 account account_to_run_as(const std::string& name) {
   passwd entry{}, *found = nullptr;

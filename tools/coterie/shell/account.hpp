@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include <sys/stat.h>
 #include <sys/types.h>
 
 namespace coterie::command {
@@ -18,5 +19,11 @@ struct account {
 /// Throws command_error when there is no such user, or when this process can't start commands as that user.
 /// Thread-safe.
 account account_to_run_as(const std::string& name);
+
+/// Returns the owner of a file. A user that the system does not list gets the file's group, and the home directory /.
+account account_of_owner(const struct stat&);
+
+/// Returns the name of a user, or "user UID" if it has none.
+std::string user_name(uid_t);
 
 }  // namespace coterie::command

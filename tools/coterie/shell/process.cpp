@@ -49,19 +49,6 @@ children& ours() {
 
 rlimit limit_before{};  ///< of descriptors; zero = it was not raised
 
-/// close_range() needs glibc 2.34, and its system call needs Linux 5.9.
-void close_all_but_standard_input() {
-#ifdef SYS_close_range
-  if (::syscall(SYS_close_range, 1u, ~0u, 0u) == 0) return;
-#endif
-  std::vector<int> descriptors;
-  std::error_code ec;
-  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", ec))
-    descriptors.push_back(std::stoi(entry.path().filename()));
-  for (const int fd : descriptors)
-    if (fd != STDIN_FILENO) ::close(fd);
-}
-
 /// The life of the watcher: numbers come in, a positive one is a group to kill at the end, a negative one is no more.
 [[noreturn]] void watch_until_end(int socket, const std::string& directory) {
   ::setsid();
@@ -70,7 +57,7 @@ void close_all_but_standard_input() {
   ::sigfillset(&all);
   ::sigprocmask(SIG_BLOCK, &all, nullptr);
   ::dup2(socket, 0);
-  close_all_but_standard_input();
+  close_descriptors_from(STDOUT_FILENO);
   std::set<pid_t> groups;
   pid_t said = 0;
   for (;;) {
@@ -93,6 +80,19 @@ void close_all_but_standard_input() {
 }
 
 }  // namespace
+
+// close_range() needs glibc 2.34, and its system call needs Linux 5.9.
+void close_descriptors_from(int first) {
+#ifdef SYS_close_range
+  if (::syscall(SYS_close_range, first, ~0u, 0u) == 0) return;
+#endif
+  std::vector<int> descriptors;
+  std::error_code ec;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", ec))
+    descriptors.push_back(std::stoi(entry.path().filename()));
+  for (const int fd : descriptors)
+    if (fd >= first) ::close(fd);
+}
 
 watcher::watcher(const std::string& directory) : directory_(directory) { start(); }
 

@@ -89,6 +89,8 @@ inline constexpr std::chrono::milliseconds group_poll_interval(50);
 /// leave behind.
 void reap_orphans();
 
+void close_descriptors_from(int first);
+
 /// The soft limit of open files becomes the hard one, for this process; its commands get the old one.
 void raise_descriptor_limit() noexcept;
 

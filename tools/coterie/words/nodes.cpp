@@ -34,7 +34,7 @@ class node_words : word_group {
     add_settings(debug_command_, run_);
     debug_command_->get_option("--seeds")->allow_extra_args(false);  // what follows is FILE
     auto* a = add(&app, "attach", "Keep a managed node running for a process; the client libraries use this command",
-                  [this] { return text_.empty() ? attach(c) : run_managed(c); });
+                  [this] { return text_.empty() ? attach(c) : run_managed(c, text_); });
     a->add_option("--managed-node", text_, "Be the node of this directory; only the command itself passes this option")
         ->type_name("DIR");
     auto* d = add(&app, "dev", "Start a local demo cluster that exercises a job, a lock, a journal and a cache",

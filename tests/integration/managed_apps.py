@@ -1,0 +1,126 @@
+"""Application processes for the tests of managed nodes. Each is a run of `coterie attach`, as a client library starts it."""
+
+import contextlib
+import json
+import os
+import pathlib
+import signal
+import socket
+import struct
+import subprocess
+import sys
+import tempfile
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+from nodes import COTERIE, alive, eventually, finish, skip
+from ports import free_ports
+from released import released
+
+PATIENCE = 60
+attached = []
+
+
+class Application:
+    def __init__(self, settings, *, environment=None, command=(COTERIE,), **options):
+        self.lines = []
+        self.process = subprocess.Popen([*command, "attach", "--timeout", f"{PATIENCE}s"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                        text=True, env={**os.environ, **(environment or {})}, **options)
+        attached.append(self)
+        line = settings if isinstance(settings, str) else json.dumps({"wait_for_stop": True, **settings}, default=str)
+        print(line, file=self.process.stdin, flush=True)
+        self.reader = threading.Thread(target=lambda: [self.lines.append(json.loads(text)) for text in self.process.stdout])
+        self.reader.start()
+
+    def outcome(self):
+        return eventually(lambda: next((line for line in self.lines if line["type"] != "log"), None), 2 * PATIENCE) or {}
+
+    def logged(self, text):
+        return any(text in line["message"] for line in self.lines if line["type"] == "log")
+
+    def close(self):
+        self.process.stdin.close()
+        self.process.wait(PATIENCE)
+        self.reader.join()
+
+
+class Machines:
+    """The settings of three managed nodes, whose data directories are `folder`/a, b and c."""
+
+    def __init__(self, folder, **settings):
+        self.folder, self.settings = folder, settings
+        self.binds = {name: f"127.0.0.1:{port}" for name, port in zip("abc", free_ports(3))}
+
+    def application(self, name, command=(COTERIE,), cwd=None, **more):
+        own = {"data": self.folder / name, "name": name, "bind": self.binds[name], "seeds": list(self.binds.values())}
+        return Application({**own, **self.settings, **more}, command=command, cwd=cwd)
+
+    def start(self, **options):
+        processes = {name: self.application(name, **options) for name in self.binds}
+        outcomes = [process.outcome() for process in processes.values()]
+        assert all(outcome.get("type") == "ready" for outcome in outcomes), outcomes
+        assert eventually(lambda: all(told(self.folder / name, "status").get("ready") for name in self.binds), PATIENCE)
+        return processes
+
+    def leader(self):
+        return told(self.folder / "a", "status")["leader"]
+
+    def all_healthy(self):
+        return all(s.get("ready") and not s["warnings"] for s in (told(self.folder / name, "status") for name in self.binds))
+
+
+def single(data, **more):
+    return {"data": data, "bind": "127.0.0.1:0", "bootstrap": "single", **more}
+
+
+def version_0_5(folder):
+    """Returns the program of version 0.5.0, or reports a skipped check and returns None."""
+    if "941ede3" in os.environ.get("COTERIE_RELEASED", ""):
+        return released(folder / "released", "coterie")["941ede3"]
+    return skip("managed nodes beside version 0.5.0", "COTERIE_RELEASED does not name it")
+
+
+def install(program, folder):
+    """Copies in another process, because a file cannot be run while a child of another thread has it open for writing."""
+    subprocess.run(["install", "-D", program, folder / "coterie"], check=True)
+    return folder / "coterie"
+
+
+def cli(data, *words):
+    return subprocess.run([COTERIE, "--node", data, "--timeout", "30s", *words], capture_output=True, text=True).stdout.strip()
+
+
+def told(data, *words):
+    return json.loads(cli(data, *words, "--json") or "{}")
+
+
+def node_pid(data):
+    with socket.socket(socket.AF_UNIX) as s, contextlib.suppress(OSError):
+        s.connect(os.path.realpath(data / "control.sock"))
+        return struct.unpack("3i", s.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
+
+
+def next_node(data, before):
+    """Waits until another process than `before` is the node and is ready, and returns its id."""
+    return eventually(lambda: (pid := node_pid(data)) != before and pid and told(data, "status").get("ready") and pid, PATIENCE)
+
+
+def run_parts(*parts):
+    """Runs the functions side by side, each with a folder of its own. Arguments on the command line select some of them."""
+    parts = [part for part in parts if part.__name__ in sys.argv[1:] or not sys.argv[1:]]
+    with tempfile.TemporaryDirectory(prefix="coterie-managed-") as folder:
+        os.chdir(folder)  # The repository must not become a project that runs in production.
+        try:
+            with ThreadPoolExecutor(len(parts)) as pool:
+                for running in [pool.submit(part, pathlib.Path(folder) / part.__name__) for part in parts]:
+                    running.result()
+        finally:
+            for application in attached:
+                application.process.kill()
+                application.process.wait()
+            pids = {node_pid(path.parent) for path in pathlib.Path(folder).rglob("control.sock")} - {None}
+            for pid in pids:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
+            eventually(lambda: not any(map(alive, pids)))
+    finish()

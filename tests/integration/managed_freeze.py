@@ -1,0 +1,58 @@
+#!/usr/bin/env python3
+"""A frozen managed node is replaced, and no other node is ever killed (docs/reference/managed-node.md).
+
+usage: COTERIE=path/to/coterie managed_freeze.py
+"""
+
+import os
+import signal
+import subprocess
+
+from managed_apps import PATIENCE, Application, cli, next_node, run_parts, single, told, version_0_5
+from nodes import COTERIE, alive, check, eventually
+
+LONGER_THAN_A_FREEZE = 36
+
+
+def frozen(folder):
+    application = Application(single(folder))
+    pid = application.outcome()["pid"]
+    cli(folder, "kv", "put", "k", "kept")
+    os.kill(pid, signal.SIGSTOP)
+    check("a frozen node is killed", eventually(lambda: not alive(pid), PATIENCE), application.lines)
+    check("and restarted with its data", next_node(folder, pid) and cli(folder, "kv", "get", "k") == "kept", application.lines)
+    check("the log says why", application.logged("has not responded for 30"), application.lines)
+
+
+def survives_a_pause(what, folder, node, *others):
+    for pid in (node, *others):
+        os.kill(pid, signal.SIGSTOP)
+    eventually(lambda: not alive(node), LONGER_THAN_A_FREEZE)
+    for pid in others:
+        os.kill(pid, signal.SIGCONT)
+    if check(f"{what} is not killed", not eventually(lambda: not alive(node), 2)):
+        os.kill(node, signal.SIGCONT)
+        check("and it resumes", eventually(lambda: told(folder, "status").get("ready"), PATIENCE) and alive(node))
+
+
+def paused_container(folder):
+    application = Application(single(folder))
+    survives_a_pause("a node that was paused with its application", folder, application.outcome()["pid"], application.process.pid)
+
+
+def external(folder):
+    node = subprocess.Popen([COTERIE, "run", "--data", folder, "--bind", "127.0.0.1:0", "--bootstrap", "single"], stderr=subprocess.DEVNULL)
+    cli(folder, "status", "--ready", "--wait", "60s")
+    Application(single(folder)).outcome()
+    survives_a_pause("an external node", folder, node.pid)
+
+
+def released(folder):
+    if old := version_0_5(folder):
+        pid = Application(single(folder / "data"), command=[old]).outcome()["pid"]
+        Application(single(folder / "data")).outcome()
+        survives_a_pause("a node of version 0.5.0", folder / "data", pid)
+
+
+if __name__ == "__main__":
+    run_parts(frozen, paused_container, external, released)
