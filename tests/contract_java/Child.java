@@ -45,9 +45,13 @@ record Child(Process process, BufferedReader output) {
         .sessionTtl(ofSeconds(3)).connect();
     switch (mode) {
       case "hold" -> {
-        me.lockService().getLockForName("held").lock();
+        var lock = me.lockService().getLockForName("held");
+        lock.lock();
         Runtime.getRuntime().addShutdownHook(new Thread(me::close));
         System.out.println("ready");
+        // A thread that keeps running has the drain time, so this one ends without unlocking.
+        lock.hold().ending().await();
+        return;
       }
       case "read" -> {
         System.out.println("ready");

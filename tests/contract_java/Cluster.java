@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 /**
  * Three applications that form a cluster from their managed nodes, n0 to n2. Each host(i) is the
@@ -170,6 +171,12 @@ final class Cluster {
   }
 
   private static ProcessHandle process(int index) {
-    return SUPERVISORS[index].children().findAny().orElseThrow();
+    return nodes(ROOT.resolve("n" + index).toString()).findAny().orElseThrow();
+  }
+
+  /** Returns the managed nodes whose data directories start with this path. */
+  static Stream<ProcessHandle> nodes(String path) {
+    return ProcessHandle.allProcesses()
+        .filter(one -> one.info().commandLine().orElse("").contains("--managed-node=" + path));
   }
 }

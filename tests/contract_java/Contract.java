@@ -45,6 +45,7 @@ public final class Contract {
   // Halting keeps the clients from restarting the processes that are killed here.
   private static void exit(int status) {
     ProcessHandle.current().descendants().toList().forEach(ProcessHandle::destroyForcibly);
+    Cluster.nodes(Cluster.ROOT + "/").forEach(ProcessHandle::destroyForcibly);
     Runtime.getRuntime().halt(status);
   }
 }

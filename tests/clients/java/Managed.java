@@ -233,7 +233,7 @@ final class Managed {
 
   private static Process cronJob(Path project, Path directory, String... arguments)
       throws IOException {
-    var builder = new ProcessBuilder("env", "-i", "HOME=" + FOLDER,
+    var builder = new ProcessBuilder("env", "-i", "HOME=" + FOLDER, "XDG_RUNTIME_DIR=" + project,
         "COTERIE_BIN=" + System.getenv("COTERIE_BIN"),
         System.getProperty("java.home") + "/bin/java", "-XX:TieredStopAtLevel=1",
         "-cp", System.getenv("JAR") + ":" + project.resolve("target"), "coterie.CronJob");

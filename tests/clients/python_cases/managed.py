@@ -346,7 +346,7 @@ def case_forks_and_the_handlers_of_the_application_keep_their_sigterm(folder):
 
 def case_a_script_without_its_environment_is_refused_beside_production(folder):
     def run(project, directory, *arguments):
-        kept = {"COTERIE_BIN": os.environ["COTERIE_BIN"], "HOME": folder,
+        kept = {"COTERIE_BIN": os.environ["COTERIE_BIN"], "HOME": folder, "XDG_RUNTIME_DIR": other,
                 "PYTHONPATH": pathlib.Path(coterie.__file__).parents[1]}
         return subprocess.run(
             ["env", "-i", *(f"{name}={value}" for name, value in kept.items()), sys.executable,

@@ -249,7 +249,7 @@ await test("a script without its environment is refused beside production", asyn
       if (settings.data) process.stdin.resume();`);
   }
   const command = (project, settings) => ["-i", `COTERIE_BIN=${COTERIE}`, `HOME=${top}`,
-    process.execPath, join(project, "job.mjs"), JSON.stringify(settings)];
+    `XDG_RUNTIME_DIR=${top}`, process.execPath, join(project, "job.mjs"), JSON.stringify(settings)];
   const run = async (project, cwd, settings = {}) =>
     (await promisify(execFile)("env", command(project, settings), { cwd })).stdout.trim();
   const production = spawn("env", command(shop, single("production")), { cwd: shop });
