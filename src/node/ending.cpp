@@ -58,6 +58,11 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
 void ending::announce(call_id id, duration timeout) {
   const auto is_peer = [this](const swim::member& m) { return m.info.id != ctx_.self && !is_gone(m.state); };
   if (now_ || std::ranges::none_of(all_.members.everybody(), is_peer)) return ctx_.reply(id, wire::done{});
+  // A reload must not take away a lock of the CLI or interrupt a runner, so such a node only gives up the lead.
+  if (!all_.locks.idle() || !all_.jobs.idle() || all_.queues.any_runs()) {
+    all_.handovers.hand_over();
+    return ctx_.reply(id, wire::done{});
+  }
   begin(id, end_wanted::stop, timeout);
   now_->is_reversible = true;
 }

@@ -13,6 +13,7 @@ import subprocess
 
 from managed_apps import PATIENCE, Application, Machines, cli, install, next_node, node_pid, run_parts, single, told, version_0_5
 from nodes import COTERIE, alive, check, eventually, same
+from ports import free_ports
 
 
 def release_of(data):
@@ -67,14 +68,37 @@ def broken_releases(folder):
     pid = machines.start()["a"].outcome()["pid"]
     (folder / "both.key").write_text(other_key.read_text() + key.read_text())
     (folder / "both.key").chmod(0o600)
-    with socket.create_server(("127.0.0.1", 0)) as taken:
+    udp_port, = free_ports(1)
+    with socket.create_server(("127.0.0.1", 0)) as taken, socket.socket(type=socket.SOCK_DGRAM) as udp:
+        udp.bind(("127.0.0.1", udp_port))
         for settings, cause in [({"key_file": folder / "missing.key"}, "missing.key"), ({"key_file": other_key}, "deploy the cluster's current key"),
                                 ({"key_file": folder / "both.key"}, "key install first"), ({"key_file": None}, "accept-unencrypted"),
                                 ({"http": f"127.0.0.1:{taken.getsockname()[1]}"}, "in use"), ({"cluster": "other"}, "belongs to the cluster"),
-                                ({"read_socket": folder / "missing/read.sock"}, "cannot create the socket")]:
+                                ({"bind": f"127.0.0.1:{udp_port}"}, "UDP port"), ({"read_socket": folder / "missing/read.sock"}, "cannot create the socket")]:
             refused = machines.application("a", **settings).outcome()
             check(f"a release is refused beside a running node: {cause}", cause in refused.get("message", ""), refused)
     check("the node is unharmed", node_pid(folder / "a") == pid and eventually(machines.all_healthy, PATIENCE), told(folder / "a", "status"))
+
+
+def changing_keys(folder):
+    (folder / "current").parent.mkdir()
+    (folder / "current").symlink_to(new_key(folder / "1/cluster.key").parent)
+    new_key(folder / "2/cluster.key")
+    machines = Machines(folder, key_file=folder / "current/cluster.key")
+    old = machines.start(key_file=None)
+    machines.application("a", accept_unencrypted=True).outcome()
+    old["a"].close()
+    check("a node can be updated to a key", warns(folder / "a", "also accepts unencrypted") and next_node(folder / "a", None))
+    refused = machines.application("a").outcome()
+    check("it cannot require the key while others have none", "first update all nodes" in refused.get("message", ""), refused)
+    machines.application("b", accept_unencrypted=True).outcome()
+    old["b"].close()
+    key_name = told(folder / "a", "key", "list", folder / "1/cluster.key")[0]["key"]
+    assert eventually(lambda: cli(folder / "a", "key", "list").count(key_name) == 2, PATIENCE), cli(folder / "a", "key", "list")
+    (folder / "current").unlink()
+    (folder / "current").symlink_to(folder / "2")
+    refused = machines.application("a", accept_unencrypted=True).outcome()
+    check("a wrong key at an unchanged path is refused", "current key file" in refused.get("message", ""), refused)
 
 
 def edited_file(folder):
@@ -166,6 +190,9 @@ def from_0_5(folder):
     old = [machines.start(command=[program]) for _ in range(2)]
     pids = {name: node_pid(folder / name) for name in "abc"}
     new = machines.start()
+    os.kill(pids["c"], signal.SIGKILL)
+    pids["c"] = next_node(folder / "c", pids["c"])
+    same("a crash does not update a node that processes of 0.5.0 want", told(folder / "c", "status")["version"], "0.5.0")
     for process in old[0].values():
         process.close()
     check("processes of 0.5.0 want their node", eventually(lambda: new["a"].logged("waits for the processes"), PATIENCE)
@@ -182,5 +209,13 @@ def from_0_5(folder):
     check("and keeps it from being updated", warns(folder / "a", "waits for the processes") and not eventually(lambda: not alive(pid), 4))
 
 
+def reinstalled_0_5(folder):
+    if old := version_0_5(folder):
+        pid = Application(single(folder / "data", development=False), command=[install(COTERIE, folder)]).outcome()["pid"]
+        install(old, folder)
+        os.kill(pid, signal.SIGKILL)
+        check("a crashed node returns even if the installed program is now too old", next_node(folder / "data", pid))
+
+
 if __name__ == "__main__":
-    run_parts(overlapping, broken_releases, edited_file, late_failures, rolling, missing_voters, from_0_5)
+    run_parts(overlapping, broken_releases, changing_keys, edited_file, late_failures, rolling, missing_voters, from_0_5, reinstalled_0_5)

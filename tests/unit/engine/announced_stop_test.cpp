@@ -102,6 +102,19 @@ TEST_CASE("the session of a process that has exited ends at once, even after an 
   }
 }
 
+TEST_CASE("a node that holds a lock keeps it, and only hands over the lead") {
+  reloading_nodes w(3);
+  const auto first = *w.leader();
+  const auto held = w.call(first, wire::acquire_lock{"l", "", {}});
+  REQUIRE(w.run_until([&] { return !w.answers(held).list.empty(); }));
+  w.announce(first, true);
+  w.run(20s);
+  CHECK(w.leader().value_or(first) != first);
+  CHECK(w.status(first).ready);
+  CHECK(!w.answers(held).over);
+  CHECK(refusal(w.answers(held).list.back()) == std::nullopt);
+}
+
 TEST_CASE("a node without peers keeps serving after an announcement") {
   reloading_nodes w(1);
   w.announce(0, true);

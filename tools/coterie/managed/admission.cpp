@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -69,13 +70,29 @@ std::vector<address> listeners_of(const run_options& o) {
   return all;
 }
 
+bool has_free_udp_port(int tcp_listener) {
+  sockaddr_storage storage{};
+  auto* at = reinterpret_cast<sockaddr*>(&storage);
+  socklen_t size = sizeof storage;
+  ::getsockname(tcp_listener, at, &size);
+  const int udp = ::socket(at->sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  const bool is_free = ::bind(udp, at, size) == 0;
+  ::close(udp);
+  return is_free;
+}
+
 void refuse_unusable_listeners(const run_options& running, const run_options& wanted) {
   const auto taken = listeners_of(running);
-  for (auto at : listeners_of(in_force(wanted))) {
+  const auto all = listeners_of(in_force(wanted));
+  for (auto at : all) {
+    const bool is_for_peers = at == all.front();
     if (std::ranges::find(taken, at.port, &address::port) != taken.end()) at.port = 0;
     const auto listener = net::listen_at(at);
     if (!listener) throw command_error(failed, listener.error().message, listener.error().code);
+    const bool is_free = !is_for_peers || at.port == 0 || has_free_udp_port(listener->fd);
     ::close(listener->fd);
+    if (!is_free)
+      throw command_error(failed, fmt::format("the UDP port of {} is in use: choose another bind address", at.str()));
   }
   for (const auto& socket : {wanted.read_socket, wanted.api_socket})
     if (!socket.empty() && ::access(absolute(socket).parent_path().c_str(), W_OK) != 0)
@@ -89,17 +106,33 @@ void refuse_unusable_listeners(const run_options& running, const run_options& wa
                       errc::bad_argument);
 }
 
-void refuse_unusable_keys(const run_options& running, const run_options& wanted, const wire::member_info& peer) {
-  if (running.has_key() != wanted.has_key() && !(wanted.has_key() ? wanted : running).accept_unencrypted)
-    refuse_keys("to add or remove the cluster key, first deploy the key together with accept-unencrypted");
-  const auto keys = secure::load_keys(wanted.key_file, wanted.key_data, wanted.cluster);
-  if (!wanted.has_key() || !keys || peer.keys.empty()) return;
-  std::vector<std::string> names;
-  for (std::size_t i = 0; i < (*keys)->size(); ++i) names.push_back((*keys)->id(i).str());
-  if (const auto used = peer.keys.substr(0, peer.keys.find(' ')); std::ranges::find(names, used) == names.end())
-    refuse_keys(fmt::format("{} encrypts with the key {}, so deploy the cluster's current key file", peer.name, used));
-  if (peer.keys.find(names.front()) == std::string::npos)
-    refuse_keys(fmt::format("{} lacks the key {}, so run coterie key install first", peer.name, names.front()));
+/// Returns the names of the keys in the form of member_info::keys.
+std::string key_names(const run_options& o) {
+  const auto keys = secure::load_keys(o.key_file, o.key_data, o.cluster);
+  std::string names;
+  for (std::size_t i = 0; o.has_key() && keys && i < (*keys)->size(); ++i)
+    names += (i > 0 ? " " : "") + (*keys)->id(i).str();
+  return names;
+}
+
+void refuse_unusable_keys(const run_options& running, const run_options& wanted,
+                          const std::vector<wire::member_info>& members) {
+  const auto keys = key_names(wanted);
+  const auto self = std::ranges::find(members, true, &wire::member_info::self);
+  if (self == members.end() || (self->keys == keys && running.accept_unencrypted == wanted.accept_unencrypted)) return;
+  const auto in_use = [](const std::string& names) { return names.substr(0, names.find(' ')); };
+  const auto requires_key = [](const run_options& o) { return o.has_key() && !o.accept_unencrypted; };
+  for (const auto& peer : members) {
+    if (peer.self || peer.state != wire::member_standing::alive) continue;
+    if (requires_key(running) ? keys.empty() : requires_key(wanted) && peer.keys.empty())
+      refuse_keys("to add or remove the cluster key, first update all nodes to the key with accept-unencrypted");
+    if (keys.empty() || peer.keys.empty()) continue;
+    if (keys.find(in_use(peer.keys)) == std::string::npos)
+      refuse_keys(fmt::format("{} encrypts with the key {}, so deploy the cluster's current key file", peer.name,
+                              in_use(peer.keys)));
+    if (peer.keys.find(in_use(keys)) == std::string::npos)
+      refuse_keys(fmt::format("{} lacks the key {}, so run coterie key install first", peer.name, in_use(keys)));
+  }
 }
 
 }  // namespace
@@ -110,9 +143,7 @@ void refuse_what_cannot_replace(const run_options& wanted) {
   if (!node || !notes) return;
   const auto running = options_from(notes->at("settings"));
   refuse_unusable_listeners(running, wanted);
-  if (wanted.rejoin) return;  // The node is meant to leave its present peers.
-  for (const auto& m : node->members)
-    if (!m.self && m.state == wire::member_standing::alive) refuse_unusable_keys(running, wanted, m);
+  if (!wanted.rejoin) refuse_unusable_keys(running, wanted, node->members);
 }
 
 bool admission::has_foreign_seeds(const wire::member_info& self) const {

@@ -106,9 +106,7 @@ class attachment {
     const lock_file entrance(directory_ / entrance_lock_name);
     while (!entrance.try_lock(LOCK_EX))
       if (!pause()) return false;
-    const auto node = claims_.node();
-    if (launcher_.has_started() && !(node && node->request.fingerprint == own_.fingerprint))
-      refuse_what_cannot_replace(request_.settings);
+    if (launcher_.has_started()) refuse_what_cannot_replace(request_.settings);
     const bool is_first = users_.is_free();
     while (!users_.try_lock(LOCK_SH))
       if (!pause()) return false;
@@ -132,8 +130,8 @@ class attachment {
       return false;
     }
     const bool is_same = last_node_.fingerprint == own_.fingerprint;
-    const bool is_next = is_same || (!claims_.has(process_fingerprint, last_node_.fingerprint) &&
-                                     !claims_.find(process_order, own_.order + 1));
+    const bool is_wanted = claims_.has(process_fingerprint, last_node_.fingerprint) || relay_.has_old_reader();
+    const bool is_next = is_same || (!is_wanted && !claims_.find(process_order, own_.order + 1));
     if (is_signalled_ || (!is_next && in(ms(0)) < others_may_launch_)) return false;
     return launcher_.launch({own_.fingerprint, is_same ? std::min(last_node_.order, own_.order) : own_.order});
   }

@@ -90,7 +90,8 @@ void launcher::spawn_node(int lock, const request_id& id) {
   std::vector<char*> environment{variable.data()};
   for (char** other = environ; environment.back() != nullptr; ++other) environment.push_back(*other);
   // A program whose package was replaced has lost its bundled libraries, so the new one runs if there is one.
-  const bool is_replaced = !is_program_installed() && ::access(program_.c_str(), X_OK) == 0;
+  // That may in turn be too old for the request, so the two take turns until one starts.
+  const bool is_replaced = !is_program_installed() && failed_starts_ % 2 == 0 && ::access(program_.c_str(), X_OK) == 0;
   const int error = ::posix_spawn(&child_, is_replaced ? program_.c_str() : own_program, &actions, &attributes,
                                   arguments.data(), environment.data());
   ::posix_spawn_file_actions_destroy(&actions);
@@ -113,6 +114,7 @@ std::optional<launcher::node_exit> launcher::take_exit() {
   ::close(std::exchange(output_, -1));
   node_exit how{.failure = std::exchange(written_, {})};
   while (remove_line(how.failure, started_line)) how.had_started = true;
+  failed_starts_ = how.had_started ? 0 : failed_starts_ + 1;
   const bool was_graceful = remove_line(how.failure, stopped_line);
   if (!was_graceful && how.failure.empty()) how.failure = "the node crashed or was killed";
   const auto now = clock::now();

@@ -57,6 +57,7 @@ class launcher {
   std::string written_;
   clock::time_point launched_{}, next_launch_{};
   ms backoff_{0};
+  unsigned failed_starts_ = 0;
   bool is_external_ = false;
 };
 

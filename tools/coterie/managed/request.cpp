@@ -154,7 +154,7 @@ std::string node_request::describe() const {
   all.local_home.clear();
   add_manifests(all, [](const std::string&) {});
   std::error_code unknown;
-  json parts{coterie_version, all.give_up, all.key_data ? all.key_data->view() : ""};
+  json parts{coterie_version, linger.count(), all.give_up, all.key_data ? all.key_data->view() : ""};
   for (const auto& row : settings::table())
     if (const auto* path = std::get_if<std::filesystem::path settings::values::*>(&row.where))
       all.** path = absolute(all.**path, unknown).lexically_normal();

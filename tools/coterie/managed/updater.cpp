@@ -125,7 +125,7 @@ std::string updater::try_to_update(client& connection, const wire::status_info& 
     exchange(connection);
   } catch (const command_error& e) {
     failure_ = e.what();
-    all_.log("error", "the updated node could not start, so the previous one resumes: " + failure_);
+    all_.log("error", "the updated node could not start: " + failure_);
   }
   return "";
 }
