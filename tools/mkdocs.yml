@@ -32,6 +32,7 @@ nav:
       - Failure modes: services/failure-modes.md
   - How-to guides:
       - Install: how-to/install.md
+      - Deploy an application: how-to/deploy-an-application.md
       - Run a cluster: how-to/run-a-cluster.md
       - Production checklist: how-to/production-checklist.md
       - Docker and Kubernetes: how-to/kubernetes.md
