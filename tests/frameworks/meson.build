@@ -9,4 +9,5 @@ if is_variable('coterie_command')
   test('django_shop', django_shop, suite: ['integration', 'slow'], kwargs: framework_test)
   test('long_django_shop', django_shop, args: ['--rounds', '3'], suite: 'long', kwargs: framework_test)
   test('long_django_shop_defects', django_shop, args: '--defects', suite: 'long', kwargs: framework_test)
+  test('deploys', files('deploys.py'), suite: ['integration', 'slow'], kwargs: framework_test)
 endif
