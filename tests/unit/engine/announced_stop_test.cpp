@@ -57,7 +57,7 @@ TEST_CASE("a node that has announced its stop no longer leads, and may be killed
     CHECK(is<wire::lock_granted>(w.ask(first, wire::acquire_lock{"l", "", {}})));
     w.run(2s);
     CHECK(!machine->member(id)->stopped);
-    CHECK(w.warnings(other) == std::vector<std::string>{});
+    CHECK(w.warnings(other).empty());
     CHECK(expect<wire::replaceable_info>(w.ask(first, wire::get_replaceable{})).is);
   }
   CHECK(w.writes(other));
