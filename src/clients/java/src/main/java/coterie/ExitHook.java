@@ -40,9 +40,12 @@ final class ExitHook {
         || Arrays.stream(stack).anyMatch(at -> at.getClassName().equals("java.lang.Shutdown"));
   }
 
-  /** Returns whether the thread can still run the application's code. */
+  /** Returns whether the thread runs the application's code, unlike an idle thread of a pool. */
   static boolean isRunning(Thread thread) {
-    return thread.isAlive() && !isExiting(thread, thread.getStackTrace());
+    var stack = thread.getStackTrace();
+    return thread.isAlive() && !isExiting(thread, stack)
+        && !OtherHooks.calls(stack, "java.util.concurrent.ThreadPoolExecutor", "getTask")
+        && !OtherHooks.calls(stack, "java.util.concurrent.ForkJoinPool", "awaitWork");
   }
 
   void onLockRequest(Thread owner) {
@@ -139,7 +142,7 @@ final class ExitHook {
 
   // A thread that has called System.exit() will never release its lock.
   private static boolean mayBeReleased(HeldLock lock) {
-    return isRunning(lock.owner()) || !lock.owner().isAlive() && hasUserThreads();
+    return mayBeInUse(lock) && !isExiting(lock.owner(), lock.owner().getStackTrace());
   }
 
   private static boolean hasUserThreads() {
