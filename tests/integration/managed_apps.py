@@ -110,6 +110,7 @@ def run_parts(*parts):
     parts = [part for part in parts if part.__name__ in sys.argv[1:] or not sys.argv[1:]]
     with tempfile.TemporaryDirectory(prefix="coterie-managed-") as folder:
         os.chdir(folder)  # The repository must not become a project that runs in production.
+        os.environ["XDG_RUNTIME_DIR"] = folder  # Nor must other tests discover these nodes.
         try:
             with ThreadPoolExecutor(len(parts)) as pool:
                 for running in [pool.submit(part, pathlib.Path(folder) / part.__name__) for part in parts]:

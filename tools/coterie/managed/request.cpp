@@ -121,7 +121,9 @@ node_request node_request::read(sender from) {
     if (!value.is_null()) apply_setting(r, name, value);
   r.given.log_format = "json";
   r.given.given.emplace_back("log-format");
-  if (from == sender::launcher) r.settings.config_text = read_standard_input("configuration", max_config_bytes);
+  if (!r.given.config.empty())
+    r.settings.config_text = from == sender::launcher ? read_standard_input("configuration", max_config_bytes)
+                                                      : read_text(expand_home(r.given.config));
   resolve(r);
   choose_mode(r);
   return r;

@@ -156,8 +156,7 @@ void take(run_options& o, const entry& e) {
 
 void read_config_file(run_options& o) {
   const auto place = [&](const toml::node& n) { return fmt::format("{}:{}", o.config, n.source().begin.line); };
-  if (!o.config_text) o.config_text = read_text(expand_home(o.config));
-  const auto document = parse_toml(*o.config_text);
+  const auto document = parse_toml(o.config_text ? *o.config_text : read_text(expand_home(o.config)));
   std::map<std::string, std::string> keys_used;  // by the name of their setting
   for (const auto& [k, v] : document) {
     std::string key(k.str());
