@@ -45,13 +45,9 @@ record Child(Process process, BufferedReader output) {
         .sessionTtl(ofSeconds(3)).connect();
     switch (mode) {
       case "hold" -> {
-        var lock = me.lockService().getLockForName("held");
-        lock.lock();
+        me.lockService().getLockForName("held").lock();
         Runtime.getRuntime().addShutdownHook(new Thread(me::close));
         System.out.println("ready");
-        // A thread that keeps running has the drain time, so this one ends without unlocking.
-        lock.hold().ending().await();
-        return;
       }
       case "read" -> {
         System.out.println("ready");

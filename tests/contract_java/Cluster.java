@@ -171,7 +171,10 @@ final class Cluster {
   }
 
   private static ProcessHandle process(int index) {
-    return nodes(ROOT.resolve("n" + index).toString()).findAny().orElseThrow();
+    // The node's child, which watches its runners, has the same command line.
+    var all = nodes(ROOT.resolve("n" + index).toString()).toList();
+    return all.stream().filter(one -> one.parent().filter(all::contains).isEmpty()).findAny()
+        .orElseThrow();
   }
 
   /** Returns the managed nodes whose data directories start with this path. */

@@ -19,7 +19,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.Executors;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.logging.Logger;
 
@@ -181,17 +180,6 @@ final class Managed {
         }
       });
     }
-    test("close does not wait for a lock that an idle thread of a pool has acquired", () -> {
-      var pool = Executors.newSingleThreadExecutor();
-      try {
-        var cluster = single("own").client(Coterie.builder().drain(Duration.ofDays(1))).start();
-        var held = done(pool.submit(() -> cluster.lock("handed over")));
-        done(Kit.beside(Executors.callable(cluster::close)));
-        holds(held.lost().isSet());
-      } finally {
-        pool.shutdown();
-      }
-    });
     test("a JVM whose lock holder never finishes does not detach", () -> {
       holds(exit("stuck", 143).stream().noneMatch(List.of("stopped", "last")::contains));
       eventually(() -> nodeIn("stuck").isEmpty());
@@ -263,8 +251,10 @@ final class Managed {
   }
 
   private static Optional<ProcessHandle> nodeIn(String name) {
-    return ProcessHandle.allProcesses().filter(one -> one.info().commandLine().orElse("")
-        .endsWith("--managed-node=" + FOLDER.resolve(name))).findFirst();
+    // The node's child, which watches its runners, has the same command line.
+    var all = ProcessHandle.allProcesses().filter(one -> one.info().commandLine().orElse("")
+        .endsWith("--managed-node=" + FOLDER.resolve(name))).toList();
+    return all.stream().filter(one -> one.parent().filter(all::contains).isEmpty()).findAny();
   }
 
   private static void failsWith(String code, String text, Kit.Body body) {

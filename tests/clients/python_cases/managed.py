@@ -81,8 +81,7 @@ def work():
     while True:
         with cluster.lock("work") as held:
             holding.set()
-            while not held.ending.wait(0.05):  # CPython can miss a signal just before it blocks.
-                pass
+            held.ending.wait()
             time.sleep(2.5)
             cluster.values.put("finished", "", guard=held.guard)
             print("finished", flush=True)
@@ -94,8 +93,8 @@ def work_until_closed():
 """
 IN_THREAD = "threading.Thread(target=work_until_closed, daemon=True).start(); holding.wait()\n"
 TERMINATE = "os.kill(os.getpid(), signal.SIGTERM)"
-WORKING_ASYNC = f"""
-import asyncio, os, signal, coterie
+WORKING_ASYNC = """
+import asyncio, coterie
 async def work(cluster, then):
     async with cluster.lock("work") as held:
         then()
@@ -109,18 +108,13 @@ async def close():
         task = asyncio.ensure_future(work(cluster, holding.set))
         await holding.wait()
     await task
-async def terminate():
-    await work(await coterie.aio.start(**SETTINGS), lambda: {TERMINATE})
 """
 WAYS_OUT = {
     "close": (WORKING + IN_THREAD + "cluster.close()", 0),
     "exit": (WORKING + IN_THREAD, 0),
     "handler": (WORKING + IN_THREAD + "signal.signal(signal.SIGTERM, lambda *_: sys.exit(3))\n"
                 + f"{TERMINATE}; time.sleep(600)", 3),
-    "SIGTERM": (WORKING + f"threading.Thread(target=lambda: holding.wait() and {TERMINATE}).start()"
-                + "\nwork()", -signal.SIGTERM),
-    "asyncio close": (WORKING_ASYNC + "asyncio.run(close())", 0),
-    "asyncio SIGTERM": (WORKING_ASYNC + "asyncio.run(terminate())", -signal.SIGTERM)}
+    "asyncio close": (WORKING_ASYNC + "asyncio.run(close())", 0)}
 
 OVERDUE = """
 import threading, coterie
@@ -133,19 +127,6 @@ def work():
     UNTIL.wait()
 threading.Thread(target=work, daemon=True).start()
 holding.wait()
-"""
-
-CHAINING = f"""
-import os, signal, coterie
-cluster = coterie.start(**SETTINGS)
-if (child := os.fork()) == 0:
-    os._exit(signal.getsignal(signal.SIGTERM) is not signal.SIG_DFL)
-previous = signal.signal(signal.SIGTERM, lambda *arguments: previous(*arguments))
-{TERMINATE}
-print(os.waitpid(child, 0)[1], cluster.lock("alive").name)
-own = signal.getsignal(signal.SIGTERM)
-coterie.start(**SETTINGS)
-print(signal.getsignal(signal.SIGTERM) is own)
 """
 
 CRON_JOB = """
@@ -336,12 +317,6 @@ def case_an_exit_keeps_the_session_and_the_node_of_an_overdue_lock_holder(folder
         parent = seen.read_text().split()[1]
         with coterie.start(**settings) as cluster:
             equal((int(parent) != process.pid, len(list(cluster.locks()))), (is_kept, int(is_kept)))
-
-
-def case_forks_and_the_handlers_of_the_application_keep_their_sigterm(folder):
-    with program(CHAINING, single(folder)) as process:
-        equal((process.communicate(timeout=PATIENCE)[0], process.returncode),
-              ("0 alive\nTrue\n", 0))
 
 
 def case_a_script_without_its_environment_is_refused_beside_production(folder):

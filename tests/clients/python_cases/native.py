@@ -35,7 +35,7 @@ from unittest import mock
 sys.modules["pytest"] = mock.MagicMock()
 import coterie, coterie.tasks._command, coterie.testing.pytest_plugin
 with coterie.connect(sys.argv[1], token=sys.argv[2], ca=sys.argv[3], timeout=90) as cluster:
-    with cluster.lock("portable"), coterie._core.common.signals.handling_stop_signals(print):
+    with cluster.lock("portable"), coterie.tasks._signals.handling_stop_signals(print):
         cluster.values.put("portable", "yes")
         print(cluster.values.get("portable").text)
 del os.environ["COTERIE_API"]

@@ -193,9 +193,8 @@ const WORK = `process.kill(process.pid, "SIGTERM");
 const WAYS_OUT = {
   exited: ["process.exit(3);", "", 3],
   thrown: ['throw new Error("crash");', "", 1],
-  interrupted: ['process.kill(process.pid, "SIGINT");', "", "SIGINT"],
-  terminated: [`setInterval(() => {}, 1_000); ${WORK}`, "finished\n", "SIGTERM"],
-  closed: [`process.once("SIGTERM", () => cluster.close()); ${WORK}`, "finished\n", 0],
+  closed: [`process.once("SIGTERM", () => cluster.close({ drainMs: 60_000 })); ${WORK}`,
+    "finished\n", 0],
 };
 
 await test("lock holders finish, and the session ends on every way out", async (use) => {
@@ -211,19 +210,6 @@ await test("lock holders finish, and the session ends on every way out", async (
     const cluster = use(await start({ ...settings, onLog() {} }));
     assert.deepEqual([way, await cluster.instances()], [way, []]);
   }));
-});
-
-// The package signal-exit works like this.
-await test("a listener that acts only if it is alone still terminates the process", async (use) => {
-  const { stderr, status } = await runProgram(use, single("alone"), `
-    process.on("SIGTERM", function last() {
-      if (process.listenerCount("SIGTERM") === 1) process.off("SIGTERM", last).kill(process.pid);
-    });
-    await (await start(settings)).lock("work");
-    setTimeout(() => {}, 60_000);
-    process.kill(process.pid);`);
-  assert.equal(status, "SIGTERM", stderr);
-  await eventually(() => !hasNode(join(top, "alone")));
 });
 
 await test("the application's exit listeners still have its locks", async (use) => {

@@ -100,9 +100,6 @@ def start(*, client: Mapping[str, Any] | None = None, start_timeout: Duration = 
     is refused while the project of the working directory or of the calling file runs a node with
     `data`. `development=True` starts it anyway, and `development=False` always requires `data`.
 
-    If SIGTERM has its default handling and this is the main thread, the signal from now on drains
-    the process's clients and ends their sessions before it terminates the process.
-
     `client` holds the arguments of `connect`. Its `nodes` are fallbacks for the managed node, and
     COTERIE_API is ignored. The default name of the instance is the node's name.
 
@@ -352,10 +349,10 @@ class Cluster(Facade[aio.Cluster]):
     def close(self) -> None:
         """Closes all workers and watches, releases all locks, and disconnects.
 
-        This method first waits for work items that are being processed. It then sets `ending` on
-        the locks of other threads, and waits for their release until 10 s after its start. If a
-        lock is still held, the client sets its `lost` event and releases it. Later calls on the
-        client raise Closed. If you use `Instance.ready`, all of this follows the drain delay.
+        This method first waits for work items that are being processed. A client from `start` then
+        sets `ending` on the locks of other threads, and waits for their release until 10 s have
+        passed. If a lock is still held, the client sets its `lost` event and releases it. Later
+        calls raise Closed. If you use `Instance.ready`, all of this follows the drain delay.
         """
         with holders.calling_from_thread():
             self._thread.stop(self._inner.close)

@@ -302,10 +302,10 @@ class Cluster(Service):
     async def close(self) -> None:
         """Closes all workers and watches, releases all locks, and disconnects.
 
-        This method first waits for work items that are being processed. It then sets `ending` on
-        the locks of other tasks, and waits for their release until 10 s after its start. If a lock
-        is still held, the client sets its `lost` event and releases it. Later calls on the client
-        raise Closed. If you use `Instance.ready`, all of this follows the drain delay.
+        This method first waits for work items that are being processed. A client from `start` then
+        sets `ending` on the locks of other tasks, and waits for their release until 10 s have
+        passed. If a lock is still held, the client sets its `lost` event and releases it. Later
+        calls raise Closed. If you use `Instance.ready`, all of this follows the drain delay.
         """
         await self._client.close()
 

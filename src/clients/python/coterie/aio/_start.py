@@ -33,8 +33,6 @@ def start(*, client: Mapping[str, Any] | None = None, start_timeout: Duration = 
 def start_for(caller: str | None, client: Mapping[str, Any] | None, start_timeout: Duration,
               settings: Mapping[str, object]) -> Opening[Cluster]:
     """Implements `start` for the project of the file `caller`."""
-    exits.close_on_sigterm()
-
     async def make() -> Cluster:
         options = dict(client or {})
         for name in options:

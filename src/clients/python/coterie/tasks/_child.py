@@ -18,13 +18,13 @@ import threading
 from typing import Any, Callable, cast
 
 from .. import LockLost, Task
-from .._core.common.signals import handling_stop_signals
 from .._core.common.waiting import Signal
 from .._core.services.exits import close_at_exit
 from .._core.services.failures import failure_of
 from .._core.services.progress import MAX_TEXT
 from ..records import Delivery
 from ._fork_server import flush_output
+from ._signals import handling_stop_signals
 
 _OUTCOMES = ("done", "retry", "reject", "requeue", "postpone", "again", "failed", "back",
              "_interrupt")

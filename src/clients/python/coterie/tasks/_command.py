@@ -13,12 +13,12 @@ import sys
 from typing import Any, Iterator, Mapping
 
 from .. import BadArgument, Error
-from .._core.common.signals import handling_stop_signals
 from .._core.services.exits import close_at_exit
 from .._shared import require_node, set_main_module
 from ._execution import log
 from ._fork_server import flush_output
 from ._pool import ProcessPool
+from ._signals import handling_stop_signals
 from ._slots import has_slot_threads
 from ._worker import DEFAULT_CONCURRENCY, TaskWorker
 

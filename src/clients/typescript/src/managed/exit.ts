@@ -1,16 +1,11 @@
-// What a process with managed nodes does when it exits or gets a stop signal. A container kills the
-// node when the process ends, so the node cannot be left to notice that the session has ended.
-import { constants } from "node:os";
+// What a process with managed nodes does when it exits. A container kills the node when the process
+// ends, so the node cannot be left to notice that the session has ended.
 import { Worker } from "node:worker_threads";
 
-import { ignore } from "../common/errors.js";
-import { within } from "../common/waiting.js";
 import type { Sessions } from "../session/sessions.js";
 import { socketAt } from "../transport/address.js";
 import { detachAll } from "./attachment.js";
 
-/** How long lock holders and, with the default handling of SIGTERM, handlers have to finish. */
-const DRAIN_MS = 10_000;
 /** Limits how long a cluster without a quorum delays the exit. */
 const CLOSE_MS = 3_000;
 
@@ -53,39 +48,14 @@ function leave(): void {
   detachAll();
 }
 
-/**
- * Runs once, before the application's listeners, so those behave as if it did not exist. If there
- * are none, it terminates the process as the signal would have.
- */
-function onStopSignal(signal: "SIGINT" | "SIGTERM"): void {
-  for (const { transport } of clients.keys()) transport.lockDrainMs = DRAIN_MS;
-  if (process.listenerCount(signal) > 0) return;
-  const terminate = (): void => {
-    leave();
-    process.kill(process.pid, signal);
-    // The first process of a container ignores the signal.
-    process.exit(128 + constants.signals[signal]);
-  };
-  if (signal === "SIGINT") terminate();
-  const drains = [...clients.keys()].map(({ lifecycle, transport }) =>
-    lifecycle.leave(() => within(transport.drain(), DRAIN_MS)));
-  Promise.allSettled(drains).then(terminate, ignore);
-}
-
-const onSigint = (): void => { onStopSignal("SIGINT"); };
-const onSigterm = (): void => { onStopSignal("SIGTERM"); };
-
-/** Adds or removes the listeners. The application's `exit` listeners may rely on its locks. */
+/** Keeps `leave` last, because the application's `exit` listeners may rely on its locks. */
 function arrangeListeners(): void {
-  process.off("newListener", onNewListener).off("exit", leave)
-    .off("SIGINT", onSigint).off("SIGTERM", onSigterm);
-  if (clients.size === 0) return;
-  process.on("exit", leave).prependOnceListener("SIGINT", onSigint)
-    .prependOnceListener("SIGTERM", onSigterm).on("newListener", onNewListener);
+  process.off("newListener", onNewListener).off("exit", leave);
+  if (clients.size > 0) process.on("exit", leave).on("newListener", onNewListener);
 }
 
 function onNewListener(event: string | symbol): void {
-  if (["exit", "SIGINT", "SIGTERM"].includes(String(event))) queueMicrotask(arrangeListeners);
+  if (event === "exit") queueMicrotask(arrangeListeners);
 }
 
 /** @internal Handles the exit for this client, until the returned function is called. */

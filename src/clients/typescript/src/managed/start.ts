@@ -112,9 +112,7 @@ class Supervisor {
  * it is running. All processes that use the directory share the node, which is restarted if it
  * crashes and stops after the last of them has gone. Without `data`, it is a development node.
  *
- * The client ends its session before the process exits, also on `process.exit()`. If the
- * application has no listener for SIGTERM, that signal drains the client for up to 10 seconds
- * before it terminates the process.
+ * The client ends its session before the process exits, also on `process.exit()`.
  *
  * The program comes from `COTERIE_BIN`, the platform package or the PATH. If it cannot start,
  * this throws a `CoterieError` with the node's message. The code is `bad_argument` for an invalid

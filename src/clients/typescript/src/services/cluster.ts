@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 
 import { jsonCodec, type Codec } from "../common/codec.js";
 import { CoterieError, messageOf, unless } from "../common/errors.js";
-import { CALL, FEED, rejectUnknown, WAIT, warnUnknown } from "../common/options.js";
+import { CALL, checkInteger, FEED, rejectUnknown, WAIT, warnUnknown } from "../common/options.js";
 import type { CallOptions, FeedOptions, Status } from "../common/types.js";
 import { Fallbacks } from "../compat/fallbacks.js";
 import type { Credentials } from "../transport/address.js";
@@ -365,11 +365,12 @@ export class Cluster implements AsyncDisposable {
    * its ephemeral keys. Finally, a client from `start` detaches from its node.
    *
    * If the application reports its health with `instance.ready()`, the drain delay comes first.
-   * After SIGTERM or SIGINT, a client from `start` also aborts the `ending` signal of its locks,
-   * and gives their holders up to 10 seconds to release them.
+   * With `drainMs`, the client first aborts the `ending` signal of its locks, and gives their
+   * holders that long to release them.
    */
-  close(): Promise<void> {
-    const close = (): Promise<void> => this.#transport.close();
+  close(options?: { drainMs?: number | undefined }): Promise<void> {
+    checkInteger("drainMs", options?.drainMs, 0);
+    const close = (): Promise<void> => this.#transport.close(options?.drainMs);
     return this.#transport.closing.aborted ? close() : this.#sessions.lifecycle.leave(close);
   }
 

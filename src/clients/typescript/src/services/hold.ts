@@ -23,8 +23,8 @@ export abstract class Hold implements Guard, AsyncDisposable {
   /**
    * A signal that asks you to finish your work and release the lock. It is aborted when this
    * instance is becoming passive or, without a session, when the node that granted the lock is
-   * stopping or becoming passive. It is also aborted when a stop signal drains a client from
-   * `start`, and when the lock is lost.
+   * stopping or becoming passive. It is also aborted when `close` drains the client, and when the
+   * lock is lost.
    */
   readonly ending: AbortSignal;
 

@@ -101,7 +101,6 @@ export class Transport {
   readonly holds = new Set<() => Promise<void>>();
   /** Each of these asks a lock's holder to finish, and waits for that for the given time. */
   readonly lockHolders = new Set<(why: Error, drainMs: number) => Promise<unknown>>();
-  lockDrainMs = 0;
   /** Closes the client's sessions, after the workers and holds have ended. */
   onClose: (() => Promise<void>) | undefined;
   /** Detaches from a managed node, after the last connection has been closed. */
@@ -255,25 +254,19 @@ export class Transport {
     return this.persist({ ...course, kind: "free" }, (turn) => openStream(request, turn));
   }
 
-  async close(): Promise<void> {
-    await this.drain();
-    this.#closed.abort(this.#closing.reason);
+  async close(drainMs = 0): Promise<void> {
+    const [why, deadline] = [new CoterieError("closed", "the client is closed"), now() + drainMs];
+    this.#closing.abort(why);
+    await Promise.allSettled([...this.workers].map((end) => end()));
+    while (this.lockHolders.size > 0 && now() < deadline) {
+      await Promise.allSettled([...this.lockHolders].map((drain) => drain(why, deadline - now())));
+    }
+    this.#closed.abort(why);
     await Promise.allSettled([...this.holds].map((end) => end()));
     await this.onClose?.();
     this.fallbacks.close();
     for (const endpoint of this.endpoints) endpoint.close();
     await this.afterClose?.();
-  }
-
-  /** Ends the workers, and then waits for the lock holders for the rest of `lockDrainMs`. */
-  async drain(): Promise<void> {
-    const [why, began] = [new CoterieError("closed", "the client is closed"), now()];
-    const leftMs = (): number => began + this.lockDrainMs - now();
-    this.#closing.abort(why);
-    await Promise.allSettled([...this.workers].map((end) => end()));
-    while (this.lockHolders.size > 0 && leftMs() > 0) {
-      await Promise.allSettled([...this.lockHolders].map((drain) => drain(why, leftMs())));
-    }
   }
 
   #limits(course: Course, failures: number, leftMs: number): Limits {

@@ -166,18 +166,18 @@ class Client:
             self._closing = self._closing or asyncio.ensure_future(self._close(holders.caller()))
             await asyncio.shield(self._closing)
 
-    async def close_session_at_exit(self, closer: object, is_serving: bool) -> None:
-        """Frees what the session holds, unless a thread other than `closer` keeps using a lock.
+    async def close_session_at_exit(self, closer: object) -> None:
+        """Frees what the session holds. Unlike `close`, it applies lock delays and never hangs.
 
-        Unlike `close`, it applies lock delays and never hangs. The drain delay applies only if the
-        application `is_serving`.
+        With a managed node, it leaves the session open if a thread other than `closer` keeps using
+        a lock.
         """
-        await self.lifecycle.close(waits=is_serving)
+        await self.lifecycle.close(waits=False)
         end = monotonic() + holders.DRAIN
         if self.sessions.latest and self.workers:
             await asyncio.wait([self.spawn(drain()) for drain in self.workers],
                                timeout=EXIT_DRAIN)
-        if await self.holders.drain_for_exit(closer, end):
+        if not self._attachment or await self.holders.drain_for_exit(closer, end):
             self.sessions.is_exiting = True
             await self.sessions.close()
 
@@ -202,7 +202,8 @@ class Client:
         await self.lifecycle.close()
         end = monotonic() + holders.DRAIN
         await self._close_all(self.workers)
-        await self.holders.drain(closer, end)
+        if self._attachment:
+            await self.holders.drain(closer, end)
         self.holders.close()
         await self._close_all(self.workers, self.streams)
         await self.sessions.close()

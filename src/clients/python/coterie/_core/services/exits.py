@@ -3,37 +3,32 @@
 from __future__ import annotations
 
 import atexit
-import contextlib
-import os
-import signal
 import sys
 import weakref
 
 from ..common import native
 from ..common.clock import monotonic
-from ..common.signals import install_handler
 from ..managed.attachment import detach_all
 from . import holders
 from .client import Client
 
-TERMINATION_TIME = 25.0  # This limits the wait for an event loop that the application blocks.
+CLOSING_TIME = 25.0  # This limits the wait for an event loop that the application blocks.
 
 # This is a set that any thread can add to and list.
 _clients: weakref.WeakKeyDictionary[Client, None] = weakref.WeakKeyDictionary()
-_terminating_process: int | None = None
 
 
 def track(client: Client) -> None:
     _clients[client] = None
 
 
-def close_at_exit(is_serving: bool = False) -> None:
+def close_at_exit() -> None:
     """Closes all sessions, and then detaches from all nodes unless a session has to stay open."""
     clients = [client for reference in _clients.keyrefs()
                if (client := reference()) and not client.is_inherited()]
     closer = holders.current_thread()
-    end = monotonic() + TERMINATION_TIME
-    closing = {client: _begin_closing(client, closer, is_serving) for client in clients}
+    end = monotonic() + CLOSING_TIME
+    closing = {client: _begin_closing(client, closer) for client in clients}
     for client, finished in closing.items():
         while (client.runtime.is_running() and not client.runtime.is_closed
                and not finished.is_set and monotonic() < end):
@@ -42,12 +37,12 @@ def close_at_exit(is_serving: bool = False) -> None:
         detach_all()
 
 
-def _begin_closing(client: Client, closer: object, is_serving: bool) -> native.Latch:
+def _begin_closing(client: Client, closer: object) -> native.Latch:
     finished = native.Latch()
 
     async def close() -> None:
         # The end of asyncio.run() cancels this, and closes the session before the loop stops.
-        await client.close_session_at_exit(closer, is_serving)
+        await client.close_session_at_exit(closer)
         finished.set()
 
     if sys.is_finalizing():
@@ -73,36 +68,6 @@ class _Exit:
     def __del__(self) -> None:
         if self._is_exiting:
             close_at_exit()
-            if _terminating_process == os.getpid():
-                _terminate()
 
 
 atexit.register(_Exit())
-
-
-def close_on_sigterm() -> None:
-    """Replaces the default handling of SIGTERM. It has no effect outside the main thread."""
-    if signal.getsignal(signal.SIGTERM) is signal.SIG_DFL:
-        with contextlib.suppress(ValueError):
-            install_handler(signal.SIGTERM, _on_sigterm)
-
-
-def _on_sigterm(number: int, frame: object) -> None:
-    """Returns at once, because the main thread may hold a lock or run a client's event loop."""
-    def close_and_terminate() -> None:
-        try:
-            close_at_exit(is_serving=True)
-        finally:
-            _terminate()
-
-    global _terminating_process
-    # A later handler may call this one, but then decides itself when the process exits.
-    if signal.getsignal(number) is _on_sigterm:
-        signal.signal(number, signal.SIG_DFL)
-        _terminating_process = os.getpid()
-        native.start_thread(close_and_terminate)
-
-
-def _terminate() -> None:
-    os.kill(os.getpid(), signal.SIGTERM)
-    os._exit(128 + signal.SIGTERM)  # The first process of a container ignores the signal.

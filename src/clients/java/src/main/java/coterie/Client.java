@@ -234,7 +234,8 @@ final class Client {
     end(some);
     var closer = Thread.currentThread();
     withoutNewHolders(() -> {
-      drainLocks(deadline, lock -> lock.owner() != closer && ExitHook.isRunning(lock.owner()));
+      drainLocks(deadline, lock -> attachment != null && lock.owner() != closer
+          && ExitHook.isRunning(lock.owner()));
       synchronized (this) {
         closed = true;
       }

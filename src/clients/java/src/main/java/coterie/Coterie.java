@@ -273,11 +273,11 @@ public final class Coterie implements AutoCloseable {
 
   /**
    * Shuts down the client and blocks until its sockets and threads are closed. After the
-   * {@link Builder#drainDelay}, workers and listeners stop. Other threads have the
-   * {@link Builder#drain} time to release the locks that they have acquired. Locks that are still
-   * held are then signalled as lost, and closing the session frees them. Pending calls fail. A
-   * client from {@link #start()} then detaches from its node, and the last one waits until the node
-   * has handed over its leadership.
+   * {@link Builder#drainDelay}, workers and listeners stop. A client from {@link #start()} gives
+   * other threads the {@link Builder#drain} time to release the locks that they have acquired.
+   * Locks that are still held are then signalled as lost, and closing the session frees them.
+   * Pending calls fail. A client from {@link #start()} then detaches from its node, and the last
+   * one waits until the node has handed over its leadership.
    */
   @Override
   public void close() {

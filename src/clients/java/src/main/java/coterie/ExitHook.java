@@ -40,12 +40,9 @@ final class ExitHook {
         || Arrays.stream(stack).anyMatch(at -> at.getClassName().equals("java.lang.Shutdown"));
   }
 
-  /** Returns whether the thread runs the application's code, unlike an idle thread of a pool. */
+  /** Returns whether the thread can still run the application's code. */
   static boolean isRunning(Thread thread) {
-    var stack = thread.getStackTrace();
-    return thread.isAlive() && !isExiting(thread, stack)
-        && !OtherHooks.calls(stack, "java.util.concurrent.ThreadPoolExecutor", "getTask")
-        && !OtherHooks.calls(stack, "java.util.concurrent.ForkJoinPool", "awaitWork");
+    return thread.isAlive() && !isExiting(thread, thread.getStackTrace());
   }
 
   void onLockRequest(Thread owner) {
@@ -142,7 +139,7 @@ final class ExitHook {
 
   // A thread that has called System.exit() will never release its lock.
   private static boolean mayBeReleased(HeldLock lock) {
-    return mayBeInUse(lock) && !isExiting(lock.owner(), lock.owner().getStackTrace());
+    return isRunning(lock.owner()) || !lock.owner().isAlive() && hasUserThreads();
   }
 
   private static boolean hasUserThreads() {

@@ -75,7 +75,7 @@ final class OtherHooks {
         && !calls(stack, "java.lang.Thread", "join");
   }
 
-  static boolean calls(StackTraceElement[] stack, String classPrefix, String method) {
+  private static boolean calls(StackTraceElement[] stack, String classPrefix, String method) {
     return Arrays.stream(stack).anyMatch(
         at -> at.getClassName().startsWith(classPrefix) && at.getMethodName().equals(method));
   }
