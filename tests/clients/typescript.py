@@ -206,6 +206,7 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
         suite(user, "quorum", world)
         suite(user, "lanes", world)
         suite(user, "proxies", world)
+        suite(user, "realms", world)
 
     def with_faults() -> None:
         suite(user, "faults", world, three, sessions=False)

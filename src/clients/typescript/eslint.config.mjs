@@ -2,6 +2,10 @@ import js from "@eslint/js";
 import ts from "typescript-eslint";
 
 const globals = ["AbortController", "AbortSignal", "Buffer", "URL", "console", "process"];
+const builtIns = [
+  "(Aggregate|Range|Syntax|Type)?Error", ".*Array", "ArrayBuffer", "Date", "Function", "Map",
+  "Object", "Promise", "RegExp", "Set", "URL",
+];
 
 export default [
   { ignores: ["dist"] },
@@ -11,7 +15,13 @@ export default [
     files: ["src/**/*.ts"],
     extends: [ts.configs.strictTypeChecked],
     languageOptions: { parserOptions: { project: true } },
-    rules: { "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }] },
+    rules: {
+      "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }],
+      "no-restricted-syntax": ["error", {
+        selector: `BinaryExpression[operator="instanceof"][right.name=/^(${builtIns.join("|")})$/]`,
+        message: "This is false for a value from another realm, as in Jest. Use util.types.",
+      }],
+    },
   }),
   { rules: { eqeqeq: "error", "max-len": ["error", 100] } },
 ];

@@ -1,5 +1,7 @@
 // What the client throws, and what handlers throw to say how their work has ended.
-import { inspect } from "node:util";
+import { inspect, types } from "node:util";
+
+import { brand } from "./brand.js";
 
 /**
  * A stable code that identifies an error. Newer nodes may return additional codes. The codes
@@ -32,6 +34,7 @@ interface Details {
 
 /** The error thrown by a failed call. Check `code` rather than the message. */
 export class CoterieError extends Error {
+  static { brand(this, "CoterieError"); }
   override readonly name = "CoterieError";
   readonly code: ErrorCode;
   readonly repeat: Repeat;
@@ -72,6 +75,7 @@ export class CoterieError extends Error {
  * overrides the default backoff. A queue entry with no attempts left is dead-lettered.
  */
 export class Retry extends Error {
+  static { brand(this, "Retry"); }
   override readonly name = "Retry";
   readonly pauseMs: number | undefined;
 
@@ -83,6 +87,7 @@ export class Retry extends Error {
 
 /** Throw this from a queue handler to dead-letter the entry without further attempts. */
 export class Reject extends Error {
+  static { brand(this, "Reject"); }
   override readonly name = "Reject";
 }
 
@@ -91,6 +96,7 @@ export class Reject extends Error {
  * place in its group. Until all nodes run 0.5.0, and in other handlers, it acts like `Retry`.
  */
 export class Postpone extends Error {
+  static { brand(this, "Postpone"); }
   override readonly name = "Postpone";
   readonly delayMs: number;
 
@@ -168,7 +174,9 @@ export async function unless<T>(code: ErrorCode, call: Promise<T>): Promise<T | 
 /** @internal Returns a string for any thrown value. */
 export function messageOf(error: unknown): string {
   try {
-    const value: unknown = error instanceof Error ? error.message || error.name : error;
+    // eslint-disable-next-line no-restricted-syntax -- A DOMException is not a native error.
+    const isError = types.isNativeError(error) || error instanceof Error;
+    const value: unknown = isError ? error.message || error.name : error;
     const text = String(value);
     if (typeof value !== "object" || !text.includes("[object ")) return text;
     const { message } = value as { message?: unknown };

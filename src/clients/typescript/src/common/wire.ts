@@ -1,4 +1,6 @@
 // How requests and JSON are written: snake_case at the node, camelCase here.
+import { types } from "node:util";
+
 import { CoterieError } from "./errors.js";
 import type { Content, Data, Guard } from "./types.js";
 
@@ -51,7 +53,7 @@ const OPAQUE = new Set(["params", "tags", "counters", "plugins"]);
 
 function renamed(value: unknown, rename: (key: string) => string): unknown {
   if (Array.isArray(value)) return value.map((one) => renamed(one, rename));
-  if (typeof value !== "object" || value === null || value instanceof Date) return value;
+  if (typeof value !== "object" || value === null || types.isDate(value)) return value;
   const copy: Record<string, unknown> = {};
   for (const key of Object.keys(value)) {
     let one = (value as Record<string, unknown>)[key];

@@ -46,7 +46,8 @@ const DURATIONS = ["call-timeout", "drain-delay", "linger", "session-ttl"];
 const SHARED_NAMES = ["advertise", "jobConcurrency"];
 
 function valueOf(name: string, value: unknown): unknown {
-  if (value instanceof URL && value.protocol === "file:") return fileURLToPath(value);
+  const isUrl = Object.prototype.toString.call(value) === "[object URL]";
+  if (isUrl && String(value).startsWith("file:")) return fileURLToPath(String(value));
   if (typeof value === "number" && DURATIONS.includes(name)) return `${Math.ceil(value)}ms`;
   // JSON would turn NaN into null, so the node would use its default instead of refusing it.
   return typeof value === "number" && !Number.isFinite(value) ? String(value) : value;

@@ -1,6 +1,7 @@
 // The way in: `connect`, and the object that leads to each service.
 import { readFile } from "node:fs/promises";
 
+import { brand } from "../common/brand.js";
 import { jsonCodec, type Codec } from "../common/codec.js";
 import { CoterieError, messageOf, unless } from "../common/errors.js";
 import { CALL, checkInteger, FEED, rejectUnknown, WAIT, warnUnknown } from "../common/options.js";
@@ -174,6 +175,7 @@ export async function connectWith(
  * Failed calls throw a `CoterieError`. Its `repeat` field says whether a retry is safe.
  */
 export class Cluster implements AsyncDisposable {
+  static { brand(this, "Cluster"); }
   readonly values: Values;
   readonly locks: Locks;
   readonly jobs: Jobs;

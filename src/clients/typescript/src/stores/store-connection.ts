@@ -1,4 +1,6 @@
 // The client of a framework store. Frameworks create stores synchronously, so it connects lazily.
+import { types } from "node:util";
+
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, ignore } from "../common/errors.js";
 import { Cluster, connect, type ConnectOptions } from "../services/cluster.js";
@@ -26,7 +28,7 @@ export class StoreConnection {
 
   constructor(source: Cluster | ConnectOptions = {}) {
     // These have no options, so the store would silently connect to the default cluster.
-    if (typeof source !== "object" || source instanceof Promise || Array.isArray(source)) {
+    if (typeof source !== "object" || types.isPromise(source) || Array.isArray(source)) {
       throw new CoterieError("bad_argument",
         "'cluster' must be the result of `await start()` or `await connect()`, or an object " +
           "with the options of `connect`");

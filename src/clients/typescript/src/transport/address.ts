@@ -57,7 +57,8 @@ export class Address {
 /** Returns the error for a request that was not sent. */
 export function unreachable(address: string, cause: unknown, code = "unavailable"): CoterieError {
   // If a host has several addresses, Node.js wraps their errors in one that has no message.
-  const causes: unknown[] = cause instanceof AggregateError ? cause.errors : [cause];
+  const { errors } = Object(cause) as { errors?: unknown };
+  const causes: unknown[] = Array.isArray(errors) ? errors : [cause];
   const message = `cannot reach ${address}: ${causes.map(messageOf).join(", ")}`;
   return new CoterieError(code, message, { repeat: "safe", cause });
 }

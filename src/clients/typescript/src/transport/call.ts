@@ -96,13 +96,22 @@ export class Call<T = Answer> {
     return `${this.#target}${this.#target.includes("?") ? "&" : "?"}timeout_ms=${timeoutMs}`;
   }
 
+  /** Ends the call with a result, unless it has ended. */
+  succeed(result: T): void {
+    if (this.#settle()) this.#resolve(result);
+  }
+
   /** Ends the call, unless it has ended. Any error but a `CoterieError` is a lost response. */
-  settle(outcome: T | Error): void {
-    if (this.isSettled) return;
+  fail(error: Error): void {
+    if (this.#settle()) this.#reject(error instanceof CoterieError ? error : this.#lost(error));
+  }
+
+  /** Returns false if the call has already ended. */
+  #settle(): boolean {
+    if (this.isSettled) return false;
     this.isSettled = true;
     this.#unwatch();
-    if (!(outcome instanceof Error)) this.#resolve(outcome);
-    else this.#reject(outcome instanceof CoterieError ? outcome : this.#lost(outcome));
+    return true;
   }
 
   #lost(cause: unknown): CoterieError {
@@ -121,7 +130,7 @@ export class Call<T = Answer> {
       }
       const hasQueued = !signal.aborted && this.place instanceof Link;
       const reason = signal.aborted ? cause : new Error("the call's time limit has passed");
-      this.settle(hasQueued ? new QueueTimeout(this.#address) : this.#lost(reason));
+      this.fail(hasQueued ? new QueueTimeout(this.#address) : this.#lost(reason));
       this.place?.remove();
     }, this.attempt);
   }

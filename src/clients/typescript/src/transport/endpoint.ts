@@ -14,7 +14,7 @@ import { Call, type Attempt } from "./call.js";
 import { Pool, type Connection, type Head, type Message } from "./connection.js";
 import { buffering, Flight, type Reader } from "./flight.js";
 import { Lane } from "./lane.js";
-import { outcomeOf, refusalOf, type Answer } from "./reply.js";
+import { outcomeOf, refusalOf, type Answer, type Reply } from "./reply.js";
 import { Stream, type Line } from "./stream.js";
 
 /** Reads and writes together use at most 16 connections. */
@@ -97,7 +97,7 @@ export class Endpoint {
 
   #sendAlone(call: Call, onDone: () => void): void {
     const readerFor = (head: Head): Reader =>
-      buffering(head, (reply) => { call.settle(outcomeOf(reply, call.request)); });
+      buffering(head, (reply) => { settle(call, reply); });
     new Flight(this.#pool.take(), [call], readerFor, onDone).start(this.#messageOf(call));
   }
 
@@ -108,7 +108,7 @@ export class Endpoint {
         this.#batches.doubt();
         // No item has started, so the calls that an older node has refused return to their lane.
         if (this.#batches.isRefusal(refusalOf(reply))) for (const one of calls) one.isSent = false;
-        else for (const one of calls) one.settle(refusalOf(reply));
+        else for (const one of calls) one.fail(refusalOf(reply));
       });
     }, (hasFailed) => {
       if (hasFailed) this.#batches.doubt();
@@ -129,7 +129,8 @@ export class Endpoint {
     const attempt = { ...limits, signal: new Scope(), background: true };
     return this.#exchange({ method: "POST", path: "batch", headers }, attempt, (call, head) =>
       buffering(head, (reply) => {
-        call.settle(isBatchResponse(head) ? undefined : refusalOf(reply));
+        if (isBatchResponse(head)) call.succeed(undefined);
+        else call.fail(refusalOf(reply));
       }));
   }
 
@@ -137,12 +138,12 @@ export class Endpoint {
     const sentAt = now();
     return this.#exchange(request, { ...attempt, nodeMs: undefined }, (call, head, connection) => {
       if (head.status >= 300) {
-        return buffering(head, (reply) => { call.settle(refusalOf(reply, request)); });
+        return buffering(head, (reply) => { call.fail(refusalOf(reply, request)); });
       }
       connection.watchSilence(0);
       if (!attempt.background) connection.ref();
       const [body, reader] = streamOf(connection);
-      call.settle(new Stream<L>(body, sentAt, this.#address.name, attempt));
+      call.succeed(new Stream<L>(body, sentAt, this.#address.name, attempt));
       return reader;
     });
   }
@@ -172,6 +173,12 @@ export class Endpoint {
   }
 }
 
+function settle(call: Call, reply: Reply): void {
+  const outcome = outcomeOf(reply, call.request);
+  if ("json" in outcome) call.succeed(outcome);
+  else call.fail(outcome);
+}
+
 function isBatchResponse({ status, headers }: Head): boolean {
   return status === 200 && headers.get("content-type")?.split(";")[0] === RESPONSES_TYPE;
 }
@@ -181,7 +188,7 @@ function frameReader(calls: Call[]): Reader {
   const parser = new FrameParser((index, reply) => {
     const call = calls[index];
     if (!call) throw new Error("the response to a batch has a frame for no call");
-    call.settle(outcomeOf(reply, call.request));
+    settle(call, reply);
   });
   return {
     onData(chunk) {

@@ -85,21 +85,21 @@ export class Flight implements Exchange {
   onEnd(): void {
     this.#reader?.onEnd?.();
     for (const call of this.#calls) {
-      if (call.isSent && !call.isSettled) call.settle(new Error("the batch omitted this call"));
+      if (call.isSent && !call.isSettled) call.fail(new Error("the batch omitted this call"));
     }
     this.#onDone(false);
   }
 
   onError(error: Error): void {
     this.#reader?.onError?.(error);
-    for (const call of this.#calls) call.settle(error);
+    for (const call of this.#calls) call.fail(error);
     this.#onDone(true);
   }
 
   /** Fails the least patient calls. The request continues for the others. */
   onSilence(): void {
     const silence = new Silence(this.#silenceMs + this.#allowanceMs);
-    for (const call of this.#calls) if (call.silenceMs <= this.#silenceMs) call.settle(silence);
+    for (const call of this.#calls) if (call.silenceMs <= this.#silenceMs) call.fail(silence);
     if (this.#calls.every((call) => call.isSettled)) this.#connection.close();
     else this.#watchSilence();
   }

@@ -43,7 +43,7 @@ export class Lane {
   /** Fails the calls that have not left. */
   clear(errorOf: () => Error): void {
     let error: Error | undefined;
-    for (let call; (call = this.#queue.shift()); ) call.settle((error ??= errorOf()));
+    for (let call; (call = this.#queue.shift()); ) call.fail((error ??= errorOf()));
   }
 
   /** An idle lane sends in this tick. A busy one first collects the calls of this turn. */
