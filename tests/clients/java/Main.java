@@ -25,6 +25,7 @@ public final class Main {
     scripted.put("files", AtomicWrites::run);
     scripted.put("mocks", Mocks::run);
     scripted.put("lanes", Lanes::run);
+    scripted.put("outcomes", Outcomes::run);
     var live = new LinkedHashMap<String, Kit.Body>();
     live.put("unloading", Unloading::run);
     live.put("proxies", Proxies::run);

@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.regex.Pattern;
 
@@ -29,6 +30,8 @@ final class Mock implements AutoCloseable {
   final AtomicInteger probes = new AtomicInteger();
   volatile boolean acceptsBatches;
   volatile boolean sharesCachePolls;
+  /** If this is set, the node stops reading each large batch until a permit is available. */
+  volatile Semaphore batchGate;
   private final ServerSocketChannel door = ServerSocketChannel.open(StandardProtocolFamily.UNIX);
   private final List<SocketChannel> channels = new CopyOnWriteArrayList<>();
 
@@ -142,6 +145,11 @@ final class Mock implements AutoCloseable {
     var bytes = ByteBuffer.allocate(4096);
     while (channel.read(bytes.clear()) > 0) {
       text.append(StandardCharsets.ISO_8859_1.decode(bytes.flip()));
+      if (batchGate != null && text.length() >= bytes.capacity()
+          && text.indexOf("POST /v1/batch ") == 0) {
+        batchGate.acquireUninterruptibly();
+        batchGate.release();
+      }
       int end = text.indexOf("\r\n\r\n") + 4;
       var length = Pattern.compile("Content-Length: (\\d+)").matcher(text);
       if (end > 3 && text.length() >= end + (length.find() ? Long.parseLong(length.group(1)) : 0)) {

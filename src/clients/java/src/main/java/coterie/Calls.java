@@ -128,8 +128,9 @@ final class Calls {
 
   /** Sends the request. The response is null if the node refuses with that code. */
   Promise<Response> sendUnless(String code, Request request) {
-    Promise<Response> result = loop.promise();
-    result.follow(send(request), (response, error) ->
+    var call = send(request);
+    Promise<Response> result = loop.promiseAfter(call);
+    result.follow(call, (response, error) ->
         result.settle(response, error != null && error.is(code) ? null : error));
     return result;
   }
@@ -137,8 +138,9 @@ final class Calls {
   /** Returns null if the node is too old for the feature that the request requires. */
   Response callIfSupported(Request request) {
     return await(() -> {
-      Promise<Response> result = loop.promise();
-      result.follow(send(request), (response, error) -> result.settle(response,
+      var call = send(request);
+      Promise<Response> result = loop.promiseAfter(call);
+      result.follow(call, (response, error) -> result.settle(response,
           error != null && OlderNodes.isUnsupported(error) ? null : error));
       return result;
     });

@@ -66,13 +66,13 @@ final class Producer {
     var entry = item.members();
     if (item.length() > MAX_BATCHED_LENGTH) {
       var response = send(queue, List.of(entry), transport.deadline(), false);
-      var add = new Add(queue, entry);
+      var add = new Add(queue, entry, transport.loop().promiseAfter(response));
       add.follow(response, 0, false);
       return add.id;
     }
     // This rejects an entry that the loop could not encode.
     Request.utf8(Json.write(List.of(queue, entry)));
-    var add = new Add(queue, entry);
+    var add = new Add(queue, entry, transport.loop().promise());
     var target = new Target(queue, entry.containsKey("key"));
     transport.loop().post(() -> lanes.computeIfAbsent(target, Lane::new).offer(add));
     return add.id;
@@ -117,11 +117,12 @@ final class Producer {
     private final String queue;
     private final Map<String, Object> entry;
     private final long deadline = transport.deadline();
-    private final Promise<Long> id = transport.loop().promise();
+    private final Promise<Long> id;
 
-    Add(String queue, Map<String, Object> entry) {
+    Add(String queue, Map<String, Object> entry, Promise<Long> id) {
       this.queue = queue;
       this.entry = entry;
+      this.id = id;
     }
 
     /** Takes the outcome from the request that has the entry at this position. */

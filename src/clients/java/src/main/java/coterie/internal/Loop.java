@@ -132,12 +132,15 @@ public final class Loop {
 
   /** Returns a new promise, which has already failed if the loop has ended. */
   public <T> Promise<T> promise() {
-    var promise = new Promise<T>(this);
-    promises.add(promise);
-    if (ended) {
-      promise.fail(Problem.closed());
-    }
-    return promise;
+    return track(new Promise<T>(this));
+  }
+
+  /**
+   * Returns a new promise that is about to follow a step which has already started. The step may
+   * have been sent even if another thread has closed the loop since then.
+   */
+  public <T> Promise<T> promiseAfter(Promise<?> step) {
+    return track(new Promise<T>(this).onAbort(step::errorOrIndeterminate));
   }
 
   /** Runs the action after each Error on the loop, to restart whatever that may have stopped. */
@@ -184,6 +187,14 @@ public final class Loop {
 
   void forget(Promise<?> promise) {
     promises.remove(promise);
+  }
+
+  private <T> Promise<T> track(Promise<T> promise) {
+    promises.add(promise);
+    if (ended) {
+      promise.abort(Problem.closed());
+    }
+    return promise;
   }
 
   private void add(Queue<Runnable> queue, Runnable task) {

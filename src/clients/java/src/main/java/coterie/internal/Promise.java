@@ -28,7 +28,7 @@ public final class Promise<T> {
     return this;
   }
 
-  /** Stops the operation unless it has finished. Only the loop may call this. */
+  /** Stops the operation unless it has finished. Only Loop and its thread may call this. */
   public void abort(Problem why) {
     if (!isDone()) {
       fail(stop.apply(why));
@@ -90,6 +90,12 @@ public final class Promise<T> {
             new Problem("bad_answer", "its response is malformed: " + e, e)));
       }
     });
+  }
+
+  /** Returns this promise's error, or an unknown outcome with this cause if it has none. */
+  Problem errorOrIndeterminate(Problem why) {
+    var error = future.handle((value, thrown) -> (Problem) thrown).getNow(null);
+    return error == null ? Problem.indeterminate("the call", why) : error;
   }
 
   /** Blocks until the promise has settled, and returns its value. */

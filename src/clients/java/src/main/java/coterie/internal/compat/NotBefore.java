@@ -26,7 +26,7 @@ public final class NotBefore {
       return sender.apply(withDelays(entries));
     }
     var first = sender.apply(entries);
-    Promise<T> result = loop.promise();
+    Promise<T> result = loop.promiseAfter(first);
     result.follow(first, (response, error) -> {
       if (error == null || !isRefusal(error)) {
         result.settle(response, error);

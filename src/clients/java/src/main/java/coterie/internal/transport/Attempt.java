@@ -22,7 +22,7 @@ final class Attempt {
   private boolean sendsClientId;
   private boolean namesSender;
   private Flight flight;
-  private boolean wasSent;
+  private boolean mayArrive;
   private boolean over;
 
   /**
@@ -67,24 +67,22 @@ final class Attempt {
     return Math.min(connectTimeout, silence);
   }
 
-  /** Returns whether the node may have received the request. */
-  boolean wasSent() {
-    return flight == null ? wasSent : flight.wasSent();
-  }
-
-  /** Gives the attempt up without calling the receiver. */
-  void cancel() {
+  /**
+   * Gives the attempt up without calling the receiver. Returns false only if the node has not
+   * received the request and never will.
+   */
+  boolean cancel() {
     if (!over) {
       over = true;
       timer.cancel();
-      wasSent = wasSent();
       if (flight == null) {
         endpoint.remove(this);
       } else {
-        flight.onItemFinished();
+        mayArrive = flight.leave();
         flight = null;
       }
     }
+    return mayArrive;
   }
 
   /** Leaves the lane for this flight, and returns the request to send. */
@@ -98,7 +96,7 @@ final class Attempt {
   /** Returns to the lane, because the node has not started the request. */
   void requeue() {
     if (!over) {
-      flight.onItemFinished();
+      flight.leave();
       flight = null;
       endpoint.submit(this);
     }
@@ -158,7 +156,9 @@ final class Attempt {
       if (silentAt - deadline < 0) {
         endpoint.onNodeFailed(Failure.ofCut(endpoint.node(), why, false));
       }
-      fail(Failure.ofCut(endpoint.node(), why, wasSent()));
+      if (!over) {
+        receiver.onFailure(Failure.ofCut(endpoint.node(), why, cancel()));
+      }
     }
   }
 

@@ -101,11 +101,8 @@ final class Call implements Receiver {
     if (backoff != null) {
       backoff.cancel();
     }
-    if (attempt != null) {
-      attempt.cancel();
-      if (attempt.wasSent() && !request.onlyReads() && unsure == null) {
-        unsure = why;
-      }
+    if (attempt != null && attempt.cancel() && !request.onlyReads() && unsure == null) {
+      unsure = why;
     }
     return verdict(why);
   }

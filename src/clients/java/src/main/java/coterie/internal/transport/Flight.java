@@ -43,10 +43,6 @@ final class Flight implements Exchange.Listener {
         .connectWithin(connectTimeout);
   }
 
-  boolean wasSent() {
-    return exchange.wasSent();
-  }
-
   /** Returns the System.nanoTime() from which the node's silence counts. */
   long activeAt() {
     return exchange.activeAt() + (exchange.hasHeard() ? 0 : nanosToSend);
@@ -56,11 +52,16 @@ final class Flight implements Exchange.Listener {
     return exchange.timeoutError(nanos);
   }
 
-  /** Closes the connection once no item waits for it, unless the response is about to end. */
-  void onItemFinished() {
+  /**
+   * Lets one item leave, and returns whether the node may have received it or may still do so. The
+   * item's bytes stay in the request, so only a closed and incomplete request rules that out. The
+   * connection closes once no item waits for it, unless the response is about to end.
+   */
+  boolean leave() {
     if (--unfinished == 0 && responses < items.size()) {
       finish();
     }
+    return !over || exchange.wasSent();
   }
 
   @Override

@@ -61,16 +61,12 @@ public abstract class Retrier implements Receiver {
     return backoff;
   }
 
-  /** Stops trying, and returns whether the latest attempt was sent and has not failed. */
+  /** Stops trying, and returns whether the latest attempt may arrive and has not failed. */
   public final boolean cancel() {
     timer.cancel();
-    if (attempt == null) {
-      return false;
-    }
-    attempt.cancel();
-    boolean wasSent = attempt.wasSent();
+    boolean mayArrive = attempt != null && attempt.cancel();
     attempt = null;
-    return wasSent;
+    return mayArrive;
   }
 
   @Override

@@ -138,7 +138,8 @@ public final class Tls {
 
   /** Says that the end is meant, if that needs no waiting. */
   void close() throws IOException {
-    if (!busy && flush()) {
+    // Flushing a pending record could complete a request that already counts as not sent.
+    if (!busy && !hasUnsent()) {
       engine.closeOutbound();
       engine.wrap(ByteBuffer.allocate(0), out.clear());
       channel.write(out.flip());
