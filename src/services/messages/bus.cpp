@@ -435,10 +435,6 @@ void bus::run_timers() {
 void bus::poll_caches(call_id id, std::span<const wire::poll_cache> polls, bool is_list) {
   for (const auto& p : polls)
     if (auto ok = machine::check_name("cache", p.cache); !ok) return ctx_.reply(id, ok.error());
-  if (!replica_ || replica_->machine().globals().level < level_with::cache_leases)
-    return ctx_.refuse(id, errc::not_found,
-                       fmt::format("cache leases need a formed cluster at feature level {}: see coterie cluster level",
-                                   level_with::cache_leases));
   leases_.poll(id, polls, is_list, [this](const std::string& cache) {
     auto refusal = refusal_of(cache);
     if (refusal.empty()) caches_.try_emplace(cache);

@@ -1,9 +1,28 @@
 #include "services/messages/service.hpp"
 
+#include <fmt/format.h>
+
 #include "base/overloaded.hpp"
 #include "services/locks/locks.hpp"
 
 namespace coterie::engine {
+
+namespace {
+/// Refuses the call and returns false while the cluster lacks cache leases. After errc::not_found, a client falls back
+/// to weaker guarantees, so a cluster that is only forming or raising its level must not report that.
+bool require_cache_leases(kernel& k, call_id id) {
+  bool is_old = false;
+  const auto ok = k.levels.has(level_with::cache_leases, is_old);
+  if (ok) return true;
+  if (is_old || k.opt.gossip_only || !k.levels.report().waits_for.empty())
+    k.ctx.refuse(id, errc::not_found,
+                 fmt::format("cache leases need a cluster at feature level {}: see coterie cluster level",
+                             level_with::cache_leases));
+  else
+    k.ctx.refuse(id, errc::unavailable, "the cluster is still forming: wait, or see coterie status");
+  return false;
+}
+}  // namespace
 
 void message_service::on_call(const admitted_call& c, wire::request& r) {
   visit_in(requests(), r,
@@ -13,9 +32,11 @@ void message_service::on_call(const admitted_call& c, wire::request& r) {
                  x.guard ? invalidate_fenced(c, x) : bus.invalidate(c.id, x, c.deadline);
                },
                [&](const wire::poll_cache& x) {
-                 bus.poll_caches(c.id, {&x, 1}, false);
+                 if (require_cache_leases(k, c.id)) bus.poll_caches(c.id, {&x, 1}, false);
                },
-               [&](const wire::poll_caches& x) { bus.poll_caches(c.id, x.polls, true); },
+               [&](const wire::poll_caches& x) {
+                 if (require_cache_leases(k, c.id)) bus.poll_caches(c.id, x.polls, true);
+               },
                [&](const wire::list_caches&) { k.ctx.reply(c.id, wire::cache_list{bus.caches(~0ull)}); },
                [&](const wire::publish& x) { bus.publish(c.id, x); },
                [&](const wire::listen& x) { bus.listen(c.id, x); },

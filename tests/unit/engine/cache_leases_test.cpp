@@ -176,6 +176,18 @@ TEST_CASE("cache polls are refused if they are invalid or the feature level is t
   CHECK(refusal(released.ask(0, wire::poll_cache{"c"})) == errc::not_found);
 }
 
+TEST_CASE("a cluster that is forming is never reported as too old for cache leases") {
+  nodes w(3);
+  CHECK(refusal(w.ask(0, wire::poll_cache{"c"})) == errc::unavailable);
+  REQUIRE(w.run_until([&] {
+    for (std::size_t i = 0; i < w.size(); ++i) {
+      const auto& responses = w.answers(w.call(i, wire::poll_caches{{{"c"}}})).list;
+      if (!responses.empty()) REQUIRE(refusal(responses.front()) != errc::not_found);
+    }
+    return w.active(0) && w[0].look().machine->globals().level == newest_level;
+  }));
+}
+
 TEST_CASE("one poll renews the leases of all its caches when one of them changes") {
   leased_cluster w(2);
   const auto first = expect<wire::cache_lease_list>(w.ask(1, wire::poll_caches{{{"idle"}, {"c"}}})).leases;
