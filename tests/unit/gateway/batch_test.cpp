@@ -122,6 +122,15 @@ TEST_CASE("batch: large reads wait for the caller's share of the memory budget")
   CHECK(s.hub->options.budget->used == 0);
 }
 
+TEST_CASE("batch: responses beyond the caller's share of the memory budget are refused") {
+  stage s({.budget = std::make_shared<memory_budget>(2u << 20)});
+  const player c(s, batch_of(repeated("GET /v1/openapi.json 0\n", 256)));
+  CHECK(s.hub->options.budget->used < 2u << 20);
+  s.pass(0s);
+  CHECK(c.has("\r\n0 200 "));
+  CHECK(c.has("255 429 "));
+}
+
 TEST_CASE("batch: a write outlives its client, so that the audit log has its outcome") {
   stage s({.audit = true});
   player c(s, batch_of("PUT /v1/values/a 0\nGET /v1/values/a 0\n"));
