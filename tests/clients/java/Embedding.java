@@ -17,6 +17,7 @@ import coterie.internal.transport.Request;
 import java.net.URL;
 import java.net.URLClassLoader;
 import java.nio.file.Files;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -252,11 +253,14 @@ final class Embedding {
           same(List.of(cache.get("k"), cache.get("k")), List.of(1, 2));
           Files.createSymbolicLink(link, Kit.FOLDER.resolve("a"));
           other.queue(name).add("m");
-          other.scheduler().scheduleJob(name, JobConfig.forJobRunnerKey(name).at(Instant.now()));
+          // A run that is due before the runner has registered is unavailable, and not repeated.
+          other.scheduler().scheduleJob(name,
+              JobConfig.forJobRunnerKey(name).every(Duration.ofSeconds(1)));
           eventually(() -> {
             other.messaging().publish(name, "m");
             return seen.size() == 4 && cache.get("k").equals(cache.get("k"));
           });
+          other.scheduler().unscheduleJob(name);
           holds(invalid.ended().await(LONG) && invalid.failure().isPresent());
         }
       });
