@@ -45,8 +45,9 @@ def main():
             eventually(lambda: len(work.appended) > 20)
             for old, new in zip("abc", "xyz"):
                 replace(c, work, old, new)
-            warnings = eventually(lambda: [w for w in c.json("x", "status")["warnings"] if wrong in w], 20)
-            check("all say whose address nobody reaches", warnings and "h advertises" in warnings[0], c.json("x", "status")["warnings"])
+            # The warning about broken links also names that address, and can appear first.
+            warned = eventually(lambda: any(f"h advertises {wrong}" in w for w in c.json("x", "status")["warnings"]), 20)
+            check("all say whose address nobody reaches", warned, c.json("x", "status")["warnings"])
             check("any one may go again", may_go(c, "x"), c.run("x", "status", "--replaceable"))
             votes = {m["name"] for m in c.json("x", "members") if m["role"] == "voter"}
             check("only who is there has a vote", votes == set("xyz"), votes)
