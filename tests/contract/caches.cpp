@@ -71,6 +71,10 @@ TEST_CASE("once an invalidation has returned, no node gives a value whose load b
           if (i % 61 == 60) std::this_thread::yield();
         }
       });
+    // On a busy machine, a single node could otherwise finish before its reader has started.
+    const auto until = std::chrono::steady_clock::now() + patience;
+    for (auto& c : caches)
+      while (c.stats().hits == 0 && std::chrono::steady_clock::now() < until) std::this_thread::yield();
     for (int version = 1; version <= versions; ++version)
       for (std::size_t k = 0; k < keys; ++k) {
         stored[k] = version;
