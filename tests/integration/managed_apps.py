@@ -33,7 +33,7 @@ class Application:
         self.reader.start()
 
     def outcome(self):
-        return eventually(lambda: next((line for line in self.lines if line["type"] != "log"), None), 2 * PATIENCE) or {}
+        return eventually(lambda: next((line for line in self.lines if line["type"] != "log"), None), 2 * PATIENCE, closely=True) or {}
 
     def logged(self, text):
         return any(text in line["message"] for line in self.lines if line["type"] == "log")

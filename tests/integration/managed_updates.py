@@ -38,10 +38,12 @@ def overlapping(folder):
 
     old, new = release("1"), release("2")
     pid = node_pid(folder)
-    respawned = release("1")
     check("status says what an outdated node waits for", warns(folder, "a is outdated, and waits for the processes that want its current"))
+    old.process.send_signal(signal.SIGSTOP)  # So the node is restarted by a process that has only just attached.
+    respawned = release("1")
     os.kill(pid, signal.SIGKILL)
     pid = next_node(folder, pid)
+    old.process.send_signal(signal.SIGCONT)
     same("a crash does not change settings that are still wanted", release_of(folder), "1")
     old.close()
     respawned.close()

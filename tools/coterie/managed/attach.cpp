@@ -119,8 +119,15 @@ class attachment {
   }
 
   /// A node that has announced its stop must first reverse that.
-  bool is_serving() const {
-    return launcher_.has_started() && (!claims_.node() || claims_.has(node_use, claims::serving));
+  bool is_serving() {
+    return launcher_.has_started() && (!observe_node() || claims_.has(node_use, claims::serving));
+  }
+
+  /// Remembers the running node's request, which a restart needs when the node's claims have gone.
+  std::optional<claims::running_node> observe_node() {
+    const auto node = claims_.node();
+    if (node) last_node_ = node->request;
+    return node;
   }
 
   // A restart keeps the last node's request for as long as a process wants it, and otherwise takes the latest one.
@@ -145,8 +152,7 @@ class attachment {
   }
 
   void watch_node() {
-    const auto node = claims_.node();
-    if (node) last_node_ = node->request;
+    const auto node = observe_node();
     if (!watchdog_.is_frozen(node, std::chrono::steady_clock::now())) return;
     const bool is_killed = node->heartbeat.process > 0 && ::kill(node->heartbeat.process, SIGKILL) == 0;
     log("error", fmt::format("the node has not responded for {}, {}", human(watchdog::timeout),
