@@ -119,9 +119,7 @@ class attachment {
   }
 
   /// A node that has announced its stop must first reverse that.
-  bool is_serving() {
-    return launcher_.has_started() && (!observe_node() || claims_.has(node_use, claims::serving));
-  }
+  bool is_serving() { return launcher_.has_started() && (!observe_node() || claims_.has(node_use, claims::serving)); }
 
   /// Remembers the running node's request, which a restart needs when the node's claims have gone.
   std::optional<claims::running_node> observe_node() {
