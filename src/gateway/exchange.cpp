@@ -361,8 +361,10 @@ call_number exchange::call(wire::request r, std::optional<milliseconds> timeout,
   const bool is_long_poll = waits_for_event(r);
   if (is_long_poll) refuse_as_item();
   is_long_poll_ = is_long_poll_ || is_long_poll;
-  const auto size = wire::response_limit(r);
-  if (size <= wire::small_payload || is_finished_) return submit(std::move(r), timeout, is_stream, std::move(f));
+  // A connection has one request at a time, but a batch starts all its items, so their small responses add up.
+  const auto limit = wire::response_limit(r), size = std::max(limit, wire::small_payload);
+  const bool is_small = limit <= (connection_ != nullptr ? wire::small_payload : 0);
+  if (is_small || is_finished_) return submit(std::move(r), timeout, is_stream, std::move(f));
   // The connection charges the bytes that `f` writes, and `f` may begin the next read.
   const hub::on_answer_of deliver = [this, then = std::move(f)](const wire::response& a, bool last) {
     if (last || holds_alternative<wire::entries>(a)) release_response();
