@@ -65,6 +65,9 @@ problem problem_of(const failure& f) {
   if (is_limit(f, limit_kind::request_too_large)) return oversized(f.message);
   problem p{to_string(f.code), f.message};
   if (f.code == errc::bad_cron) p.more = {{"position", f.first}};
+  if (f.code == errc::not_found && f.first != 0)
+    p.more = {{"required_level", f.first},
+              {"remedy", "Upgrade the members that coterie cluster level names, and then retry."}};
   if (f.code == errc::indeterminate && f.first != 0)
     p.more = {{"repeat", "no"}, {"remedy", "Read the current state to find out whether the change was applied."}};
   p.passes = is_limit(f, limit_kind::temporary);

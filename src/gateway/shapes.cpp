@@ -52,9 +52,9 @@ std::vector<shape_member> entry_status_members() {
 constexpr auto all_shapes = std::to_array<shape>({
     {"problem",
      "The error that failed a request or closed a stream (RFC 9457). `repeat` says whether a retry is safe, and "
-     "`retry_after` is in seconds.",
+     "`retry_after` is in seconds. `required_level` means that the cluster's feature level is too low.",
      "type:string title:string status:integer code:string remedy:string repeat:(safe|same_key|no) detail?:string "
-     "position?:integer key?:string revision?:integer retry_after?:integer"},
+     "position?:integer key?:string revision?:integer retry_after?:integer required_level?:integer"},
     {"as_of", "The log index that a stale read reflects, and the maximum age of its data if that is known.",
      "index:integer age_ms:integer?"},
     {"end_line", "The last line of a stream. A stream that closes without it was interrupted.",
@@ -198,8 +198,8 @@ constexpr auto all_shapes = std::to_array<shape>({
      "items:[journal_entry] next:integer? as_of?:as_of"},
     {"cursor",
      "A position in a journal. `cursor` is the ID of the last processed entry or 0, `count` is the number of entries "
-     "after it, and `retained` is the number of entries in the journal.",
-     "count:integer retained:integer cursor:integer as_of?:as_of"},
+     "after it, `retained` is the number of entries in the journal, and `last` is the ID of its newest entry.",
+     "count:integer retained:integer cursor:integer last?:integer as_of?:as_of"},
     {"consumer", "A journal consumer, with its cursor and the number of entries after it.",
      "name:string cursor:integer count:integer"},
     {"consumer_list", "All consumers of a journal on this node.", "items:[consumer] next:string?"},
@@ -229,7 +229,7 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"cache_position", "A cache lease, and the position up to which the client has applied its invalidations.",
      "lease:string position:integer"},
     {"cache_poll", "A client cache's poll. docs/reference/session-protocol.md explains the fields.",
-     "leases?:[cache_position] max_staleness_ms?:integer release?:boolean"},
+     "leases?:[cache_position] max_staleness_ms?:integer release?:boolean prefix?:string"},
     {"cache_change", "An invalidated key, or a cache tag (`mark`). A key with `schema` has been given a new value.",
      "key?:string key_hex?:string mark?:string schema?:integer value?:string value_hex?:string"},
     {"cache_settings", "The settings of a client cache. Nodes report it if they differ between the cache's users.",
@@ -240,7 +240,8 @@ constexpr auto all_shapes = std::to_array<shape>({
      "invalidates everything.",
      "lease:string? position:integer valid_ms:integer reset:boolean invalidated:[cache_change]"},
     {"named_cache_poll", "The poll of one cache, with the fields of cache_poll.",
-     "name:string leases?:[cache_position] max_staleness_ms?:integer release?:boolean settings?:cache_settings"},
+     "name:string leases?:[cache_position] max_staleness_ms?:integer release?:boolean prefix?:string "
+     "settings?:cache_settings"},
     {"cache_polls", "The polls of distinct caches.", "caches:[named_cache_poll]"},
     {"cache_poll_result", "Either the fields of cache_lease, or an error that concerns only this cache.",
      "lease?:string? position?:integer valid_ms?:integer reset?:boolean invalidated?:[cache_change] error?:problem"},
@@ -489,6 +490,9 @@ constexpr auto all_options = std::to_array<option>({
     {"view", "string",
      "List one revision: `new` freezes a view at this node, and the `view` of the previous page continues in it. It "
      "ends with its last page, or after a minute without use."},
+    {"visible", "integer",
+     "The `last` of an earlier cursor response. If the node lacks this entry, it catches up first, which needs a "
+     "quorum."},
     {"wait", "boolean", "Respond only after all live nodes have applied the invalidation."},
     {"wait_ms", "integer",
      "How long to wait for the lock or leadership. With 0, the request tries once. By default, it waits indefinitely. "

@@ -68,9 +68,9 @@ struct kernel {
   /// Returns the feature level of this node's state.
   feature_level level() const { return replica ? replica->machine().globals().level : first_level; }
   /// Fails while the cluster lacks the level, and sets `for_good` if the call should not wait for it.
-  result<void> level_for_call(feature_level, instant asked, bool& for_good) const;
-  /// Like levels::has(), but fails with errc::not_found during an upgrade, so that the client falls back.
-  result<void> level_for_clients(feature_level, instant asked, bool& for_good) const;
+  result<void> level_for_call(feature_level, instant asked, bool& for_good);
+  /// Like levels::has(), but fails with errc::not_found and the level during an upgrade, so that the client falls back.
+  result<void> level_for_clients(feature_level, instant asked, bool& for_good);
 
   options opt;
   recovered_state initial;  ///< until the cluster is formed

@@ -30,6 +30,7 @@ struct LockInfo;
 struct LockUse;
 struct LockWaiter;
 struct Member;
+struct PollCache;
 struct QueueEntry;
 struct QueueInfo;
 struct QueueItem;
@@ -54,6 +55,8 @@ template <>
 struct least_room<schema::QueueEntry> : room_of<4, 2> {};
 template <>
 struct least_room<schema::CacheChange> : room_of<1, 1> {};
+template <>
+struct least_room<schema::PollCache> : room_of<3, 2> {};
 template <>
 struct least_room<schema::QueueItem> : room_of<3, 4> {};
 template <>

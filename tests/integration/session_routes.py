@@ -114,6 +114,15 @@ def without_a_session(a, b):
         leases = [{"lease": got["lease"], "position": got["position"]}] if got["lease"] else []
         b("DELETE", "caches/s.users", key="ann")
     same("a cache lease brings invalidations", got["invalidated"][:1], [{"key": "ann"}])
+    held, written = [], []
+    for _ in range(100):
+        got = a("POST", "leases/caches/s.near", {"leases": held, "prefix": "s.near/"}).body
+        if written := got["invalidated"]:
+            break
+        held = [{"lease": got["lease"], "position": got["position"]}] if got["lease"] else []
+        if got["reset"]:
+            b("PUT", "values/s.near/code", "2")
+    same("with a prefix, it brings the keys that have changed", written[:1], [{"key": "s.near/code"}])
     polls = [{"name": "s.idle"}, {"name": ""}, {"name": "s.users", "leases": leases, "release": True}]
     idle, invalid, released = a("POST", "leases/caches", {"caches": polls}).body["items"]
     same("one poll serves several caches", [idle["reset"], invalid["error"]["code"], released["lease"]], [True, "bad_name", None])
@@ -127,6 +136,9 @@ def tokens(a, port):
     own = session(mine, application="shop")
     same("only the opening token can use a session", [own.renew(mine).status, own.renew(other).code], [200, "session_ended"])
     same("a token's prefixes limit the application name", mine("POST", "sessions", {"key": "a" * 32, "application": "wiki"}).code, "not_allowed")
+    outside = {"name": "shop.near", "prefix": "wiki"}
+    same("and what a cache may follow", [mine("POST", "leases/caches/shop.near", {"prefix": ""}).code,
+                                         mine("POST", "leases/caches", {"caches": [outside]}).body["items"][0]["error"]["code"]], ["not_allowed"] * 2)
     victim, namesake = session(a, instance="web", named=True), session(other, instance="web")
     namesake.write(other, "PATCH", "session", {"passive": True})
     same("an unnamed session passivates only itself", [victim.renew(a).body["active"], namesake.renew(other).body["active"]], [True, False])

@@ -27,7 +27,7 @@ def check_existence(told, at, level):
     told("If-Match: * works beside the released version", statuses == [200, 412], statuses)
     answer = at("POST", "transactions", {"if": [{"key": "existing", "exists": True}], "then": [{"op": "remove", "key": "existing"}]})
     if level == 5:
-        told("a transaction with that condition is refused", answer.code == "not_found" and "level" in answer.body["detail"], answer.body)
+        told("a transaction with that condition is refused", answer.code == "not_found" and answer.body["required_level"] == 6, answer.body)
     else:
         told("a transaction with that condition is applied", [answer.status, at("GET", "values/existing").status] == [200, 404], answer.body)
 

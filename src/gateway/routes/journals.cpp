@@ -60,9 +60,11 @@ void append(exchange& x) {
   x.ask(std::move(a), [&x](const wire::appended& done) { x.reply({{"ids", done.ids}}); });
 }
 
-void read_journal(exchange& x) {
-  if (x.query.flag("watch")) return void(x.start<journal_lines>());
-  x.ask(wire::read_journal{x.name, position_in(x.query), x.limit()}, [&x](const wire::entries& all) {
+/// If the journal ends before the entry `visible` at this node, the node catches up and reads again.
+void read_page(exchange& x, std::uint64_t visible) {
+  x.ask(wire::read_journal{x.name, position_in(x.query), x.limit()}, [&x, visible](const wire::entries& all) {
+    if (all.behind == 0 && all.next < visible)
+      return x.ask(wire::wait_visible{}, [&x](const wire::done&) { read_page(x, 0); });
     json items;
     for (const auto& e : all.list) items.push_back(render::to_json(x.name, e));
     auto page = page_of(std::move(items), all.behind > 0 ? json(all.next) : json());
@@ -71,6 +73,11 @@ void read_journal(exchange& x) {
     page["behind"] = all.behind;
     x.reply(page);
   });
+}
+
+void read_journal(exchange& x) {
+  if (x.query.flag("watch")) return void(x.start<journal_lines>());
+  read_page(x, x.query.number("visible"));
 }
 
 // Each option is a separate log command, so a request with both could fail after changing one.
@@ -112,8 +119,8 @@ void show_cursor(exchange& x) {
   const auto stale = x.staleness();
   const wire::count_journal count{x.name, stale.value_or(wire::staleness{}), consumer_in(x.query)};
   read_locally(x, count, [&x, stale](const wire::journal_counts& n) {
-    x.reply(
-        with_age({{"count", n.count}, {"retained", n.retained}, {"cursor", n.cursor}}, stale ? n.as_of : std::nullopt));
+    x.reply(with_age({{"count", n.count}, {"retained", n.retained}, {"cursor", n.cursor}, {"last", n.last}},
+                     stale ? n.as_of : std::nullopt));
   });
 }
 
@@ -155,7 +162,7 @@ std::span<const route> journal_routes() {
        .status = 201, .most_body = most_batch_bytes, .session = session_use::optional},
       {.method = "GET", .path = "journals/", .needs = role::read, .serve = read_journal,
        .help = "Read or watch a journal, starting after a given entry ID or at the oldest entry.",
-       .options = "after limit watch", .answer = "journal_page", .lines = "entry_line gap_line"},
+       .options = "after limit watch visible", .answer = "journal_page", .lines = "entry_line gap_line"},
       {.method = "PATCH", .path = "journals/", .needs = role::write, .serve = patch_journal,
        .help = "Set a journal's retention or its message length limit.", .required = "body", .body = "journal_patch",
        .status = 204,

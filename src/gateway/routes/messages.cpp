@@ -15,7 +15,7 @@ namespace coterie::gateway {
 
 namespace {
 
-constexpr std::size_t max_polled_caches = 1'024;
+constexpr std::size_t max_polled_caches = 1'024, max_followed_prefix = 1'024;
 
 /// A slow client misses some, and sees that in their numbers.
 class message_lines final : public activity {
@@ -126,6 +126,9 @@ wire::poll_cache cache_poll_in(const arguments& body, std::string name) {
     poll.leases.push_back({one.number("lease"), one.number("position")});
   }
   if (const auto settings = body.object("settings", "cache_settings")) poll.settings = digest_of_settings(*settings);
+  if (body.has("prefix")) poll.prefix = body.text("prefix");
+  if (poll.prefix && poll.prefix->size() > max_followed_prefix)
+    refuse(errc::bad_argument, fmt::format("'prefix' must have at most {} bytes", max_followed_prefix));
   return poll;
 }
 
@@ -151,7 +154,9 @@ json lease_document(const wire::cache_lease& l) {
 }
 
 void renew_cache_lease(exchange& x) {
-  x.ask(cache_poll_in(x.body("cache_poll"), x.name), [&x](const wire::cache_lease& l) { x.reply(lease_document(l)); });
+  auto poll = cache_poll_in(x.body("cache_poll"), x.name);
+  if (poll.prefix) x.check_reach(*poll.prefix);
+  x.ask(std::move(poll), [&x](const wire::cache_lease& l) { x.reply(lease_document(l)); });
 }
 
 // A cache that the caller may not use fails alone, so that it cannot disable the client's other caches.
@@ -169,6 +174,7 @@ void renew_cache_leases(exchange& x) {
     auto& item = items.emplace_back();
     try {
       x.check_reach(poll.cache);
+      if (poll.prefix) x.check_reach(*poll.prefix);
       if (const auto ok = machine::check_name("cache", poll.cache); !ok) throw problem_of(ok.error());
       request.polls.push_back(std::move(poll));
     } catch (const problem& p) {

@@ -58,7 +58,7 @@ result<void> levels::has(feature_level needed, bool& for_good) const {
   for_good = ctx_.opt->level < needed;
   if (for_good)
     return fail(errc::bad_argument, "this node's version of coterie does not support the operation: upgrade the node");
-  if (!replica_) return fail(errc::no_quorum, "the cluster is not formed yet: wait, or see coterie status");
+  if (!replica_) return fail(errc::unavailable, "the cluster is not formed yet: wait, or see coterie status");
   const auto names = fmt::format("{}", fmt::join(report().waits_for, ", "));
   return fail(errc::unavailable, fmt::format("this operation is unavailable until all nodes run a version that "
                                              "supports it: upgrade {}, or see coterie cluster level",

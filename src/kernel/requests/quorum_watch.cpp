@@ -11,14 +11,9 @@ namespace {
 constexpr duration confirmation_period = 1s;
 }  // namespace
 
-bool quorum_watch::is_younger_than(duration limit) const {
-  const auto age = replica_ ? reads_.age() : std::nullopt;
-  return age && *age < limit;
-}
-
 // The limit outlasts an ordinary election, even one that begins just before the next confirmation is due.
 bool quorum_watch::is_current() const {
-  return replica_ && is_younger_than(2 * confirmation_period + 2 * replica_->core().read_patience());
+  return replica_ && reads_.is_younger_than(2 * confirmation_period + 2 * replica_->core().read_patience());
 }
 
 failure quorum_watch::why_not_current() const {
@@ -39,7 +34,7 @@ void quorum_watch::follow(call_id id, duration timeout) {
 }
 
 void quorum_watch::chore() {
-  if (!(waiting_.empty() && admitted_.empty()) && !is_younger_than(confirmation_period)) reads_.refresh();
+  if (!(waiting_.empty() && admitted_.empty()) && !reads_.is_younger_than(confirmation_period)) reads_.refresh();
 }
 
 void quorum_watch::respond() {

@@ -27,7 +27,6 @@ class quorum_watch {
   void chore();
 
  private:
-  bool is_younger_than(duration) const;
   bool is_current() const;
   failure why_not_current() const;
 

@@ -37,6 +37,8 @@ class reads {
   std::optional<wire::as_of> own_state(call_id, const wire::staleness&);
   /// How old it may be; nullopt: of any age.
   std::optional<duration> age() { return age_.age(replica_->core().applied(), ctx_.now); }
+  /// Returns true if the node has a state whose age is known and below the limit.
+  bool is_younger_than(duration limit) { return replica_ && age().value_or(limit) < limit; }
   /// All that was committed when this node asked stands up to there.
   void on_confirmed(log_index upto, const times& asked) { age_.confirmed(upto, asked); }
 

@@ -655,6 +655,7 @@ struct Response $C.variant("wire") {
       count @34 :UInt64;
       retained @35 :UInt64;
       cursor @36 :UInt64;
+      last @146 :UInt64;
     }
     journalReady @37 :Void;  # watchJournal, each time there is more
     invalidation :group $C.type("invalidation_out") {  # registerCache, each

@@ -79,8 +79,6 @@ void client_service::on_call(const admitted_call& c, wire::request& r) {
 }
 
 void client_service::open(const admitted_call& c, machine::open_client command) {
-  if (k.opt.gossip_only)
-    return k.ctx.refuse(c.id, errc::not_found, "a node that runs with --gossip-only has no client sessions");
   command.node = k.ctx.self;
   if (command.job_concurrency == 0) command.job_concurrency = jobs->calls.concurrency();
   const auto ready = [this, asked = k.ctx.now.steady](bool& for_good) {

@@ -108,7 +108,8 @@ void journal_calls::count(call_id id, const wire::count_journal& c, const wire::
   const auto place = place_of(c.journal, c.consumer);
   if (!place) return ctx_.reply(id, place.error());
   const auto* j = record_of(c.journal, rep.machine());
-  ctx_.reply(id, wire::journal_counts{left(*place, j), j == nullptr ? 0 : j->count, at(*place).id, now});
+  ctx_.reply(id, wire::journal_counts{left(*place, j), j == nullptr ? 0 : j->count, at(*place).id, now,
+                                      j == nullptr ? 0 : j->last});
 }
 
 void journal_calls::read(call_id id, wire::read_journal r, replica& rep) {

@@ -36,6 +36,7 @@ struct entries {
 struct journal_counts {
   std::uint64_t count = 0, retained = 0, cursor = 0;
   std::optional<wire::as_of> as_of{};
+  std::uint64_t last = 0;  ///< This is the ID of the journal's newest entry.
 };
 
 struct journal_ready {};

@@ -41,6 +41,8 @@ class bus {
   void register_cache(call_id, const wire::register_cache&);
   void invalidate(call_id, const wire::invalidate_cache&, instant deadline);
   void poll_caches(call_id, std::span<const wire::poll_cache>, bool is_list);
+  cache_leases& leases() { return leases_; }
+  void on_installed() { leases_.record_gap(); }
   /// The first so many.
   std::vector<wire::cache_info> caches(std::size_t max) const;
   /// Calls f(name, digests) for each cache whose users on this node have stated their settings.

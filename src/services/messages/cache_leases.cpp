@@ -48,8 +48,12 @@ void cache_leases::poll(call_id id, std::span<const wire::poll_cache> polls, boo
 std::string cache_leases::begin(call_id id, const wire::poll_cache& request, bool at_once) {
   auto& c = caches_[request.cache];
   touch(c);
-  const auto own = std::ranges::find_if(
-      request.leases, [&](const auto& p) { return c.leases.contains(p.lease) && p.position <= c.position; });
+  const bool follows = request.prefix.has_value();
+  // A client that starts to follow a prefix needs a new lease, which clears what it has loaded before.
+  const auto own = std::ranges::find_if(request.leases, [&](const auto& p) {
+    const auto held = c.leases.find(p.lease);
+    return held != c.leases.end() && p.position <= c.position && (request.release || held->second.follows == follows);
+  });
   const auto from = own == request.leases.end() ? wire::cache_position() : *own;
   if (request.release) {
     c.leases.erase(from.lease);
@@ -62,11 +66,14 @@ std::string cache_leases::begin(call_id id, const wire::poll_cache& request, boo
   if (c.polls.size() >= max_cache_clients || (from.lease == 0 && c.leases.size() >= max_cache_clients))
     return fmt::format("this node has reached its limit of {} clients of one cache: use another node",
                        max_cache_clients);
+  if (follows && !c.prefix) by_prefix_.emplace(*(c.prefix = request.prefix), &c);
+  if (follows && c.prefix != request.prefix)
+    return fmt::format("other clients of the cache '{}' follow another prefix: use another cache name", request.cache);
   const duration staleness = std::min(request.max_staleness, wire::max_cache_lease);
   // Behind a load balancer, the client must return to each of its nodes before the lease there expires.
   const auto wait = staleness / (polls_per_lease * std::max<std::ptrdiff_t>(1, std::ssize(request.leases)));
   const auto now = ctx_.now.steady;
-  c.polls.emplace(id, pending_poll{from, staleness, now, at_once ? now : now + wait, request.settings});
+  c.polls.emplace(id, pending_poll{from, staleness, now, at_once ? now : now + wait, request.settings, follows});
   return {};
 }
 
@@ -87,18 +94,46 @@ void cache_leases::record(const std::string& cache, const std::optional<std::str
   const auto found = caches_.find(cache);
   if (found == caches_.end()) return;
   auto& c = found->second;
-  ++c.position;
-  c.history.push_back({key.value_or(mark), !key});
   if (!copy) c.invalidated = wall_microseconds();
-  if (is_newest && key && copy->value && copy->time > c.invalidated) c.history.back().copy = copy;
-  c.history_bytes += c.history.back().size();
-  // A client whose position precedes the history clears its cache.
-  const auto kept_bytes = key || !mark.empty() ? max_change_history_bytes : 0;
-  while (c.history_bytes > kept_bytes) {
-    c.history_bytes -= c.history.front().size();
-    c.history.pop_front();
-  }
+  if (!key && mark.empty()) return reset(c);
+  const bool has_copy = is_newest && key && copy->value && copy->time > c.invalidated;
+  append(c, {{key.value_or(mark), !key, has_copy ? copy : std::nullopt}});
+}
+
+void cache_leases::record_commit(const std::string& key) {
+  for (std::size_t length = 0; length <= key.size() && follows_commits(); ++length)
+    for (auto [it, end] = by_prefix_.equal_range(std::string_view(key).substr(0, length)); it != end; ++it)
+      append(*it->second, {{key}, true});
+}
+
+void cache_leases::record_gap() {
+  for (const auto& [prefix, c] : by_prefix_) reset(*c);
+}
+
+// A poll for a new lease may be waiting for its first confirmation.
+void cache_leases::on_confirmed(instant as_of) {
+  if (std::exchange(confirmed_, as_of) + min_cache_lease < as_of)
+    for (const auto& [prefix, c] : by_prefix_) touch(*c);
+}
+
+// A client whose position precedes the history clears its cache.
+void cache_leases::append(leased_cache& c, recorded_change next) {
+  ++c.position;
+  c.history_bytes += c.history.emplace_back(std::move(next)).change.size();
+  for (; c.history_bytes > max_change_history_bytes; c.history.pop_front())
+    c.history_bytes -= c.history.front().change.size();
   touch(c);
+}
+
+void cache_leases::reset(leased_cache& c) {
+  ++c.position;
+  c.history.clear();
+  c.history_bytes = 0;
+  touch(c);
+}
+
+instant cache_leases::expiry_of(const pending_poll& p, instant verified) const {
+  return std::min({p.arrived, verified, p.follows ? confirmed_ : never}) + p.max_staleness;
 }
 
 std::set<std::uint64_t> cache_leases::settings_of(const std::string& cache) const {
@@ -128,7 +163,7 @@ std::vector<cache_leases::acknowledgement> cache_leases::settle(const verificati
     if (c.polls.empty()) continue;
     const auto as_of = verified(name);
     for (const auto& [id, p] : c.polls) {
-      const bool has_news = c.leases.contains(p.from.lease) ? p.from.position < c.position : p.expiry(as_of) > now;
+      const bool has_news = c.leases.contains(p.from.lease) ? p.from.position < c.position : expiry_of(p, as_of) > now;
       if (has_news || p.due <= now) due.insert(id);
     }
   }
@@ -144,7 +179,9 @@ std::vector<cache_leases::acknowledgement> cache_leases::settle(const verificati
       release(c, released);
     }
     wake_ = std::min(wake_, c.wake);
-    it = c.leases.empty() && c.polls.empty() && c.held.empty() ? caches_.erase(it) : std::next(it);
+    const bool is_unused = c.leases.empty() && c.polls.empty() && c.held.empty();
+    if (is_unused && c.prefix) std::erase_if(by_prefix_, [&](const auto& entry) { return entry.second == &c; });
+    it = is_unused ? caches_.erase(it) : std::next(it);
   }
   return released;
 }
@@ -164,7 +201,7 @@ void cache_leases::respond(call_id id, const verification& verified) {
     if (!p) continue;
     touch(c->second);
     drop_expired(c->second);
-    leases[i] = grant(c->second, p.mapped(), p.mapped().expiry(verified(c->first)));
+    leases[i] = grant(c->second, p.mapped(), expiry_of(p.mapped(), verified(c->first)));
     // A response carries no more changes than one cache retains. The client clears the remaining caches instead.
     change_bytes += leases[i].payload_size();
     if (change_bytes > max_change_history_bytes && !std::exchange(leases[i].changes, {}).empty())
@@ -180,14 +217,16 @@ wire::cache_lease cache_leases::grant(leased_cache& c, const pending_poll& p, in
   wire::cache_lease out;
   if (is_new && !is_valid) return out;
   out.at = {is_new ? ctx_.random.next() | 1 : p.from.lease, c.position};
-  auto& granted = c.leases.try_emplace(out.at.lease, lease{c.position, expiry}).first->second;
+  auto& granted = c.leases.try_emplace(out.at.lease, lease{c.position, expiry, p.follows}).first->second;
   granted.expiry = std::max(granted.expiry, expiry);
   if (p.settings != 0) granted.settings = p.settings;
   if (is_valid)
     out.valid = std::chrono::floor<wire::milliseconds>(scaled(expiry - p.arrived, 1.0 - ctx_.opt->clock_rate_error));
   const auto missed = c.position - p.from.position;
   out.reset = is_new || missed > c.history.size();
-  if (!out.reset) out.changes.assign(c.history.end() - static_cast<std::ptrdiff_t>(missed), c.history.end());
+  if (out.reset) return out;
+  for (auto i = c.history.size() - missed; i < c.history.size(); ++i)
+    if (p.follows || !c.history[i].is_commit) out.changes.push_back(c.history[i].change);
   return out;
 }
 

@@ -1,11 +1,13 @@
 // The leases of client caches at this node (docs/reference/session-protocol.md, tests/model/cache_leases.cpp). It
 // responds to their polls, and holds back the node's acknowledgement of an invalidation while a client may lack it.
+// A lease can also follow a prefix of the key-value store (tests/model/near_caches.cpp).
 #pragma once
 
 #include <algorithm>
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -37,6 +39,13 @@ class cache_leases {
   bool cancel(call_id);
   void record(const std::string& cache, const std::optional<std::string>& key, const std::string& mark,
               const std::optional<wire::cache_copy>&);
+  /// Invalidates a key of the key-value store for the leases that follow it.
+  void record_commit(const std::string& key);
+  /// Resets the caches that follow a prefix, because the node has missed changes.
+  void record_gap();
+  /// Every change that was committed before this time has been recorded.
+  void on_confirmed(instant);
+  bool follows_commits() const { return !by_prefix_.empty(); }
   /// Returns a time for a client's copy, which is later than that of every copy that this node has seen.
   std::uint64_t next_copy_time() const { return std::max(newest_copy_, wall_microseconds()) + 1; }
   std::set<std::uint64_t> settings_of(const std::string& cache) const;
@@ -53,6 +62,7 @@ class cache_leases {
   struct lease {
     std::uint64_t acknowledged = 0;
     instant expiry;
+    bool follows = false;
     std::uint64_t settings = 0;
   };
   struct pending_poll {
@@ -60,8 +70,11 @@ class cache_leases {
     duration max_staleness{};
     instant arrived, due;
     std::uint64_t settings = 0;
-
-    instant expiry(instant verified) const { return std::min(arrived, verified) + max_staleness; }
+    bool follows = false;
+  };
+  struct recorded_change {
+    wire::cache_change change;
+    bool is_commit = false;  // Only a caller that may read the prefix learns of it.
   };
   struct open_call {
     std::vector<std::string> caches;
@@ -75,19 +88,23 @@ class cache_leases {
   };
   struct leased_cache {
     std::uint64_t position = 0;  // This is the number of the last entry of `history`.
-    std::deque<wire::cache_change> history;
+    std::deque<recorded_change> history;
     std::size_t history_bytes = 0;
     std::map<std::uint64_t, lease> leases;
     std::map<call_id, pending_poll> polls;
     std::deque<held_acknowledgement> held;
     instant wake = never;
     std::uint64_t invalidated = 0;  // This is the time of the last invalidation that had no time of its own.
+    std::optional<std::string> prefix;
   };
 
   std::uint64_t wall_microseconds() const { return ctx_.now.wall.time_since_epoch().count() * 1'000; }
   void touch(leased_cache& c) { wake_ = c.wake = ctx_.now.steady; }
   result<void> check(std::span<const wire::poll_cache>) const;
   std::string begin(call_id, const wire::poll_cache&, bool at_once);
+  void append(leased_cache&, recorded_change);
+  void reset(leased_cache&);
+  instant expiry_of(const pending_poll&, instant verified) const;
   void drop_expired(leased_cache&) const;
   void respond(call_id, const verification&);
   wire::cache_lease grant(leased_cache&, const pending_poll&, instant expiry);
@@ -96,6 +113,8 @@ class cache_leases {
   context& ctx_;
   const instant inherited_until_;
   std::map<std::string, leased_cache> caches_;
+  std::multimap<std::string, leased_cache*, std::less<>> by_prefix_;
+  instant confirmed_ = instant::min();
   std::map<call_id, open_call> calls_;
   std::size_t held_count_ = 0;
   std::uint64_t newest_copy_ = 0;

@@ -32,6 +32,7 @@ struct PollCache {
   maxStaleness @2 :Int64;  # milliseconds
   release @3 :Bool;
   settings @4 :UInt64;
+  prefix @5 :Data $C.optional;
 }
 
 struct CacheChange {

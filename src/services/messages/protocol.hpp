@@ -181,6 +181,8 @@ struct poll_cache {
   milliseconds max_staleness = max_cache_lease;
   bool release = false;        ///< Ends the lease instead.
   std::uint64_t settings = 0;  ///< See register_cache::settings.
+  /// The cache holds keys of the key-value store with this prefix, and each committed change invalidates its key.
+  std::optional<std::string> prefix{};
 
   using response_type = cache_lease;
   static constexpr operation traits() {

@@ -3,25 +3,13 @@
 #include <fmt/format.h>
 
 #include "base/overloaded.hpp"
+#include "services/kv/types.hpp"
 #include "services/locks/locks.hpp"
 
 namespace coterie::engine {
 
 namespace {
-/// Refuses the call and returns false while the cluster lacks cache leases. After errc::not_found, a client falls back
-/// to weaker guarantees, so a cluster that is only forming or raising its level must not report that.
-bool require_cache_leases(kernel& k, call_id id) {
-  bool is_old = false;
-  const auto ok = k.levels.has(level_with::cache_leases, is_old);
-  if (ok) return true;
-  if (is_old || k.opt.gossip_only || !k.levels.report().waits_for.empty())
-    k.ctx.refuse(id, errc::not_found,
-                 fmt::format("cache leases need a cluster at feature level {}: see coterie cluster level",
-                             level_with::cache_leases));
-  else
-    k.ctx.refuse(id, errc::unavailable, "the cluster is still forming: wait, or see coterie status");
-  return false;
-}
+constexpr duration max_confirmation_age = wire::max_cache_lease / 8;
 }  // namespace
 
 void message_service::on_call(const admitted_call& c, wire::request& r) {
@@ -31,12 +19,8 @@ void message_service::on_call(const admitted_call& c, wire::request& r) {
                [&](const wire::invalidate_cache& x) {
                  x.guard ? invalidate_fenced(c, x) : bus.invalidate(c.id, x, c.deadline);
                },
-               [&](const wire::poll_cache& x) {
-                 if (require_cache_leases(k, c.id)) bus.poll_caches(c.id, {&x, 1}, false);
-               },
-               [&](const wire::poll_caches& x) {
-                 if (require_cache_leases(k, c.id)) bus.poll_caches(c.id, x.polls, true);
-               },
+               [&](wire::poll_cache& x) { poll_caches(c, {std::move(x)}, false); },
+               [&](wire::poll_caches& x) { poll_caches(c, std::move(x.polls), true); },
                [&](const wire::list_caches&) { k.ctx.reply(c.id, wire::cache_list{bus.caches(~0ull)}); },
                [&](const wire::publish& x) { bus.publish(c.id, x); },
                [&](const wire::listen& x) { bus.listen(c.id, x); },
@@ -44,6 +28,26 @@ void message_service::on_call(const admitted_call& c, wire::request& r) {
                [&](const wire::take_questions& x) { questions.take(c.id, x); },
                [&](const wire::answer_question& x) { questions.answer(c.id, x); },
            });
+}
+
+void message_service::poll_caches(const admitted_call& c, std::vector<wire::poll_cache> polls, bool is_list) {
+  const auto ready = [this, asked = k.ctx.now.steady](bool& for_good) {
+    return k.level_for_clients(level_with::cache_leases, asked, for_good);
+  };
+  k.early.pass(c.id, c.timeout, ready, [this, id = c.id, polls = std::move(polls), is_list](duration) {
+    bus.poll_caches(id, polls, is_list);
+    if (bus.leases().follows_commits() && !k.reads.is_younger_than(max_confirmation_age)) k.reads.refresh();
+  });
+}
+
+void message_service::on_happening(const machine::happening& h) {
+  if (const auto* changed = get_if<machine::kv_changed>(&h)) bus.leases().record_commit(changed->key);
+}
+
+void message_service::on_log_settled() {
+  if (!bus.leases().follows_commits()) return;
+  const auto age = k.reads.age();
+  bus.leases().on_confirmed(age ? k.ctx.now.steady - *age : instant::min());
 }
 
 void message_service::invalidate_fenced(const admitted_call& c, const wire::invalidate_cache& x) {

@@ -19,9 +19,12 @@ struct message_service final : service {
   message_service(kernel& base, fenced_calls& f) : k(base), fenced(f) {}
   void on_call(const admitted_call&, wire::request&) override;
   void on_peer(node_id from, wire::peer_message&) override;
+  void on_happening(const machine::happening&) override;
+  void on_log_settled() override;
   void announce(const machine::happening&) override {}
   void end_turn() override { bus.tell_listeners(); }
   void announce_invalidations();
+  void poll_caches(const admitted_call&, std::vector<wire::poll_cache>, bool is_list);
   void invalidate_fenced(const admitted_call&, const wire::invalidate_cache&);
 
   kernel& k;

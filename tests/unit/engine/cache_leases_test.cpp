@@ -179,13 +179,28 @@ TEST_CASE("cache polls are refused if they are invalid or the feature level is t
 TEST_CASE("a cluster that is forming is never reported as too old for cache leases") {
   nodes w(3);
   CHECK(refusal(w.ask(0, wire::poll_cache{"c"})) == errc::unavailable);
+  std::vector<engine::call_id> polls;
   REQUIRE(w.run_until([&] {
-    for (std::size_t i = 0; i < w.size(); ++i) {
-      const auto& responses = w.answers(w.call(i, wire::poll_caches{{{"c"}}})).list;
-      if (!responses.empty()) REQUIRE(refusal(responses.front()) != errc::not_found);
-    }
+    for (std::size_t i = 0; i < w.size(); ++i) polls.push_back(w.call(i, wire::poll_caches{{{"c"}}}));
     return w.active(0) && w[0].look().machine->globals().level == newest_level;
   }));
+  w.run(1s);
+  for (const auto id : polls) REQUIRE(refusal(w.answers(id).list.at(0)) != errc::not_found);
+}
+
+TEST_CASE("a feature level is reported as too low only after a quorum has confirmed it") {
+  engine::options o;
+  o.level = level_with::cache_leases - 1;
+  active_nodes w(3, o);
+  w.kill(0);
+  w.exchange(0, newest_level);
+  w.restart(0);
+  REQUIRE(w.run_until_active());
+  const auto low = expect<failure>(w.ask(0, wire::poll_cache{"c"}));
+  CHECK(low.code == errc::not_found);
+  CHECK(low.first == level_with::cache_leases);
+  w.cut(0);
+  CHECK(refusal(w.ask(0, wire::poll_cache{"c"})) == errc::unavailable);
 }
 
 TEST_CASE("one poll renews the leases of all its caches when one of them changes") {

@@ -118,13 +118,14 @@ TEST_CASE("a node without a log refuses exactly what needs one") {
 TEST_CASE("before the cluster is formed what reads the log here is refused at once, the rest waits") {
   for_each_request([&](const wire::request& r) {
     if (holds_alternative<wire::leave_cluster>(r)) return;  // has a reason of its own
-    // Their service refuses these, because a gossip-only node must respond with not_found.
-    const bool is_cache_poll = holds_alternative<wire::poll_cache>(r) || holds_alternative<wire::poll_caches>(r);
+    // kernel::level_for_clients refuses these, because a gossip-only node must respond with not_found.
+    const bool has_fallback = holds_alternative<wire::poll_cache>(r) || holds_alternative<wire::poll_caches>(r) ||
+                              holds_alternative<wire::client_open>(r);
     test::nodes w(3);
     REQUIRE(w[0].look().raft == nullptr);
     INFO(r.type().name());
     REQUIRE((refusal(w.ask(0, r, 20ms)) == errc::unavailable) ==
-            (is_cache_poll || traits_of(r).needs >= wire::prerequisite::formed_cluster));
+            (has_fallback || traits_of(r).needs >= wire::prerequisite::formed_cluster));
   });
 }
 

@@ -38,6 +38,7 @@ sources = files(
   'quorum_test.cpp',
   'reads_test.cpp',
   'recovery_test.cpp',
+  'near_caches_test.cpp',
   'overload_test.cpp',
   'overview_test.cpp',
   'relay_test.cpp',
