@@ -11,17 +11,17 @@ from testbed import Testbed
 def resent_write(bed: Testbed) -> None:
     def end_session(application: str) -> None:
         operator.revoke_session(session=operator.instances(application=application)[0]["session"])
-        relay.losing = None
+        relay.inject()
 
     operator, relay = bed.connect(), Relay(bed.folder / "relay.sock", bed.folder / "a/api.sock")
-    relay.losing = b"POST /v1/journals"
+    relay.inject("lose", b"POST /v1/journals")
     appending = bed.connect(addresses=[relay.address], application="known").begin("append", name="known", message="once")
     becomes(lambda: operator.read(name="known", after=0), ["once"])
     end_session("known")
     equal([appending.take()], [entry["id"] for entry in bed.http("a", "GET", "journals/known")["items"]])
 
     bed.http("a", "PUT", "queues/forgotten", {"key_window_ms": 1000})
-    relay.losing = b"POST /v1/queues"
+    relay.inject("lose", b"POST /v1/queues")
     adding = bed.connect(addresses=[relay.address], application="forgotten").begin("add", name="forgotten", message="once", type="once")
     becomes(lambda: len(operator.entries(name="forgotten", type="once")), 1)
     later = operator.add(name="forgotten", message="later", key="later")
