@@ -14,8 +14,6 @@ import coterie.internal.transport.Transport;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collections;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -126,86 +124,86 @@ final class Batches {
     return call.first().json().objects("entries", entry -> entry.text(name));
   }
 
-  /** Expects requests with these concatenated messages in any order, and returns them in this. */
-  private static List<SessionMock.Call> expect(SessionMock mock, String... contents)
+  /** Expects a request with these concatenated messages. */
+  private static SessionMock.Call expect(SessionMock mock, String content)
       throws InterruptedException {
-    var calls = new HashMap<String, SessionMock.Call>();
-    while (calls.size() < contents.length) {
-      var call = mock.expect("POST", "queues");
-      same(calls.put(String.join("", field(call, "message")), call), null);
-    }
-    same(calls.keySet().stream().sorted().toList(), Stream.of(contents).sorted().toList());
-    return Stream.of(contents).map(calls::get).toList();
+    var call = mock.expect("POST", "queues");
+    same(String.join("", field(call, "message")), content);
+    return call;
+  }
+
+  /** Adds three entries, commits the first, and returns the batch of the others. */
+  private static SessionMock.Call batchOfTwo(SessionMock mock, Callers c) throws Exception {
+    c.add("a", "b", "c");
+    expect(mock, "a").commit(1, "{'ids':[1]}");
+    return expect(mock, "bc");
   }
 
   private static void grouping() {
-    scripted("a batch keeps ids and trace contexts, and overtakes a stalled add", (mock, c) -> {
+    scripted("a batch keeps ids and trace contexts, and follows the earlier add", (mock, c) -> {
       c.add(List.of(new QueueItem("a"), new QueueItem("b").traceparent(TRACE), new QueueItem("c")));
-      var calls = expect(mock, "a", "bc");
-      same(field(calls.get(1), "traceparent"), List.of(TRACE, ""));
-      same(calls.get(1).first().header("Traceparent"), "");
-      calls.get(1).commit(2, "{'ids':[5,6]}");
-      calls.get(0).commit(3, "{'ids':[7]}");
-      same(c.outcomes(), List.of(7L, 5L, 6L));
+      expect(mock, "a").commit(2, "{'ids':[4]}");
+      var batch = expect(mock, "bc");
+      same(field(batch, "traceparent"), List.of(TRACE, ""));
+      same(batch.first().header("Traceparent"), "");
+      batch.commit(3, "{'ids':[5,6]}");
+      same(c.outcomes(), List.of(4L, 5L, 6L));
     });
     scripted("the callers' own keys are not batched with automatic ones", (mock, c) -> {
-      c.add(Stream.of("a", "b", "c")
-          .flatMap(text -> Stream.of(new QueueItem(text), new QueueItem("k").key(text))).toList());
-      var calls = expect(mock, "a", "bc", "k", "kk");
-      same(calls.stream().map(call -> call.sequence().endsWith("automatic")).toList(),
-          List.of(true, true, false, false));
-      same(field(calls.get(3), "key"), List.of("b", "c"));
+      c.add("a", "b", "c");
+      c.add(List.of(new QueueItem("k").key("b"), new QueueItem("k").key("c")));
+      expect(mock, "a").commit(2, "{'ids':[1]}");
+      var automatic = expect(mock, "bc");
+      automatic.commit(3, "{'ids':[2,3]}");
+      var own = expect(mock, "kk");
+      holds(automatic.sequence().endsWith("automatic") && !own.sequence().endsWith("automatic"));
+      same(field(own, "key"), List.of("b", "c"));
     });
     scripted("batches are bounded, and closing leaves their callers indeterminate", (mock, c) -> {
-      int count = Producer.MAX_BATCH_ENTRIES + 3;
-      var large = "x".repeat(Producer.MAX_BATCHED_LENGTH + 1);
-      var items = new ArrayList<>(Collections.nCopies(count, new QueueItem("m")));
-      items.add(2, new QueueItem(large));
-      c.add(items);
-      expect(mock, "m", large, "m".repeat(Producer.MAX_BATCH_ENTRIES), "mm");
+      var large = "x".repeat(Producer.MAX_BATCH_BYTES);
+      c.add("a", "b", large);
+      var adds = Stream.generate(() -> c.queue.addAsync("m")).limit(Producer.MAX_BATCH_ENTRIES + 1)
+          .toList();
+      for (var content : List.of("a", "b", large)) {
+        expect(mock, content).commit(2, "{'ids':[1]}");
+      }
+      expect(mock, "m".repeat(Producer.MAX_BATCH_ENTRIES));
       c.close();
-      same(c.outcomes(), Collections.nCopies(items.size(), "indeterminate"));
+      for (int i = 0; i < adds.size(); i++) {
+        Kit.failsLater(i < Producer.MAX_BATCH_ENTRIES ? "indeterminate" : "client_closed",
+            adds.get(i));
+      }
     });
   }
 
   private static void failures() {
     scripted("the entries of an indeterminate batch are not sent again", (mock, c) -> {
-      c.add("a", "b", "c");
-      var calls = expect(mock, "a", "bc");
-      calls.get(0).commit(2, "{'ids':[1]}");
-      var batch = calls.get(1);
+      var batch = batchOfTwo(mock, c);
       batch.expectRetryAfter(Mock.Asked::cut);
       batch.reply(a -> a.refuse(400, "bad_argument", "no", ""));
       same(c.outcomes(), List.of(1L, "indeterminate", "indeterminate"));
       holds(mock.calls.isEmpty());
     });
     scripted("a batch is resent whole, with its key and its first index", (mock, c) -> {
-      c.add("a", "b", "c");
-      var calls = expect(mock, "a", "bc");
-      mock.ended.add(calls.get(1).session());
-      var resent = expect(mock, "a", "bc");
-      same(resent.get(1).first().key(), calls.get(1).first().key());
-      same(resent.get(1).first().option("resent_after"), "1");
-      resent.get(0).commit(2, "{'ids':[1]}");
-      resent.get(1).commit(3, "{'ids':[2,3]}");
+      var batch = batchOfTwo(mock, c);
+      mock.ended.add(batch.session());
+      var resent = expect(mock, "bc");
+      same(resent.first().key(), batch.first().key());
+      same(resent.first().option("resent_after"), "1");
+      resent.commit(3, "{'ids':[2,3]}");
       same(c.outcomes(), List.of(1L, 2L, 3L));
     });
     scripted("a batch that may be committed keeps its number at a node's limit", (mock, c) -> {
-      c.add("a", "b", "c");
-      var calls = expect(mock, "a", "bc");
-      calls.get(0).commit(2, "{'ids':[1]}");
-      var batch = calls.get(1);
+      var batch = batchOfTwo(mock, c);
       batch.expectRetryAfter(Mock.Asked::cut);
       batch.expectRetryAfter(a -> a.refuse(429, "limit", "safe", "Retry-After: 1\r\n"));
       batch.commit(3, "{'ids':[2,3]}");
       same(c.outcomes(), List.of(1L, 2L, 3L));
     });
     scripted("a batch whose success has no ids is retried with its number", (mock, c) -> {
-      c.add("a", "b", "c");
-      var calls = expect(mock, "a", "bc");
-      calls.get(0).commit(2, "{'ids':[1]}");
-      calls.get(1).expectRetryAfter(a -> a.answer("{}"));
-      calls.get(1).commit(3, "{'ids':[2,3]}");
+      var batch = batchOfTwo(mock, c);
+      batch.expectRetryAfter(a -> a.answer("{}"));
+      batch.commit(3, "{'ids':[2,3]}");
       same(c.outcomes(), List.of(1L, 2L, 3L));
     });
     test("a batch that reaches no node fails definitely at its deadline", () -> {

@@ -179,7 +179,7 @@ final class Fallbacks {
       mock.supported = false;
       var states = new LinkedBlockingQueue<Instance.State>();
       c.instance().onState(states::add);
-      fails("not_found", c.instance()::register);
+      fails("unavailable", c.instance()::register);
       var cache = beside(() -> c.caches().getCache("c", key -> key));
       var leases = mock.expect("POST", "leases/caches");
       leases.reply(a -> a.refuse(404, "not_found", "no", ""));
@@ -200,7 +200,7 @@ final class Fallbacks {
       });
       mock.expect("POST", "messages/?name=before&client=")
           .reply(a -> a.refuse(400, "bad_argument", "no", "", "client is not known"));
-      mock.expect("POST", "messages/?name=before ").reply(a -> a.answer("{}"));
+      mock.expect("POST", "messages/?name=before&timeout_ms=").reply(a -> a.answer("{}"));
       mock.expect("POST", "messages/?name=after&client=");
     });
   }

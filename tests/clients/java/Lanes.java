@@ -72,10 +72,14 @@ final class Lanes {
     }
   }
 
-  /** Leaves single requests unanswered, and returns the first batch. */
-  private static Mock.Asked nextBatch(Mock node) throws InterruptedException {
+  /** Responds to single reads, and returns the first batch. */
+  private static Mock.Asked nextBatch(Mock node) throws Exception {
+    eventually(() -> node.probes.get() > 0);
     var asked = node.next();
-    return asked.isBatch() ? asked : nextBatch(node);
+    for (; !asked.isBatch(); asked = node.next()) {
+      echo(asked);
+    }
+    return asked;
   }
 
   private static int indexOf(Mock.Asked item) {
@@ -114,6 +118,7 @@ final class Lanes {
       node.acceptsBatches = true;
       Kit.together(c, () -> IntStream.range(0, 30)
           .mapToObj(i -> c.values().putAsync("k" + i, new byte[i == 20 ? 65537 : 60000])).toList());
+      eventually(() -> node.probes.get() > 0);
       boolean sawLarge = false;
       boolean sawBatch = false;
       while (!sawLarge || !sawBatch) {
@@ -121,6 +126,9 @@ final class Lanes {
         holds(asked.body().length() <= 256 << 10 && !asked.body().contains("name=k20"));
         sawLarge |= asked.option("name").equals("k20");
         sawBatch |= asked.isBatch();
+        if (!asked.isBatch()) {
+          asked.answer("{'revision':1}");
+        }
       }
     });
   }
@@ -157,7 +165,7 @@ final class Lanes {
 
   private static void queueing() {
     mocked("reads pass stalled writes, and a cancelled write that waits is not sent", (node, c) -> {
-      var writes = IntStream.range(0, 14).mapToObj(i -> c.values().putAsync("k", "v")).toList();
+      var writes = IntStream.range(0, 8).mapToObj(i -> c.values().putAsync("k", "v")).toList();
       var stalled = new ArrayList<Mock.Asked>();
       while (stalled.size() < writes.size()) {
         stalled.add(node.next());
@@ -178,13 +186,13 @@ final class Lanes {
           var c = Coterie.builder().timeout(LONG).sessions(false)
               .addresses(first.path.toString(), second.path.toString()).connect()) {
         var writes = Kit.together(c,
-            () -> IntStream.range(0, 15).mapToObj(i -> c.values().putAsync("k" + i, "v")).toList());
-        for (int i = 0; i < 13; i++) {
+            () -> IntStream.range(0, 9).mapToObj(i -> c.values().putAsync("k" + i, "v")).toList());
+        for (int i = 0; i < 7; i++) {
           first.next();
         }
         first.next().cut();
         second.next().answer("{'revision':5}");
-        same(done(writes.get(14)), 5L);
+        same(done(writes.get(8)), 5L);
       }
     });
     scripted("a release waits neither for the pool nor for the window", (mock, c) -> {

@@ -163,7 +163,6 @@ final class Mock implements AutoCloseable {
 
   private void route(Asked request) throws IOException {
     boolean isProbe = request.isBatch() && request.body().isEmpty();
-    probes.addAndGet(isProbe ? 1 : 0);
     if (request.isBatch() && !acceptsBatches
         || request.head().startsWith("POST /v1/leases/caches ") && !sharesCachePolls) {
       request.refuse(404, "not_found", "no", "", "there is no such route");
@@ -172,5 +171,6 @@ final class Mock implements AutoCloseable {
     } else {
       asked.add(request);
     }
+    probes.addAndGet(isProbe ? 1 : 0);
   }
 }

@@ -60,7 +60,7 @@ final class OlderVersions {
       for (Kit.Body call : List.<Kit.Body>of(c::plugins, () -> c.values().snapshot("p"),
           () -> c.queue("q").add(new QueueItem("m").attempts(1)),
           c.values().transaction().ifExists("k")::commit)) {
-        var error = beside(() -> fails("bad_argument", call));
+        var error = beside(() -> fails("unavailable", call));
         next(mock.calls).reply(unknown("field"));
         holds(done(error).getMessage().contains("upgrade all nodes to 0.5.0"));
       }

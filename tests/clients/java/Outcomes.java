@@ -70,6 +70,8 @@ final class Outcomes {
           }
           return client.calls().send(request);
         });
+        eventually(() -> mock.node.probes.get() > 0);
+        next(mock.calls).commit(2, "{'revision':1}");
         eventually(gate::hasQueuedThreads);
         mock.available = false;
         ending.apply(client, write);

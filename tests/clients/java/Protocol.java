@@ -399,15 +399,15 @@ final class Protocol {
     });
     scripted("an older node gets neither session headers nor the client id", (mock, c) -> {
       mock.supported = false;
-      fails("not_found", c.instance()::register);
-      fails("not_found", () -> c.values().put("k", "v", new WriteOptions().ephemeral()));
+      fails("unavailable", c.instance()::register);
+      fails("unavailable", () -> c.values().put("k", "v", new WriteOptions().ephemeral()));
       var put = beside(() -> {
         c.messaging().publish("m", "text");
         return c.values().put("k", "v");
       });
       mock.expect("POST", "messages/?name=m&client=")
           .reply(a -> a.refuse(400, "bad_argument", "no", "", "client is not known"));
-      mock.expect("POST", "messages/?name=m ").reply(a -> a.answer("{}"));
+      mock.expect("POST", "messages/?name=m&timeout_ms=").reply(a -> a.answer("{}"));
       var write = mock.expect("PUT", "values");
       same(write.session() + write.sequence(), "");
       write.reply(a -> a.answer("{'revision':3}"));

@@ -71,10 +71,11 @@ final class Queues {
         var add = node.next();
         same(add.header("Traceparent"), TRACE);
         same(add.json().list("entries"), List.of(Map.of("message", "m")));
+        add.answer("{'ids':[1]}");
       }
     });
     withoutSession("a missing feature is reported, and is not a missing entry", (node, c, q) -> {
-      var lookup = beside(() -> fails("bad_argument", () -> q.entry(1)));
+      var lookup = beside(() -> fails("unavailable", () -> q.entry(1)));
       node.next().refuse(404, "not_found", "no", "", "there is no such route");
       holds(done(lookup).getMessage().contains("upgrade all nodes"));
       var purge = beside(() -> fails("unavailable", q::purge));
@@ -142,7 +143,7 @@ final class Queues {
       node.next().answer("{'state':'active'}");
       node.next().cut();
       var poll = node.next();
-      holds(poll.head().contains("wait_ms=5000 "));
+      same(poll.option("wait_ms"), "5000");
       poll.answer("{'state':'completed','result_hex':'ff'}");
       same(done(status).resultBytes().orElseThrow(), new byte[] {-1});
       Thread.currentThread().interrupt();

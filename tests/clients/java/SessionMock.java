@@ -166,7 +166,7 @@ final class SessionMock implements AutoCloseable {
       poll(asked);
     } else {
       var key = handle + asked.header("Coterie-Sequence").split(" ")[0]
-          + asked.head().split(" ")[1].replaceAll("timeout_ms=\\d+", "");
+          + asked.head().split(" ")[1].replaceAll("[?&]timeout_ms=\\d+", "");
       var call = seen.computeIfAbsent(key, any -> new Call());
       call.add(asked);
       if (call.attempts.size() == 1) {

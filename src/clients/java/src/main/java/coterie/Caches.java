@@ -3,7 +3,6 @@ package coterie;
 import coterie.internal.Promise;
 import coterie.internal.compat.Feature;
 import coterie.internal.compat.OlderNodes;
-import coterie.internal.transport.Lane;
 import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.Map;
@@ -290,9 +289,9 @@ public final class Caches {
     return false;
   }
 
-  private static Request request(String method, String cache, String key, boolean wait) {
-    return new Request(method, "caches", cache).option("key", key).option("wait", wait)
-        .requiringQuorum(wait).repeatable().taking(Duration.ofSeconds(wait ? 5 : 0))
-        .in(wait ? Lane.ALONE : null);
+  private Request request(String method, String cache, String key, boolean wait) {
+    var request = new Request(method, "caches", cache).option("key", key).option("wait", wait)
+        .requiringQuorum(wait).repeatable().within(client.transport().timeout());
+    return wait ? request.taking(Duration.ofSeconds(5)) : request;
   }
 }

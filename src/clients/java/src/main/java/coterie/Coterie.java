@@ -265,7 +265,7 @@ public final class Coterie implements AutoCloseable {
   /**
    * Returns a watch that reports a snapshot of the members and then every change. It prefers a node
    * with a quorum but needs none, and reports a new snapshot whenever it reconnects. It fails with
-   * the code {@code bad_argument} at a node before 0.5.0.
+   * the code {@code unavailable} at a node before 0.5.0.
    */
   public Watch<MemberEvent> watchMembers() {
     return new Watch<>(client, MemberSource::new);

@@ -13,7 +13,7 @@ import java.util.Set;
 final class EntryWait {
   /** This bounds the time that a frozen node can cost. */
   private static final Duration LONGEST_POLL = Duration.ofSeconds(5);
-  /** A node may respond to the last poll this long after the deadline. */
+  /** A node may respond to the last poll this long after the deadline, or the call timeout. */
   private static final Duration MARGIN = Duration.ofSeconds(5);
   private static final Set<String> OUTAGES = Set.of("unreachable", "no_quorum", "bad_answer");
 
@@ -54,9 +54,9 @@ final class EntryWait {
   private Request nextPoll() {
     var remaining = remaining();
     var poll = remaining.compareTo(LONGEST_POLL) < 0 ? remaining : LONGEST_POLL;
+    var margin = transport.timeout().compareTo(MARGIN) < 0 ? transport.timeout() : MARGIN;
     return Request.get("entry", queue).requiring("waiting for queue entries").option("id", id)
-        .option("wait_ms", poll).taking(poll).within(remaining.minus(poll).plus(MARGIN))
-        .followingState();
+        .option("wait_ms", poll).taking(poll).within(remaining.plus(margin)).followingState();
   }
 
   private Duration remaining() {

@@ -64,12 +64,13 @@ public final class Instance {
    * Opens a session and keeps one open until the client is closed, so that
    * {@link Coterie#instances(String)} lists this instance.
    *
-   * @throws CoterieException with the code {@code not_found} if sessions are disabled or the
-   *     cluster does not support them yet
+   * @throws CoterieException with the code {@code not_found} if sessions are disabled, or
+   *     {@code unavailable} if the cluster does not support them yet
    */
   public void register() {
     if (client.awaitSession() == null) {
-      throw Errors.of(OlderNodes.needsSessions("registering an instance"));
+      throw Errors.of(
+          OlderNodes.needsSessions("registering an instance", client.options().enabled()));
     }
     presence.start();
   }

@@ -4,6 +4,7 @@ import coterie.internal.Json;
 import coterie.internal.Loop;
 import coterie.internal.Problem;
 import coterie.internal.Threads;
+import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
@@ -211,10 +212,12 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
     }
     var query = new HashMap<>(job.schedule());
     query.putAll(Map.of("from", from, "count", PAGE));
-    transport.fetch(new Request("POST", "schedule").json(query).repeatable(), (body, error) -> {
+    var request = new Request("POST", "schedule").requiring("local jobs with this schedule");
+    transport.fetch(request.json(query).repeatable(), (body, error) -> {
       if (error == null) {
         onTimes(body.texts("times").stream().map(Instant::parse).toList(), replaces);
-      } else if (!worker.isReady() || !hasTimes && error.document().text("repeat").equals("no")) {
+      } else if (!worker.isReady() || !hasTimes
+          && (error.document().text("repeat").equals("no") || OlderNodes.isUnsupported(error))) {
         worker.onFailed(error);
       } else if (!stopped) {
         transport.loop().reporter()

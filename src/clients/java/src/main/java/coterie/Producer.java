@@ -1,88 +1,54 @@
 package coterie;
 
 import coterie.internal.Json;
-import coterie.internal.Loop;
 import coterie.internal.Problem;
 import coterie.internal.Promise;
-import coterie.internal.Threads;
 import coterie.internal.compat.NotBefore;
 import coterie.internal.compat.OlderNodes;
 import coterie.internal.session.Sessions;
-import coterie.internal.session.Write;
 import coterie.internal.transport.Failure;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
-import java.util.ArrayList;
+import java.util.ArrayDeque;
+import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
+import java.util.function.UnaryOperator;
 
 /**
- * Adds entries to queues. A lone add is sent at once, and the adds that arrive while it is in
- * flight form the next batch. A batch is atomic, so if it is refused, each caller retries its own
- * entry to get its own outcome.
+ * Adds entries to queues. Each queue has one request in flight, which keeps the order of the calls,
+ * and the calls that arrive meanwhile form the next batch. A batch is atomic, so a failed one is
+ * halved until each error belongs to one call.
  */
 final class Producer {
-  /** How long a slow request may hold up the adds that follow it. */
-  private static final Duration MAX_WAIT = Duration.ofMillis(20);
-  /** These two limits keep a batch at about 3 MiB, even if every character is escaped. */
-  static final int MAX_BATCH_ENTRIES = 128;
-  static final int MAX_BATCHED_LENGTH = 4096;
-  /** The errors that one entry can cause for its whole batch. */
-  private static final Set<String> ENTRY_ERRORS = Set.of("bad_argument", "bad_name", "limit");
+  /** Only a single call can exceed these limits. */
+  static final int MAX_BATCH_ENTRIES = 1000;
+  static final int MAX_BATCH_BYTES = 256 << 10;
+  /** The errors that are true of every call in a batch. */
+  private static final Set<String> OUTAGES = Set.of("unreachable", "no_quorum");
 
   private final Transport transport;
   private final Sessions sessions;
-  private final long maxWait;
-  private final long shortestRetry;
-  /** The lanes that have a request in flight. They belong to the loop. */
-  private final Map<Target, Lane> lanes = new HashMap<>();
-
-  /** The cluster forgets automatic keys early only if no entry of the batch has its own key. */
-  private record Target(String queue, boolean hasOwnKeys) { }
+  /** The queues that have a request in flight. They belong to the loop. */
+  private final Map<String, Line> lines = new HashMap<>();
 
   Producer(Transport transport, Sessions sessions) {
     this.transport = transport;
     this.sessions = sessions;
-    // A recovery has aborted all adds, and may have lost a lane's next flush.
-    transport.loop().onRecovery(lanes::clear);
-    long quarter = Threads.nanos(transport.timeout()) / 4;
-    maxWait = Math.min(MAX_WAIT.toNanos(), quarter);
-    shortestRetry = Math.min(Write.SHORTEST_ATTEMPT, quarter);
+    // A recovery has aborted all adds, and may have lost a queue's next step.
+    transport.loop().onRecovery(lines::clear);
   }
 
-  /** Adds the entries in a request of their own. */
-  Promise<Response> addAll(String queue, List<QueueItem> items) {
-    var entries = items.stream().map(QueueItem::members).toList();
-    return send(queue, entries, transport.deadline(), false);
-  }
-
-  /** Adds the entry, possibly together with those of other calls, and returns its future id. */
-  Promise<Long> add(String queue, QueueItem item) {
-    var entry = item.members();
-    if (item.length() > MAX_BATCHED_LENGTH) {
-      var response = send(queue, List.of(entry), transport.deadline(), false);
-      var add = new Add(queue, entry, transport.loop().promiseAfter(response));
-      add.follow(response, 0, false);
-      return add.id;
-    }
-    // This rejects an entry that the loop could not encode.
-    Request.utf8(Json.write(List.of(queue, entry)));
-    var add = new Add(queue, entry, transport.loop().promise());
-    var target = new Target(queue, entry.containsKey("key"));
-    transport.loop().post(() -> lanes.computeIfAbsent(target, Lane::new).offer(add));
-    return add.id;
-  }
-
-  private Promise<Response> send(String queue, List<Map<String, Object>> entries, long deadline,
-      boolean isShared) {
-    return NotBefore.send(transport.loop(), transport.fallbacks(), entries,
-        sent -> sessions.send(request(queue, sent).divisible(isShared)
-            .within(Duration.ofNanos(deadline - System.nanoTime()))));
+  /** Adds the entries atomically, possibly with those of other calls, and returns their ids. */
+  Promise<List<Long>> add(String queue, List<QueueItem> items) {
+    var add = new Add(queue, items.stream().map(QueueItem::members).toList());
+    transport.loop().post(() -> lines.computeIfAbsent(queue, Line::new).offer(add));
+    return add.ids;
   }
 
   private static Request request(String queue, List<Map<String, Object>> entries) {
@@ -112,93 +78,130 @@ final class Producer {
     return entries.stream().anyMatch(entry -> entry.containsKey(field));
   }
 
-  /** One call of add(). */
+  /** One call. */
   private final class Add {
     private final String queue;
-    private final Map<String, Object> entry;
+    private final List<Map<String, Object>> entries;
+    private final int bytes;
+    private final boolean hasOwnKeys;
     private final long deadline = transport.deadline();
-    private final Promise<Long> id;
+    private final Promise<List<Long>> ids;
+    /** The outage that has failed a batch with this call, or null. */
+    private Problem outage;
 
-    Add(String queue, Map<String, Object> entry, Promise<Long> id) {
+    Add(String queue, List<Map<String, Object>> entries) {
       this.queue = queue;
-      this.entry = entry;
-      this.id = id;
+      this.entries = entries;
+      // This also rejects an entry that the loop could not encode. A call without entries has to
+      // travel alone, so that the node refuses it.
+      bytes = Request.utf8(Json.write(List.of(queue, entries))).length
+          + (entries.isEmpty() ? MAX_BATCH_BYTES : 0);
+      hasOwnKeys = anyHas(entries, "key");
+      ids = transport.loop().promise();
     }
 
-    /** Takes the outcome from the request that has the entry at this position. */
+    /** Takes the outcome from the request that has the entries at this position. */
     void follow(Promise<Response> request, int position, boolean isShared) {
-      id.follow(request, (response, error) -> {
+      ids.follow(request, (response, error) -> {
         if (error == null) {
-          id.complete((Long) response.json().list("ids").get(position));
+          ids.complete(response.json().list("ids").subList(position, position + entries.size())
+              .stream().map(Long.class::cast).toList());
         } else if (!isShared || error.is("indeterminate")) {
           // A batch has already been resent for as long as that could not add a duplicate.
-          id.fail(error);
-        } else if (!id.isDone()) {
-          retryAlone(error);
+          ids.fail(error);
+        } else {
+          outage = OUTAGES.contains(error.code()) ? error : outage;
+          ids.onAbort(UnaryOperator.identity());
         }
       });
       if (isShared) {
         // The batch continues for its other callers.
-        id.onAbort(why -> Problem.indeterminate(this, why));
-      }
-    }
-
-    private void retryAlone(Problem batchError) {
-      if (deadline - System.nanoTime() >= shortestRetry) {
-        follow(send(queue, List.of(entry), deadline, false), 0, false);
-      } else {
-        id.fail(ENTRY_ERRORS.contains(batchError.code()) ? Failure.timedOut(toString()).error()
-            : batchError);
+        ids.onAbort(why -> Problem.indeterminate(this, why));
       }
     }
 
     @Override
     public String toString() {
-      return "adding an entry to the queue '" + queue + "'";
+      return "adding to the queue '" + queue + "'";
     }
   }
 
-  /** Collects the adds for one target while its latest request is in flight. */
-  private final class Lane {
-    private final Target target;
-    private final List<Add> waiting = new ArrayList<>();
-    private final Loop.Timer overdue = transport.loop().timer(this::flush);
-    private Promise<Response> latest;
+  /** The calls for one queue. They need no timers, because earlier calls time out first. */
+  private final class Line {
+    private final String queue;
+    private final Deque<Add> waiting = new ArrayDeque<>();
+    private int maxCalls = MAX_BATCH_ENTRIES;
+    private boolean started;
+    /** The temporary limit, such as a full queue, that has failed the latest request, or null. */
+    private Problem limit;
 
-    Lane(Target target) {
-      this.target = target;
+    Line(String queue) {
+      this.queue = queue;
     }
 
     void offer(Add add) {
       waiting.add(add);
-      // Without a session, the node may be too old for a batch with several trace contexts.
-      if (latest == null || waiting.size() == MAX_BATCH_ENTRIES || !sessions.isOpen()) {
-        flush();
-      } else if (waiting.size() == 1) {
-        overdue.setIn(maxWait);
+      if (!started) {
+        started = true;
+        sendNext();
       }
     }
 
-    private void flush() {
-      overdue.cancel();
-      var batch = waiting.stream().filter(add -> !add.id.isDone()).toList();
-      waiting.clear();
+    private void sendNext() {
+      var batch = takeBatch();
       if (batch.isEmpty()) {
-        lanes.remove(target, this);
+        lines.remove(queue, this);
         return;
       }
-      long earliestDeadline = batch.get(0).deadline;
-      var response = send(target.queue(), batch.stream().map(add -> add.entry).toList(),
-          earliestDeadline, batch.size() > 1);
-      for (int i = 0; i < batch.size(); i++) {
-        batch.get(i).follow(response, i, batch.size() > 1);
+      boolean isShared = batch.size() > 1;
+      long deadline = batch.peek().deadline;
+      var call = NotBefore.send(transport.loop(), transport.fallbacks(),
+          batch.stream().flatMap(add -> add.entries.stream()).toList(),
+          sent -> sessions.send(request(queue, sent).divisible(isShared)
+              .within(Duration.ofNanos(deadline - System.nanoTime()))));
+      int position = 0;
+      for (var add : batch) {
+        add.follow(call, position, isShared);
+        position += add.entries.size();
       }
-      latest = response;
-      response.then((value, error) -> transport.loop().post(() -> {
-        if (response == latest) {
-          flush();
-        }
+      call.then((response, error) -> transport.loop().post(() -> {
+        limit = error != null && error.is("limit") && error.document().has("retry_after") ? error
+            : null;
+        maxCalls = error == null ? Math.min(2 * maxCalls, MAX_BATCH_ENTRIES)
+            : isShared ? batch.size() / 2 : maxCalls;
+        // The calls without an outcome are next.
+        batch.descendingIterator().forEachRemaining(waiting::addFirst);
+        sendNext();
       }));
+    }
+
+    private Deque<Add> takeBatch() {
+      var batch = new ArrayDeque<Add>();
+      long now = System.nanoTime();
+      long bytes = 0;
+      int count = 0;
+      for (; !waiting.isEmpty() && batch.size() < maxCalls; waiting.remove()) {
+        var add = waiting.peek();
+        if (!add.ids.isDone() && add.deadline - now < transport.shortestAttempt()) {
+          add.ids.fail(limit != null ? limit
+              : add.outage != null ? add.outage : Failure.timedOut(add.toString()).error());
+        }
+        if (add.ids.isDone()) {
+          continue;
+        }
+        bytes += add.bytes;
+        count += add.entries.size();
+        // The cluster forgets automatic keys early only if a request has no other keys. A batch
+        // ends at its first deadline, which must leave each call half of its remaining time.
+        var first = batch.peek();
+        if (first != null && (bytes > MAX_BATCH_BYTES || count > MAX_BATCH_ENTRIES
+            || add.hasOwnKeys != first.hasOwnKeys
+            || add.deadline - first.deadline > first.deadline - now)) {
+          break;
+        }
+        batch.add(add);
+      }
+      return batch;
     }
   }
 }

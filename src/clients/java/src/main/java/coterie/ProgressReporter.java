@@ -1,6 +1,7 @@
 package coterie;
 
 import coterie.internal.Problem;
+import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
 import java.util.Set;
@@ -59,7 +60,7 @@ final class ProgressReporter implements AutoCloseable {
 
   private synchronized void onSent(String text, Problem why) {
     if (why != null) {
-      closed |= PERMANENT_ERRORS.contains(why.code());
+      closed |= PERMANENT_ERRORS.contains(why.code()) || OlderNodes.isUnsupported(why);
       if (unsent == null) {
         unsent = text;
       }

@@ -1,6 +1,7 @@
 package coterie;
 
 import coterie.internal.Json;
+import coterie.internal.transport.Lane;
 import coterie.internal.transport.Request;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
@@ -240,7 +241,7 @@ public final class Result {
     all.put("what", what);
     all.remove("failed");
     // A node takes a ticket once.
-    return new Request("POST", "results").json(all).repeatable();
+    return new Request("POST", "results").json(all).repeatable().in(Lane.RELEASE);
   }
 
   private Result extendedBy(String field, Object content) {

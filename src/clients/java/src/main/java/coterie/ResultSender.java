@@ -1,7 +1,9 @@
 package coterie;
 
 import coterie.internal.Json;
+import coterie.internal.Problem;
 import coterie.internal.session.Session;
+import coterie.internal.transport.Lane;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
 import java.util.ArrayDeque;
@@ -46,7 +48,7 @@ final class ResultSender {
       fields.remove("pause_ms");
       fields.putAll(Map.of("job", item.line().object("run").text("job"),
           "took_ms", item.elapsed(), "stopped", item.wasAskedToStop()));
-      write(new Request("POST", "session/runs").json(fields), List.of(pending), () -> { });
+      write(null, List.of(pending), () -> { });
       return;
     }
     if (!queues.containsKey(target.name())) {
@@ -68,15 +70,24 @@ final class ResultSender {
       resultBytes += waiting.peek().resultBytes();
       batch.add(waiting.remove());
     }
-    var body = Map.of("results", batch.stream().map(Pending::fields).toList());
-    write(new Request("POST", "session/entries", queue).json(body), batch, () -> flush(queue));
+    write(queue, batch, () -> flush(queue));
   }
 
-  private void write(Request request, List<Pending> batch, Runnable then) {
-    session.write(request, null, (response, failure) -> {
+  /** Reports results of this queue, or one job run if it is null. */
+  private void write(String queue, List<Pending> batch, Runnable then) {
+    var request = queue == null ? new Request("POST", "session/runs").json(batch.get(0).fields())
+        : new Request("POST", "session/entries", queue)
+            .json(Map.of("results", batch.stream().map(Pending::fields).toList()));
+    session.write(request.in(Lane.RELEASE), null, (response, failure) -> {
       // A committed error means that the delivery is gone, e.g. because its job was removed.
       if (failure == null || failure.committed()) {
         batch.forEach(pending -> session.started().remove(pending.fields().get("ticket")));
+      } else if (batch.size() > 1 && (failure.isTooLarge()
+          || failure.error().getCause() instanceof Problem cause && cause.is("limit"))) {
+        // A ticket counts once, so it does no harm if an earlier attempt has arrived.
+        batch.forEach(pending -> write(queue, List.of(pending), () -> { }));
+        then.run();
+        return;
       } else {
         transport.loop().reporter().report("cannot report the outcome of a work item with "
             + request + ", so it may be redelivered", failure.error());

@@ -2,6 +2,7 @@ package coterie;
 
 import coterie.internal.Json;
 import coterie.internal.Promise;
+import coterie.internal.transport.Lane;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
 import java.time.Duration;
@@ -127,10 +128,12 @@ public final class Values {
 
   /**
    * Sets the keys and returns their new revisions. The writes share requests but are separate
-   * calls, so any of them may have been applied if this method throws. For an atomic change, use a
-   * {@link #transaction()}.
+   * calls. For an atomic change, use a {@link #transaction()}.
    *
    * @param ttl the time after which each key expires, or null
+   * @throws IndeterminateException if the call fails after any key was or may have been written
+   * @throws CoterieException with a code such as {@code bad_name}, {@code not_allowed} or
+   *     {@code limit} if particular keys are refused; the others may then have been written
    */
   public Map<String, Long> putMany(Map<String, byte[]> values, Duration ttl) {
     return calls.await(puttingMany(values, ttl));
@@ -253,7 +256,7 @@ public final class Values {
     // The loop builds the requests, where an invalid argument could not be thrown.
     distinct.forEach(Request::utf8);
     return () -> calls.start(new Bulk<>(distinct.iterator(), this::getting,
-        request -> calls.sendUnless("not_found", request), Values::valueOf)::start);
+        request -> calls.sendUnless("not_found", request), Values::valueOf, false)::start);
   }
 
   private Supplier<Promise<Map<String, Long>>> puttingMany(Map<String, byte[]> values,
@@ -266,7 +269,7 @@ public final class Values {
     });
     return () -> calls.start(new Bulk<>(copy.keySet().iterator(),
         key -> putting(key, copy.get(key), options), calls::send,
-        (key, response) -> revisionOf(response))::start);
+        (key, response) -> revisionOf(response), true)::start);
   }
 
   private static Request putting(String key, byte[] bytes, WriteOptions options) {
@@ -291,7 +294,8 @@ public final class Values {
   }
 
   private Request reading(Request request) {
-    return staleness == null ? request : request.option(staleness.getKey(), staleness.getValue());
+    return staleness == null ? request
+        : request.option(staleness.getKey(), staleness.getValue()).in(Lane.LOCAL);
   }
 
   private static Request below(String prefix) {

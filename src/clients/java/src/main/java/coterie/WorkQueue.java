@@ -136,9 +136,7 @@ public final class WorkQueue {
    * @throws CoterieException with the code {@code limit} if the queue is full
    */
   public long add(QueueItem item) {
-    var additions = new Additions(client, name, List.of(item));
-    var entry = additions.items().get(0);
-    return additions.call(() -> calls.await(() -> client.producer().add(name, entry)), List::of);
+    return addAll(List.of(item)).get(0);
   }
 
   /** Starts {@link #add(String)}. */
@@ -146,13 +144,14 @@ public final class WorkQueue {
     return addAsync(new QueueItem(message));
   }
 
-  /** Starts {@link #add(QueueItem)}. Concurrently added entries can overtake each other. */
+  /**
+   * Starts {@link #add(QueueItem)}. A client's adds to one queue take effect in the order of its
+   * calls, except for those that fail with {@link IndeterminateException}.
+   */
   public CompletableFuture<Long> addAsync(QueueItem item) {
-    var additions = new Additions(client, name, List.of(item));
-    var entry = additions.items().get(0);
-    return additions.start(() -> calls.async(entry.length(),
-        () -> client.producer().add(name, entry), Function.<Long>identity()), List::of);
+    return startAdding(List.of(item), ids -> ids.get(0), List::of);
   }
+
   /**
    * Adds the entries atomically and returns their ids once they are durable.
    *
@@ -161,18 +160,23 @@ public final class WorkQueue {
    */
   public List<Long> addAll(List<QueueItem> items) {
     var additions = new Additions(client, name, items);
-    return additions.call(() -> calls.await(() -> client.producer().addAll(name, additions.items()))
-        .json().numbers("ids"), Function.identity());
+    return additions.call(() -> calls.await(() -> client.producer().add(name, additions.items())),
+        Function.identity());
   }
 
   /** Starts {@link #addAll}. */
   public CompletableFuture<List<Long>> addAllAsync(List<QueueItem> items) {
+    return startAdding(items, Function.identity(), Function.identity());
+  }
+
+  private <T> CompletableFuture<T> startAdding(List<QueueItem> items,
+      Function<List<Long>, T> convert, Function<T, List<Long>> idsOf) {
     var additions = new Additions(client, name, items);
     var entries = additions.items();
     return additions.start(() -> calls.async(entries.stream().mapToLong(QueueItem::length).sum(),
-        () -> client.producer().addAll(name, entries), response -> response.json().numbers("ids")),
-        Function.identity());
+        () -> client.producer().add(name, entries), convert), idsOf);
   }
+
   /**
    * Starts a worker that calls the handler for each entry, on up to {@code concurrency} threads at
    * once. This method returns once the worker is registered. Close the returned subscription to

@@ -44,7 +44,8 @@ public final class NotBefore {
   }
 
   private static boolean isRefusal(Problem error) {
-    return error.is("not_found") || error.is("bad_argument") && error.getMessage().contains(FIELD);
+    return error.is("not_found") || OlderNodes.isUnsupported(error)
+        || error.is("bad_argument") && error.getMessage().contains(FIELD);
   }
 
   private static List<Map<String, Object>> withDelays(List<Map<String, Object>> entries) {

@@ -13,19 +13,25 @@ public final class OlderNodes {
 
   /** Returns the error for a feature that nodes before this version lack. `cause` may be null. */
   public static Problem unsupported(String feature, String version, Throwable cause) {
-    return new Problem("bad_argument", UNSUPPORTED + feature
+    return new Problem("unavailable", UNSUPPORTED + feature
         + ": upgrade all nodes to " + version + " or later", cause);
   }
 
   /** Returns the error for a feature that has no equivalent without a session. */
-  public static Problem needsSessions(String feature) {
-    return new Problem("not_found", feature + " requires client sessions: enable them, and"
-        + " upgrade all nodes to " + SESSIONS_VERSION + " or later");
+  public static Problem needsSessions(String feature, boolean areEnabled) {
+    return areEnabled ? unsupported(feature, SESSIONS_VERSION, null)
+        : new Problem("not_found", feature + " requires client sessions: enable them");
   }
 
   /** Returns whether the node lacks the route, as opposed to the resource that it names. */
   public static boolean lacksRoute(Problem error) {
     return error.is("not_found") && error.getMessage().startsWith("there is no such route");
+  }
+
+  /** Returns whether the node has stated that the cluster's feature level is too low. */
+  public static boolean lacksLevel(Problem error) {
+    return error.document().has("required_level") || (error.is("not_found")
+        || error.is("unavailable")) && error.getMessage().contains("until all nodes run a version");
   }
 
   /** Returns whether the node has refused the parameter that identifies the client. */
@@ -41,20 +47,28 @@ public final class OlderNodes {
 
   /** Returns whether this is the error for a request that requires a newer node. */
   public static boolean isUnsupported(Problem error) {
-    return error.is("bad_argument") && error.getMessage().startsWith(UNSUPPORTED);
+    return error.is("unavailable") && error.getMessage().startsWith(UNSUPPORTED);
   }
 
-  /** Returns the final error to report if this one means that the feature is missing. */
-  public static Optional<Problem> asUnsupported(Problem error, String feature, String version) {
+  /**
+   * Returns the final error to report if this one means that a feature is missing. `feature` is
+   * null unless the client knows that the request needs nodes of this version.
+   */
+  public static Optional<Problem> asUnsupported(Problem error, String feature, String version,
+      boolean isWrite) {
     var message = error.getMessage();
-    // The second wording is that of 0.4.0 and later, which have all features of that version.
-    boolean lacksField = message.contains("' is not known here")
-        || !version.equals(SESSIONS_VERSION) && message.startsWith("unknown parameter or field");
-    if (error.is("other_method") || lacksRoute(error) || error.is("bad_argument") && lacksField) {
-      return Optional.of(unsupported(feature, version, error));
+    if (feature == null) {
+      // A caller would mistake not_found for a missing resource.
+      return Optional.of(error).filter(any -> error.is("not_found") && lacksLevel(error))
+          .map(any -> new Problem("unavailable", UNSUPPORTED + "this call yet: " + message, error));
     }
-    boolean awaitsUpgrade =
-        error.is("unavailable") && message.contains("until all nodes run a version");
-    return awaitsUpgrade ? Optional.of(error) : Optional.empty();
+    // Nodes of 0.4.0 have all features of that version, and use another wording. No write that
+    // needs a later version refers to a resource that could be missing.
+    boolean isLater = !version.equals(SESSIONS_VERSION);
+    boolean lacksField = message.contains("' is not known here")
+        || isLater && message.startsWith("unknown parameter or field");
+    boolean isMissing = error.is("other_method") || lacksRoute(error) || lacksLevel(error)
+        || error.is("bad_argument") && lacksField || error.is("not_found") && isLater && isWrite;
+    return isMissing ? Optional.of(unsupported(feature, version, error)) : Optional.empty();
   }
 }

@@ -73,6 +73,10 @@ public final class CacheLease {
     return settings;
   }
 
+  Long firstDeadline() {
+    return firstDeadline;
+  }
+
   boolean isClosed() {
     return closed;
   }

@@ -5,6 +5,7 @@ import coterie.internal.Json;
 import coterie.internal.Loop;
 import coterie.internal.Problem;
 import coterie.internal.compat.Feature;
+import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Address;
 import coterie.internal.transport.Failure;
 import coterie.internal.transport.Lane;
@@ -18,6 +19,7 @@ import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
@@ -133,8 +135,11 @@ final class CachePoll extends Retrier {
     asked = List.copyOf(members.values());
     sentAt = Clock.now();
     var wait = asked.stream().map(CacheLease::maxStaleness).min(Duration::compareTo).orElseThrow();
+    long now = System.nanoTime();
+    var deadline = asked.stream().map(CacheLease::firstDeadline).filter(Objects::nonNull)
+        .findFirst().map(first -> now + Math.max(first - now, transport.shortestAttempt()));
     send(request(kind, asked).in(Lane.DIRECT),
-        wait.toNanos() / 4 + transport.options().attemptTimeout());
+        wait.toNanos() / 4 + transport.options().attemptTimeout(), deadline.orElse(null));
   }
 
   @Override
@@ -170,7 +175,8 @@ final class CachePoll extends Retrier {
   @Override
   protected void onError(Failure failure) {
     finishRequest();
-    boolean lacksRoute = failure.is("not_found") && kind != Kind.SINGLE;
+    boolean lacksRoute = failure.is("not_found") && kind != Kind.SINGLE
+        && !OlderNodes.lacksLevel(failure.error());
     if (lacksRoute) {
       transport.fallbacks().markMissing(Feature.SHARED_CACHE_POLL);
     }

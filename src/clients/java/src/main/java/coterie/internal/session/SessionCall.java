@@ -50,7 +50,7 @@ final class SessionCall {
       write = session.write(request, deadline,
           (response, error) -> onOutcome(session, response, error));
     } else if (request.sessionFeature() != null) {
-      fail(OlderNodes.needsSessions(request.sessionFeature()));
+      fail(OlderNodes.needsSessions(request.sessionFeature(), sessions.isEnabled()));
     } else {
       var remaining = Duration.ofNanos(deadline - System.nanoTime());
       result.follow(transport.send(request.within(remaining)), result::settle);

@@ -96,8 +96,8 @@ public final class Sessions {
     return monitor.isPaused();
   }
 
-  public boolean isOpen() {
-    return current != null;
+  public boolean isEnabled() {
+    return options.enabled();
   }
 
   public boolean hasPendingWrites() {

@@ -2,26 +2,27 @@ package coterie.internal.session;
 
 import coterie.internal.Loop;
 import coterie.internal.Problem;
+import coterie.internal.transport.Address;
 import coterie.internal.transport.Failure;
-import coterie.internal.transport.Lane;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
 import coterie.internal.transport.Retrier;
 import coterie.internal.transport.Transport;
+import java.util.HashSet;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
+import java.util.Set;
 import java.util.function.BiConsumer;
 
 /** A numbered write of a session, which takes effect once however often it is sent. */
 public final class Write extends Retrier {
-  /** A shorter attempt would only turn a definite error into an unknown outcome. */
-  public static final long SHORTEST_ATTEMPT = TimeUnit.MILLISECONDS.toNanos(100);
-
   private final Session session;
   private final Request request;
   private final Long deadline;
   private final BiConsumer<Response, Failure> callback;
   private final Loop.Timer expiry;
+  /** The addresses and the number of the failures since a later write was committed. */
+  private final Set<Address> failedAt = new HashSet<>();
+  private int failures;
   private Failure last;
   private long sequence;
   private int refusals;
@@ -59,13 +60,23 @@ public final class Write extends Retrier {
   }
 
   boolean isRelease() {
-    return request.lane() == Lane.RELEASE;
+    return request.isRelease();
+  }
+
+  /** Gives up as indeterminate if the write has a deadline and keeps failing alone. */
+  void abandonIfStuck() {
+    if (deadline != null && failures >= 3 && failedAt.containsAll(transport.nodes())) {
+      ambiguous = true;
+      abandon();
+    }
   }
 
   /** Starts sending the write with this sequence number. */
   void start(long number) {
     sequence = number;
     reachedNode = false;
+    failedAt.clear();
+    failures = 0;
     if (last == null && isRelease()) {
       transport.loop().postUrgent(this::attempt);
     } else if (last == null) {
@@ -100,13 +111,20 @@ public final class Write extends Retrier {
   public void onAnswer(Response response) {
     ambiguous = false;
     session.onIndex(response.index());
+    session.window().onCommitted(sequence);
     finish(response, null);
   }
 
   @Override
   protected void onError(Failure failure) {
-    last = failure;
-    reachedNode |= !failure.is("unreachable");
+    last = failure.neverLeft() && last != null ? last : failure;
+    reachedNode |= !failure.is("unreachable") && !failure.neverLeft();
+    if (failure.committed()) {
+      session.window().onCommitted(sequence);
+    } else if (!failure.neverLeft() && session.window().isOvertaken(sequence)) {
+      failedAt.add(attempts().node());
+      failures++;
+    }
     ambiguous = failure.kind() == Failure.Kind.UNSURE || ambiguous && !failure.committed();
     if (failure.is("session_ended")) {
       session.lapse(failure.error());
@@ -124,9 +142,10 @@ public final class Write extends Retrier {
       long next = System.nanoTime() + retry(failure);
       if (deadline == null && !failure.is("passive")) {
         attempts().reportIfRecurring("the client cannot update its session", failure);
-      } else if (deadline != null && deadline - next < SHORTEST_ATTEMPT) {
-        fail(failure);
+      } else if (deadline != null && deadline - next < transport.shortestAttempt()) {
+        abandon();
       }
+      session.window().advance();
     }
   }
 
@@ -137,7 +156,8 @@ public final class Write extends Retrier {
     }
     return switch (failure.kind()) {
       case SAFE, UNSURE -> true;
-      case ELSEWHERE -> deadline == null || ++refusals < transport.nodes().size();
+      case ELSEWHERE ->
+          deadline == null && !failure.isTooLarge() || ++refusals < transport.nodes().size();
       case FULL -> deadline == null || ambiguous;
       case FINAL -> deadline == null && (failure.is("bad_answer") || failure.is("no_token"));
     };

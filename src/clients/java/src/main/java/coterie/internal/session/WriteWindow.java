@@ -8,7 +8,7 @@ import java.util.TreeMap;
 
 /**
  * Numbers a session's writes, and holds back those that would exceed the cluster's window. A part
- * of the window is reserved for releases of locks, so that they do not wait behind a burst.
+ * of the window is reserved for releases and results, so that they do not wait behind a burst.
  */
 final class WriteWindow {
   private final long size;
@@ -17,6 +17,7 @@ final class WriteWindow {
   private final Set<Write> waitingReleases = new LinkedHashSet<>();
   private long last;
   private long abandoned;
+  private long committed;
 
   WriteWindow(long size) {
     this.size = size;
@@ -40,6 +41,24 @@ final class WriteWindow {
     advance();
   }
 
+  void onCommitted(long sequence) {
+    committed = Math.max(committed, sequence);
+  }
+
+  /** Returns whether a later write has been committed. */
+  boolean isOvertaken(long sequence) {
+    return committed > sequence;
+  }
+
+  /** Starts the writes that fit. If others have to wait, the oldest write may be abandoned. */
+  void advance() {
+    start(waitingReleases, size);
+    start(waiting, size - size / 8);
+    if (!unresolved.isEmpty() && !(waiting.isEmpty() && waitingReleases.isEmpty())) {
+      unresolved.firstEntry().getValue().abandonIfStuck();
+    }
+  }
+
   void failAll(Failure failure) {
     var all = new ArrayList<>(unresolved.values());
     all.addAll(waiting);
@@ -60,11 +79,6 @@ final class WriteWindow {
 
   private Set<Write> queueOf(Write write) {
     return write.isRelease() ? waitingReleases : waiting;
-  }
-
-  private void advance() {
-    start(waitingReleases, size);
-    start(waiting, size - size / 16);
   }
 
   private void start(Set<Write> queue, long limit) {

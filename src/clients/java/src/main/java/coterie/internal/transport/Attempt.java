@@ -13,6 +13,7 @@ final class Attempt {
   private final Transport transport;
   private final Endpoint endpoint;
   private final Request request;
+  private final Lane lane;
   private final Receiver receiver;
   private final long silence;
   private final long deadline;
@@ -21,6 +22,8 @@ final class Attempt {
   private long connectTimeout = Long.MAX_VALUE;
   private boolean sendsClientId;
   private boolean namesSender;
+  private boolean omitsOptional;
+  private boolean isAlone;
   private Flight flight;
   private boolean mayArrive;
   private boolean over;
@@ -38,6 +41,8 @@ final class Attempt {
     this.receiver = receiver;
     this.silence = Math.max(0, silence);
     this.deadline = deadline;
+    lane = request.lane();
+    isAlone = !lane.batches();
     endpoint = transport.endpoint(node);
     sendsClientId = transport.identifies(request)
         && !transport.fallbacks().isMissing(Feature.CLIENT_ID.at(node));
@@ -57,6 +62,15 @@ final class Attempt {
 
   Request request() {
     return request;
+  }
+
+  Lane lane() {
+    return lane;
+  }
+
+  /** Returns whether the attempt needs a request of its own. */
+  boolean isAlone() {
+    return isAlone;
   }
 
   long silence() {
@@ -90,12 +104,14 @@ final class Attempt {
     flight = next;
     request.shortenTimeout(deadline - System.nanoTime());
     var sent = sendsClientId ? transport.withClientId(request) : request;
-    return namesSender ? sent.copy().option("instance", request.sender()) : sent;
+    sent = namesSender ? sent.copy().option("instance", request.sender()) : sent;
+    return omitsOptional ? sent.without(request.optional()) : sent;
   }
 
-  /** Returns to the lane, because the node has not started the request. */
+  /** Returns to the lane and then travels alone, because no node has started the request. */
   void requeue() {
     if (!over) {
+      isAlone = true;
       flight.leave();
       flight = null;
       endpoint.submit(this);
@@ -113,8 +129,12 @@ final class Attempt {
       sendsClientId = false;
       namesSender = false;
       requeue();
+    } else if (request.optional() != null && !omitsOptional && failure.is("bad_argument")) {
+      omitsOptional = true;
+      requeue();
     } else {
       fail(failure);
+      endpoint.onFailure(failure);
     }
   }
 
@@ -138,23 +158,27 @@ final class Attempt {
     }
   }
 
+  /** Fails before the request is sent, so that the call can continue at the next address. */
+  void leaveLane() {
+    fail(new Failure(new Problem("timeout", request + " timed out while it waited for earlier"
+        + " requests to " + endpoint.node()), Failure.Kind.SAFE, 0));
+  }
+
   // While the attempt waits in its lane, the requests ahead of it show whether the node is alive.
   private void onTime() {
     long now = System.nanoTime();
-    long activeAt = flight == null ? endpoint.activeAt() : flight.activeAt();
-    long silentAt = (activeAt - createdAt > 0 ? activeAt : createdAt) + silence;
+    long silentAt = silence
+        + (flight == null ? endpoint.activeAt(lane, createdAt) : flight.activeAt());
     long due = earlier(silentAt, deadline);
     if (due - now > 0) {
       timer.setAt(due);
     } else if (flight == null) {
-      fail(new Failure(new Problem(due == silentAt ? "unreachable" : "timeout", request
-          + " timed out while it waited for earlier requests to " + endpoint.node()),
-          Failure.Kind.SAFE, 0));
+      leaveLane();
     } else {
       var why = flight.timeoutError(Math.min(silence, deadline - createdAt));
       // A deadline says nothing about the node.
       if (silentAt - deadline < 0) {
-        endpoint.onNodeFailed(Failure.ofCut(endpoint.node(), why, false));
+        endpoint.onFailure(Failure.ofCut(endpoint.node(), why, false));
       }
       if (!over) {
         receiver.onFailure(Failure.ofCut(endpoint.node(), why, cancel()));

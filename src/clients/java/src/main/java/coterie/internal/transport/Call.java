@@ -40,14 +40,11 @@ final class Call implements Receiver {
     if (request.isRepeatable() && request.node() == null
         && transport.options().failsOverQuickly()) {
       patience = Math.min(patience, attempts.timeout(request));
-      if (request.onlyReads()) {
-        request.respondWithin(patience);
-      }
     } else if (request.isRepeatable() && attempts.choices() > 1) {
       patience = Math.min(patience, EventStream.PATIENCE + request.nanosTaken());
     }
-    // A node reports an incomplete upgrade only when the request's timeout has elapsed.
-    if (request.feature() != null && patience < EventStream.PATIENCE) {
+    // A long call that cannot be repeated has its own limit at the node.
+    if (request.isRepeatable() || request.nanosTaken() == 0) {
       request.respondWithin(patience);
     }
     attempt = new Attempt(transport, attempts.node(), attempts.prepare(request), patience, deadline,
@@ -67,8 +64,8 @@ final class Call implements Receiver {
     }
     attempt = null;
     // The last attempt may have too little time to leave, or to get a proxy's error again.
-    boolean neverLeft = failure.is("timeout") && !failure.error().document().has("code");
-    if (reason == null || !neverLeft && !(reason.is("bad_answer") && failure.is("unreachable"))) {
+    if (reason == null
+        || !failure.neverLeft() && !(reason.is("bad_answer") && failure.is("unreachable"))) {
       reason = failure.error();
     }
     if (request.requiresQuorum() && failure.is("no_quorum")) {
@@ -86,7 +83,7 @@ final class Call implements Receiver {
 
   private void retry(long pause) {
     long next = System.nanoTime() + pause;
-    if (request.isWanted() && deadline - next > 0) {
+    if (request.isWanted() && deadline - next > transport.shortestAttempt()) {
       backoff = transport.loop().timer(this::attempt);
       backoff.setAt(next);
     } else if (noQuorum != null) {

@@ -1,58 +1,43 @@
 package coterie.internal.transport;
 
-import coterie.internal.Loop;
+import coterie.internal.Problem;
 import coterie.internal.compat.Feature;
 import java.util.ArrayList;
-import java.util.EnumMap;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 
 /**
  * Schedules the calls to one address. A call leaves at once if its lane has a free slot, and the
  * calls that have to wait leave together as a batch. It runs on the loop.
- *
- * <p>The pool's connections that no lane owns are spare. A lane borrows one if it cannot batch, or
- * if its requests have stalled, so that calls that wait for a quorum do not hold up all others.
  */
 final class Endpoint {
-  static final int POOL_SIZE = 16;
-  static final int MAX_BATCH_ITEMS = 256;
-  static final int MAX_BATCH_BYTES = 256 << 10;
-  private static final int SPARE_SLOTS = POOL_SIZE - Lane.READ.slots() - Lane.WRITE.slots();
-  private static final long STALL = TimeUnit.MILLISECONDS.toNanos(100);
+  private static final int MAX_BATCH_ITEMS = 256;
+  private static final int MAX_BATCH_BYTES = 256 << 10;
   private static final long PROBE_INTERVAL = TimeUnit.SECONDS.toNanos(1);
+  /** After no_quorum, the node counts as having no quorum for this long. */
+  private static final long QUORUM_MEMORY = TimeUnit.SECONDS.toNanos(10);
 
   private final Transport transport;
   private final Address node;
-  private final Map<Lane, Line> lines = new EnumMap<>(Lane.class);
-  private final Loop.Timer stallCheck;
-  private final Set<Flight> pooled = new HashSet<>();
-  private int borrowed;
+  private final List<Line> lines = Stream.of(Lane.values())
+      .map(lane -> new Line(lane, new LinkedHashSet<>(), new HashSet<>())).toList();
   private boolean scheduled;
   /** An older node may reset the connection of a batch, so an empty one has to succeed first. */
   private boolean acceptsBatches;
   private boolean probing;
   private long nextProbe = System.nanoTime();
-  private long finishedAt = System.nanoTime();
+  private long lacksQuorumUntil = System.nanoTime();
 
   /** The state of one lane. */
-  private static final class Line {
-    private final Set<Attempt> waiting = new LinkedHashSet<>();
-    private int inFlight;
-    private long startedAt;
-  }
+  private record Line(Lane lane, Set<Attempt> waiting, Set<Flight> flights) { }
 
   Endpoint(Transport transport, Address node) {
     this.transport = transport;
     this.node = node;
-    stallCheck = transport.loop().timer(this::schedule);
-    for (var lane : Lane.values()) {
-      lines.put(lane, new Line());
-    }
   }
 
   Address node() {
@@ -60,31 +45,38 @@ final class Endpoint {
   }
 
   void submit(Attempt attempt) {
-    lines.get(attempt.request().lane()).waiting.add(attempt);
+    lines.get(attempt.lane().ordinal()).waiting.add(attempt);
     schedule();
   }
 
   void remove(Attempt attempt) {
-    lines.get(attempt.request().lane()).waiting.remove(attempt);
+    lines.get(attempt.lane().ordinal()).waiting.remove(attempt);
   }
 
-  /** Returns the latest System.nanoTime() at which a request that others wait for made progress. */
-  long activeAt() {
-    long latest = finishedAt;
-    for (var flight : pooled) {
+  /** Returns the System.nanoTime() at which the lane last made progress, or `since` if later. */
+  long activeAt(Lane lane, long since) {
+    var flights = lines.get(lane.ordinal()).flights;
+    long latest = flights.isEmpty() ? System.nanoTime() : since;
+    for (var flight : flights) {
       latest = flight.activeAt() - latest > 0 ? flight.activeAt() : latest;
     }
     return latest;
   }
 
-  /** Lets the waiting calls move on to another node. They were never sent. */
-  void onNodeFailed(Failure cause) {
-    var failure = cause.kind() != Failure.Kind.UNSURE ? cause
-        : new Failure(cause.error(), Failure.Kind.SAFE, 0);
-    lines.entrySet().stream().filter(line -> line.getKey() != Lane.DIRECT)
-        .flatMap(line -> line.getValue().waiting.stream())
-        .filter(attempt -> attempt.request().node() == null).toList()
-        .forEach(attempt -> attempt.fail(failure));
+  /** Lets the waiting calls move on if a request's failure shows that they would fail as well. */
+  void onFailure(Failure failure) {
+    if (failure.is("unreachable")) {
+      movable().forEach(attempt -> attempt.fail(new Failure(new Problem("unreachable",
+          attempt.request() + " was not sent: " + failure.error().getMessage(),
+          failure.error().getCause()), Failure.Kind.SAFE, 0)));
+    } else if (failure.is("no_quorum")) {
+      long now = System.nanoTime();
+      lacksQuorumUntil = now + QUORUM_MEMORY;
+      // If no address has a quorum, calls would otherwise move from lane to lane and never leave.
+      if (now - transport.endpoint(transport.after(node)).lacksQuorumUntil >= 0) {
+        movable().filter(attempt -> attempt.lane() != Lane.LOCAL).forEach(Attempt::leaveLane);
+      }
+    }
   }
 
   void onBatchAccepted() {
@@ -100,6 +92,13 @@ final class Endpoint {
     }
   }
 
+  /** Returns a snapshot of the waiting attempts that may use another address. */
+  private Stream<Attempt> movable() {
+    return lines.stream().filter(line -> line.lane != Lane.DIRECT)
+        .flatMap(line -> line.waiting.stream())
+        .filter(attempt -> attempt.request().node() == null).toList().stream();
+  }
+
   // Waiting for the end of the loop's turn collects the calls that have already arrived.
   private void schedule() {
     if (!scheduled) {
@@ -110,50 +109,23 @@ final class Endpoint {
 
   private void dispatch() {
     scheduled = false;
-    for (boolean hasStarted = true; hasStarted;) {
-      hasStarted = false;
-      for (var line : lines.entrySet()) {
-        hasStarted |= startNext(line.getKey(), line.getValue());
+    for (var line : lines) {
+      while (!line.waiting.isEmpty() && hasFreeSlot(line)) {
+        line.flights.add(new Flight(transport, this, take(line), done -> {
+          line.flights.remove(done);
+          if (!line.waiting.isEmpty()) {
+            schedule();
+          }
+        }));
       }
     }
   }
 
-  /** Starts one request for the lane if it can, and returns whether it did. */
-  private boolean startNext(Lane lane, Line line) {
-    if (line.waiting.isEmpty()) {
-      return false;
-    }
-    boolean borrows = line.inFlight >= lane.slots();
-    if (borrows && !mayBorrow(lane, line)) {
-      return false;
-    }
-    line.inFlight += borrows ? 0 : 1;
-    borrowed += borrows ? 1 : 0;
-    line.startedAt = System.nanoTime();
-    var flight = new Flight(transport, this, take(line, lane.batches() && acceptsBatches), done -> {
-      line.inFlight -= borrows ? 0 : 1;
-      borrowed -= borrows ? 1 : 0;
-      if (pooled.remove(done)) {
-        finishedAt = System.nanoTime();
-        schedule();
-      }
-    });
-    if (lane != Lane.DIRECT) {
-      pooled.add(flight);
-    }
-    return true;
-  }
-
-  private boolean mayBorrow(Lane lane, Line line) {
-    if (lane.batches() && !acceptsBatches) {
+  private boolean hasFreeSlot(Line line) {
+    if (line.lane.batches() && !acceptsBatches && line.flights.size() >= line.lane.slots(true)) {
       probe();
     }
-    boolean expectsBatch = lane.batches() && (acceptsBatches || probing);
-    if (expectsBatch && System.nanoTime() - line.startedAt < STALL) {
-      stallCheck.setIn(STALL);
-      return false;
-    }
-    return borrowed < SPARE_SLOTS;
+    return line.flights.size() < line.lane.slots(acceptsBatches || probing);
   }
 
   private void probe() {
@@ -167,14 +139,14 @@ final class Endpoint {
     }
   }
 
-  private static List<Attempt> take(Line line, boolean batches) {
+  private List<Attempt> take(Line line) {
     var items = new ArrayList<Attempt>();
     long bytes = 0;
     for (var next = line.waiting.iterator(); next.hasNext();) {
       var attempt = next.next();
       bytes += attempt.request().size();
-      if (!items.isEmpty()
-          && (!batches || items.size() == MAX_BATCH_ITEMS || bytes > MAX_BATCH_BYTES)) {
+      if (!items.isEmpty() && (!acceptsBatches || items.get(0).isAlone() || attempt.isAlone()
+          || items.size() == MAX_BATCH_ITEMS || bytes > MAX_BATCH_BYTES)) {
         break;
       }
       items.add(attempt);

@@ -257,7 +257,10 @@ final class Exchange implements Link.User {
       transport.loop().postUrgent(this::begin);
     } else {
       ignore();
-      listener.onFailure(why instanceof ProtocolException && parser.status() != 0
+      // A proxy may reset the connection before its refusal of a large body is complete.
+      boolean hasStatus =
+          parser.status() == 413 || why instanceof ProtocolException && parser.status() != 0;
+      listener.onFailure(hasStatus
           ? Failure.foreign(node, parser.status(), why.getMessage(), 0)
           : Failure.ofCut(node, why, wasSent()));
     }

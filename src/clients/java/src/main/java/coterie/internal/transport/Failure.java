@@ -76,8 +76,12 @@ public record Failure(Problem error, Kind kind, long pause, boolean committed) {
     return ofProblem(problem, pause, response.index() != 0);
   }
 
-  /** Returns the failure for a response that does not say what the node has done. */
+  /** Returns the failure for a response that is malformed or does not come from a node. */
   static Failure foreign(Address node, int status, String defect, long pause) {
+    if (status == 413) {
+      return new Failure(new Problem("limit", node + " responded with HTTP status 413, because the"
+          + " request is too large for a proxy: send less, or raise its limit"), Kind.ELSEWHERE, 0);
+    }
     var error = new Problem("bad_answer", node + " responded with HTTP status " + status + ", but "
         + defect + ": check the API address and any proxy");
     return new Failure(error, Kind.UNSURE, Math.min(pause, MAX_FOREIGN_PAUSE));
@@ -105,6 +109,16 @@ public record Failure(Problem error, Kind kind, long pause, boolean committed) {
     return error.code().equals(code);
   }
 
+  /** Returns whether a proxy has refused the request for its size. */
+  public boolean isTooLarge() {
+    return is("limit") && kind == Kind.ELSEWHERE;
+  }
+
+  /** Returns whether the attempt has ended in its lane, which says nothing about the node. */
+  public boolean neverLeft() {
+    return is("timeout") && !error.document().has("code");
+  }
+
   /**
    * Converts the failure that ended an admitted stream. The token may only have been narrowed,
    * which the response to a new request shows.
@@ -115,14 +129,15 @@ public record Failure(Problem error, Kind kind, long pause, boolean committed) {
 
   /** Returns a final failure that explains why the node does not know the request, if so. */
   Failure forRequest(Address node, Request request) {
+    if (Routes.isOptional(request.route())) {
+      return this;
+    }
     // Otherwise, a wrong prefix would look like a missing key.
-    if (!node.prefix().isEmpty() && OlderNodes.lacksRoute(error) && request.feature() == null
-        && !Routes.isOptional(request.route())) {
+    if (!node.prefix().isEmpty() && OlderNodes.lacksRoute(error) && request.feature() == null) {
       return new Failure(new Problem("bad_answer", "the node at " + node + " has no route for "
           + request + ": check that a proxy removes the path prefix", error), Kind.FINAL, 0);
     }
-    return request.feature() == null ? this
-        : OlderNodes.asUnsupported(error, request.feature(), request.featureVersion())
-            .map(unsupported -> new Failure(unsupported, Kind.FINAL, 0)).orElse(this);
+    return OlderNodes.asUnsupported(error, request.feature(), request.featureVersion(),
+        !request.onlyReads()).map(lack -> new Failure(lack, Kind.FINAL, 0, committed)).orElse(this);
   }
 }

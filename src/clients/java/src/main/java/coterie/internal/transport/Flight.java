@@ -72,23 +72,22 @@ final class Flight implements Exchange.Listener {
     } else if (response.status() == 200 && responses == items.size()) {
       endpoint.onBatchAccepted();
     } else {
-      var failure = Failure.ofStatus(endpoint.node(), response);
-      endpoint.onBatchFailed(failure);
-      // A node starts no item of a batch that it refuses.
-      items.forEach(failure.is("not_found") ? Attempt::requeue : item -> item.fail(failure));
+      onFailure(Failure.ofStatus(endpoint.node(), response));
     }
   }
 
   @Override
   public void onFailure(Failure failure) {
     finish();
-    if (isBatch()) {
+    if (isBatch() && (items.isEmpty() || !failure.isTooLarge())) {
       endpoint.onBatchFailed(failure);
     }
-    if (!items.isEmpty() && !failure.is("bad_answer")) {
-      endpoint.onNodeFailed(failure);
+    if (!items.isEmpty()) {
+      endpoint.onFailure(failure);
     }
-    items.forEach(item -> item.fail(failure));
+    // These two refusals concern only the batch, of which no item has started.
+    boolean splits = isBatch() && (failure.is("not_found") || failure.isTooLarge());
+    items.forEach(splits ? Attempt::requeue : item -> item.fail(failure));
   }
 
   private boolean isBatch() {

@@ -16,7 +16,7 @@ final class Pool {
   /** Far below the node's two minutes, so that no request meets its close. */
   private static final long LONGEST_IDLE = TimeUnit.SECONDS.toNanos(30);
   /** Idle connections count toward a node's limit, so those beyond this number are closed early. */
-  private static final int CORE_SIZE = Endpoint.POOL_SIZE;
+  private static final int CORE_SIZE = 16;
   private static final long SURPLUS_IDLE = TimeUnit.SECONDS.toNanos(1);
 
   private final Loop loop;

@@ -21,6 +21,8 @@ public final class Request {
   private static final int MAX_BATCHED_BODY = 64 << 10;
   private static final int MAX_BATCHED_HEAD = 4 << 10;
   private static final int MAX_SENDER = 255;
+  /** Nodes refuse very large values of timeout_ms. */
+  private static final long MAX_TIMEOUT_MS = Duration.ofDays(1).toMillis();
 
   private final String method;
   private final String route;
@@ -37,6 +39,7 @@ public final class Request {
   private boolean followsState;
   private boolean requiresQuorum;
   private Long resentAfter;
+  private String optional;
   private String instance;
   private String sender;
   private String sessionFeature;
@@ -100,6 +103,12 @@ public final class Request {
     return this;
   }
 
+  /** Adds a parameter that is omitted if a node refuses the request with bad_argument. */
+  public Request optional(String name, Object value) {
+    optional = name;
+    return option(name, value);
+  }
+
   public Request header(String name, String value) {
     if (value.isEmpty() || !value.equals(value.strip()) || hasControlCharacter(value)) {
       throw new IllegalArgumentException("invalid " + name
@@ -136,7 +145,7 @@ public final class Request {
     return this;
   }
 
-  /** In place of the client's timeout. */
+  /** Limits the whole call, in place of the client's timeout and the time of taking(). */
   public Request within(Duration span) {
     timeout = span;
     return this;
@@ -148,11 +157,12 @@ public final class Request {
     return in(Lane.DIRECT);
   }
 
-  /** Overrides the lane that the route and the size of the request select, unless it is null. */
+  /** Overrides the lane that the route selects. */
   public Request in(Lane chosen) {
     lane = chosen;
     return this;
   }
+
   /** It is tried again only while this is true. The loop asks. */
   public Request repeatedWhile(BooleanSupplier condition) {
     wanted = condition;
@@ -259,6 +269,12 @@ public final class Request {
     return copy;
   }
 
+  Request without(String option) {
+    var copy = copy();
+    copy.query.remove(option);
+    return copy;
+  }
+
   public Request sequence(String numbers) {
     return header("Coterie-Sequence", automaticKey ? numbers + " automatic" : numbers);
   }
@@ -274,14 +290,18 @@ public final class Request {
     responseTime = Math.min(responseTime, Math.max(1, nanos));
   }
 
-  public Lane lane() {
-    if (lane != null) {
+  Lane lane() {
+    if (lane != Lane.DIRECT && (body.length > MAX_BATCHED_BODY || headSize > MAX_BATCHED_HEAD)) {
+      return Lane.LARGE;
+    } else if (lane != null) {
       return lane;
     }
-    if (!Routes.isBatched(route) || body.length > MAX_BATCHED_BODY || headSize > MAX_BATCHED_HEAD) {
-      return Lane.ALONE;
-    }
-    return onlyReads() ? Lane.READ : Lane.WRITE;
+    return Routes.isLocal(method, route) ? Lane.LOCAL : onlyReads() ? Lane.READ : Lane.WRITE;
+  }
+
+  /** Returns whether this is a release or a result, even if its size selects another lane. */
+  public boolean isRelease() {
+    return lane == Lane.RELEASE;
   }
 
   /** Returns an upper bound for the request's bytes as an item of a batch. */
@@ -321,6 +341,10 @@ public final class Request {
     return requiresQuorum;
   }
 
+  String optional() {
+    return optional;
+  }
+
   String instance() {
     return instance;
   }
@@ -358,7 +382,7 @@ public final class Request {
   }
 
   public long nanosInAll(Duration usual) {
-    return Threads.nanos(timeout == null ? usual : timeout) + nanosTaken();
+    return timeout == null ? Threads.nanos(usual) + nanosTaken() : Threads.nanos(timeout);
   }
 
   long nanosTaken() {
@@ -403,7 +427,7 @@ public final class Request {
       between = '&';
     }
     return responseTime == 0 ? head : head.append(between).append("timeout_ms=")
-        .append(Math.max(1, responseTime / 1_000_000 * 3 / 4));
+        .append(Math.max(1, Math.min(responseTime / 1_000_000 * 4 / 5, MAX_TIMEOUT_MS)));
   }
 
   private StringBuilder appendHeaders(StringBuilder head, String separator) {

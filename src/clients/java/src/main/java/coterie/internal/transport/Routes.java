@@ -6,10 +6,10 @@ import java.util.Set;
 
 /** What the transport has to know about each route. A trailing slash stands for a name. */
 final class Routes {
-  /** The routes that carry many small requests, and respond without waiting for an event. */
-  private static final Set<String> BATCHED = Set.of("values/", "transactions", "queues/", "entry/",
-      "progress/", "journals/", "messages/", "caches/", "results", "session/locks/",
-      "session/entries/", "session/runs", "session/cursors/");
+  /** The requests that need no quorum, besides stale reads. */
+  private static final Set<String> LOCAL = Set.of("GET status", "GET members", "GET events",
+      "GET directories", "GET plugins", "GET journals/", "GET instance-cursors/", "POST schedule",
+      "POST messages/", "PUT caches/", "DELETE caches/", "DELETE views");
   /** The routes that an older node may lack without failing the call. */
   private static final Set<String> OPTIONAL =
       Set.of("batch", "sessions", "leases/caches", "leases/caches/");
@@ -43,8 +43,8 @@ final class Routes {
 
   private Routes() { }
 
-  static boolean isBatched(String route) {
-    return BATCHED.contains(route);
+  static boolean isLocal(String method, String route) {
+    return LOCAL.contains(method + " " + route);
   }
 
   static boolean isOptional(String route) {

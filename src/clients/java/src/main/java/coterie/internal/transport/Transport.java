@@ -87,6 +87,11 @@ public final class Transport {
     return System.nanoTime() + Threads.nanos(timeout());
   }
 
+  /** Returns the nanoseconds below which an attempt would only make a call's outcome unknown. */
+  public long shortestAttempt() {
+    return Math.min(TimeUnit.MILLISECONDS.toNanos(100), Threads.nanos(timeout()) / 4);
+  }
+
   public Options options() {
     return options;
   }
