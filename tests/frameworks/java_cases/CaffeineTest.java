@@ -49,6 +49,18 @@ class CaffeineTest {
   }
 
   @Test
+  void weakKeysServeNoInvalidatedValue() throws InterruptedException {
+    Cache<String, Object> caffeine = Caffeine.newBuilder().weakKeys().build();
+    try (var cache = CoherentCache.attach(cluster, "weak", caffeine)) {
+      Support.eventually(() -> cache.get("k", key -> "old") != null && !caffeine.asMap().isEmpty());
+      other.caches().invalidateAndWait("weak", "k");
+      // Storing a value first applies the pending evictions.
+      cache.get("other", key -> "stored");
+      assertEquals("new", cache.get("k", key -> "new"));
+    }
+  }
+
+  @Test
   void valueThatIsInvalidatedWhileLoadingIsNotKept() throws InterruptedException {
     Cache<String, Object> caffeine = Caffeine.newBuilder().build();
     var cache = CoherentCache.attach(cluster, "pages", caffeine);

@@ -8,6 +8,8 @@ import coterie.CoterieException;
 import coterie.spring.CoterieCache;
 import coterie.spring.CoterieCacheManager;
 import coterie.testing.CoterieTest;
+import coterie.testing.LocalCluster;
+import coterie.testing.LocalNode;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -39,14 +41,14 @@ class NearCacheTest {
     return builder(cluster).nearCache(100, maxAge).build().getCache("a b");
   }
 
-  /** Waits until the cache serves "old" although a writer without a near cache has replaced it. */
-  private void makeStale(CoterieCache cache) throws InterruptedException {
-    var plain = builder(second).build().getCache("a b");
+  /** Stores "old", and waits until the near cache serves it. */
+  private void fill(Coterie cluster, CoterieCache cache) throws InterruptedException {
+    var near = cluster.caches().getCache(prefix + "a%0020b/", key -> null);
     Support.eventually(() -> {
       cache.put("k", "old");
       cache.get("k");
-      plain.put("k", "new");
-      return "old".equals(cache.get("k", String.class));
+      long hits = near.stats().hits();
+      return cache.get("k") != null && near.stats().hits() > hits;
     });
   }
 
@@ -54,22 +56,57 @@ class NearCacheTest {
   void writesInvalidateOtherInstancesBeforeTheyReturn() throws InterruptedException {
     var reader = near(first, Duration.ofHours(1));
     var writer = near(second, Duration.ofHours(1));
-    makeStale(reader);
+    fill(first, reader);
+    builder(second).build().getCache("a b").put("k", "new");
     assertEquals("new", reader.putIfAbsent("k", "other").get());
+    fill(first, reader);
     writer.put("k", "put");
     assertEquals("put", reader.get("k", String.class));
     writer.evict("k");
     assertNull(reader.get("k"));
-    makeStale(reader);
+    fill(first, reader);
     writer.clear();
     assertNull(reader.get("k"));
   }
 
   @Test
-  void maximumAgeBoundsOtherWriters() throws InterruptedException {
-    var reader = near(first, Duration.ofSeconds(1));
-    makeStale(reader);
+  void plainWritesInvalidate() throws InterruptedException {
+    var reader = near(first, Duration.ofHours(1));
+    reader.put("source", "new");
+    fill(first, reader);
+    var values = second.values();
+    values.put(prefix + "a%0020b/k", values.get(prefix + "a%0020b/source").orElseThrow().bytes());
     Support.eventually(() -> "new".equals(reader.get("k", String.class)));
+  }
+
+  @Test
+  void expiryInvalidates() throws InterruptedException {
+    var reader = near(first, Duration.ofHours(1));
+    fill(first, reader);
+    builder(second).ttl(Duration.ofSeconds(1)).build().getCache("a b").put("expiring", "v");
+    Support.eventually(() -> reader.get("expiring") == null);
+  }
+
+  @Test
+  void nearCacheIsBypassedWithoutQuorum() throws InterruptedException {
+    try (var local = LocalCluster.builder().nodes(3).start()) {
+      var client = local.connect(options -> options.timeout(Duration.ofSeconds(3)));
+      var reader = near(client, Duration.ofHours(1));
+      fill(client, reader);
+      local.nodes().stream().skip(1).forEach(LocalNode::kill);
+      Thread.sleep(2000);
+      assertThrows(CoterieException.class, () -> reader.get("k"));
+    }
+  }
+
+  @Test
+  void maximumAgeBoundsOtherWritersWithoutLeases(LocalCluster local) throws InterruptedException {
+    try (var client = local.connect(options -> options.sessions(false))) {
+      var reader = near(client, Duration.ofSeconds(1));
+      fill(client, reader);
+      builder(second).build().getCache("a b").put("k", "new");
+      Support.eventually(() -> "new".equals(reader.get("k", String.class)));
+    }
   }
 
   @Test

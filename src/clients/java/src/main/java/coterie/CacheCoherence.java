@@ -44,7 +44,7 @@ final class CacheCoherence implements CacheLease.Listener, Feed.Reader, Client.P
     if (typed.codec() != null) {
       declared.put("by_copy", true);
     }
-    lease = new CacheLease(name, settings.staleness(), declared,
+    lease = new CacheLease(name, settings.prefix(), settings.staleness(), declared,
         inBackground ? null : transport.deadline(), this);
     started = transport.loop().<Void>promise().onAbort(why -> {
       beginToEnd();

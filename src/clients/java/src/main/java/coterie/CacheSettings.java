@@ -1,6 +1,7 @@
 package coterie;
 
 import coterie.internal.Threads;
+import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -21,6 +22,7 @@ public final class CacheSettings {
   private long afterAccess = Long.MAX_VALUE;
   private long afterWrite = Long.MAX_VALUE;
   private long refreshAfter = Long.MAX_VALUE;
+  private String prefix;
   private boolean local;
   private boolean flushable = true;
   private boolean statistics = true;
@@ -100,6 +102,20 @@ public final class CacheSettings {
     return declareTime("refresh_after_write_ms", refreshAfter);
   }
 
+  /**
+   * Invalidates a key whenever the key of that name in the key-value store is written, removed or
+   * expires. The cache's keys must start with this prefix. Without a quorum, the cache is bypassed
+   * after {@link #maxStaleness}. This has no effect with sessions disabled or at a node before
+   * 0.6.0, so also set {@link #expireAfterWrite}.
+   */
+  public CacheSettings followPrefix(String keyPrefix) {
+    if (Request.utf8(keyPrefix).length > 255) {
+      throw new IllegalArgumentException("the prefix exceeds a key's 255 bytes: " + keyPrefix);
+    }
+    prefix = keyPrefix;
+    return this;
+  }
+
   /** Makes the cache private to this client. It needs no node, and causes no traffic. */
   public CacheSettings local() {
     local = true;
@@ -165,6 +181,10 @@ public final class CacheSettings {
 
   Duration staleness() {
     return staleness;
+  }
+
+  String prefix() {
+    return prefix;
   }
 
   int most() {

@@ -16,6 +16,9 @@ import java.util.function.Function;
  * <p>Read and load only through this object. A direct read from Caffeine can return an invalidated
  * value, and a direct write can store one.
  *
+ * <p>Do not use {@code weakKeys()}. Caffeine then compares keys by identity, so this class finds no
+ * cached value unless the decoder always returns the same instance for a key.
+ *
  * @param <K> the type of the keys
  * @param <V> the type of the cached values
  */
@@ -34,7 +37,8 @@ public final class CoherentCache<K, V> implements AutoCloseable {
 
     @Override
     public void put(String key, V value) {
-      cache.put(decoder.apply(key), value);
+      // With weak keys, the caller's own string would be found by reads but not by invalidations.
+      cache.put(decoder.apply(new String(key)), value);
     }
 
     @Override

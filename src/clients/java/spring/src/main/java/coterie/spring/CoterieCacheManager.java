@@ -68,7 +68,7 @@ public final class CoterieCacheManager implements CacheManager {
     var keys = new CacheKeys(prefix, name);
     var near = nearAge == null ? null : new CacheSettings().maxEntries(nearEntries)
         .expireAfterWrite(ttl.isZero() || nearAge.compareTo(ttl) < 0 ? nearAge : ttl)
-        .startInBackground();
+        .followPrefix(keys.prefix()).startInBackground();
     return new CoterieCache(name, new Entries(cluster, keys.prefix(), near), keys, ttl, shared);
   }
 
@@ -140,7 +140,8 @@ public final class CoterieCacheManager implements CacheManager {
     /**
      * Keeps up to {@code maxEntries} entries of each cache in this process (default: none). A write
      * through a manager with a near cache invalidates all near caches before it returns. Any other
-     * write, and the expiry of an entry, can stay unnoticed for {@code maxAge}.
+     * write, and the expiry of an entry, invalidates them as soon as their nodes have applied it.
+     * With sessions disabled or nodes before 0.6.0, those can stay unnoticed for {@code maxAge}.
      *
      * @throws IllegalArgumentException unless both arguments are positive
      */

@@ -12,6 +12,7 @@ public enum Feature {
   NOT_BEFORE("until all nodes run 0.5.0 or later, notBefore is sent as a delay"),
   QUORUM("until an address has a quorum, watches continue locally and may miss recent changes"),
   CACHE_COPIES("until all nodes run 0.5.0 or later, put invalidates a key instead of copying it"),
+  CACHE_PREFIX("until the node runs 0.6.0 or later, near caches miss expiries and plain writes"),
   SENDER(null),
   BATCHES(null),
   CLIENT_ID(null);

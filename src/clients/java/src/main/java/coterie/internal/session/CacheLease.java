@@ -17,6 +17,8 @@ public final class CacheLease {
   static final int MAX_GRANTS = 64;
 
   private final String name;
+  /** The prefix of the key-value store that the cache follows, or null. */
+  private final String prefix;
   private final Duration maxStaleness;
   private final Map<String, Object> settings;
   private final Listener listener;
@@ -25,6 +27,8 @@ public final class CacheLease {
   /** The time at which the caller that waits for the first response gives up, or null. */
   private Long firstDeadline;
   private int refusals;
+  /** Whether the latest lease was granted for the prefix. */
+  private boolean followsPrefix;
   private boolean closed;
 
   /** The cache's side of the protocol. */
@@ -48,9 +52,10 @@ public final class CacheLease {
   private record Grant(long position, long until) { }
 
   /** Nodes compare the `settings`. With a `firstDeadline` of null, the lease never fails. */
-  public CacheLease(String name, Duration maxStaleness, Map<String, Object> settings,
-      Long firstDeadline, Listener listener) {
+  public CacheLease(String name, String prefix, Duration maxStaleness,
+      Map<String, Object> settings, Long firstDeadline, Listener listener) {
     this.name = name;
+    this.prefix = prefix;
     this.maxStaleness = maxStaleness;
     this.firstDeadline = firstDeadline;
     this.settings = settings;
@@ -71,6 +76,10 @@ public final class CacheLease {
 
   Map<String, Object> settings() {
     return settings;
+  }
+
+  boolean hasPrefix() {
+    return prefix != null;
   }
 
   Long firstDeadline() {
@@ -110,12 +119,13 @@ public final class CacheLease {
   }
 
   /** Applies a response with a lease, to a request that was sent at this time of the Clock. */
-  void apply(Json body, long sentAt) {
+  void apply(Json body, long sentAt, boolean withPrefix) {
     dropExpired();
     var previous = grants.remove(body.text("lease"));
-    if (previous == null || body.flag("reset")) {
+    if (previous == null || body.flag("reset") || hasPrefix() && withPrefix && !followsPrefix) {
       listener.evict(null);
     }
+    followsPrefix = withPrefix;
     for (var change : body.objects("invalidated", Function.identity())) {
       var key = change.has("key") || change.has("key_hex")
           ? new String(change.bytes("key"), StandardCharsets.UTF_8) : null;
@@ -139,12 +149,16 @@ public final class CacheLease {
   }
 
   /** Returns the modifiable fields of a poll, with at most this many of the newest leases. */
-  Map<String, Object> fields(int maxGrants) {
+  Map<String, Object> fields(int maxGrants, boolean withPrefix) {
     dropExpired();
     var leases = grants.entrySet().stream().skip(Math.max(0, grants.size() - maxGrants))
         .map(one -> Map.of("lease", one.getKey(), "position", one.getValue().position())).toList();
-    return new HashMap<>(
+    var fields = new HashMap<String, Object>(
         Map.of("leases", leases, "max_staleness_ms", maxStaleness, "release", closed));
+    if (hasPrefix() && (closed ? followsPrefix : withPrefix)) {
+      fields.put("prefix", prefix);
+    }
+    return fields;
   }
 
   private void dropExpired() {

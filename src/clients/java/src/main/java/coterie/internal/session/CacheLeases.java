@@ -129,7 +129,7 @@ public final class CacheLeases {
   // Caches that were closed together share a request.
   private void sendReleases() {
     releases.forEach((poll, closed) -> transport.probe(poll.node(),
-        CachePoll.request(poll.kind(), closed.stream().map(Release::lease).toList()),
+        CachePoll.request(poll.kind(), closed.stream().map(Release::lease).toList(), false),
         response -> closed.forEach(release -> release.then().run())));
     releases.clear();
   }

@@ -40,6 +40,7 @@ final class CachePoll extends Retrier {
   /** The caches in the open request, or null if there is none. */
   private List<CacheLease> asked;
   private long sentAt;
+  private boolean sentPrefixes;
   private boolean started;
   /** Whether the open request is a replacement, or is about to get one. */
   private boolean replaced;
@@ -61,14 +62,14 @@ final class CachePoll extends Retrier {
   }
 
   /** Returns the request that polls for these caches, or releases them if they are closed. */
-  static Request request(Kind kind, List<CacheLease> leases) {
+  static Request request(Kind kind, List<CacheLease> leases, boolean withPrefixes) {
     int maxGrants = Math.min(CacheLease.MAX_GRANTS, MAX_GRANTS / leases.size());
     if (kind == Kind.SINGLE) {
       return new Request("POST", "leases/caches", leases.get(0).name())
-          .json(leases.get(0).fields(maxGrants));
+          .json(leases.get(0).fields(maxGrants, withPrefixes));
     }
     return new Request("POST", "leases/caches").json(Map.of("caches", leases.stream().map(lease -> {
-      var fields = lease.fields(maxGrants);
+      var fields = lease.fields(maxGrants, withPrefixes);
       fields.put("name", lease.name());
       fields.put("settings", lease.settings());
       return fields;
@@ -134,11 +135,13 @@ final class CachePoll extends Retrier {
   protected void attempt() {
     asked = List.copyOf(members.values());
     sentAt = Clock.now();
+    sentPrefixes = asked.stream().anyMatch(CacheLease::hasPrefix)
+        && !transport.fallbacks().isMissing(Feature.CACHE_PREFIX.at(node()));
     var wait = asked.stream().map(CacheLease::maxStaleness).min(Duration::compareTo).orElseThrow();
     long now = System.nanoTime();
     var deadline = asked.stream().map(CacheLease::firstDeadline).filter(Objects::nonNull)
         .findFirst().map(first -> now + Math.max(first - now, transport.shortestAttempt()));
-    send(request(kind, asked).in(Lane.DIRECT),
+    send(request(kind, asked, sentPrefixes).in(Lane.DIRECT),
         wait.toNanos() / 4 + transport.options().attemptTimeout(), deadline.orElse(null));
   }
 
@@ -175,6 +178,12 @@ final class CachePoll extends Retrier {
   @Override
   protected void onError(Failure failure) {
     finishRequest();
+    if (sentPrefixes && failure.is("bad_argument")) {
+      transport.fallbacks().announce(Feature.CACHE_PREFIX);
+      transport.fallbacks().markMissing(Feature.CACHE_PREFIX.at(node()));
+      attempt();
+      return;
+    }
     boolean lacksRoute = failure.is("not_found") && kind != Kind.SINGLE
         && !OlderNodes.lacksLevel(failure.error());
     if (lacksRoute) {
@@ -208,7 +217,7 @@ final class CachePoll extends Retrier {
       return;
     }
     if (item.has("lease")) {
-      lease.apply(item, sentAt);
+      lease.apply(item, sentAt, sentPrefixes);
     }
     lease.onContact(true);
     if (item.has("lease") && kind == Kind.ADMISSION) {
