@@ -9,8 +9,11 @@ import coterie.internal.session.Session;
 import coterie.internal.session.SessionOptions;
 import coterie.internal.session.Sessions;
 import coterie.internal.transport.Failure;
+import coterie.internal.transport.Lane;
+import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -35,6 +38,8 @@ final class Client {
   private final Set<CursorTurn.Cursor> claimedCursors = new HashSet<>();
   private final Map<CursorTurn.Cursor, NodeProgress> nodeProgress = new ConcurrentHashMap<>();
   private final Map<CursorTurn.Cursor, Long> cursorPositions = new LruMap<>(1000);
+  /** The id of the last entry that waitVisible has covered, for each journal. */
+  private final Map<String, Long> visible = Collections.synchronizedMap(new LruMap<>(10_000));
   private final Readiness readiness;
   private final ExitHook exitHook;
   private volatile Instance.State state = Instance.State.ACTIVE;
@@ -163,6 +168,18 @@ final class Client {
   /** Records a position of the instance's cursor, and returns the highest one seen so far. */
   synchronized long onCursorPosition(CursorTurn.Cursor cursor, long position) {
     return cursorPositions.merge(cursor, position, Math::max);
+  }
+
+  void onVisible(String journal, long last) {
+    visible.merge(journal, last, Math::max);
+  }
+
+  /** Returns the request for a page of the journal, from a node that has the visible entries. */
+  Request journalPage(String journal, long after, int limit) {
+    var request = Request.get("journals", journal).option("after", after).option("limit", limit);
+    long last = visible.getOrDefault(journal, 0L);
+    // A node may need a quorum to catch up.
+    return last == 0 ? request : request.optional("visible", last).in(Lane.READ);
   }
 
   /** Returns the modifiable records of the cursors for which a node's cursor has stood in. */

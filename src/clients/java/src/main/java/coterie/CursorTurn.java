@@ -46,10 +46,6 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
     Request request(String method) {
       return new Request(method, "session/cursors", journal).option("consumer", consumer);
     }
-
-    Request read(long after, int count) {
-      return Request.get("journals", journal).option("after", after).option("limit", count);
-    }
   }
 
   /** With a limit of 0, the turn only takes the cursor and delivers an empty line. */
@@ -116,7 +112,8 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
 
   @Override
   public Request request() {
-    return cursor.read(position, 1).option("watch", true).followingState();
+    return Request.get("journals", cursor.journal()).option("after", position).option("limit", 1)
+        .option("watch", true).followingState();
   }
 
   @Override
@@ -177,7 +174,7 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
   }
 
   private void readPage() {
-    transport.fetch(cursor.read(position, limit), this::onPage);
+    transport.fetch(client.journalPage(cursor.journal(), position, limit), this::onPage);
   }
 
   private void onPage(Json page, Problem error) {

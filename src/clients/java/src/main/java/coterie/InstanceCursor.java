@@ -55,7 +55,8 @@ final class InstanceCursor {
       }
       position = readReplica(client, cursor).or(() -> readInSession(client, cursor, false));
     }
-    return position.map(after -> client.calls().json(cursor.read(after, limit)));
+    return position.map(
+        after -> client.calls().json(client.journalPage(cursor.journal(), after, limit)));
   }
 
   private static Optional<Long> readInSession(Client client, CursorTurn.Cursor cursor,

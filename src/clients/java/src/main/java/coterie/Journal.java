@@ -109,8 +109,7 @@ public final class Journal {
    * oldest entry. The node that handles the call reads its local replica of the journal.
    */
   public Page read(long after, int limit) {
-    var page = calls.json(
-        Request.get("journals", name).option("after", after).option("limit", limit));
+    var page = calls.json(client.journalPage(name, after, limit));
     return new Page(page.objects("items", Entry::of), page.number("after"), page.has("next"),
         page.flag("gap"));
   }
@@ -118,10 +117,15 @@ public final class Journal {
   /**
    * Blocks until the client's node has every entry that was acknowledged, anywhere, before this
    * call. Returns false if the timeout elapses first, e.g. because there is no quorum.
+   *
+   * <p>This client's later reads see those entries even after a failover: another node catches up
+   * first, or the read fails with {@code no_quorum}. This needs nodes of 0.6.0 or later, and holds
+   * for the 10,000 journals that the client has used most recently.
    */
   public boolean waitVisible(Duration timeout) {
     try {
-      calls.call(Request.get("cursors", name).within(timeout));
+      var cursor = calls.json(Request.get("cursors", name).within(timeout));
+      client.onVisible(name, cursor.number("last"));
       return true;
     } catch (CoterieException e) {
       if (OUTAGES.contains(e.code())) {
