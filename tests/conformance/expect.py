@@ -6,14 +6,17 @@ from collections.abc import Callable, Iterator
 from nodes import eventually
 
 TIMEOUT = 90  # Only a failing scenario waits this many seconds.
+# The libraries have different codes for a call that reached no node in time, and for a call of a closed client.
+NO_EFFECT = ("unavailable", "unreachable", "no_quorum", "timeout", "bad_answer")
+CLOSED = ("closed", "client_closed")
 
 
 class CallError(Exception):
-    """An error that a client library reported."""
+    """An error that a client library reported. `key` is the idempotency key that it offers for a retry."""
 
-    def __init__(self, code: str, message: str) -> None:
+    def __init__(self, code: str, message: str, key: str | None = None) -> None:
         super().__init__(f"{code}: {message}")
-        self.code = code
+        self.code, self.key = code, key
 
 
 def equal(actual: object, expected: object) -> None:
@@ -27,12 +30,14 @@ def becomes(read: Callable[[], object], expected: object = True) -> None:
 
 
 @contextlib.contextmanager
-def fails(*codes: str, naming: str = "") -> Iterator[None]:
-    """Expects the block to fail with one of these error codes, and with `naming` in its message."""
+def fails(*codes: str, naming: str = "") -> Iterator[list[CallError]]:
+    """Expects the block to fail with one of these error codes, and with `naming` in its message. Yields a list that receives the error."""
+    errors: list[CallError] = []
     try:
-        yield
+        yield errors
     except CallError as error:
         if error.code not in codes or naming not in str(error):
             raise
+        errors.append(error)
     else:
         raise AssertionError(f"expected the error {' or '.join(codes)}, but the call succeeded")

@@ -10,6 +10,7 @@ import queue
 import subprocess
 import threading
 import time
+from collections.abc import Iterable
 from typing import Any
 
 from expect import TIMEOUT, CallError
@@ -18,8 +19,8 @@ from expect import TIMEOUT, CallError
 class Inbox:
     """The response to a request, or the events of a stream. `arrived` is the arrival time of the line that was last taken."""
 
-    def __init__(self, driver: Driver, operation: str) -> None:
-        self.driver, self.operation, self.arrived = driver, operation, 0.0
+    def __init__(self, driver: Driver, operation: str, number: int) -> None:
+        self.driver, self.operation, self.number, self.arrived = driver, operation, number, 0.0
         self.lines: queue.SimpleQueue[tuple[float, dict[str, Any]]] = queue.SimpleQueue()
 
     def empty(self) -> bool:
@@ -33,9 +34,16 @@ class Inbox:
         except queue.Empty:
             raise AssertionError(f"nothing arrived from {what}; the driver's exit status is {self.driver.process.poll()}") from None
         if "error" in line:
-            raise CallError(line["error"], f"{what}: {line['message']}")
+            raise CallError(line["error"], f"{what}: {line['message']}", line.get("key"))
         value = line["event" if "stream" in line else "result"]
         return Remote(self.driver, value) if isinstance(value, dict) and "object" in value else value
+
+    def outcome(self) -> Any:
+        """Waits for the next line, and returns its value or its error code."""
+        try:
+            return self.take()
+        except CallError as error:
+            return error.code
 
 
 class Remote:
@@ -50,6 +58,12 @@ class Remote:
         """Starts an operation without waiting for its result."""
         return self.driver.begin(operation, target=self, **arguments)
 
+    def together(self, operation: str, calls: Iterable[dict[str, Any]]) -> list[Inbox]:
+        """Starts an operation for each set of arguments, in this order and through the library's asynchronous API."""
+        prepared = [self.driver.prepare(operation, target=self, **arguments) for arguments in calls]
+        self.begin("together", calls=[request for request, _ in prepared]).take()
+        return [response for _, response in prepared]
+
     def take(self, count: int | None = None) -> Any:
         """Waits for the stream's next event, or for a list of `count` events."""
         return self.events.take() if count is None else [self.events.take() for _ in range(count)]
@@ -62,7 +76,8 @@ class Driver:
     """An application process, which can contain any number of clients."""
 
     def __init__(self, language: str, command: list[str], log: pathlib.Path, environment: dict[str, str]) -> None:
-        self.language = language
+        self.language, self.arguments = language, (language, command, log, environment)
+        self.writing = threading.Lock()
         self.ids = itertools.count(1)
         self.pending: dict[int, Inbox] = {}
         self.streams: dict[int, Inbox] = {}
@@ -72,7 +87,7 @@ class Driver:
         threading.Thread(target=self.read, daemon=True).start()
 
     def stream(self, number: int) -> Inbox:
-        return self.streams.setdefault(number, Inbox(self, "a stream"))
+        return self.streams.setdefault(number, Inbox(self, "a stream", number))
 
     def read(self) -> None:
         assert self.process.stdout
@@ -83,11 +98,15 @@ class Driver:
         for inbox in [*self.pending.values(), *self.streams.values()]:
             inbox.lines.put((time.monotonic(), {"error": "driver", "message": "the process has exited"}))
 
-    def begin(self, operation: str, **arguments: Any) -> Inbox:
+    def prepare(self, operation: str, **arguments: Any) -> tuple[dict[str, Any], Inbox]:
         number = next(self.ids)
-        response = self.pending[number] = Inbox(self, operation)
-        request = {"id": number, "op": operation, **{name: value for name, value in arguments.items() if value is not None}}
-        print(json.dumps(request, default=lambda remote: remote.object), file=self.process.stdin, flush=True)
+        response = self.pending[number] = Inbox(self, operation, number)
+        return {"id": number, "op": operation, **{name: value for name, value in arguments.items() if value is not None}}, response
+
+    def begin(self, operation: str, **arguments: Any) -> Inbox:
+        request, response = self.prepare(operation, **arguments)
+        with self.writing:
+            print(json.dumps(request, default=lambda remote: remote.object), file=self.process.stdin, flush=True)
         return response
 
     def exit(self) -> int:

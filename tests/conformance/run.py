@@ -12,6 +12,7 @@ sys.path += [str(TESTS / "integration"), str(TESTS / "clients")]
 from catalog import load_scenarios  # noqa: E402
 from languages import LANGUAGES  # noqa: E402
 from nodes import finish  # noqa: E402
+from rules import load_rules, run_rules  # noqa: E402
 from testbed import open_testbed  # noqa: E402
 
 
@@ -22,10 +23,13 @@ def main() -> None:
     parser.add_argument("words", nargs="*", default=[""], help="run only the scenarios whose FILE.FUNCTION contains one of these")
     arguments = parser.parse_args()
     language = languages[arguments.language]
-    chosen = {name: one for name, one in load_scenarios().items() if language not in one.unsupported and any(word in name for word in arguments.words)}
-    if not chosen:
+    rules, chosen = ({name: one for name, one in found.items() if language not in one.unsupported and any(word in name for word in arguments.words)}
+                     for found in (load_rules(), load_scenarios()))
+    if not rules and not chosen:
         parser.error(f"no scenario for {language} matches {' or '.join(arguments.words)}")
-    with open_testbed([language]) as bed:
+    with open_testbed([language], with_nodes=bool(chosen)) as bed:
+        if rules:
+            run_rules(bed, rules)
         for name, one in chosen.items():
             with bed.case(f"{name}: {one.feature}"):
                 one.body(bed)

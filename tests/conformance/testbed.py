@@ -152,14 +152,15 @@ class Testbed:
 
 
 @contextlib.contextmanager
-def open_testbed(languages: list[str]) -> Iterator[Testbed]:
+def open_testbed(languages: list[str], with_nodes: bool = True) -> Iterator[Testbed]:
     with tempfile.TemporaryDirectory(prefix="coterie-conformance-") as folder:
         bed = Testbed(pathlib.Path(folder), languages)
         try:
-            for node in NODES:
-                bed.start_node(node)
-            bed.await_nodes()
-            bed.token = bed.add_token("tests")
+            if with_nodes:
+                for node in NODES:
+                    bed.start_node(node)
+                bed.await_nodes()
+                bed.token = bed.add_token("tests")
             yield bed
         finally:
             for driver in bed.drivers:

@@ -28,6 +28,7 @@ import coterie.Signal;
 import coterie.Subscription;
 import coterie.Value;
 import coterie.ValueEvent;
+import coterie.Values;
 import coterie.WorkQueue;
 import coterie.WriteOptions;
 import coterie.internal.Json;
@@ -44,10 +45,14 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BiConsumer;
@@ -60,6 +65,8 @@ import java.util.stream.Stream;
 /** The conformance driver for the Java client. ../README.md describes its protocol. */
 public final class Driver {
   private static final Map<Long, Object> OBJECTS = new ConcurrentHashMap<>();
+  private static final Map<Long, Future<?>> CALLS = new ConcurrentHashMap<>();
+  private static final ExecutorService THREADS = Executors.newCachedThreadPool();
   private static final AtomicLong LAST_WORK_ID = new AtomicLong();
 
   private final Json r;
@@ -116,10 +123,9 @@ public final class Driver {
   }
 
   public static void main(String[] arguments) {
-    var threads = Executors.newCachedThreadPool();
     new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).lines()
-        .forEach(line -> threads.execute(new Driver(Json.parse(bytes(line)))::execute));
-    threads.shutdownNow();
+        .forEach(line -> THREADS.execute(new Driver(Json.parse(bytes(line)))::execute));
+    THREADS.shutdownNow();
   }
 
   private void execute() {
@@ -127,9 +133,36 @@ public final class Driver {
     try {
       send(Map.of("id", id, "result", call(r.text("op"))));
     } catch (Exception e) {
-      var code = e instanceof CoterieException known ? known.code() : "driver";
-      send(Map.of("id", id, "error", code, "message", e.toString()));
+      sendError("id", e);
     }
+  }
+
+  /** Starts an operation, with the library's asynchronous method if there is one. */
+  private Future<?> begin() {
+    return switch (r.text("op")) {
+      case "get" -> respond(values().getAsync(key), value -> orNull(value.map(Value::text)));
+      case "put" -> respond(c.values().putAsync(key, r.text("value")), revision -> revision);
+      case "add" -> respond(c.queue(name).addAsync(queueItem()), id -> id);
+      default -> THREADS.submit(this::execute);
+    };
+  }
+
+  private <T> Future<T> respond(CompletableFuture<T> call, Function<T, Object> describe) {
+    call.whenComplete((result, error) -> {
+      if (error == null) {
+        send(Map.of("id", r.number("id"), "result", describe.apply(result)));
+      } else {
+        sendError("id", error instanceof CompletionException ? error.getCause() : error);
+      }
+    });
+    return call;
+  }
+
+  private void sendError(String address, Throwable e) {
+    boolean isCancelled = e instanceof CancellationException || e instanceof InterruptedException;
+    var other = isCancelled ? "cancelled" : "driver";
+    var code = e instanceof CoterieException known ? known.code() : other;
+    send(Map.of(address, r.number("id"), "error", code, "message", e.toString()));
   }
 
   /** Executes an operation and returns its result. */
@@ -143,7 +176,7 @@ public final class Driver {
       case "node" -> c.status().node();
       case "members" -> c.members().stream().map(Member::name).toList();
 
-      case "get" -> orNull(c.values().get(key).map(Value::text));
+      case "get" -> orNull(values().get(key).map(Value::text));
       case "put" -> put();
       case "remove" -> c.values().remove(key);
       case "keys" -> c.values().keys(r.text("prefix")).toList();
@@ -162,12 +195,15 @@ public final class Driver {
       case "waiters" -> c.lockInfo(name).waiters();
       case "campaign" -> keep(c.election(name).campaign(r.text("label")));
       case "leader" -> orNull(c.election(name).leader().map(Election.Leader::label));
+      case "watch_leader" -> keep(c.election(name).watch()
+          .listen(leader -> emit(orNull(leader.map(Election.Leader::label)))));
       case "held" -> ((Hold) target).isValid();
 
       case "append" -> c.journal(name).append("entry", r.text("message"));
       case "read" -> messages(c.journal(name).read(r.number("after"), 100).entries());
       case "follow" -> keep(c.journal(name).follow(r.number("after"))
-          .listen(event -> emit(((Journal.Entry) event).message())));
+          .listen(event -> emit(event instanceof Journal.Gap gap
+              ? List.of(gap.first(), gap.last()) : ((Journal.Entry) event).message())));
       case "process" -> keep(c.journal(name).process(r.text("consumer"), (int) r.number("limit"),
           entries -> handle(null, null, Map.of("messages", messages(entries)))));
       case "peek" -> messages(c.journal(name).peek(r.text("consumer"), 100));
@@ -288,6 +324,9 @@ public final class Driver {
   private void run(String op) throws Exception {
     switch (op) {
       case "close", "release" -> ((AutoCloseable) target).close();
+      case "together" -> r.objects("calls", Driver::new)
+          .forEach(call -> CALLS.put(call.r.number("id"), call.begin()));
+      case "abort" -> CALLS.get(r.number("call")).cancel(true);
       case "await_ending" -> ((Hold) target).ending().await();
       case "await_lost" -> ((Hold) target).lost().await();
       case "await_stop" -> ((Work) target).stop().await();
@@ -307,6 +346,7 @@ public final class Driver {
       case "atomic_write" ->
           AtomicFiles.atomicWrite(path(), HexFormat.of().parseHex(r.text("hex")));
       case "run_bound" -> runBound();
+      case "invalidate_key" -> c.caches().invalidate(name, key);
       case "invalidate_and_wait" -> c.caches().invalidateAndWait(name, key);
       case "register" -> c.instance().register();
       case "activate" -> c.instance().activate();
@@ -337,7 +377,14 @@ public final class Driver {
     seconds("timeout").ifPresent(builder::timeout);
     seconds("session_ttl").ifPresent(builder::sessionTtl);
     r.optionalText("sessions").map(Boolean::valueOf).ifPresent(builder::sessions);
-    return builder.connect();
+    if (r.flag("on_error")) {
+      builder.onError(error -> emit(error.getMessage()));
+    }
+    return builder.startInBackground(r.flag("start_offline")).connect();
+  }
+
+  private Values values() {
+    return r.flag("stale") ? c.values().stale() : c.values();
   }
 
   private long put() {
@@ -424,7 +471,13 @@ public final class Driver {
 
   private Cache<String> openCache() {
     var loads = new AtomicLong();
-    Function<String, String> loader = missing -> missing + ":" + loads.incrementAndGet();
+    Function<String, String> loader = missing -> {
+      var value = missing + ":" + loads.incrementAndGet();
+      if (missing.equals(r.text("slow_key"))) {
+        announce(r.number("id"), null, null, Map.of()).join();
+      }
+      return value;
+    };
     var settings = new CacheSettings().maxEntries((int) r.number("max_entries"));
     settings = r.flag("local") ? settings.local() : settings;
     settings = r.flag("synchronous") ? settings.synchronous() : settings;
@@ -516,6 +569,9 @@ public final class Driver {
   private Object keep(Object value) {
     long id = r.number("id");
     OBJECTS.put(id, value);
+    if (value instanceof Subscription stream) {
+      stream.ended().onSet(() -> stream.failure().ifPresent(e -> sendError("stream", e)));
+    }
     return value instanceof Hold hold
         ? Map.of("object", id, "fence", Long.toUnsignedString(hold.fence())) : Map.of("object", id);
   }

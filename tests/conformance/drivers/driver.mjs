@@ -7,6 +7,7 @@ import {
 } from "coterie";
 
 const objects = new Map();
+const calls = new Map();
 let lastWorkId = 0;
 
 const send = (line) => console.log(JSON.stringify(line));
@@ -28,6 +29,12 @@ const STRINGS = {
   },
 };
 
+function sendError(address, error) {
+  const other = error.name === "AbortError" ? "cancelled" : "driver";
+  const code = error instanceof CoterieError ? error.code : other;
+  send({ ...address, error: code, message: error.stack, key: error.key });
+}
+
 function keep(r, value) {
   objects.set(r.id, value);
   return { object: r.id };
@@ -43,7 +50,7 @@ async function forward(r, feed, describe) {
   await feed.ready;
   (async () => {
     for await (const item of feed) send({ stream: r.id, event: describe(item) });
-  })().catch(console.error);
+  })().catch((error) => sendError({ stream: r.id }, error));
   return keep(r, feed);
 }
 
@@ -150,7 +157,11 @@ async function openCache(c, r) {
     refreshAfterWriteMs: ms(r.refresh_after_write), synchronous: r.synchronous, byCopy: r.by_copy,
     codec: STRINGS, schemaVersion: r.schema, flushable: r.flushable, statistics: r.statistics,
   };
-  return keep(r, await c.loadingCache(r.name, (key) => `${key}:${++loads}`, options));
+  const load = (key) => {
+    const value = `${key}:${++loads}`;
+    return key === r.slow_key ? announce(r.id).then(() => value) : value;
+  };
+  return keep(r, await c.loadingCache(r.name, load, options));
 }
 
 const OPERATIONS = {
@@ -158,7 +169,8 @@ const OPERATIONS = {
     addresses: r.addresses, token: r.token, timeoutMs: ms(r.timeout), application: r.application,
     instance: r.instance, tags: r.tags, advertise: r.advertise, sessionTtlMs: ms(r.session_ttl),
     followNode: r.follow_node, sessions: r.sessions, drainDelayMs: ms(r.drain_delay),
-    localCachesOnly: r.local_caches_only,
+    localCachesOnly: r.local_caches_only, lazyConnect: r.start_offline,
+    onError: r.on_error && ((error) => send({ stream: r.id, event: error.message })),
     middleware: r.middleware?.map((name) => middlewareOf(r, name)),
   })),
   start: async (_, r) => keep(r, await start({
@@ -166,6 +178,13 @@ const OPERATIONS = {
     plugin: r.plugin,
   })),
   close: (closable) => closable.close?.() ?? closable.return?.().then(() => null),
+  together(_, r) {
+    for (const call of r.calls) {
+      calls.set(call.id, new AbortController());
+      void execute({ ...call, signal: calls.get(call.id).signal });
+    }
+  },
+  abort: (_, r) => calls.get(r.call).abort(),
   node: async (c) => (await c.status()).node,
   members: async (c) => (await c.members()).map((member) => member.name),
   data_directory: (c, r) => c.dataDirectory(r.folder),
@@ -174,10 +193,10 @@ const OPERATIONS = {
   atomic_write: (_, r) => atomicWrite(r.path, Buffer.from(r.hex, "hex")),
   atomic_read: async (_, r) => Buffer.from((await atomicRead(r.path)).bytes).toString("hex"),
 
-  get: async (c, r) => (await c.values.get(r.key))?.text,
+  get: async (c, r) => (await c.values.get(r.key, { stale: r.stale, signal: r.signal }))?.text,
   put: (c, r) => c.values.put(r.key, r.value, {
     ifRevision: r.if_revision, ttlMs: ms(r.ttl), guard: objects.get(r.guard),
-    ephemeral: r.ephemeral,
+    ephemeral: r.ephemeral, signal: r.signal,
   }),
   remove: (c, r) => c.values.remove(r.key),
   keys: (c, r) => collect(c.values.keys(r.prefix)),
@@ -200,21 +219,25 @@ const OPERATIONS = {
   value: (config) => config.get(),
   set_value: (config, r) => config.set(r.value),
 
-  lock: async (c, r) => keepHold(r, await c.lock(r.name,
-    { waitMs: ms(r.wait), shared: r.shared, permits: r.permits, delayMs: ms(r.delay) })),
+  lock: async (c, r) => keepHold(r, await c.lock(r.name, {
+    waitMs: ms(r.wait), shared: r.shared, permits: r.permits, delayMs: ms(r.delay),
+    signal: r.signal,
+  })),
   waiters: async (c, r) => (await c.locks.info(r.name)).waiters,
   campaign: async (c, r) => keepHold(r, await c.election(r.name).campaign({ label: r.label })),
   leader: async (c, r) => (await c.election(r.name).leader()).label,
+  watch_leader: (c, r) => forward(r, c.election(r.name).watch(), ({ label }) => label || null),
   holder_instances: async (c, r) => instancesOf((await c.locks.info(r.name)).holders),
   leader_instance: async (c, r) => (await c.election(r.name).leader()).instance,
   held: (hold) => hold.valid,
   await_ending: (hold) => aborted(hold.ending),
   await_lost: (hold) => aborted(hold.lost),
-  release: (hold) => hold[Symbol.asyncDispose](),
+  release: (hold, r) => (r.strict ? hold.release() : hold[Symbol.asyncDispose]()),
 
   add: (c, r) => c.queue(r.name).add(r.message ?? Buffer.from(r.hex, "hex"), {
     key: r.key, type: r.type, group: r.group, delayMs: ms(r.delay), notBefore: date(r.not_before),
     handlerTimeoutMs: ms(r.handler_timeout), traceparent: r.traceparent, attempts: r.attempts,
+    signal: r.signal,
   }),
   add_all: (c, r) => c.queue(r.name).addAll(
     r.messages.map((message) => ({ message, notBefore: date(r.not_before), attempts: r.attempts })),
@@ -249,8 +272,8 @@ const OPERATIONS = {
 
   append: (c, r) => c.journal(r.name).append(r.message),
   read: async (c, r) => messages((await c.journal(r.name).read({ after: r.after })).items),
-  follow: (c, r) =>
-    forward(r, c.journal(r.name).follow({ after: r.after }), (event) => event.entry.message),
+  follow: (c, r) => forward(r, c.journal(r.name).follow({ after: r.after }),
+    ({ entry, first, last }) => (entry ? entry.message : [first, last])),
   process: async (c, r) => keep(r, await c.journal(r.name).process(
     r.consumer, handler(r, (entries) => ({ messages: messages(entries) })), { limit: r.limit })),
   peek: async (c, r) => messages(await c.journal(r.name).peek(r.consumer)),
@@ -289,6 +312,7 @@ const OPERATIONS = {
   cache: openCache,
   load: (cache, r) => cache.get(r.key),
   invalidate: (cache, r) => cache.invalidate(r.key),
+  invalidate_key: (c, r) => c.cache(r.name).invalidate(r.key),
   invalidate_and_wait: (c, r) => c.cache(r.name).invalidate({ key: r.key, wait: true }),
   invalidate_tag: (cache, r) => cache.invalidateTag(r.tag),
   put_value: (cache, r) => cache.put(r.key, r.value),
@@ -319,12 +343,12 @@ const OPERATIONS = {
   passivate_instance: (c, r) => c.admin.passivateInstance(r.application, r.instance),
 };
 
-createInterface({ input: process.stdin }).on("line", async (text) => {
-  const r = JSON.parse(text);
+async function execute(r) {
   try {
     send({ id: r.id, result: (await OPERATIONS[r.op](objects.get(r.target), r)) ?? null });
   } catch (error) {
-    const code = error instanceof CoterieError ? error.code : "driver";
-    send({ id: r.id, error: code, message: error.stack });
+    sendError({ id: r.id }, error);
   }
-});
+}
+
+createInterface({ input: process.stdin }).on("line", (text) => execute(JSON.parse(text)));

@@ -1,5 +1,7 @@
 """The conformance driver for the Python client. ../README.md describes its protocol."""
 
+import asyncio
+import contextlib
 import dataclasses
 import datetime
 import itertools
@@ -12,10 +14,13 @@ import types
 from concurrent.futures import ThreadPoolExecutor
 
 import coterie
+import coterie.aio
 
 objects = {}
 work_ids = itertools.count(-1, -1)
 printing = threading.Lock()
+event_loop = asyncio.new_event_loop()
+async_ids = set()  # These requests, and those for the objects that they create, use coterie.aio.
 
 
 class Request(types.SimpleNamespace):
@@ -26,6 +31,18 @@ class Request(types.SimpleNamespace):
 def send(**line):
     with printing:
         print(json.dumps(line), flush=True)
+
+
+@contextlib.contextmanager
+def reporting_errors(**address):
+    try:
+        yield
+    except coterie.Error as error:
+        send(**address, error=error.code, message=str(error), key=error.key if isinstance(error, coterie.Indeterminate) else None)
+    except asyncio.CancelledError:
+        send(**address, error="cancelled", message="")
+    except Exception:
+        send(**address, error="driver", message=traceback.format_exc())
 
 
 def spawn(function, *arguments):
@@ -47,8 +64,12 @@ def guard(r):
 
 def consume(r, stream, handle):
     def loop():
-        for item in stream:
+        for item in items():
             handle(item)
+
+    def items():
+        with reporting_errors(stream=r.id):
+            yield from stream
 
     stream.__enter__()
     for _ in range(r.concurrency or 1):
@@ -152,10 +173,11 @@ class Middleware:
         send(stream=self.stream, event=[self.name, "returned"])
 
 
-def connect(_, r):
+def connect(r, library):
     options = pick(r, "token", "timeout", "application", "instance", "tags", "advertise", "sessions", "session_ttl", "follow_node", "drain_delay",
-                   "local_caches_only")
-    return keep(r, coterie.connect(r.addresses, middleware=[Middleware(r.id, name) for name in r.middleware or ()], **options))
+                   "local_caches_only", "start_offline")
+    on_error = (lambda error: send(stream=r.id, event=str(error))) if r.on_error else None
+    return library.connect(r.addresses, middleware=[Middleware(r.id, name) for name in r.middleware or ()], on_error=on_error, **options)
 
 
 def decode_copy(data):
@@ -174,10 +196,16 @@ def on_state(c, r):
 
 
 def open_cache(c, r):
+    def load(key):
+        number = next(loads)
+        if key == r.slow_key:
+            announce(r.id, {})
+        return f"{key}:{number}"
+
     loads = itertools.count(1)
     settings = pick(r, "max_entries", "local", "refresh_after_write", "synchronous", "flushable", "statistics")
     codec = coterie.Codec(str.encode, decode_copy, r.schema) if r.by_copy else None
-    return keep(r, c.loading_cache(r.name, lambda key: f"{key}:{next(loads)}", tags=lambda key, _: [f"tag-{key}"], by_copy=codec, **settings))
+    return keep(r, c.loading_cache(r.name, load, tags=lambda key, _: [f"tag-{key}"], by_copy=codec, **settings))
 
 
 def burst(c, r):
@@ -187,7 +215,7 @@ def burst(c, r):
 
 
 OPERATIONS = {
-    "connect": connect,
+    "connect": lambda _, r: keep(r, connect(r, coterie)),
     "start": lambda _, r: keep(r, coterie.start(name=r.name, data=r.data, bind=r.bind, seeds=r.seeds, plugin=r.plugin, linger=1, wait_for_stop=False)),
     "close": lambda closable, r: closable.close(),
     "node": lambda c, r: c.status().node,
@@ -198,7 +226,7 @@ OPERATIONS = {
     "atomic_write": lambda _, r: coterie.atomic_write(r.path, bytes.fromhex(r.hex)),
     "atomic_read": lambda _, r: coterie.atomic_read(r.path).hex(),
 
-    "get": lambda c, r: (value := c.values.get(r.key)) and value.text,
+    "get": lambda c, r: (value := c.values.get(r.key, stale=bool(r.stale))) and value.text,
     "put": lambda c, r: c.values.put(r.key, r.value, if_revision=r.if_revision, ttl=r.ttl, guard=guard(r), ephemeral=bool(r.ephemeral)),
     "get_many": lambda c, r: {key: value.text for key, value in c.values.get_many(r.keys).items()},
     "put_many": lambda c, r: c.values.put_many(r.puts, ttl=r.ttl),
@@ -219,6 +247,7 @@ OPERATIONS = {
     "waiters": lambda c, r: c.lock_info(r.name).waiters,
     "campaign": lambda c, r: keep_hold(r, c.campaign(r.name, label=r.label)),
     "leader": lambda c, r: c.leader(r.name).label or None,
+    "watch_leader": lambda c, r: forward(r, c.watch_leader(r.name), lambda leader: leader.label or None),
     "holder_instances": lambda c, r: [holder.instance for holder in c.lock_info(r.name).holders],
     "leader_instance": lambda c, r: c.leader(r.name).instance,
     "held": lambda hold, r: not hold.lost.is_set() and hold.valid_for > 0,
@@ -253,7 +282,7 @@ OPERATIONS = {
     "append": lambda c, r: c.journal(r.name).append(r.message),
     "read": lambda c, r: [entry.message for entry in c.journal(r.name).read(r.after).entries],
     "wait_visible": lambda c, r: c.journal(r.name).wait_visible(r.timeout),
-    "follow": lambda c, r: forward(r, c.journal(r.name).follow(r.after), lambda entry: entry.message),
+    "follow": lambda c, r: forward(r, c.journal(r.name).follow(r.after), lambda one: [one.first, one.last] if isinstance(one, coterie.Gap) else one.message),
     "process": lambda c, r: work(r, c.journal(r.name).process(r.consumer, limit=r.limit), lambda b: {"messages": [e.message for e in b.entries]}),
     "peek": lambda c, r: [entry.message for entry in c.journal(r.name).peek(r.consumer)],
     "count": lambda c, r: c.journal(r.name).count(r.consumer),
@@ -283,6 +312,7 @@ OPERATIONS = {
     "stats": lambda cache, r: pick(cache.stats(), "hits", "misses", "loads"),
     "flush_all": lambda c, r: c.flush_all(),
     "invalidate": lambda cache, r: cache.invalidate(r.key),
+    "invalidate_key": lambda c, r: c.cache(r.name).invalidate(r.key),
     "invalidate_and_wait": lambda c, r: c.cache(r.name).invalidate(r.key, wait=True),
     "invalidate_tag": lambda cache, r: cache.invalidate_all(tag=r.tag),
 
@@ -305,14 +335,38 @@ OPERATIONS = {
 }
 
 
+async def call_async(target, r):
+    if r.op == "connect":
+        return keep(r, await connect(r, coterie.aio))
+    if r.op == "together":
+        for call in r.calls:
+            async_ids.add(call["id"])
+            objects["call", call["id"]] = asyncio.create_task(execute_async(Request(**call)))
+        return await asyncio.sleep(0)
+    if r.op == "abort":
+        return objects["call", r.call].cancel()
+    if r.op == "get":
+        return (value := await target.values.get(r.key, stale=bool(r.stale))) and value.text
+    if r.op == "node":
+        return (await target.status()).node
+    if r.op == "lock":
+        return keep_hold(r, await target.lock(r.name))
+    return await OPERATIONS[r.op](target, r)
+
+
+async def execute_async(r):
+    with reporting_errors(id=r.id):
+        send(id=r.id, result=await call_async(objects.get(r.target), r))
+
+
 def execute(r):
-    try:
+    if r.asynchronous or r.target in async_ids:
+        async_ids.add(r.id)
+        return asyncio.run_coroutine_threadsafe(execute_async(r), event_loop).result()
+    with reporting_errors(id=r.id):
         send(id=r.id, result=OPERATIONS[r.op](objects.get(r.target), r))
-    except coterie.Error as error:
-        send(id=r.id, error=error.code, message=str(error))
-    except Exception:
-        send(id=r.id, error="driver", message=traceback.format_exc())
 
 
+spawn(event_loop.run_forever)
 for text in sys.stdin:
     spawn(execute, Request(**json.loads(text)))

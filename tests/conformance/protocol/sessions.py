@@ -1,0 +1,215 @@
+"""The validity of a session, and the locks that it holds."""
+
+import signal
+import threading
+import time
+
+from expect import becomes, equal, fails
+from remote import Driver
+from rules import rule
+from scripted_node import ACQUIRE, CLOSE, OPEN, POLL, PUT, RELEASE, RENEW
+from wire import FOREVER_MS, drop, hold, ok, proxy, refuse, when
+
+HELD = {1: "7"}  # The first request holds its lock, with the fencing token that a scripted node grants.
+
+
+@rule("Open a session", "A retry uses the same key, and validity counts from the first attempt")
+def first_attempt(node):
+    def grant(request):
+        first = node.seen(OPEN)[0]
+        if request.json["key"] != first.json["key"]:
+            node.open(request)
+        elif (age := request.arrived - first.arrived) < 1:
+            drop(request)
+        else:
+            node.open(request, valid_ms=int(age * 1000))
+
+    node.on(OPEN, grant)
+    node.connect().put(key="k", value="")
+    equal(node.distinct(PUT, "handle"), ["h2"])
+
+
+@rule("Renew the session", "Validity counts from the sending of a renewal")
+def slow_renewals(node):
+    node.grant.update(ttl_ms=600, valid_ms=3000)
+    held = node.connect().lock(name="x")
+    # If these renewals counted from their arrival, they would keep the lock forever.
+    node.on(RENEW, lambda request: threading.Timer(1, node.renew, [request], {"valid_ms": 1500}).start())
+    held.await_lost()
+    equal(node.wait(CLOSE, handle=node.seen(ACQUIRE)[-1].handle).json, {"started": []})
+    with fails("lock_lost"):
+        held.release(strict=True)
+    equal(node.seen(RELEASE), [])
+
+
+@rule("Renew the session", "A response that arrives after the lapse does not revive the session", slow=True)
+def late_renewal(node):
+    node.driver = Driver(*node.driver.arguments)
+    node.cleanup.callback(node.driver.kill)
+    node.grant.update(ttl_ms=600, valid_ms=3000)
+    held = node.connect().lock(name="x")
+    node.on(RENEW, hold)
+    node.until(lambda: node.seen(RENEW, is_held=True) or node.seen(CLOSE), "a renewal")
+    node.driver.process.send_signal(signal.SIGSTOP)
+    time.sleep(3)  # The validity ends while the application is frozen.
+    node.on(RENEW, lambda request: node.renew(request, valid_ms=FOREVER_MS))
+    asking = held.begin("held")
+    node.driver.process.send_signal(signal.SIGCONT)
+    equal(asking.take(), False)
+    node.wait(CLOSE, handle=node.seen(ACQUIRE)[-1].handle)
+    equal(held.held(), False)
+
+
+@rule("Renew the session", "A renewal's state counts like a poll's")
+def renewed_state(node):
+    node.grant["ttl_ms"] = 600
+    node.on(POLL, hold)
+    held = node.connect().lock(name="x")
+    node.set_state(10)
+    held.await_lost()
+    equal((held.held(), node.seen(CLOSE)), (False, []))
+
+
+@rule("Locks and elections", "Only a state that is newer than the grant and all other states breaks a lock")
+def older_states(node):
+    held = node.connect().lock(name="x")
+    polls = [node.publish(index, locks) for index, locks in ((9, {}), (12, HELD), (11, {}))]
+    equal(([poll.json["after"] for poll in polls], held.held()), ([9, 12, 12], True))
+    node.set_state(13)
+    held.await_lost()
+    with fails("lock_lost"):
+        held.release(strict=True)
+
+
+@rule("Locks and elections", "A state overrides a response that arrives after it")
+def overridden_response(node):
+    client = node.connect()
+    client.register()
+    node.on(ACQUIRE, hold)
+    locking = client.begin("lock", name="x")
+    node.wait(ACQUIRE)
+    node.publish(11)
+    node.on(ACQUIRE, when(lambda request: request.number == 1, ok(10, fence="7"), hold))  # This grant has been broken.
+    second = node.wait(ACQUIRE, lambda request: request.number > 1)
+    node.publish(13, {second.number: "9"})
+    node.on(ACQUIRE, ok(12, fence=None))  # This wait has ended.
+    equal(locking.take().fence, "9")
+
+
+@rule("Locks and elections", "A lock stops counting as held before its release, which reports a break that it crossed")
+def crossed_break(node):
+    node.on(RELEASE, hold)
+    held = node.connect().lock(name="x")
+    releasing = held.begin("release", strict=True)
+    equal((node.wait(RELEASE).request, held.held()), ("1", False))
+    node.on(RELEASE, ok(released=False))
+    equal(releasing.outcome(), "lock_lost")
+
+
+@rule("Locks and elections", "An abandoned acquire is voided, however many attempts that takes")
+def abandoned_acquire(node):
+    node.on(ACQUIRE, hold)
+    node.on(RELEASE, drop)
+    client = node.connect(asynchronous=True)
+    [locking] = client.together("lock", [{"name": "x"}])
+    node.wait(ACQUIRE)
+    client.abort(call=locking.number)
+    node.wait(RELEASE, count=4)
+    equal((locking.outcome(), node.distinct(RELEASE, "request"), node.distinct(RELEASE, "sequence")), ("cancelled", ["1"], ["2 1 1"]))
+    node.end_session("h1")
+    node.wait(CLOSE)
+    client.put(key="k", value="")
+    equal((node.distinct(PUT, "sequence"), node.distinct(RELEASE, "handle")), (["1 0 0"], ["h1"]))
+
+
+@rule("Locks and elections", "A release is retried when a proxy responds to it")
+def intercepted_release(node):
+    node.on(RELEASE, *map(proxy, (429, 404, 408, 403, 400, 302, 200)), ok(released=True))
+    node.connect().lock(name="x").release(strict=True)
+    equal((len(node.seen(RELEASE)) >= 8, node.distinct(RELEASE, "sequence"), node.seen(CLOSE)), (True, ["2 1 0"], []))
+
+
+@rule("Locks and elections", "A release that is refused permanently ends the session")
+def refused_release(node):
+    node.on(RELEASE, refuse("not_allowed"))
+    releasing = node.connect().lock(name="x").begin("release")
+    equal(node.wait(CLOSE).handle, "h1")
+    releasing.outcome()
+
+
+@rule("Renew the session", "A waiter continues in the next session, and a release does not")
+def waiter_continues(node):
+    client = node.connect()
+    held = client.lock(name="free")
+    node.on(ACQUIRE, when(lambda request: request.handle == "h1", ok(fence=None), ok(fence="8")))
+    node.on(RELEASE, refuse("session_ended"))
+    waiting = client.begin("lock", name="busy")
+    node.wait(ACQUIRE, name="busy")
+    held.begin("release").outcome()
+    granted = waiting.take()
+    equal((granted.fence, granted.held(), node.distinct(RELEASE, "handle")), ("8", True, ["h1"]))
+
+
+@rule("Passive and paused sessions", "A grant that arrives after a passivation is released")
+def late_grant(node):
+    client = node.connect()
+    client.register()
+    node.on(ACQUIRE, hold)
+    locking = client.begin("lock", name="x")
+    node.wait(ACQUIRE)
+    node.publish(11, HELD, active=False)
+    node.on(ACQUIRE, when(lambda request: request.number == 1, ok(10, fence="7"), refuse("passive", 13)))
+    equal((locking.outcome(), node.wait(RELEASE).request), ("passive", "1"))
+
+
+@rule("Passive and paused sessions", "A held lock gets the whole drain time, and is then lost", {"released": 600, "kept": 1})
+def drain_time(node, drain):
+    client = node.connect()
+    held = client.lock(name="x")
+    passivating = client.begin("passivate", drain=drain)
+    node.wait("PATCH session")
+    node.publish(11, HELD, active=False)
+    held.await_ending()
+    if drain == 1:
+        held.await_lost()
+    else:
+        node.wait(POLL, count=len(node.seen(POLL)) + 3)  # These polls outlast the second that a lapse grants.
+        assert held.held() and passivating.empty()
+    equal(held.begin("release", strict=True).outcome(), "lock_lost" if drain == 1 else None)
+    passivating.take()
+
+
+@rule("Passive and paused sessions", "An unnamed instance keeps its name and stays passive in its next session")
+def stays_passive(node):
+    client = node.connect()
+    passivating = client.begin("passivate")
+    node.wait("PATCH session")
+    node.grant["active"] = False
+    node.publish(10)
+    passivating.take()
+    node.end_session("h1")
+    equal(node.wait("PATCH session", handle="h2").json, {"passive": True})
+    first, last = node.seen(OPEN)[0].json, node.seen(OPEN)[-1].json
+    equal((last["instance"], last["named"], last["paused"]), (first["instance"], False, True))
+
+
+@rule("Local jobs of an instance", "A named instance runs no local job before it knows that it is active", {"active": True, "passive": False})
+def local_job(node, is_active):
+    def times(request):
+        ok(times=[time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + seconds)) for seconds in range(1, 100)])(request)
+
+    node.grant["active"] = is_active
+    node.on("POST schedule", times)
+    node.on(OPEN, refuse("no_quorum"))
+    client = node.connect(instance="one", start_offline=True)
+    job = client.schedule_local(name="job", every=1)
+    due = time.monotonic() + 2
+    node.wait(OPEN, lambda request: request.arrived > due)
+    assert job.events.empty()
+    node.on(OPEN, node.open)
+    if is_active:
+        equal(job.take(), "job")
+    else:
+        node.wait(POLL, count=3)
+        becomes(client.active, False)
+        assert job.events.empty()
