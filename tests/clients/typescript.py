@@ -127,14 +127,12 @@ def install(build: pathlib.Path, user: pathlib.Path) -> bool:
     if not say("tsc makes the package", *run(build, "npm", "pack", "--ignore-scripts=false", *NPM)):
         return False
     (user / "package.json").write_text('{"private": true, "type": "module"}\n')
-    # The locked version of the dependency is packed too, so that the installation needs no registry.
-    run(build, "npm", "pack", "--ignore-scripts", *NPM, "./node_modules/undici")
     if not say("it installs", *run(user, "npm", "install", "--offline", *NPM, *build.glob("*.tgz"))):
         return False
     installed = sorted(p.name for p in (user / "node_modules").glob("[!.]*"))
     files = sorted(p.name for p in (user / "node_modules/coterie").iterdir())
-    say("with undici alone, its page and its licence",
-        (installed, files) == (["coterie", "undici"], ["LICENSE", "README.md", "dist", "package.json"]), (installed, files))
+    say("without dependencies, and with its page and its licence",
+        (installed, files) == (["coterie"], ["LICENSE", "README.md", "dist", "package.json"]), (installed, files))
     (user / "node_modules/@types").symlink_to(build / "node_modules/@types")
     shutil.copytree(HERE / "typescript", user / "tests")
     return True
@@ -152,6 +150,18 @@ def examples(build: pathlib.Path, user: pathlib.Path) -> None:
     for number, (_, printed) in enumerate(found, 1):
         good, seen = run(user, NODE, f"example{number}.mjs", XDG_STATE_HOME=str(user), XDG_RUNTIME_DIR=str(user))
         say(f"example {number} prints that", good and re.sub(r"(?m)^coterie: warn: .*\n", "", seen) == printed, seen)
+
+
+def check_restricted_runtimes(user: pathlib.Path, data: pathlib.Path) -> None:
+    """WebAssembly, which the `fetch` of Node.js needs, is unavailable in both."""
+    script = """require("coterie").connect().then(async (cluster) => {
+      await cluster.values.put("restricted", "works");
+      console.log((await cluster.values.get("restricted")).text);
+      await cluster.close();
+    })"""
+    for title, command in ("with --jitless", [NODE, "--jitless"]), ("with ulimit -v", ["sh", "-c", 'ulimit -v 4000000; exec "$@"', "sh", NODE]):
+        good, seen = run(user, *command, "-e", script, COTERIE_API=str(data))
+        say(f"the client works {title}", good and seen.endswith("works\n"), seen)
 
 
 def suite(user: pathlib.Path, name: str, world: dict[str, object], nodes: served | None = None, sessions: bool = True) -> None:
@@ -222,6 +232,7 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
             services = pool.submit(suite, user, "services", world, one)
             autonomy = pool.submit(suite, user, "autonomy", world)
             examples(build, user)
+            check_restricted_runtimes(user, plain.folder / "s")
             suite(user, "batching", world)
             suite(user, "fallbacks", world)
             suite(user, "sharing", world)

@@ -69,12 +69,13 @@ class Version:
         shutil.copytree(self.clients / "python/coterie", self.packages / "coterie")
 
     def install_typescript_client(self, build: pathlib.Path) -> None:
-        """Takes the compiler and the client's dependency from `build`."""
+        """Takes the compiler from `build`."""
         source, package = self.clients / "typescript", self.packages / "node_modules/coterie"
         shutil.copytree(source / "src", package / "src")
-        for name in ("package.json", "tsconfig.json"):
+        for name in ("package.json", "package-lock.json", "tsconfig.json"):
             shutil.copy(source / name, package)
-        shutil.copytree(build / "node_modules/undici", package.parent / "undici")
+        if '"dependencies"' in (package / "package.json").read_text():  # Only version 0.5.0 has any.
+            require("npm installs its dependencies", *run(package, "npm", "ci", "--prefer-offline", "--ignore-scripts", "--omit=dev", "--no-audit"))
         tsc = [build / "node_modules/.bin/tsc", "--noCheck", "--noResolve", "--declaration", "false", "--typeRoots", build / "node_modules/@types"]
         require(f"the client of {self.number} compiles", *run(package, *tsc))
 

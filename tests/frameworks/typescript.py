@@ -54,7 +54,6 @@ def install(build: pathlib.Path, app: pathlib.Path) -> None:
         require("the package compiles",
                 *run(build, "node_modules/.bin/tsc", "--noCheck", "--noResolve", "--declaration", "false", "--outDir", package / "dist"))
         shutil.copy(build / "package.json", package)
-    shutil.copytree(build / "node_modules/undici", app / "node_modules/undici")
     shutil.copy(ROOT / "docs/examples/opentelemetry.mjs", app)
     for page in PAGES:
         for name, code in re.findall(r"\bas\s`([\w.]+)`:\n\n```js\n(.*?)^```", page.read_text(), re.M | re.S):

@@ -179,11 +179,8 @@ def check_npm(folder, packages):
     # npm may have upgraded itself, in which case dpkg does not know all of its files.
     npm = pathlib.Path(shutil.which("npm")).resolve()
     shutil.copytree(npm.parents[1], root.path / "opt/npm")
-    # The root has no network, so the locked version of the package's dependency is downloaded for it.
-    undici = json.loads((SOURCE / "src/clients/typescript/package-lock.json").read_text())["packages"]["node_modules/undici"]["version"]
-    must("npm", "pack", f"undici@{undici}", cwd=root.home)
     root.prints("Node.js passes its first test in three commands", f"npm() {{ node /opt/npm/bin/{npm.name} \"$@\" >&2; }}; npm init --yes; "
-                f"npm install --offline /packages/{NPM} /packages/{NPM_BIN} ./undici-{undici}.tgz; node --test first_test.mjs >&2", "")
+                f"npm install --offline /packages/{NPM} /packages/{NPM_BIN}; node --test first_test.mjs >&2", "")
     root.prints("npx runs the CLI", "node /opt/npm/bin/npx-cli.js --offline coterie --version | cut -d ' ' -f 2", VERSION)
     root.prints("the npm package runs a worker", "node greetings.mjs")
     root.install_tarball()

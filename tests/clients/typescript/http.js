@@ -6,6 +6,7 @@ import net from "node:net";
 import { clearInterval, setInterval } from "node:timers";
 
 import { Endpoint } from "../node_modules/coterie/dist/transport/endpoint.js";
+import { ResponseParser } from "../node_modules/coterie/dist/transport/response-parser.js";
 import { eventually, finish, open, test } from "./harness.js";
 
 const OK = 'HTTP/1.1 200 OK\r\nETag: "1"\r\n';
@@ -32,6 +33,47 @@ async function serve(use, respond, host = "127.0.0.1") {
   const { values } = use(await open(`http://${host}:${port}`));
   return { port, sockets, requests, values };
 }
+
+await test("fuzzing: a response parses equally however it is split or damaged", () => {
+  let seed = 54;
+  const random = (limit) => (seed = (seed * 48_271) % 2_147_483_647) % limit;
+  const noise = (length) => Array.from({ length }, () => "\r\n0a:; \xff"[random(8)]).join("");
+  const parse = (text, nextSize = () => text.length) => {
+    const result = { etag: undefined, body: "", isComplete: false };
+    const parser = new ResponseParser({
+      onHead: ({ headers }) => (result.etag = headers.get("etag")),
+      onData: (chunk) => (result.body += chunk.toString("latin1")),
+    });
+    try {
+      for (let at = 0; at < text.length; ) {
+        const bytes = Buffer.from(text.slice(at, (at += nextSize())), "latin1");
+        result.isComplete = parser.push(bytes);
+        // A connection reuses its buffer.
+        bytes.fill(0);
+      }
+      return { ...result, isReusable: parser.keepAliveMs > 0 };
+    } catch (error) {
+      assert.match(error.message, /^the HTTP response/);
+      return error.message;
+    }
+  };
+  const chunked = `${OK}Transfer-Encoding: Chunked\r\n\r\n`;
+  for (let i = 0; i < 1_000; ++i) {
+    const parts = Array.from({ length: random(4) }, () => noise(1 + random(40)));
+    const body = parts.join("");
+    const chunks = parts.map((part) => `${part.length.toString(16)};x=y\r\n${part}\r\n`).join("");
+    const text = "HTTP/1.1 103 Early Hints\r\n\r\n".repeat(random(2)) +
+      (random(2) ? sized(body) : `${chunked}${chunks}0\r\n${"A: b\r\n".repeat(random(2))}\r\n`);
+    const [split, at] = [() => 1 + random(20), random(text.length)];
+    assert.deepEqual(parse(text, split), { etag: '"1"', body, isComplete: true, isReusable: true });
+    assert.equal(parse(text.slice(0, at)).isComplete, false);
+    const damaged = text.slice(0, at) + noise(random(3)) + text.slice(at + random(3));
+    assert.deepEqual(parse(damaged, split), parse(damaged));
+  }
+  for (const start of [OK, chunked, `${chunked}0\r\n`]) {
+    assert.match(parse(start + "0".repeat(20_000), () => 1_000), /16 KiB/);
+  }
+});
 
 await test("interim responses and chunks are read, and ambiguous ones are lost", async (use) => {
   const chunked = `${OK}Transfer-Encoding: chunked\r\n\r\n${BODY.length.toString(16)}\r\n${BODY}`;

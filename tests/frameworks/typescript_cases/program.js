@@ -15,9 +15,7 @@ const REPORT_ERRORS = `
 test("start and the fixture look for the program in the same order", (t) => {
   const project = mkdtempSync(join(tmpdir(), "coterie-lookup-"));
   t.after(() => rmSync(project, { recursive: true }));
-  for (const name of ["node_modules/coterie", "node_modules/undici"]) {
-    cpSync(name, join(project, name), { recursive: true });
-  }
+  cpSync("node_modules/coterie", join(project, "node_modules/coterie"), { recursive: true });
   const addProgram = (file, name) => {
     const path = join(project, file);
     mkdirSync(dirname(path), { recursive: true });

@@ -135,20 +135,19 @@ export function targetOf({ path, name, query }: Request): string {
 }
 
 /**
- * Appends the names and values to a list, and returns their size. Throws `bad_argument` for a value
- * that HTTP cannot carry.
+ * Returns the headers as in a batch, each after a tab. Throws `bad_argument` for a value that HTTP
+ * cannot carry.
  */
-export function appendHeaders(list: string[], headers: Request["headers"]): number {
-  let bytes = 0;
+export function fieldsOf(headers: Request["headers"]): string {
+  let fields = "";
   for (const name in headers) {
     const value = headers[name] ?? "";
     if (/[^ -~\x80-\xff]/.test(value)) {
       throw new CoterieError("bad_argument", `the header ${name} contains invalid characters`);
     }
-    list.push(name, value);
-    bytes += name.length + value.length;
+    fields += `\t${name}: ${value}`;
   }
-  return bytes;
+  return fields;
 }
 
 /** Headers are written as Latin-1, and HTTP drops spaces at their ends. */

@@ -14,7 +14,8 @@ export interface Credentials {
 export class Address {
   /** The URL or the absolute path, for messages. */
   readonly name: string;
-  readonly origin: string;
+  /** The value of the header `Host`. */
+  readonly host: string;
   /** The path below which a proxy serves the API, without a trailing slash. */
   readonly prefix: string;
   readonly #url: URL | undefined;
@@ -26,9 +27,9 @@ export class Address {
   constructor(address: string, ca?: string) {
     this.#url = urlOf(address);
     this.#ca = ca;
-    this.origin = this.#url?.origin ?? "http://localhost";
+    this.host = this.#url?.host ?? "localhost";
     this.prefix = this.#url?.pathname.replace(/\/+$/, "") ?? "";
-    this.name = this.#url ? this.origin + this.prefix : resolve(address);
+    this.name = this.#url ? this.#url.origin + this.prefix : resolve(address);
   }
 
   get isTcp(): boolean {
@@ -36,14 +37,16 @@ export class Address {
   }
 
   /** Starts to connect, to `ip` if that is given. Throws if a socket's path does not exist. */
-  openSocket(ip?: string): net.Socket {
-    if (!this.#url) return net.connect(socketAt(this.name));
-    const { protocol, hostname, port } = this.#url;
-    const host = hostname.replace(/^\[|\]$/g, "");
-    if (protocol === "http:") return net.connect(Number(port || 80), ip ?? host);
-    const servername = net.isIP(host) ? undefined : host;
+  openSocket(onread: net.OnReadOpts, ip?: string): net.Socket {
+    if (!this.#url) return net.connect({ path: socketAt(this.name), onread });
+    const isSecure = this.#url.protocol === "https:";
+    const host = this.#url.hostname.replace(/^\[|\]$/g, "");
+    const port = Number(this.#url.port || (isSecure ? 443 : 80));
+    const options = { host: ip ?? host, port, onread };
+    if (!isSecure) return net.connect(options);
     const secureContext = (this.#secureContext ??= tls.createSecureContext({ ca: this.#ca }));
-    return tls.connect({ host: ip ?? host, port: Number(port || 443), servername, secureContext });
+    const servername = net.isIP(host) ? undefined : host;
+    return tls.connect({ ...options, servername, secureContext });
   }
 
   /** Returns the IP address to try after `openSocket` has failed, if there is one. */

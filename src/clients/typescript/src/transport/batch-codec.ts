@@ -10,27 +10,26 @@ const MAX_HEAD_BYTES = 4_096;
 const HEAD = /^(\d{1,3}) ([2-5]\d\d) (\d{1,10})(?:\t|$)/;
 const LINE_FEED = 10;
 
-/** Returns the body of a batch that is sent at `time`. */
-export function encodeBatch(calls: Call[], time: number): Buffer {
+/** Concatenates the heads and bodies. A head is written as Latin-1, and a body as UTF-8. */
+export function encode(items: (Pick<Call, "body" | "bodyBytes"> & { head: string })[]): Buffer {
   let size = 0;
-  const items = calls.map((call) => {
-    const { request, headers, body, bodyBytes } = call;
-    let head = `${request.method} ${call.targetAt(time)} ${bodyBytes}`;
-    for (let i = 0; i < headers.length; i += 2) {
-      head += `\t${headers[i] ?? ""}: ${headers[i + 1] ?? ""}`;
-    }
-    size += head.length + 1 + bodyBytes;
-    return { head, body };
-  });
+  for (const { head, bodyBytes } of items) size += head.length + bodyBytes;
   const bytes = Buffer.allocUnsafe(size);
   let offset = 0;
   for (const { head, body } of items) {
     offset += bytes.write(head, offset, "latin1");
-    bytes[offset++] = LINE_FEED;
     if (typeof body !== "string") offset += body.copy(bytes, offset);
     else if (body) offset += bytes.write(body, offset);
   }
   return bytes;
+}
+
+/** Returns the body of a batch that is sent at `time`. */
+export function encodeBatch(calls: Call[], time: number): Buffer {
+  return encode(calls.map((call) => {
+    const { request: { method }, fields, body, bodyBytes } = call;
+    return { head: `${method} ${call.targetAt(time)} ${bodyBytes}${fields}\n`, body, bodyBytes };
+  }));
 }
 
 function fieldOf(head: string, prefix: string): string | undefined {

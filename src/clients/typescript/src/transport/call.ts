@@ -3,7 +3,7 @@
 import { CoterieError, ignore, messageOf } from "../common/errors.js";
 import { Link } from "../common/list.js";
 import { now, watchdog, type Priority, type Signal } from "../common/waiting.js";
-import { appendHeaders, targetOf, type Request } from "../common/wire.js";
+import { fieldsOf, targetOf, type Request } from "../common/wire.js";
 import { unreachable } from "./address.js";
 import { ForeignResponse, type Answer } from "./reply.js";
 
@@ -37,8 +37,8 @@ export class QueueTimeout extends CoterieError {
 export class Call<T = Answer> {
   readonly request: Request;
   readonly attempt: Attempt;
-  /** Alternating names and values. */
-  readonly headers: string[] = [];
+  /** The headers, each after a tab. */
+  readonly fields: string;
   readonly body: string | Buffer;
   readonly bodyBytes: number;
   /** The approximate size of the target and the headers. */
@@ -73,8 +73,8 @@ export class Call<T = Answer> {
     this.#deadline = now() + attempt.leftMs;
     this.#resolve = resolve;
     this.#reject = reject;
-    this.headBytes = this.#target.length +
-      appendHeaders(this.headers, request.headers) + appendHeaders(this.headers, headers);
+    this.fields = fieldsOf(request.headers) + fieldsOf(headers);
+    this.headBytes = this.#target.length + this.fields.length;
     this.#watch(attempt.leftMs, true);
   }
 

@@ -9,12 +9,13 @@ import { BatchSupport } from "../compat/batches.js";
 import { Fallbacks } from "../compat/fallbacks.js";
 import { NewParameters } from "../compat/requests.js";
 import { Address, unreachable, type Credentials } from "./address.js";
-import { encodeBatch, FrameParser, REQUESTS_TYPE, RESPONSES_TYPE } from "./batch-codec.js";
+import { encode, encodeBatch, FrameParser, REQUESTS_TYPE, RESPONSES_TYPE } from "./batch-codec.js";
 import { Call, type Attempt } from "./call.js";
-import { Pool, type Connection, type Head, type Message } from "./connection.js";
+import { Pool, type Connection } from "./connection.js";
 import { buffering, Flight, type Reader } from "./flight.js";
 import { Lane } from "./lane.js";
 import { outcomeOf, refusalOf, type Answer, type Reply } from "./reply.js";
+import type { Head } from "./response-parser.js";
 import { Stream, type Line } from "./stream.js";
 
 /** Reads and writes together use at most 16 connections. */
@@ -26,8 +27,8 @@ const PROBE_MS = 5_000;
 export class Endpoint {
   readonly #address: Address;
   readonly #pool: Pool;
-  /** The headers that every request carries, as alternating names and values. */
-  readonly #headers = ["Accept-Encoding", "identity"];
+  /** The headers that every request carries. */
+  readonly #headers: string;
   readonly #parameters: NewParameters;
   readonly #batches: BatchSupport;
   readonly #lanes: Record<"reads" | "writes" | "urgent", Lane>;
@@ -35,7 +36,8 @@ export class Endpoint {
   constructor(address: string, { token, ca }: Credentials = {}, fallbacks = new Fallbacks()) {
     this.#address = new Address(address, ca);
     this.#pool = new Pool(this.#address);
-    if (this.isTcp && token) this.#headers.push("Authorization", `Bearer ${token}`);
+    this.#headers = `Host: ${this.#address.host}\r\nAccept-Encoding: identity` +
+      (this.isTcp && token ? `\r\nAuthorization: Bearer ${token}` : "");
     this.#parameters = new NewParameters(fallbacks);
     this.#batches = new BatchSupport(fallbacks, () => this.#probe(), () => {
       for (const lane of Object.values(this.#lanes)) lane.schedule();
@@ -98,11 +100,13 @@ export class Endpoint {
   #sendAlone(call: Call, onDone: () => void): void {
     const readerFor = (head: Head): Reader =>
       buffering(head, (reply) => { settle(call, reply); });
-    new Flight(this.#pool.take(), [call], readerFor, onDone).start(this.#messageOf(call));
+    new Flight(this.#pool.take(), [call], () => this.#encodeCall(call), readerFor, onDone).start();
   }
 
   #sendBatch(calls: Call[], onDone: () => void): void {
-    const flight = new Flight(this.#pool.take(), calls, (head) => {
+    const encodeAll = (): Buffer => this.#encode(
+      "POST", "/v1/batch", `\tContent-Type: ${REQUESTS_TYPE}`, encodeBatch(calls, now()));
+    new Flight(this.#pool.take(), calls, encodeAll, (head) => {
       if (isBatchResponse(head)) return frameReader(calls);
       return buffering(head, (reply) => {
         this.#batches.doubt();
@@ -113,13 +117,7 @@ export class Endpoint {
     }, (hasFailed) => {
       if (hasFailed) this.#batches.doubt();
       onDone();
-    });
-    flight.start({
-      method: "POST",
-      path: `${this.#address.prefix}/v1/batch`,
-      headers: [...this.#headers, "Content-Type", REQUESTS_TYPE],
-      body: encodeBatch(calls, now()),
-    });
+    }).start();
   }
 
   /** Sends an empty batch. */
@@ -141,7 +139,7 @@ export class Endpoint {
         return buffering(head, (reply) => { call.fail(refusalOf(reply, request)); });
       }
       connection.watchSilence(0);
-      if (!attempt.background) connection.ref();
+      if (!attempt.background) connection.socket?.ref();
       const [body, reader] = streamOf(connection);
       call.succeed(new Stream<L>(body, sentAt, this.#address.name, attempt));
       return reader;
@@ -158,18 +156,21 @@ export class Endpoint {
       const call = new Call<T>(this.#address.name, request, attempt, undefined, resolve, reject);
       if (call.isSettled) return;
       const connection = this.#pool.take();
-      new Flight(connection, [call], (head) => readerFor(call, head, connection), ignore)
-        .start(this.#messageOf(call));
+      const readerOf = (head: Head): Reader => readerFor(call, head, connection);
+      new Flight(connection, [call], () => this.#encodeCall(call), readerOf, ignore).start();
     });
   }
 
-  #messageOf(call: Call<never>): Message {
-    return {
-      method: call.request.method,
-      path: this.#address.prefix + call.targetAt(now()),
-      headers: [...this.#headers, ...call.headers],
-      body: call.body,
-    };
+  #encodeCall(call: Call<never>): Buffer {
+    return this.#encode(call.request.method, call.targetAt(now()), call.fields, call.body);
+  }
+
+  #encode(method: string, target: string, fields: string, body: string | Buffer): Buffer {
+    const bodyBytes = Buffer.byteLength(body);
+    const length = method === "GET" ? "" : `\r\nContent-Length: ${bodyBytes}`;
+    const head = `${method} ${this.#address.prefix}${target} HTTP/1.1\r\n` +
+      `${this.#headers}${fields.replaceAll("\t", "\r\n")}${length}\r\n\r\n`;
+    return encode([{ head, body, bodyBytes }]);
   }
 }
 
@@ -190,12 +191,7 @@ function frameReader(calls: Call[]): Reader {
     if (!call) throw new Error("the response to a batch has a frame for no call");
     settle(call, reply);
   });
-  return {
-    onData(chunk) {
-      parser.push(chunk);
-      return true;
-    },
-  };
+  return { onData: (chunk) => { parser.push(chunk); } };
 }
 
 /** Returns a response's body as a stream, which controls the connection until the body ends. */
@@ -203,7 +199,7 @@ function streamOf(connection: Connection): [Readable, Reader] {
   let isOver = false;
   const body = new Readable({
     read() {
-      if (!isOver) connection.resume();
+      if (!isOver) connection.socket?.resume();
     },
     destroy(error, done) {
       if (!isOver) connection.close();
@@ -211,9 +207,12 @@ function streamOf(connection: Connection): [Readable, Reader] {
     },
   });
   return [body.on("error", ignore), {
-    onData: (chunk) => body.push(chunk),
+    onData(chunk) {
+      if (!body.push(Buffer.from(chunk))) connection.socket?.pause();
+    },
     onEnd() {
       isOver = true;
+      connection.socket?.unref().resume();
       body.push(null);
     },
     onError(error) {

@@ -2,8 +2,9 @@
 import { Silence } from "../common/waiting.js";
 import { MOST_BYTES } from "../common/wire.js";
 import { BYTES_PER_MS, type Call } from "./call.js";
-import type { Connection, Exchange, Head, Message } from "./connection.js";
+import type { Connection, Exchange } from "./connection.js";
 import { ForeignResponse, replyOf, tooLarge, type Reply } from "./reply.js";
+import type { Head } from "./response-parser.js";
 
 /** Consumes the body of a response, and settles the calls. */
 export type Reader = Pick<Exchange, "onData"> & Partial<Pick<Exchange, "onEnd" | "onError">>;
@@ -16,11 +17,10 @@ export function buffering(head: Head, onReply: (reply: Reply) => void): Reader {
     onData(chunk) {
       size += chunk.length;
       if (size > MOST_BYTES) throw tooLarge();
-      parts.push(chunk);
-      return true;
+      parts.push(Buffer.from(chunk));
     },
     onEnd() {
-      onReply(replyOf(head, Buffer.concat(parts, size)));
+      onReply(replyOf(head, parts.length === 1 && parts[0] ? parts[0] : Buffer.concat(parts)));
     },
   };
 }
@@ -28,6 +28,7 @@ export function buffering(head: Head, onReply: (reply: Reply) => void): Reader {
 export class Flight implements Exchange {
   readonly #connection: Connection;
   readonly #calls: Call<never>[];
+  readonly #encode: () => Buffer;
   readonly #readerFor: (head: Head) => Reader;
   readonly #onDone: (hasFailed: boolean) => void;
   #reader: Reader | undefined;
@@ -39,19 +40,21 @@ export class Flight implements Exchange {
   constructor(
     connection: Connection,
     calls: Call<never>[],
+    encode: () => Buffer,
     readerFor: (head: Head) => Reader,
     onDone: (hasFailed: boolean) => void,
   ) {
     this.#connection = connection;
     this.#calls = calls;
+    this.#encode = encode;
     this.#readerFor = readerFor;
     this.#onDone = onDone;
   }
 
-  start(message: Message): void {
+  start(): void {
     for (const call of this.#calls) call.place = this;
     this.#watchSilence();
-    this.#connection.send(message, this, this.#calls.every((call) => call.attempt.isRetryable));
+    this.#connection.send(this, this.#calls.every((call) => call.attempt.isRetryable));
   }
 
   /** Called when a call has left. The request is cancelled with the last one. */
@@ -60,14 +63,14 @@ export class Flight implements Exchange {
   }
 
   /** A call that has left while the socket was connecting has been reported as not sent. */
-  onSend(): boolean {
-    if (this.#calls.some((call) => call.isSettled)) return false;
+  onSend(): Buffer | undefined {
+    if (this.#calls.some((call) => call.isSettled)) return undefined;
     for (const call of this.#calls) {
       call.isSent = true;
       this.#allowanceMs += call.bodyBytes / BYTES_PER_MS;
     }
     this.#watchSilence();
-    return true;
+    return this.#encode();
   }
 
   onHead(head: Head): void {
@@ -78,8 +81,8 @@ export class Flight implements Exchange {
     this.#reader = this.#readerFor(head);
   }
 
-  onData(chunk: Buffer): boolean {
-    return this.#reader?.onData(chunk) ?? true;
+  onData(chunk: Buffer): void {
+    this.#reader?.onData(chunk);
   }
 
   onEnd(): void {
@@ -109,6 +112,6 @@ export class Flight implements Exchange {
     for (const call of this.#calls) {
       if (!call.isSettled) this.#silenceMs = Math.min(this.#silenceMs, call.silenceMs);
     }
-    this.#connection.watchSilence(this.#silenceMs + this.#allowanceMs);
+    this.#connection.watchSilence(this.#silenceMs + Math.floor(this.#allowanceMs));
   }
 }

@@ -2,7 +2,7 @@
 import { CoterieError, errorOf, markCommitted, type Problem } from "../common/errors.js";
 import { fromJson, type Request } from "../common/wire.js";
 import { explainUnsupported } from "../compat/requests.js";
-import type { Head } from "./connection.js";
+import type { Head } from "./response-parser.js";
 
 const NO_JSON = Object.freeze({});
 /** A missing value is not an error, because creating one would cost more than the whole call. */
