@@ -175,7 +175,7 @@ await test("a node of 0.4.0 gets what it knows, or the call asks for an upgrade"
     () => client.plugins(), () => all(client.values.snapshot()),
     () => client.queue("q").add("m", { attempts: 1 }),
     () => client.values.transact({ ifExists: "k" }),
-  ]) await assert.rejects(call, { code: "bad_argument", message: /upgrade all nodes to 0\.5\.0/ });
+  ]) await assert.rejects(call, { code: "unavailable", message: /upgrade all nodes to 0\.5\.0/ });
 });
 
 await test("a cursor from a replica is never below one that the client has seen", async (use) => {

@@ -142,12 +142,12 @@ await test("reads, renewals and releases do not wait behind writes", async (use)
   const unblock = await blockWrites(node, values);
   await Promise.all([first.release(), values.get("k"), node.pending("POST session/renew")]);
 
-  // The window is full now, so the release gets the next free number.
+  // The window is full now, so the release gets its reserved last number.
   const puts = range(100).map((key) => values.put(key, ""));
   await values.get("k");
   const released = second.release();
   await Promise.all([unblock(), released, ...puts]);
-  assert.equal(parseInt(node.seen("DELETE session/locks").at(-1).sequence), 12);
+  assert.equal(parseInt(node.seen("DELETE session/locks").at(-1).sequence), 11);
 });
 
 await test("queued calls move on when their node fails", async (use) => {

@@ -503,7 +503,7 @@ await test("a feature that a node lacks is not mistaken for a missing entry", as
   });
   const queue = (await node.connect({ sessions: false })).queue("q");
   const calls = [queue.entry(1), queue.wait(1), queue.pause(), queue.add(Buffer.of(255))];
-  const expected = { code: "bad_argument", message: /upgrade all nodes/ };
+  const expected = { code: "unavailable", message: /upgrade all nodes/ };
   await Promise.all(calls.map((call) => assert.rejects(call, expected)));
 });
 

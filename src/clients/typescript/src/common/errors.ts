@@ -24,8 +24,8 @@ export type Repeat = "safe" | "same_key" | "no";
 interface Details {
   repeat?: Repeat;
   status?: number | undefined;
-  remedy?: string;
-  key?: string;
+  remedy?: string | undefined;
+  key?: string | undefined;
   revision?: number;
   position?: number;
   retryAfterMs?: number | undefined;
@@ -67,6 +67,13 @@ export class CoterieError extends Error {
     this.repeat = repeat;
     const given = Object.entries<unknown>(more).filter(([, value]) => value !== undefined);
     Object.assign(this, Object.fromEntries(given));
+  }
+}
+
+/** @internal A node's version or the cluster's feature level lacks what the call needs. */
+export class Unsupported extends CoterieError {
+  constructor(message: string, cause?: CoterieError) {
+    super("unavailable", message, { status: cause?.status, remedy: cause?.remedy, cause });
   }
 }
 
@@ -120,6 +127,7 @@ export interface Problem extends Details {
    * an error occurs after a streamed response has started.
    */
   retryAfter?: number;
+  requiredLevel?: number;
 }
 
 /** @internal */
@@ -130,6 +138,16 @@ export function errorOf(problem: Problem, retryAfterMs?: number): CoterieError {
   return new CoterieError(code, detail || title, details);
 }
 
+/** @internal Returns the error for a write that may have been applied. */
+export function indeterminate(message: string, cause?: unknown, more?: Details): CoterieError {
+  return new CoterieError("indeterminate", message, { repeat: "same_key", cause, ...more });
+}
+
+/** @internal Returns the error for a call that has had no effect, and can be retried. */
+export function unavailable(message: string, cause?: unknown, more?: Details): CoterieError {
+  return new CoterieError("unavailable", message, { repeat: "safe", cause, ...more });
+}
+
 /** @internal */
 export function hasCode(error: unknown, ...codes: ErrorCode[]): error is CoterieError {
   return error instanceof CoterieError && codes.includes(error.code);
@@ -137,7 +155,12 @@ export function hasCode(error: unknown, ...codes: ErrorCode[]): error is Coterie
 
 /** @internal Returns whether a call without effects has failed because no quorum has responded. */
 export function isOutage(error: unknown): boolean {
-  return hasCode(error, "unavailable", "no_quorum", "timeout");
+  return hasCode(error, "unavailable", "no_quorum", "timeout") && !(error instanceof Unsupported);
+}
+
+/** @internal Returns whether a request for a route that has a fallback must use that fallback. */
+export function lacksSupport(error: unknown): error is CoterieError {
+  return error instanceof Unsupported || hasCode(error, "not_found");
 }
 
 const committed = new WeakSet<CoterieError>();
@@ -161,12 +184,15 @@ export async function namingKey<T>(key: string, write: Promise<T>): Promise<T> {
   }
 }
 
-/** @internal Gives `undefined` in place of the error with that code. */
-export async function unless<T>(code: ErrorCode, call: Promise<T>): Promise<T | undefined> {
+/** @internal Returns `undefined` in place of an error that has the code or passes the test. */
+export async function unless<T>(
+  expected: ErrorCode | typeof lacksSupport,
+  call: Promise<T>,
+): Promise<T | undefined> {
   try {
     return await call;
   } catch (error) {
-    if (hasCode(error, code)) return undefined;
+    if (typeof expected === "string" ? hasCode(error, expected) : expected(error)) return undefined;
     throw error;
   }
 }

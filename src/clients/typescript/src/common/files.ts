@@ -9,7 +9,7 @@ import { constants as os } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-import { CoterieError, ignore, messageOf } from "./errors.js";
+import { CoterieError, ignore, indeterminate, messageOf } from "./errors.js";
 import type { Content, Data } from "./types.js";
 
 const MAGIC = "coterie2";
@@ -89,7 +89,7 @@ export async function atomicWrite(file: string | URL, content: Data): Promise<vo
     if (directory && process.platform !== "win32") await sync(directory);
   } catch (cause) {
     const message = `${path} was written, but its directory cannot be synced: ${messageOf(cause)}`;
-    throw new CoterieError("indeterminate", message, { repeat: "same_key", cause });
+    throw indeterminate(message, cause);
   } finally {
     await directory?.close();
   }

@@ -29,8 +29,8 @@ export interface Request {
   waitMs?: number;
   /** The request waits for an event or keeps a session alive, so it is never queued or batched. */
   hasOwnConnection?: boolean | undefined;
-  /** The request frees a lock, so it overtakes the client's other calls. */
-  isUrgent?: true;
+  /** The request frees a lock or reports a result, so it overtakes the client's other calls. */
+  isRelease?: true;
   /**
    * What distinguishes a node's success from a proxy's: a stored value with its revision, or these
    * JSON fields. The list may also name the header "Coterie-Index".

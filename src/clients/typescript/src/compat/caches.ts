@@ -1,10 +1,10 @@
 // Chooses how a cache receives its invalidations: with the poll that all caches share, with a poll
 // of its own before version 0.5.0, or from a stream before version 0.4.0.
-import { unless } from "../common/errors.js";
+import { lacksSupport, unless } from "../common/errors.js";
 import type { Signal } from "../common/waiting.js";
 import type { Fallbacks, Subject } from "./fallbacks.js";
 
-/** The polls throw `not_found` if the node does not support them. */
+/** The polls throw if the node or the cluster does not support them. */
 export interface CacheSource {
   pollShared(): Promise<never>;
   /** Polls once. */
@@ -29,9 +29,9 @@ export class CacheFallbacks {
     const withoutLeases = fallbacks.get(this.#withoutLeases);
     if (withoutLeases) return source.followStream(withoutLeases);
     const triesShared = !fallbacks.get("shared_polls");
-    if (triesShared) await unless("not_found", source.pollShared());
+    if (triesShared) await unless(lacksSupport, source.pollShared());
     const pollAlone = async (): Promise<boolean> =>
-      await unless("not_found", source.pollAlone()) ?? false;
+      await unless(lacksSupport, source.pollAlone()) ?? false;
     if (!await pollAlone()) fallbacks.begin(this.#withoutLeases, pollAlone);
     else if (triesShared) fallbacks.begin("shared_polls");
   }

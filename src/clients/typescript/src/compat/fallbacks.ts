@@ -1,6 +1,6 @@
 // The fallbacks that a client uses for older or unready nodes, and the one timer that ends them.
 // It does not know what any of them replaces.
-import { hasCode, ignore, type ErrorCode } from "../common/errors.js";
+import { hasCode, ignore, Unsupported, type ErrorCode } from "../common/errors.js";
 import { Scope, type Signal } from "../common/waiting.js";
 
 const CHECK_INTERVAL_MS = 30_000;
@@ -65,7 +65,7 @@ export class Fallbacks {
     fallback?.ended.abort();
   }
 
-  /** Calls `current`, and falls back to `older` if a node refuses that with one of the codes. */
+  /** Calls `current`, and falls back to `older` if that is unsupported or gets one of the codes. */
   async negotiate<T>(
     subject: Subject,
     codes: ErrorCode[],
@@ -76,7 +76,7 @@ export class Fallbacks {
     try {
       return await current();
     } catch (error) {
-      if (!hasCode(error, ...codes)) throw error;
+      if (!(error instanceof Unsupported) && !hasCode(error, ...codes)) throw error;
     }
     // The refusal may have had another cause, which the older request then reports.
     const result = await older();

@@ -1,5 +1,5 @@
 // Adapts requests to older nodes, and explains the errors with which they refuse newer features.
-import { CoterieError, hasCode } from "../common/errors.js";
+import { Unsupported, type CoterieError } from "../common/errors.js";
 import { toJson, type Request } from "../common/wire.js";
 import type { Fallbacks, Subject } from "./fallbacks.js";
 
@@ -7,6 +7,8 @@ import type { Fallbacks, Subject } from "./fallbacks.js";
 const NEW_FIELDS = ["binary", "handlerTimeoutMs", "traceparent"] as const;
 /** The refusal of a field or parameter of version 0.5.0 by a node of 0.4.0. */
 const LACKS_LATEST = /^unknown parameter or field '(attempts|exists|not_before|view|watch)'/;
+/** Before 0.6.0, only this wording shows a low level. A forming cluster names no node. */
+const LOW_LEVEL = /until all nodes run a version(?!.*upgrade the other nodes)/;
 /** The default of the queue setting `longestPauseMs`. */
 const MAX_BACKOFF_MS = 3_600_000;
 
@@ -55,19 +57,17 @@ function isUnsupported({ code, message }: CoterieError, since: Request["since"])
     (code === "bad_argument" && lacksField);
 }
 
-/** Returns an error that asks for an upgrade, if the node has refused the request's `feature`. */
+/** Returns an error that asks for an upgrade, if only that can make the request succeed. */
 export function explainUnsupported(
   error: CoterieError,
+  requiredLevel: number | undefined,
   { feature, since }: Request,
-): CoterieError | undefined {
-  if (!feature || !isUnsupported(error, since)) return undefined;
-  const message = `the node does not support ${feature}: upgrade all nodes to ${since ?? "0.4.0"}`;
-  return new CoterieError("bad_argument", message, { status: error.status, cause: error });
-}
-
-/** Returns whether the cluster has refused a request until its feature level rises. */
-export function awaitsUpgrade(error: unknown): boolean {
-  return hasCode(error, "unavailable") && error.message.includes("until all nodes run a version");
+): Unsupported | undefined {
+  const isLevelLow = requiredLevel !== undefined || LOW_LEVEL.test(error.message);
+  if (!feature) return isLevelLow ? new Unsupported(error.message, error) : undefined;
+  if (!isLevelLow && !isUnsupported(error, since)) return undefined;
+  return new Unsupported(`the ${isLevelLow ? "cluster" : "node"} does not support ${feature}: ` +
+    `upgrade all nodes to ${since ?? "0.4.0"}`, error);
 }
 
 /** Returns `feature` and `since` for a request that adds these queue entries. */

@@ -1,6 +1,6 @@
 // The leases of one cache, which say until when it may be used. It performs no I/O.
 import { leaseTime } from "../common/clock.js";
-import { CoterieError } from "../common/errors.js";
+import { unavailable, type CoterieError } from "../common/errors.js";
 import type { Content } from "../common/types.js";
 import { contentOf } from "../common/wire.js";
 
@@ -41,7 +41,7 @@ function invalidationOf(item: Item, acceptsCopy: boolean): Invalidation {
 }
 
 export function noLease(): CoterieError {
-  return new CoterieError("unavailable", "the node cannot grant a lease", { repeat: "safe" });
+  return unavailable("the node cannot grant a lease");
 }
 
 export class CacheLease {

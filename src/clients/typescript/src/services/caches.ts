@@ -68,9 +68,10 @@ export class Cache {
 
   /**
    * Notifies all users of this cache, cluster-wide, to evict one key, all entries with a tag, or
-   * everything.
+   * everything. A string is short for `{ key }`.
    */
-  async invalidate(options: InvalidateOptions = {}): Promise<void> {
+  async invalidate(what: InvalidateOptions | string = {}): Promise<void> {
+    const options = typeof what === "string" ? { key: what } : what;
     warnUnknown("cache.invalidate", options, [...CALL, "key", "tag", "mark", "wait"]);
     const query = { key: options.key, mark: options.tag ?? options.mark };
     await broadcast(this.#transport, { method: "DELETE", name: this.name, query }, options);

@@ -6,6 +6,7 @@ import { jsonCodec, type Codec } from "../common/codec.js";
 import { CoterieError, messageOf, unless } from "../common/errors.js";
 import { CALL, checkInteger, FEED, rejectUnknown, WAIT, warnUnknown } from "../common/options.js";
 import type { CallOptions, FeedOptions, Status } from "../common/types.js";
+import { now } from "../common/waiting.js";
 import { Fallbacks } from "../compat/fallbacks.js";
 import type { Credentials } from "../transport/address.js";
 import { controlDirectories, discover } from "../transport/discovery.js";
@@ -372,8 +373,12 @@ export class Cluster implements AsyncDisposable {
    */
   close(options?: { drainMs?: number | undefined }): Promise<void> {
     checkInteger("drainMs", options?.drainMs, 0);
-    const close = (): Promise<void> => this.#transport.close(options?.drainMs);
-    return this.#transport.closing.aborted ? close() : this.#sessions.lifecycle.leave(close);
+    const { lifecycle } = this.#sessions;
+    const close = (): Promise<void> => {
+      const deadline = now() + (options?.drainMs ?? 0);
+      return this.#transport.close((why) => lifecycle.drainUntil(deadline, why));
+    };
+    return this.#transport.closing.aborted ? close() : lifecycle.leave(close);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

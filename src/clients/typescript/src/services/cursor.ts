@@ -1,5 +1,7 @@
 // The replicated journal cursor of a named instance, and the loop that processes entries with it.
-import { CoterieError, hasCode, ignore, messageOf, unless } from "../common/errors.js";
+import {
+  CoterieError, hasCode, ignore, indeterminate, messageOf, unless,
+} from "../common/errors.js";
 import {
   backoffMs, onAbort, pause, Scope, Silence, within, type CallLimits,
 } from "../common/waiting.js";
@@ -8,7 +10,7 @@ import type { Report, WorkLoop } from "../common/work-loop.js";
 import type { NodeProgress } from "../compat/node-progress.js";
 import type { Feed } from "../transport/feed.js";
 import type { Transport } from "../transport/transport.js";
-import type { Session } from "../session/session.js";
+import { ESSENTIAL, type Session } from "../session/session.js";
 import type { JournalEntry, JournalEvent, JournalPage } from "./journal-types.js";
 import { lostWork } from "./session-worker.js";
 import { Fatal, perform, type Trade } from "./shift.js";
@@ -96,7 +98,8 @@ export class Cursor {
         signal.throwIfAborted();
         position = await action(state);
       } finally {
-        const answer = await this.session.settle(this.#request("PUT", { position, release: true }));
+        const request = this.#request("PUT", { position, release: true });
+        const answer = await this.session.settle({ ...request, isRelease: true });
         state = this.#note(answer.json as CursorState);
       }
       return state.position;
@@ -111,7 +114,7 @@ export class Cursor {
     const message = `timed out while resetting the cursor of consumer ${this.#consumer}`;
     let onTimeout = new CoterieError("held", `${message}, which is in use`);
     const advanced = this.advance(scope.signal, () => {
-      onTimeout = new CoterieError("indeterminate", message, { repeat: "same_key" });
+      onTimeout = indeterminate(message);
       return Promise.resolve("now");
     });
     try {
@@ -125,8 +128,7 @@ export class Cursor {
   /** The write is never abandoned, because the session might then hold the cursor unknowingly. */
   async #take(signal: AbortSignal): Promise<CursorState> {
     for (let tries = 0; ; ++tries) {
-      const write = this.session.write(this.#request("POST"), { timeoutMs: Infinity });
-      const answer = await unless("held", write);
+      const answer = await unless("held", this.session.write(this.#request("POST"), ESSENTIAL));
       if (answer) return this.#note(answer.json as CursorState);
       await pause(backoffMs(tries), signal);
     }

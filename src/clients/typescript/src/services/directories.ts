@@ -2,7 +2,7 @@
 import { access, mkdir } from "node:fs/promises";
 import { join } from "node:path";
 
-import { CoterieError, messageOf } from "../common/errors.js";
+import { CoterieError, messageOf, unavailable } from "../common/errors.js";
 import { CALL, rejectUnknown } from "../common/options.js";
 import type { CallOptions } from "../common/types.js";
 import type { Transport } from "../transport/transport.js";
@@ -49,6 +49,6 @@ export async function directoryOf(
     return join(root, folder);
   } catch (cause) {
     const message = `the ${kind} directory is not mounted or not accessible: ${messageOf(cause)}`;
-    throw new CoterieError("unavailable", message, { repeat: "safe", cause });
+    throw unavailable(message, cause);
   }
 }

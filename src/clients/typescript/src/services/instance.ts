@@ -1,5 +1,5 @@
 // The client's own instance: its names, its registration and its lifecycle.
-import { CoterieError, ignore, messageOf } from "../common/errors.js";
+import { CoterieError, ignore, indeterminate, messageOf } from "../common/errors.js";
 import { CALL, checkInteger, rejectUnknown } from "../common/options.js";
 import type { CallOptions, InstanceState } from "../common/types.js";
 import { pause, Scope } from "../common/waiting.js";
@@ -31,7 +31,7 @@ export interface RunOptions extends CallOptions {
 /**
  * The instance of your application that this client represents. `register`, `ownerOf`, `activate`
  * and `passivate` throw a `CoterieError` with the code `bad_argument` if sessions are turned off,
- * and with `not_found` if the cluster does not support them.
+ * and with `unavailable` if the cluster does not support them.
  */
 export class Instance {
   readonly application: string;
@@ -242,7 +242,7 @@ export class Instance {
       const isSeen = (): boolean => session.state.index >= index || session.ended.aborted;
       if (!(await session.changed.until(isSeen, left.timeoutMs, left.signal).finally(unwatch))) {
         const message = "the instance's state was changed, but no node has confirmed it in time";
-        throw new CoterieError("indeterminate", message, { repeat: "same_key" });
+        throw indeterminate(message);
       }
       session.ended.throwIfAborted();
     });

@@ -1,6 +1,6 @@
 // Jobs, their history, and the runners that do them.
 import { inCurrentContext } from "../common/context.js";
-import { CoterieError, ignore, unless } from "../common/errors.js";
+import { CoterieError, ignore, unavailable, unless } from "../common/errors.js";
 import { CALL, READ, rejectUnknown, warnUnknown, WORKER } from "../common/options.js";
 import type { CallOptions, Content, ReadOptions } from "../common/types.js";
 import { contentOf, toJson, type Request } from "../common/wire.js";
@@ -187,7 +187,7 @@ export class Jobs {
     const report = reporterOf(options);
     const timetable = await timetableOf(this.#transport, schedule, options, () => {
       const message = `local job '${id}' has used up its cron times, and waits for a node`;
-      report(new CoterieError("unavailable", message, { repeat: "safe" }));
+      report(unavailable(message));
     });
     // The session registers the instance, but this call must also succeed without a quorum.
     await this.#sessions.get({ signal: options.signal, timeoutMs: 2_000 }).catch(ignore);

@@ -1,5 +1,5 @@
 // Keeps the latest state from a feed in memory, without keeping the process alive.
-import { CoterieError } from "../common/errors.js";
+import { CoterieError, unavailable } from "../common/errors.js";
 import { Condition, Scope, type CallLimits } from "../common/waiting.js";
 import type { Transport } from "../transport/transport.js";
 
@@ -33,8 +33,7 @@ export class Mirror<T extends object> {
     await this.#changed.until(() => !!this.current || "error" in run, timeoutMs, options.signal);
     if (this.current) return this.current;
     if ("error" in run) throw run.error;
-    const message = `timed out after ${Math.round(timeoutMs)} ms waiting for ${this.#subject}`;
-    throw new CoterieError("unavailable", message, { repeat: "safe" });
+    throw unavailable(`timed out after ${Math.round(timeoutMs)} ms waiting for ${this.#subject}`);
   }
 
   throwIfClosed(): void {

@@ -1,7 +1,9 @@
 // Sends queue adds, and combines concurrent calls of `add` into batches.
 import { randomUUID } from "node:crypto";
 
-import { CoterieError, hasCode, namingKey } from "../common/errors.js";
+import {
+  CoterieError, hasCode, indeterminate, lacksSupport, namingKey, unavailable,
+} from "../common/errors.js";
 import { List, type Link } from "../common/list.js";
 import type { CallOptions } from "../common/types.js";
 import { nextTurn, now, Scope, Silence, watchdog } from "../common/waiting.js";
@@ -66,9 +68,9 @@ interface Flight {
   scope: Scope;
 }
 
-function indeterminate(key: string | undefined, cause: unknown): CoterieError {
+function unconfirmed(key: string | undefined, cause: unknown): CoterieError {
   const message = "the add was not confirmed, so the entry may have been added";
-  return new CoterieError("indeterminate", message, { repeat: "same_key", key, cause });
+  return indeterminate(message, cause, { key });
 }
 
 /**
@@ -156,7 +158,7 @@ class Batcher {
       this.#grow();
     } catch (error) {
       this.#noteLimit(error);
-      call.reject(uncertainKey && !signal?.aborted ? indeterminate(uncertainKey, error) : error);
+      call.reject(uncertainKey && !signal?.aborted ? unconfirmed(uncertainKey, error) : error);
     }
   }
 
@@ -179,8 +181,8 @@ class Batcher {
       this.#maxSize = isRefused ? Math.ceil(batch.length / 2) : 1;
       const mayResend = await session.allowsResend(error, Infinity, current.scope);
       // Older nodes and clusters refuse every resent write.
-      const isUnknown = hasCode(error, "indeterminate") ||
-        (batch[0]?.resentAfter !== undefined && hasCode(error, "bad_argument", "not_found"));
+      const isUnknown = hasCode(error, "indeterminate") || (batch[0]?.resentAfter !== undefined &&
+        (hasCode(error, "bad_argument") || lacksSupport(error)));
       batch.forEach((call, i) => {
         if (answer) {
           call.reject(error);
@@ -190,7 +192,7 @@ class Batcher {
           call.json = toJson(call.entry);
         } else if (isUnknown) {
           this.#remove(call);
-          call.reject(indeterminate(call.uncertainKey, error));
+          call.reject(unconfirmed(call.uncertainKey, error));
         } else {
           call.uncertainKey = earlierKeys[i];
         }
@@ -224,9 +226,9 @@ class Batcher {
     if (current?.calls.delete(call) && current.calls.size === 0) current.scope.abort();
     const message = "the add timed out because no node confirmed the earlier adds to this queue";
     if (!(error instanceof Silence)) call.reject(error);
-    else if (call.uncertainKey) call.reject(indeterminate(call.uncertainKey, error));
+    else if (call.uncertainKey) call.reject(unconfirmed(call.uncertainKey, error));
     else if (this.#limit && this.#limit.seen >= call.started) call.reject(this.#limit.error);
-    else call.reject(new CoterieError("unavailable", message, { repeat: "safe" }));
+    else call.reject(unavailable(message));
   }
 
   #noteLimit(error: unknown): void {

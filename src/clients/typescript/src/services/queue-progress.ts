@@ -1,9 +1,8 @@
 // Sends the progress of one delivery in the background, at a limited rate.
-import { hasCode } from "../common/errors.js";
+import { hasCode, Unsupported } from "../common/errors.js";
 import { now, pause } from "../common/waiting.js";
 import type { Request } from "../common/wire.js";
 import type { Report } from "../common/work-loop.js";
-import { awaitsUpgrade } from "../compat/requests.js";
 import type { Transport, Turn } from "../transport/transport.js";
 import type { QueueEntry } from "./queue-types.js";
 
@@ -47,8 +46,8 @@ export class Progress {
       }
     } catch (error) {
       if (error === this.#closed.signal.reason || this.#transport.closed.aborted) return;
-      if (hasCode(error, "lock_lost")) this.close();
-      else this.#report(error);
+      if (hasCode(error, "lock_lost") || error instanceof Unsupported) this.close();
+      if (!hasCode(error, "lock_lost")) this.#report(error);
     } finally {
       this.#isSending = false;
     }
@@ -60,14 +59,7 @@ export class Progress {
     signal.throwIfAborted();
     this.#nextAt = now() + INTERVAL_MS;
     const body = this.#pending;
-    try {
-      await turn.endpoint.call({ ...this.#request, body }, turn);
-    } catch (error) {
-      if (!awaitsUpgrade(error)) throw error;
-      // Retries would hide the reason from every handler that returns before they time out.
-      this.#report(error);
-      this.close();
-    }
+    await turn.endpoint.call({ ...this.#request, body }, turn);
     if (this.#pending === body) this.#pending = undefined;
   }
 }

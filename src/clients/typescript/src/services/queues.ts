@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 
 import { inCurrentContext } from "../common/context.js";
-import { CoterieError, namingKey, unless } from "../common/errors.js";
+import { CoterieError, isOutage, namingKey, unless } from "../common/errors.js";
 import {
   CALL, checkInteger, numberOf, rejectUnknown, warnUnknown, WORKER,
 } from "../common/options.js";
@@ -41,8 +41,8 @@ const FINAL_STATES: EntryState[] = ["dead", "completed", "cancelled", "expired"]
 
 /** The longest single poll of `wait`, which bounds the time that a frozen node can cost. */
 const POLL_MS = 5_000;
-/** How long after the deadline of `wait` a node may respond to the last poll. */
-const POLL_MARGIN_MS = 2_000;
+/** How long after the deadline of `wait` a node may respond to the last poll, or the only one. */
+const [LAST_POLL_MS, ONLY_POLL_MS] = [250, 2_000];
 
 interface Counted {
   count: number;
@@ -229,18 +229,18 @@ export class Queue {
     rejectUnknown("queue.wait", options, CALL);
     const timeoutMs = options.timeoutMs === 0 ? 0 : this.#transport.timeoutOf(options);
     const deadline = now() + timeoutMs;
-    let cause: CoterieError | undefined;
-    try {
-      do {
-        const status = await this.#poll(id, deadline, options.signal);
+    const marginMs = timeoutMs === 0 ? ONLY_POLL_MS : LAST_POLL_MS;
+    let cause: unknown;
+    do {
+      try {
+        const status = await this.#poll(id, deadline, marginMs, options.signal);
         if (FINAL_STATES.includes(status.state)) return decodeStatus(status);
-      } while (now() < deadline);
-    } catch (error) {
-      options.signal?.throwIfAborted();
-      const isTransient = error instanceof CoterieError && error.repeat === "safe";
-      if (!isTransient || now() < deadline) throw error;
-      cause = error;
-    }
+      } catch (error) {
+        options.signal?.throwIfAborted();
+        if (!isOutage(error)) throw error;
+        cause = error;
+      }
+    } while (now() < deadline);
     const message = `timed out after ${timeoutMs} ms waiting for entry ${id} of '${this.name}'`;
     throw new CoterieError("timeout", message, { repeat: "safe", cause });
   }
@@ -342,12 +342,13 @@ export class Queue {
   }
 
   /** Returns an entry's status once it is final, or after one long poll. */
-  async #poll(id: number, deadline: number, signal?: AbortSignal): Promise<EncodedStatus> {
+  async #poll(id: number, deadline: number, marginMs: number, signal?: AbortSignal):
+    Promise<EncodedStatus> {
     const leftMs = (): number => Math.max(deadline - now(), 0);
-    const course = { signal, timeoutMs: leftMs() + POLL_MARGIN_MS };
+    const course = { signal, timeoutMs: leftMs() + marginMs };
     const read = { ...ENTRY, name: this.name, feature: "queue.wait" };
     const { result } = await preferQuorum(this.#transport, read, course, (request, turn) => {
-      const waitMs = Math.min(leftMs(), POLL_MS);
+      const waitMs = Math.min(leftMs(), POLL_MS, turn.leftMs / 2);
       return turn.endpoint.call({ ...request, query: { id, waitMs }, waitMs }, turn);
     });
     return result.json as EncodedStatus;

@@ -1,5 +1,7 @@
 // Locks, permits and leaderships that belong to a session: acquiring, holding and releasing them.
-import { CoterieError, hasCode, ignore, messageOf, unless } from "../common/errors.js";
+import {
+  CoterieError, hasCode, ignore, indeterminate, messageOf, unavailable, unless,
+} from "../common/errors.js";
 import {
   later, now, onAbort, pause, Scope, Silence, within, type CallLimits,
 } from "../common/waiting.js";
@@ -21,7 +23,7 @@ const POLL_DELAY_MS = 50;
 const ACQUIRE: Request =
   { method: "POST", path: "session/locks", returns: ["fence", "Coterie-Index"] };
 const RELEASE: Request =
-  { method: "DELETE", path: "session/locks", returns: ["released"], isUrgent: true };
+  { method: "DELETE", path: "session/locks", returns: ["released"], isRelease: true };
 
 type Acquire = (limits: WaitLimits) => Promise<Hold>;
 
@@ -96,14 +98,12 @@ class SessionHold extends Hold {
     const timer = later(POLL_DELAY_MS, () => (unwatch = claim.session.watch()));
     const unsubscribe = claim.session.changed.subscribe(() => { this.#update(); });
     transport.holds.add(abandon);
-    transport.lockHolders.add(drain);
     lifecycle.participants.add(participant);
     onAbort(this.#finished, () => {
       clearTimeout(timer);
       unwatch();
       unsubscribe();
       transport.holds.delete(abandon);
-      transport.lockHolders.delete(drain);
       lifecycle.participants.delete(participant);
     });
   }
@@ -123,7 +123,7 @@ class SessionHold extends Hold {
     } catch (cause) {
       if (!(cause instanceof Silence)) throw cause;
       const message = `the release of lock ${this.name} was not confirmed: ${cause.message}`;
-      throw new CoterieError("indeterminate", message, { repeat: "same_key", cause });
+      throw indeterminate(message, cause);
     } finally {
       this.#finished.abort();
     }
@@ -227,12 +227,15 @@ export class Acquisition {
       if (tries || fence === null) throw this.#heldError();
       return null;
     } catch (error) {
-      await within(claim.withdraw(), GRACE_MS, call.signal).catch(ignore);
+      const withdrawn = claim.withdraw().catch(ignore);
+      // A request without a response has used up the call's time.
+      const isUnknown = hasCode(error, "indeterminate");
+      if (!isUnknown) await within(withdrawn, GRACE_MS, call.signal).catch(ignore);
       call.signal?.throwIfAborted();
-      if (!hasCode(error, "indeterminate")) throw error;
+      if (!isUnknown) throw error;
       // The withdrawal or the end of the session undoes the request, so a retry is safe.
       session.ended.throwIfAborted();
-      throw new CoterieError("unavailable", messageOf(error), { repeat: "safe", cause: error });
+      throw unavailable(messageOf(error), error);
     }
   }
 }

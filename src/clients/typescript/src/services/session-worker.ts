@@ -1,5 +1,5 @@
 // Runs the handlers of one queue worker or job runner for the lifetime of one session.
-import { CoterieError, hasCode, ignore, messageOf } from "../common/errors.js";
+import { CoterieError, hasCode, ignore, messageOf, unavailable } from "../common/errors.js";
 import { Condition, now, Scope, Silence, within, type CallLimits } from "../common/waiting.js";
 import type { Report, WorkLoop } from "../common/work-loop.js";
 import { Handover } from "../compat/handover.js";
@@ -104,8 +104,7 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
       this.finish();
       if (!(error instanceof Silence)) throw error;
       const cause = this.#registration.lastError ?? error;
-      const message = `cannot register the worker: ${cause.message}`;
-      throw new CoterieError("unavailable", message, { repeat: "safe", cause });
+      throw unavailable(`cannot register the worker: ${cause.message}`, cause);
     }
   }
 

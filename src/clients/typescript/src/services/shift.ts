@@ -145,7 +145,7 @@ export class Shift<W> {
       this.stopAll(new CoterieError("lock_lost", "the node closed the worker's stream"));
     } catch (cause) {
       this.#broken.abort(cause);
-      if (!isFinal(cause)) this.#transport.avoid(this.#opened.endpoint);
+      if (!isFinal(cause)) this.#transport.avoid(this.#opened.endpoint, cause);
       const message = `the worker lost its connection and its work items: ${messageOf(cause)}`;
       this.stopAll(new CoterieError("lock_lost", message, { cause }));
       throw cause;
@@ -247,7 +247,7 @@ export class Shift<W> {
     try {
       const messageHex = message === undefined ? undefined : hexOf(message);
       const body = toJson({ ticket, messageHex, ...result });
-      await this.#sendResult({ method: "POST", path: "results", body });
+      await this.#sendResult({ method: "POST", path: "results", body, isRelease: true });
     } catch (error) {
       if (signal.aborted) return;
       // The node may still count the work as out: only the end of the stream gives it back then.

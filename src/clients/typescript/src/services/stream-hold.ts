@@ -22,13 +22,12 @@ export class StreamHold extends Hold {
   /** Aborts when the stream has failed or is closed. */
   readonly #broken = new Scope();
   readonly #reading: Promise<void>;
-  readonly #drain = (why: Error, drainMs: number): Promise<void> => {
-    this.announceEnd(why);
-    return pause(drainMs, this.#broken);
-  };
   /** The hold can outlast an upgrade, after which the instance can become passive. */
   readonly #participant: Participant = {
-    drain: this.#drain,
+    drain: (why, drainMs) => {
+      this.announceEnd(why);
+      return pause(drainMs, this.#broken);
+    },
     surrender: (why) => this.#giveUp(why.message, why),
   };
   #closing: Promise<void> | undefined;
@@ -44,7 +43,6 @@ export class StreamHold extends Hold {
     });
     this.#validity.hear(opened.first);
     transport.holds.add(this.#abandon);
-    transport.lockHolders.add(this.#drain);
     lifecycle.participants.add(this.#participant);
     this.#reading = this.#read();
   }
@@ -58,7 +56,7 @@ export class StreamHold extends Hold {
     try {
       this.lost.throwIfAborted();
       await this.#transport.send(
-        { method: "DELETE", path: "locks", name, query: { fence }, isUrgent: true },
+        { method: "DELETE", path: "locks", name, query: { fence }, isRelease: true },
         { endpoint: this.#opened.endpoint, signal: this.#broken.signal, tidies: true },
       );
       await within(this.#reading, GRACE_MS).catch(ignore);
@@ -107,7 +105,6 @@ export class StreamHold extends Hold {
     this.#broken.abort();
     this.#opened.stream.close();
     this.#transport.holds.delete(this.#abandon);
-    this.#transport.lockHolders.delete(this.#drain);
     this.#lifecycle.participants.delete(this.#participant);
   }
 }

@@ -16,7 +16,7 @@ const PAGE = 100;
 /** A cron job keeps at least one page, and then the times of one day, up to this number. */
 const MAX_TIMES = 10_000;
 /** The times are computed again this often, because the rules of a time zone can change. */
-const REFRESH_MS = 3_600_000;
+const REFRESH_MS = 1_800_000;
 /** A job that has no time left reports that if a node does not supply more within this time. */
 const REPORT_MS = 5_000;
 const RFC_3339 = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d*)?(Z|[+-]\d\d:?\d\d)$/i;

@@ -1,6 +1,6 @@
 // Values by key: single ones, lists, transactions and watches.
 import { mapConcurrently } from "../common/concurrency.js";
-import { CoterieError, unless } from "../common/errors.js";
+import { CoterieError, hasCode, indeterminate, unless } from "../common/errors.js";
 import { CALL, FEED, GUARDED, READ, rejectUnknown, warnUnknown } from "../common/options.js";
 import type {
   CallOptions, Content, Data, FeedOptions, GuardedOptions, ReadOptions,
@@ -168,8 +168,9 @@ export class Values {
   }
 
   /**
-   * Sets the keys and returns their new revisions. The writes are not atomic: after an error, any
-   * of them may have been applied. `timeoutMs` applies to each write.
+   * Sets the keys and returns their new revisions. The writes are not atomic: after `indeterminate`
+   * or a permanent refusal, such as `bad_name`, any of them may have been applied. `unavailable`,
+   * `no_quorum` and `timeout` mean that none was. `timeoutMs` applies to each write.
    */
   async putMany(
     values: Iterable<readonly [string, Data]> | Readonly<Record<string, Data>>,
@@ -177,8 +178,20 @@ export class Values {
   ): Promise<Map<string, number>> {
     rejectUnknown("values.putMany", options, [...GUARDED, "ttlMs", "ephemeral"]);
     const entries = [...new Map(Symbol.iterator in values ? values : Object.entries(values))];
-    return new Map(await callEach(entries, options,
-      async ([key, value], own) => [key, await this.put(key, value, own)] as const));
+    const revisions = new Map<string, number>();
+    let doubt: CoterieError | undefined;
+    try {
+      await callEach(entries, options, ([key, value], own) => this.put(key, value, own).then(
+        (revision) => revisions.set(key, revision),
+        (error: unknown) => { throw hasCode(error, "indeterminate") ? (doubt = error) : error; }));
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      if (!(error instanceof CoterieError) || (revisions.size === 0 && !doubt)) throw error;
+      if (error.repeat === "no" && !hasCode(error, "closed", "unavailable")) throw error;
+      const count = `${revisions.size} of ${entries.length}`;
+      throw indeterminate(`only ${count} keys are known to be set: ${error.message}`, error);
+    }
+    return new Map(entries.map(([key]) => [key, revisions.get(key) ?? 0]));
   }
 
   /**

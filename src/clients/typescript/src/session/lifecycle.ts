@@ -58,6 +58,15 @@ export class Lifecycle {
     }
   }
 
+  /** Drains all participants, including those that join meanwhile, until the deadline. */
+  async drainUntil(deadline: number, why: Error): Promise<void> {
+    for (const asked = new Set<Participant>(); now() < deadline; ) {
+      const others = [...this.participants].filter((one) => !asked.has(one) && asked.add(one));
+      if (others.length === 0) break;
+      await Promise.allSettled(others.map(async (one) => one.drain?.(why, deadline - now())));
+    }
+  }
+
   /** Adds a listener, and returns a function that removes it. */
   listen(listener: Listener): () => void {
     const own = inCurrentContext(listener);

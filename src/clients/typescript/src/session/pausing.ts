@@ -5,7 +5,7 @@ import { pause } from "../common/waiting.js";
 import { toJson, type Request } from "../common/wire.js";
 import type { Transport } from "../transport/transport.js";
 import type { Identity } from "./identity.js";
-import type { Session } from "./session.js";
+import { ESSENTIAL, type Session } from "./session.js";
 
 const SURVEY_INTERVAL_MS = 1_000;
 /** An address may be a load balancer, so it is asked on several connections before a pause. */
@@ -42,7 +42,7 @@ export class Pausing {
   /** Manages a session that was opened with `startsPaused`, until it ends. */
   async attach(session: Session, signal: AbortSignal): Promise<void> {
     if (this.#restoresPassive) {
-      const options = { signal, timeoutMs: Infinity };
+      const options = { ...ESSENTIAL, signal };
       await session.write(patchSession({ passive: true }), options);
       if (!this.#nodesArePassive) await session.write(patchSession({ paused: false }), options);
     }

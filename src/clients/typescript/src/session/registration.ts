@@ -4,7 +4,8 @@ import type { Failure } from "../common/failure.js";
 import type { Data } from "../common/types.js";
 import { nextTurn, pause } from "../common/waiting.js";
 import { hexOf, MAX_BATCH_BYTES, toJson, type Request } from "../common/wire.js";
-import type { Delivery, Session } from "./session.js";
+import type { Answer } from "../transport/reply.js";
+import { ESSENTIAL, type Delivery, type Session } from "./session.js";
 
 const MAX_BATCH = 128;
 const MAX_BATCHES_IN_FLIGHT = 4;
@@ -79,7 +80,7 @@ export class Registration {
     const content = typeof message === "object" ? { messageHex: hexOf(message) } : { message };
     if (run) {
       const body = toJson({ ticket, job: run.job, what, ...content, tookMs, stopped });
-      await this.#session.settle({ method: "POST", path: "session/runs", body });
+      await this.#session.settle({ method: "POST", path: "session/runs", body, isRelease: true });
     } else {
       await this.#addToBatch(toJson({ ticket, what, ...content, pauseMs, failure }));
     }
@@ -95,8 +96,7 @@ export class Registration {
       const oldest = this.#reports.length < MAX_BATCHES_IN_FLIGHT ? null : this.#reports.shift();
       const sent = Promise.all([oldest, nextTurn()]).then(() => {
         if (this.#batch?.results === results) this.#batch = undefined;
-        const [name, body] = [this.#name, `{"results":[${results.join()}]}`];
-        return this.#session.settle({ method: "POST", path: "session/entries", name, body });
+        return this.#sendResults(results);
       });
       this.#batch = { results, bytes: 0, sent };
       this.#reports.push(sent.catch(ignore));
@@ -104,6 +104,15 @@ export class Registration {
     this.#batch.results.push(result);
     this.#batch.bytes += bytes;
     return this.#batch.sent;
+  }
+
+  #sendResults(results: string[]): Promise<Answer> {
+    const [name, body] = [this.#name, `{"results":[${results.join()}]}`];
+    const sendParts = async (): Promise<Answer> =>
+      (await Promise.all(results.map((result) => this.#sendResults([result]))))[0] as Answer;
+    return this.#session.settle(
+      { method: "POST", path: "session/entries", name, body, isRelease: true },
+      results.length > 1 ? sendParts : undefined);
   }
 
   async #update(): Promise<number> {
@@ -117,7 +126,7 @@ export class Registration {
         hasCode(error, "passive") && ++refusals >= transport.endpoints.length;
       const onError = (error: Error): void => { this.lastError = error; };
       try {
-        const options = { timeoutMs: Infinity, givesUp, onError };
+        const options = { ...ESSENTIAL, givesUp, onError };
         const answer = await this.#session.write(this.#requestFor(concurrency), options);
         this.#confirmed = { concurrency, index: answer.index };
         return this.#confirmed.index;

@@ -1,17 +1,20 @@
 // One client session: its validity, renewals, polls and numbered writes. It knows no service.
 // See docs/reference/session-protocol.md.
 import { leaseTime } from "../common/clock.js";
-import { CoterieError, hasCode, ignore, isCommitted, messageOf, unless } from "../common/errors.js";
+import {
+  CoterieError, hasCode, ignore, indeterminate, isCommitted, messageOf, unless,
+} from "../common/errors.js";
 import {
   Condition, later, now, pause, Scope, within, type CallLimits, type Signal,
 } from "../common/waiting.js";
 import { toJson, type JsonRequest, type Request } from "../common/wire.js";
 import { FailureStreak } from "../transport/background-errors.js";
+import { isProxyLimit } from "../transport/call.js";
 import type { Endpoint } from "../transport/endpoint.js";
 import { requiringQuorum } from "../transport/quorum.js";
 import type { Answer } from "../transport/reply.js";
 import type { Course, Transport } from "../transport/transport.js";
-import { Sequence } from "./sequence.js";
+import { Sequence, type Slot } from "./sequence.js";
 
 /** How long the application has to stop before the client frees what it has lost. */
 export const GRACE_MS = 1_000;
@@ -56,7 +59,12 @@ export interface WriteOptions extends CallLimits {
   onError?: (error: Error) => void;
   /** Returns true if a caller has missed the outcome, and may retry with an automatic key. */
   isAbandoned?: () => boolean;
+  /** Whether the write must not be abandoned to make room in the window. */
+  isEssential?: true;
 }
+
+/** The options of a write that is retried for as long as the session is valid. */
+export const ESSENTIAL = { timeoutMs: Infinity, isEssential: true } as const;
 
 export class Session {
   readonly transport: Transport;
@@ -104,7 +112,7 @@ export class Session {
     this.closed = new Promise((resolve) => (this.#onClosed = resolve));
     this.#grant = grant;
     this.#process = process;
-    this.#sequence = new Sequence(grant.window);
+    this.#sequence = new Sequence(grant.window, transport.endpoints.length);
     this.#validUntil = sentAt + grant.validMs;
     this.#writtenIndex = grant.id;
     this.#watchClock();
@@ -185,7 +193,7 @@ export class Session {
     const limitMs = this.transport.timeoutOf(options);
     const deadline = now() + limitMs;
     const scope = new Scope(options.signal, this.ended);
-    let number: number | undefined;
+    let slot: Slot | undefined;
     let doubt: CoterieError | undefined;
     const onFailure = (error: CoterieError): void => {
       // The session has lapsed before the attempt, so nothing was sent.
@@ -194,24 +202,33 @@ export class Session {
       if (isCommitted(error)) doubt = undefined;
       else if (error.repeat === "same_key") doubt = error;
       else if (!doubt && options.givesUp?.(error)) scope.abort(error);
-      if (error.code !== "session_ended") return;
-      // A proxy may have replayed the request after its first copy was executed.
-      const message = "the session ended before the outcome of the write was known";
-      doubt = new CoterieError("indeterminate", message, { repeat: "same_key" });
-      this.lapse(error.message, error);
+      if (error.code === "session_ended") {
+        // A proxy may have replayed the request after its first copy was executed.
+        doubt = indeterminate("the session ended before the outcome of the write was known");
+        this.lapse(error.message, error);
+      } else if (slot && isCommitted(error)) {
+        this.#sequence.noteCommit(slot);
+      } else if (slot && !options.isEssential) {
+        this.#sequence.noteFailure(slot, () => {
+          const why = `the write was abandoned because it blocked later writes: ${error.message}`;
+          scope.abort((doubt = indeterminate(why, error)));
+        });
+      }
     };
     try {
-      const own = (number = this.#sequence.tryTake() ??
-        await this.#sequence.wait(limitMs, scope, request.isUrgent));
-      options.onNumber?.(own);
+      slot = this.#sequence.tryTake(request.isRelease) ??
+        await this.#sequence.wait(limitMs, scope, request.isRelease);
+      const { number } = slot.item;
+      options.onNumber?.(number);
       const timeoutMs = Math.max(deadline - now(), 1);
       const course = { kind: "keyed", signal: scope, timeoutMs, tidies: true, onFailure } as const;
       const answer = await this.transport.persist(course, (turn) => {
         if (!this.isValid()) throw this.ended.reason;
-        const sequence = this.#sequence.header(own) + (request.hasAutomaticKey ? " automatic" : "");
-        return turn.endpoint.call(request, turn, this.#headers(sequence));
+        const value = this.#sequence.header(number) + (request.hasAutomaticKey ? " automatic" : "");
+        return turn.endpoint.call(request, turn, this.#headers(value));
       });
       doubt = undefined;
+      this.#sequence.noteCommit(slot);
       this.#writtenIndex = Math.max(this.#writtenIndex, answer.index);
       return answer;
     } catch (error) {
@@ -219,7 +236,7 @@ export class Session {
     } finally {
       scope.leave();
       const isAbandoned = doubt !== undefined || options.isAbandoned?.() === true;
-      if (number !== undefined) this.#sequence.resolve(number, isAbandoned);
+      if (slot) this.#sequence.resolve(slot, isAbandoned);
       if (!this.isWriting) this.changed.notify();
     }
   }
@@ -242,11 +259,13 @@ export class Session {
   /**
    * Retries a release or a result for as long as the session is valid. If no node accepts it, the
    * session lapses, because it would otherwise hold the lock or the work forever.
+   * `sendParts` replaces a request that combines several results, if a proxy refuses its size.
    */
-  async settle(request: Request): Promise<Answer> {
+  async settle(request: Request, sendParts?: () => Promise<Answer>): Promise<Answer> {
     try {
-      return await this.write(request, { timeoutMs: Infinity });
+      return await this.write(request, ESSENTIAL);
     } catch (error) {
+      if (sendParts && isProxyLimit(error)) return sendParts();
       if (!isCommitted(error)) this.lapse(messageOf(error), error);
       throw error;
     }

@@ -2,7 +2,9 @@
 import { randomBytes } from "node:crypto";
 
 import { leaseTime } from "../common/clock.js";
-import { CoterieError, hasCode, isCommitted, unless } from "../common/errors.js";
+import {
+  CoterieError, hasCode, isCommitted, lacksSupport, unavailable, unless, Unsupported,
+} from "../common/errors.js";
 import {
   now, pause, Scope, Silence, within, type CallLimits, type Priority, type Signal,
 } from "../common/waiting.js";
@@ -143,7 +145,7 @@ export class Sessions {
     return this.use(options, (session, remaining) => {
       if (session) return action(session, remaining);
       throw this.identity.usesSessions
-        ? new CoterieError("not_found", `${feature} requires sessions: upgrade all nodes to 0.4.0`)
+        ? new Unsupported(`${feature} requires sessions: upgrade all nodes to 0.4.0`)
         : new CoterieError("bad_argument", `${feature} requires sessions, which are turned off`);
     });
   }
@@ -218,8 +220,7 @@ export class Sessions {
       if (!(error instanceof Silence)) throw error;
       const cause = this.#lastFailure;
       if (cause instanceof CoterieError && cause.repeat === "safe") throw cause;
-      const message = `cannot open a session: ${error.message}`;
-      throw new CoterieError("unavailable", message, { repeat: "safe", cause });
+      throw unavailable(`cannot open a session: ${error.message}`, cause);
     } finally {
       if (--opening.callers === 0) {
         this.#opening = undefined;
@@ -230,7 +231,7 @@ export class Sessions {
   }
 
   async #open(signal: AbortSignal): Promise<Session | undefined> {
-    const session = await unless("not_found", this.#request(signal));
+    const session = await unless(lacksSupport, this.#request(signal));
     if (!session) {
       this.transport.fallbacks.begin("sessions", async () =>
         await this.#awaitOpening(Infinity, { background: true }) !== undefined);
@@ -278,8 +279,8 @@ export class Sessions {
       } catch (error) {
         // A client that has had a session never falls back, because it would lose its cursors and
         // its passive state. The refusal comes from a node that is gossip-only or out of date.
-        this.#lastFailure = this.#current && hasCode(error, "not_found")
-          ? new CoterieError("unavailable", error.message, { repeat: "safe", cause: error })
+        this.#lastFailure = this.#current && lacksSupport(error)
+          ? unavailable(error.message, error)
           : error;
         throw this.#lastFailure;
       }

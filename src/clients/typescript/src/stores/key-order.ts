@@ -1,5 +1,5 @@
 // Makes a store's calls for one key take effect in call order, as they do on a Redis connection.
-import { CoterieError, hasCode, isOutage } from "../common/errors.js";
+import { hasCode, isOutage, unavailable } from "../common/errors.js";
 
 interface Write {
   result: Promise<unknown>;
@@ -19,7 +19,7 @@ async function settled({ result }: Write): Promise<void> {
   } catch (cause) {
     if (!isOutage(cause) && !hasCode(cause, "indeterminate")) return;
     const message = "the call was not sent, because an earlier write to its key was not confirmed";
-    throw new CoterieError("unavailable", message, { repeat: "safe", cause });
+    throw unavailable(message, cause);
   }
 }
 

@@ -1,7 +1,7 @@
 // The request and response bodies of `POST /v1/batch`. It performs no I/O.
 import { MOST_BYTES } from "../common/wire.js";
 import type { Call } from "./call.js";
-import { tooLarge, type Reply } from "./reply.js";
+import type { Reply } from "./reply.js";
 
 export const REQUESTS_TYPE = "application/vnd.coterie.requests";
 export const RESPONSES_TYPE = "application/vnd.coterie.responses";
@@ -76,9 +76,8 @@ export class FrameParser {
     this.#head = end < 0 ? head : "";
     if (end < 0) return chunk.length;
     const match = HEAD.exec(head);
-    if (!match) throw malformed();
-    const length = Number(match[3]);
-    if (length > MOST_BYTES) throw tooLarge();
+    const length = Number(match?.[3]);
+    if (!match || length > MOST_BYTES) throw malformed();
     this.#index = Number(match[1]);
     this.#filled = 0;
     this.#reply = {

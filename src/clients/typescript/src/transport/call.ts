@@ -1,27 +1,32 @@
 // One attempt at a request, from the moment it is queued until it has an outcome. It watches its
 // own deadline and signal, and knows whether it has been sent.
-import { CoterieError, ignore, messageOf } from "../common/errors.js";
+import { CoterieError, hasCode, ignore, indeterminate, messageOf } from "../common/errors.js";
 import { Link } from "../common/list.js";
 import { now, watchdog, type Priority, type Signal } from "../common/waiting.js";
 import { fieldsOf, targetOf, type Request } from "../common/wire.js";
 import { unreachable } from "./address.js";
 import { ForeignResponse, type Answer } from "./reply.js";
 
-/** A node gets this much longer than `timeout_ms` to report that the time is over. */
-export const MARGIN_MS = 1_000;
+/** The node gives up after this share of an attempt, so that its own error arrives first. */
+const NODE_SHARE = 0.8;
 /** The slowest rate at which a request's body is expected to leave the buffers and be committed. */
 export const BYTES_PER_MS = 1_000;
 const MAX_NODE_MS = 10_000;
+/** A larger call travels alone. A node refuses a whole batch if one item's head is too long. */
+const MAX_BODY_BYTES = 64 << 10;
+const MAX_HEAD_BYTES = 4 << 10;
 
 export interface Attempt extends Priority {
   signal: Signal;
-  /** The time until the deadline of the call. A request that was sent also gets `MARGIN_MS`. */
+  /** The time until the deadline of the call. */
   leftMs: number;
   /** How long the node may be silent before and after the request is sent. */
   connectMs: number;
   silenceMs: number;
-  /** How long the node may wait for a quorum. Without it, the request has no `timeout_ms`. */
-  nodeMs?: number | undefined;
+  /** Whether the request has no `timeout_ms`. */
+  isUntimed?: true;
+  /** Whether no other address will do. */
+  isPinned?: boolean;
   /** Whether the request can be retried after an ambiguous failure. */
   isRetryable?: boolean | undefined;
 }
@@ -34,6 +39,14 @@ export class QueueTimeout extends CoterieError {
   }
 }
 
+/** Returns whether a proxy has refused the request as too large, and has not passed it on. */
+export function isProxyLimit(error: unknown): boolean {
+  return hasCode(error, "limit") && error.cause instanceof ForeignResponse;
+}
+
+/** Ends the attempt of a call that leaves the lane of a failed address. No caller ever sees it. */
+export const MOVED = new CoterieError("unavailable", "the call has moved to the next address");
+
 export class Call<T = Answer> {
   readonly request: Request;
   readonly attempt: Attempt;
@@ -45,6 +58,7 @@ export class Call<T = Answer> {
   readonly headBytes: number;
   /** The link in its lane, or its flight. It is removed if the call times out or is cancelled. */
   place: { remove(): void } | undefined;
+  travelsAlone: boolean;
   isSent = false;
   isSettled = false;
   readonly #address: string;
@@ -52,7 +66,7 @@ export class Call<T = Answer> {
   readonly #deadline: number;
   readonly #resolve: (result: T) => void;
   readonly #reject: (error: Error) => void;
-  #unwatch = ignore;
+  readonly #unwatch = ignore;
 
   /** Throws if the request cannot be encoded. `headers` are added to those of the request. */
   constructor(
@@ -75,7 +89,13 @@ export class Call<T = Answer> {
     this.#reject = reject;
     this.fields = fieldsOf(request.headers) + fieldsOf(headers);
     this.headBytes = this.#target.length + this.fields.length;
-    this.#watch(attempt.leftMs, true);
+    this.travelsAlone = this.bodyBytes > MAX_BODY_BYTES || this.headBytes > MAX_HEAD_BYTES;
+    this.#unwatch = watchdog(attempt.leftMs, attempt.signal, (cause) => {
+      const { aborted } = attempt.signal;
+      if (!aborted && this.place instanceof Link) this.fail(new QueueTimeout(address));
+      else this.fail(this.#lost(aborted ? cause : new Error("the call's time limit has passed")));
+      this.place?.remove();
+    }, attempt);
   }
 
   /** How long the node may be silent, in the call's current state. */
@@ -86,13 +106,12 @@ export class Call<T = Answer> {
 
   /** Returns the request target for sending at `time`, with the time limit that then remains. */
   targetAt(time: number): string {
+    const { silenceMs, isUntimed } = this.attempt;
     const { query, waitMs = 0 } = this.request;
-    const { nodeMs } = this.attempt;
-    if (nodeMs === undefined || (query && "timeoutMs" in query)) return this.#target;
-    // The node gives up before the client does, and can therefore say whether anything was done.
-    const neededMs = nodeMs + waitMs + Math.floor(this.bodyBytes / BYTES_PER_MS);
-    const leftMs = Math.max(this.#deadline - time, 1);
-    const timeoutMs = Math.ceil(Math.min(neededMs, leftMs, MAX_NODE_MS));
+    if (isUntimed || (query && "timeoutMs" in query)) return this.#target;
+    const extraMs = waitMs + Math.floor(this.bodyBytes / BYTES_PER_MS);
+    const leftMs = NODE_SHARE * Math.max(this.#deadline - time, 1);
+    const timeoutMs = Math.ceil(Math.min(NODE_SHARE * silenceMs + extraMs, leftMs, MAX_NODE_MS));
     return `${this.#target}${this.#target.includes("?") ? "&" : "?"}timeout_ms=${timeoutMs}`;
   }
 
@@ -116,22 +135,9 @@ export class Call<T = Answer> {
 
   #lost(cause: unknown): CoterieError {
     if (!this.isSent) return unreachable(this.#address, cause);
-    const message = `no response from ${this.#address}: ${messageOf(cause)}`;
     const status = cause instanceof ForeignResponse ? cause.status : undefined;
-    return new CoterieError("indeterminate", message, { repeat: "same_key", status, cause });
-  }
-
-  #watch(ms: number, hasMargin: boolean): void {
-    const { signal } = this.attempt;
-    this.#unwatch = watchdog(ms, signal, (cause) => {
-      if (!signal.aborted && this.isSent && hasMargin) {
-        this.#watch(MARGIN_MS, false);
-        return;
-      }
-      const hasQueued = !signal.aborted && this.place instanceof Link;
-      const reason = signal.aborted ? cause : new Error("the call's time limit has passed");
-      this.fail(hasQueued ? new QueueTimeout(this.#address) : this.#lost(reason));
-      this.place?.remove();
-    }, this.attempt);
+    const why = `${this.#address}: ${messageOf(cause)}`;
+    if (status !== 413) return indeterminate(`no response from ${why}`, cause, { status });
+    return new CoterieError("limit", `the request is too large for ${why}`, { status, cause });
   }
 }

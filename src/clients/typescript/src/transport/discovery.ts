@@ -2,7 +2,7 @@
 import { lstatSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { basename, isAbsolute, join } from "node:path";
 
-import { CoterieError } from "../common/errors.js";
+import { CoterieError, unavailable } from "../common/errors.js";
 import type { Status } from "../common/types.js";
 import { Scope } from "../common/waiting.js";
 import { Endpoint } from "./endpoint.js";
@@ -77,7 +77,7 @@ export async function discover(directories: string[], signal?: AbortSignal): Pro
   if (live.length === 0) {
     const message = "no node responds on this machine: start one with `coterie dev`, or set " +
       "COTERIE_API to the addresses of your nodes";
-    throw new CoterieError("unavailable", message, { repeat: "safe" });
+    throw unavailable(message);
   }
   const names = new Set(live.map((one) => one.cluster));
   const ids = new Set(live.flatMap((one) => one.clusterId ?? []));

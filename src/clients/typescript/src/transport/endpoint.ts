@@ -8,20 +8,16 @@ import type { Request } from "../common/wire.js";
 import { BatchSupport } from "../compat/batches.js";
 import { Fallbacks } from "../compat/fallbacks.js";
 import { NewParameters } from "../compat/requests.js";
-import { Address, unreachable, type Credentials } from "./address.js";
+import { Address, type Credentials } from "./address.js";
 import { encode, encodeBatch, FrameParser, REQUESTS_TYPE, RESPONSES_TYPE } from "./batch-codec.js";
-import { Call, type Attempt } from "./call.js";
+import { Call, MOVED, type Attempt } from "./call.js";
 import { Pool, type Connection } from "./connection.js";
 import { buffering, Flight, type Reader } from "./flight.js";
-import { Lane } from "./lane.js";
+import { Lane, laneOf, type LaneName } from "./lane.js";
 import { outcomeOf, refusalOf, type Answer, type Reply } from "./reply.js";
 import type { Head } from "./response-parser.js";
 import { Stream, type Line } from "./stream.js";
 
-/** Reads and writes together use at most 16 connections. */
-const READ_SLOTS = { batched: 2, single: 6 };
-const WRITE_SLOTS = { batched: 4, single: 10 };
-const URGENT_SLOTS = { batched: 2, single: 4 };
 const PROBE_MS = 5_000;
 
 export class Endpoint {
@@ -31,7 +27,8 @@ export class Endpoint {
   readonly #headers: string;
   readonly #parameters: NewParameters;
   readonly #batches: BatchSupport;
-  readonly #lanes: Record<"reads" | "writes" | "urgent", Lane>;
+  /** Each lane is created on first use. */
+  readonly #lanes = new Map<LaneName, Lane>();
 
   constructor(address: string, { token, ca }: Credentials = {}, fallbacks = new Fallbacks()) {
     this.#address = new Address(address, ca);
@@ -40,14 +37,8 @@ export class Endpoint {
       (this.isTcp && token ? `\r\nAuthorization: Bearer ${token}` : "");
     this.#parameters = new NewParameters(fallbacks);
     this.#batches = new BatchSupport(fallbacks, () => this.#probe(), () => {
-      for (const lane of Object.values(this.#lanes)) lane.schedule();
+      for (const lane of this.#lanes.values()) lane.schedule();
     });
-    const send = this.#send.bind(this);
-    this.#lanes = {
-      reads: new Lane(READ_SLOTS, this.#batches, send),
-      writes: new Lane(WRITE_SLOTS, this.#batches, send),
-      urgent: new Lane(URGENT_SLOTS, this.#batches, send),
-    };
   }
 
   get isTcp(): boolean {
@@ -70,26 +61,31 @@ export class Endpoint {
     this.#pool.closeIdle();
   }
 
-  /** Fails the calls that have not left, so that they can be retried elsewhere. */
-  dropQueued(reason: string): void {
-    for (const lane of Object.values(this.#lanes)) {
-      lane.clear(() => unreachable(this.#address.name, new Error(reason)));
+  /** Makes the calls that have not left go to the next address. */
+  moveQueued({ keepsLocal }: { keepsLocal: boolean }): void {
+    for (const [name, lane] of this.#lanes) {
+      if (name !== "local" || !keepsLocal) lane.fail(MOVED, (call) => !call.attempt.isPinned);
     }
   }
 
   close(): void {
-    this.dropQueued("the client is closed");
+    for (const lane of this.#lanes.values()) lane.fail(new Error("the client is closed"), Boolean);
     this.#pool.close();
   }
 
   #call(request: Request, attempt: Attempt, headers?: Request["headers"]): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const call = new Call(this.#address.name, request, attempt, headers, resolve, reject);
-      const { reads, writes, urgent } = this.#lanes;
       if (call.isSettled) return;
       if (request.hasOwnConnection || request.waitMs !== undefined) this.#sendAlone(call, ignore);
-      else (request.isUrgent ? urgent : request.method === "GET" ? reads : writes).add(call);
+      else this.#lane(laneOf(call)).add(call);
     });
+  }
+
+  #lane(name: LaneName): Lane {
+    let lane = this.#lanes.get(name);
+    if (!lane) this.#lanes.set(name, (lane = new Lane(name, this.#batches, this.#send.bind(this))));
+    return lane;
   }
 
   #send(calls: Call[], onDone: () => void): void {
@@ -109,10 +105,15 @@ export class Endpoint {
     new Flight(this.#pool.take(), calls, encodeAll, (head) => {
       if (isBatchResponse(head)) return frameReader(calls);
       return buffering(head, (reply) => {
-        this.#batches.doubt();
-        // No item has started, so the calls that an older node has refused return to their lane.
-        if (this.#batches.isRefusal(refusalOf(reply))) for (const one of calls) one.isSent = false;
-        else for (const one of calls) one.fail(refusalOf(reply));
+        const isTooLarge = reply.status === 413;
+        if (!isTooLarge) this.#batches.doubt();
+        // No item has started, so the calls return to their lane.
+        const isUnsent = isTooLarge || this.#batches.isRefusal(refusalOf(reply));
+        for (const call of calls) {
+          call.travelsAlone = isTooLarge;
+          if (isUnsent) call.isSent = false;
+          else call.fail(refusalOf(reply));
+        }
       });
     }, (hasFailed) => {
       if (hasFailed) this.#batches.doubt();
@@ -134,7 +135,7 @@ export class Endpoint {
 
   #open<L extends Line>(request: Request, attempt: Attempt): Promise<Stream<L>> {
     const sentAt = now();
-    return this.#exchange(request, { ...attempt, nodeMs: undefined }, (call, head, connection) => {
+    return this.#exchange(request, { ...attempt, isUntimed: true }, (call, head, connection) => {
       if (head.status >= 300) {
         return buffering(head, (reply) => { call.fail(refusalOf(reply, request)); });
       }

@@ -86,7 +86,7 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
     const begun = connect(background ?? transport.isLazy);
 
     async function* eventsOf({ endpoint, stream, first }: Opened<L>): AsyncGenerator<T, void> {
-      start = undefined;
+      let cause: unknown;
       try {
         for (let line: L | undefined = first; line; line = await stream.next(signal)) {
           signal.throwIfAborted();
@@ -94,10 +94,11 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
         }
       } catch (error) {
         if (signal.aborted || isFinal(error)) throw error;
-        if (hasCode(error, "no_quorum")) start = endpoint;
+        cause = error;
       }
+      start = hasCode(cause, "no_quorum") ? endpoint : undefined;
       disconnect();
-      if (!fallback?.aborted) transport.avoid(endpoint);
+      if (!fallback?.aborted) transport.avoid(endpoint, cause);
       yield* source.hear({ type: "cut here" });
     }
 

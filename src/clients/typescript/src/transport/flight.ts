@@ -1,9 +1,10 @@
 // One HTTP request, with the calls that it carries. It fails those that get no response.
+import { CoterieError } from "../common/errors.js";
 import { Silence } from "../common/waiting.js";
 import { MOST_BYTES } from "../common/wire.js";
 import { BYTES_PER_MS, type Call } from "./call.js";
 import type { Connection, Exchange } from "./connection.js";
-import { ForeignResponse, replyOf, tooLarge, type Reply } from "./reply.js";
+import { ForeignResponse, replyOf, type Reply } from "./reply.js";
 import type { Head } from "./response-parser.js";
 
 /** Consumes the body of a response, and settles the calls. */
@@ -16,7 +17,7 @@ export function buffering(head: Head, onReply: (reply: Reply) => void): Reader {
   return {
     onData(chunk) {
       size += chunk.length;
-      if (size > MOST_BYTES) throw tooLarge();
+      if (size > MOST_BYTES) throw new CoterieError("bad_answer", "the response exceeds 64 MiB");
       parts.push(Buffer.from(chunk));
     },
     onEnd() {

@@ -7,21 +7,37 @@ const MAX_BATCH_CALLS = 256;
 /** An idle lane splits a burst, so that the client and the node can work at the same time. */
 const FIRST_BATCH_CALLS = 32;
 const MAX_BATCH_BYTES = 256 << 10;
-/** A larger call travels alone. A node refuses a whole batch if one item's head is too long. */
-const MAX_BODY_BYTES = 64 << 10;
-const MAX_HEAD_BYTES = 4 << 10;
 
-/** The number of requests in flight, at a node with and without batches. */
-export interface Slots {
-  batched: number;
-  single: number;
+/** The number of requests that each lane has in flight, at a node with and without batches. */
+export const SLOTS = {
+  large: { batched: 2, single: 2 },
+  release: { batched: 2, single: 2 },
+  local: { batched: 2, single: 2 },
+  read: { batched: 2, single: 4 },
+  write: { batched: 4, single: 8 },
+};
+export type LaneName = keyof typeof SLOTS;
+
+/** A node serves the short calls to these routes without a quorum. */
+const LOCAL_PATHS = new Set([
+  "caches", "directories", "events", "instance-cursors", "members", "messages", "plugins",
+  "schedule", "status", "views",
+]);
+
+export function laneOf({ travelsAlone, request }: Call): LaneName {
+  const { isRelease, method, path, query } = request;
+  if (travelsAlone) return "large";
+  if (isRelease) return "release";
+  if (LOCAL_PATHS.has(path) || query?.stale || query?.maxAgeMs !== undefined) return "local";
+  if (method !== "GET") return "write";
+  return path === "journals" && query?.visible === undefined ? "local" : "read";
 }
 
 /** Sends one request. The calls that are not settled when it calls `onDone` were not sent. */
 type Send = (calls: Call[], onDone: () => void) => void;
 
 export class Lane {
-  readonly #slots: Slots;
+  readonly #name: LaneName;
   readonly #support: BatchSupport;
   readonly #send: Send;
   /** The waiting calls, in arrival order. */
@@ -29,8 +45,8 @@ export class Lane {
   #inFlight = 0;
   #isScheduled = false;
 
-  constructor(slots: Slots, support: BatchSupport, send: Send) {
-    this.#slots = slots;
+  constructor(name: LaneName, support: BatchSupport, send: Send) {
+    this.#name = name;
     this.#support = support;
     this.#send = send;
   }
@@ -40,10 +56,12 @@ export class Lane {
     this.schedule();
   }
 
-  /** Fails the calls that have not left. */
-  clear(errorOf: () => Error): void {
-    let error: Error | undefined;
-    for (let call; (call = this.#queue.shift()); ) call.fail((error ??= errorOf()));
+  /** Fails the selected calls among those that have not left. */
+  fail(error: Error, isSelected: (call: Call) => boolean): void {
+    for (const call of [...this.#queue].filter(isSelected)) {
+      call.place?.remove();
+      call.fail(error);
+    }
   }
 
   /** An idle lane sends in this tick. A busy one first collects the calls of this turn. */
@@ -56,7 +74,7 @@ export class Lane {
 
   #canSend(): boolean {
     if (!this.#queue.first) return false;
-    return this.#inFlight < (this.#support.isMissing ? this.#slots.single : this.#slots.batched);
+    return this.#inFlight < SLOTS[this.#name][this.#support.isMissing ? "single" : "batched"];
   }
 
   readonly #flush = (): void => {
@@ -79,11 +97,10 @@ export class Lane {
     const calls: Call[] = [];
     let bytes = 0;
     for (let call; (call = this.#queue.first); ) {
-      const isLarge = call.bodyBytes > MAX_BODY_BYTES || call.headBytes > MAX_HEAD_BYTES;
       bytes += call.headBytes + call.bodyBytes;
-      if (calls.length > 0 && (isLarge || bytes > MAX_BATCH_BYTES)) break;
+      if (calls.length > 0 && (call.travelsAlone || bytes > MAX_BATCH_BYTES)) break;
       this.#queue.shift();
-      if (calls.push(call) >= maxCalls || isLarge) break;
+      if (calls.push(call) >= maxCalls || call.travelsAlone) break;
     }
     return calls;
   }

@@ -1,5 +1,5 @@
 // Interprets the response to one request, and recognizes a response that no node has sent.
-import { CoterieError, errorOf, markCommitted, type Problem } from "../common/errors.js";
+import { errorOf, markCommitted, type Problem } from "../common/errors.js";
 import { fromJson, type Request } from "../common/wire.js";
 import { explainUnsupported } from "../compat/requests.js";
 import type { Head } from "./response-parser.js";
@@ -46,8 +46,9 @@ export function replyOf({ status, headers }: Head, body: Buffer): Reply {
 /** Returns the answer, the node's refusal, or a `ForeignResponse`. */
 export function outcomeOf(reply: Reply, request: Request): Answer | Error {
   const { status, body } = reply;
-  if (status === 404 && request.returns === "value" && problemOf(body)?.code === "not_found") {
-    return MISSING;
+  if (status === 404 && request.returns === "value") {
+    const problem = problemOf(body);
+    if (problem?.code === "not_found" && problem.requiredLevel === undefined) return MISSING;
   }
   if (status >= 300) return refusalOf(reply, request);
   const index = Number(reply.index ?? 0) || 0;
@@ -70,9 +71,8 @@ export function refusalOf({ status, index, retryAfter, body }: Reply, request?: 
   const problem = problemOf(body);
   if (status < 400 || !problem) return new ForeignResponse(status);
   const retryAfterMs = retryAfter === undefined ? undefined : 1_000 * (Number(retryAfter) || 1);
-  const error = errorOf(problem, retryAfterMs);
-  const unsupported = request && explainUnsupported(error, request);
-  if (unsupported) return unsupported;
+  const refusal = errorOf(problem, retryAfterMs);
+  const error = (request && explainUnsupported(refusal, problem.requiredLevel, request)) ?? refusal;
   if (index !== undefined) markCommitted(error);
   return error;
 }
@@ -82,8 +82,4 @@ function problemOf(body: Buffer): Problem | undefined {
   const problem = fromJson(body) as Partial<Problem> | undefined;
   const isFromNode = typeof problem?.code === "string" && typeof problem.repeat === "string";
   return isFromNode ? problem as Problem : undefined;
-}
-
-export function tooLarge(): CoterieError {
-  return new CoterieError("bad_answer", "the response exceeds 64 MiB");
 }

@@ -2,7 +2,9 @@
 // the node down and costs no memory here.
 import type { Readable } from "node:stream";
 
-import { CoterieError, errorOf, ignore, messageOf, type Problem } from "../common/errors.js";
+import {
+  CoterieError, errorOf, ignore, messageOf, unavailable, type Problem,
+} from "../common/errors.js";
 import { within, type Priority, type Signal } from "../common/waiting.js";
 import { fromJson, MOST_BYTES } from "../common/wire.js";
 
@@ -41,8 +43,7 @@ export class Stream<L extends Line> {
     signal?.throwIfAborted();
     const line = fromJson(await this.#nextLine(signal)) as Received<L> | undefined;
     if (typeof line?.type !== "string") {
-      const message = `the stream from ${this.#address} does not come from a coterie node`;
-      throw new CoterieError("unavailable", message, { repeat: "safe" });
+      throw unavailable(`the stream from ${this.#address} does not come from a coterie node`);
     }
     if (line.type !== "end") return line;
     // Only an answer that was read to its end leaves its connection to the next request.
@@ -82,7 +83,7 @@ export class Stream<L extends Line> {
     } catch (cause) {
       signal?.throwIfAborted();
       const message = `the stream from ${this.#address} was interrupted: ${messageOf(cause)}`;
-      throw new CoterieError("unavailable", message, { repeat: "safe", cause });
+      throw unavailable(message, cause);
     }
   }
 }

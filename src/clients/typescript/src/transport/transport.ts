@@ -1,6 +1,8 @@
 // Which node is asked, and what may be repeated at another. It knows no service.
 import { inCurrentContext } from "../common/context.js";
-import { CoterieError, hasCode, ignore, isCommitted } from "../common/errors.js";
+import {
+  CoterieError, hasCode, ignore, isCommitted, unavailable, Unsupported,
+} from "../common/errors.js";
 import type { ReadOptions, Status } from "../common/types.js";
 import {
   backoffMs, now, pause, Scope, type CallLimits, type Priority, type Signal,
@@ -8,13 +10,15 @@ import {
 import type { JsonRequest, Request } from "../common/wire.js";
 import type { Fallbacks } from "../compat/fallbacks.js";
 import { BackgroundErrors, FailureStreak } from "./background-errors.js";
-import { MARGIN_MS, QueueTimeout, type Attempt } from "./call.js";
+import { isProxyLimit, MOVED, QueueTimeout, type Attempt } from "./call.js";
 import type { Endpoint } from "./endpoint.js";
 import type { Answer } from "./reply.js";
 import { SILENCE_MS, type Line, type Stream } from "./stream.js";
 
 /** The first attempt waits so long for a node, each further one twice as long. */
 const FIRST_PATIENCE_MS = 2_000;
+/** A retry needs this much time, or its response might be late and its outcome unknown. */
+const MIN_RETRY_MS = 500;
 /** How often a client that has left its first node checks whether that node is healthy again. */
 const PROBE_INTERVAL_MS = 5_000;
 
@@ -52,7 +56,6 @@ export interface Turn extends Attempt {
 }
 
 type ReadLimits = CallLimits & Omit<ReadOptions, "signal">;
-type Limits = Pick<Turn, "connectMs" | "nodeMs" | "silenceMs">;
 type Read = Omit<JsonRequest, "method">;
 
 export interface Opened<L extends Line> {
@@ -64,13 +67,15 @@ export interface Opened<L extends Line> {
 /** Neither time nor another node mends it. */
 export function isFinal(error: unknown): boolean {
   if (!(error instanceof CoterieError) || error.code === "bad_answer") return true;
+  if (error instanceof Unsupported) return true;
   // The status of these errors may be that of a proxy.
-  if (error.code === "indeterminate" || error.code === "unavailable") return false;
+  if (["indeterminate", "unavailable"].includes(error.code) || isProxyLimit(error)) return false;
   return error.status !== undefined && (error.status < 409 || [413, 431].includes(error.status));
 }
 
 function mayRepeat(error: CoterieError, course: Course): boolean {
   if (course.lasting) return !isFinal(error);
+  if (isProxyLimit(error)) return true;
   if (error.code === "limit") return error.retryAfterMs !== undefined && !isFinal(error);
   return error.repeat === "safe" || (error.repeat === "same_key" && course.kind !== "once");
 }
@@ -81,7 +86,7 @@ export async function openStream<L extends Line>(request: Request, turn: Turn): 
   try {
     const first = await stream.next(turn.signal);
     if (first) return { endpoint: turn.endpoint, stream, first };
-    throw new CoterieError("unavailable", "the node sent an empty stream", { repeat: "safe" });
+    throw unavailable("the node sent an empty stream");
   } catch (error) {
     stream.close();
     throw error;
@@ -99,8 +104,6 @@ export class Transport {
   /** What `close()` ends, in this order: handlers may hold locks. */
   readonly workers = new Set<() => Promise<void>>();
   readonly holds = new Set<() => Promise<void>>();
-  /** Each of these asks a lock's holder to finish, and waits for that for the given time. */
-  readonly lockHolders = new Set<(why: Error, drainMs: number) => Promise<unknown>>();
   /** Closes the client's sessions, after the workers and holds have ended. */
   onClose: (() => Promise<void>) | undefined;
   /** Detaches from a managed node, after the last connection has been closed. */
@@ -135,9 +138,9 @@ export class Transport {
   }
 
   /** Makes later calls, and those that are queued for this node, go to the next one. */
-  avoid(endpoint: Endpoint): void {
+  avoid(endpoint: Endpoint, cause?: unknown): void {
     if (this.#preferred === endpoint) this.prefer(this.#after(endpoint));
-    if (this.endpoints.length > 1) endpoint.dropQueued("an earlier request to it has failed");
+    if (this.endpoints.length > 1) endpoint.moveQueued({ keepsLocal: hasCode(cause, "no_quorum") });
   }
 
   /** Makes later calls start at this node. */
@@ -160,7 +163,7 @@ export class Transport {
     const scope = course.signal && closed && new Scope(course.signal, closed);
     const signal = scope ?? course.signal ?? closed ?? new Scope();
     const { background } = course;
-    const isRetryable = course.kind !== "once";
+    const [isRetryable, isPinned] = [course.kind !== "once", course.endpoint !== undefined];
     let deadline = now() + timeoutMs;
     const renew = (): void => { deadline = now() + timeoutMs; };
     let refusing: Set<Endpoint> | undefined;
@@ -168,18 +171,25 @@ export class Transport {
     let { streak } = course;
     let doubt: CoterieError | undefined;
     let previous: CoterieError | undefined;
+    /** A proxy's refusal of the request's size, and how many addresses remain to be tried. */
+    let tooLarge: { error: CoterieError; left: number } | undefined;
     try {
-      for (let failures = 0; ; ++failures) {
+      for (let failures = 0; ; ) {
         signal.throwIfAborted();
-        const leftMs = failures === 0 ? timeoutMs : Math.max(deadline - now(), 1);
-        const { connectMs, nodeMs, silenceMs } = this.#limits(course, failures, leftMs);
+        const leftMs = Math.max(deadline - now(), 1);
+        const connectMs = this.#patienceAfter(failures);
         try {
           const result = await attempt({
-            endpoint, signal, renew, background, isRetryable, leftMs, connectMs, nodeMs, silenceMs,
+            endpoint, signal, renew, background, isRetryable, isPinned, leftMs, connectMs,
+            silenceMs: isRetryable ? connectMs : Infinity,
           });
           streak?.end();
           return result;
         } catch (error) {
+          if (error === MOVED) {
+            endpoint = this.#after(endpoint);
+            continue;
+          }
           if (!(error instanceof CoterieError)) throw error;
           course.onFailure?.(error);
           if (isCommitted(error)) throw error;
@@ -192,14 +202,19 @@ export class Transport {
             (hasCode(error, "exists") && course.kind === "free");
           if (isOfNode && !course.lasting) (refusing ??= new Set()).add(endpoint);
           if (course.singleAttempt || (error.repeat !== "no" && error.code !== "limit")) {
-            this.avoid(endpoint);
+            this.avoid(endpoint, error);
             endpoint.dropIdle();
           }
-          const pauseMs = Math.max(backoffMs(failures), error.retryAfterMs ?? 0);
           const goesOn =
             isOfNode ? (refusing?.size ?? 0) < this.endpoints.length : mayRepeat(error, course);
           if (course.singleAttempt) streak?.add(error);
-          if (!goesOn || course.singleAttempt || now() + pauseMs >= deadline) throw error;
+          if (!goesOn || course.singleAttempt) throw error;
+          if (!course.lasting && isProxyLimit(error)) {
+            tooLarge ??= { error, left: isPinned ? 1 : this.endpoints.length };
+          }
+          if (tooLarge && --tooLarge.left === 0) throw tooLarge.error;
+          const pauseMs = Math.max(backoffMs(failures++), error.retryAfterMs ?? 0);
+          if (now() + pauseMs + Math.min(MIN_RETRY_MS, timeoutMs / 4) >= deadline) throw error;
           // Without a deadline, no caller would ever see the error.
           if (timeoutMs === Infinity) (streak ??= new FailureStreak(this.errors)).add(error);
           await pause(pauseMs, signal, course);
@@ -211,8 +226,7 @@ export class Transport {
       // Whatever a later attempt was told, an earlier one may have been done.
       if (doubt && !isCommitted(error)) throw doubt;
       if (!hasCode(error, "indeterminate")) throw error;
-      const { message, status, cause } = error;
-      throw new CoterieError("unavailable", message, { repeat: "safe", status, cause });
+      throw unavailable(error.message, error.cause, { status: error.status });
     } finally {
       scope?.leave();
     }
@@ -254,13 +268,12 @@ export class Transport {
     return this.persist({ ...course, kind: "free" }, (turn) => openStream(request, turn));
   }
 
-  async close(drainMs = 0): Promise<void> {
-    const [why, deadline] = [new CoterieError("closed", "the client is closed"), now() + drainMs];
+  /** `drain` waits for the holders of locks, after the workers have ended. */
+  async close(drain: (why: Error) => Promise<void>): Promise<void> {
+    const why = new CoterieError("closed", "the client is closed");
     this.#closing.abort(why);
     await Promise.allSettled([...this.workers].map((end) => end()));
-    while (this.lockHolders.size > 0 && now() < deadline) {
-      await Promise.allSettled([...this.lockHolders].map((drain) => drain(why, deadline - now())));
-    }
+    await drain(why);
     this.#closed.abort(why);
     await Promise.allSettled([...this.holds].map((end) => end()));
     await this.onClose?.();
@@ -269,17 +282,12 @@ export class Transport {
     await this.afterClose?.();
   }
 
-  #limits(course: Course, failures: number, leftMs: number): Limits {
+  /** Returns how long a node may be silent in the next attempt. */
+  #patienceAfter(failures: number): number {
     const ttlMs = this.#sessionTtlMs;
-    const patienceMs = Math.min(SILENCE_MS, ttlMs === undefined
+    return Math.min(SILENCE_MS, ttlMs === undefined
       ? FIRST_PATIENCE_MS * 2 ** failures
       : Math.min(FIRST_PATIENCE_MS, ttlMs / 4) * 2 ** Math.floor(failures / 3));
-    const connectMs = Math.min(patienceMs, leftMs);
-    if (ttlMs !== undefined && course.kind !== "once") {
-      return { connectMs, nodeMs: 0.9 * patienceMs, silenceMs: patienceMs };
-    }
-    const nodeMs = course.kind === "once" ? leftMs : connectMs;
-    return { connectMs, nodeMs, silenceMs: nodeMs + MARGIN_MS };
   }
 
   /** Returns to the first node once it is healthy, so that clients do not pile up on one node. */
