@@ -138,8 +138,8 @@ for (const [count, options] of [[1_500, {}], [10_500, LONG]]) {
 }
 
 /** Returns a store with a near cache, and a function that waits until it serves a key. */
-async function nearStore(t, nearCache = { maxAgeMs: 3_600_000 }) {
-  const own = await local.connect({ sessionTtlMs: 120_000 });
+async function nearStore(t, nearCache = { maxAgeMs: 3_600_000 }, own = undefined) {
+  own ??= await local.connect({ sessionTtlMs: 120_000 });
   const store = new KeyvCoterie({ cluster: own, prefix: `${t.name}/`, nearCache });
   const read = t.mock.method(own.values, "get");
   const isHit = async (key) => {
@@ -167,6 +167,35 @@ test("each kind of write evicts a key from all near caches", async (t) => {
   }
 });
 
+test("a near cache follows other writers and expiry", async (t) => {
+  const { store, warm } = await nearStore(t);
+  const put = (value, options) => cluster.values.put(`${t.name}//key`, value, options);
+  for (const [write, expected] of [
+    [() => put("1"), "1"],
+    [() => cluster.values.remove(`${t.name}//key`), undefined],
+  ]) {
+    await warm("key");
+    await write();
+    await eventually(async () => await store.get("key") === expected);
+  }
+  await store.set("key", "brief", 1_000);
+  await warm("key");
+  await eventually(async () => await store.get("key") === undefined);
+});
+
+test("a near cache is bypassed without a quorum", async (t) => {
+  const three = await localCluster(t, { nodes: 3 });
+  const [own, ...others] = three.nodes;
+  const client = await three.connect({ addresses: own.address, onError() {} });
+  const { read, isHit, warm } = await nearStore(t, undefined, client);
+  await warm("key");
+  await Promise.all(others.map((node) => node.kill()));
+  read.mock.mockImplementation(async () => undefined);
+  await eventually(async () => !await isHit("key") && !await isHit("key"));
+  await Promise.all(others.map((node) => node.restart()));
+  await warm("key");
+});
+
 test("a near cache does not keep a value that a write has overtaken", async (t) => {
   const { store, read, warm } = await nearStore(t);
   await warm("other");
@@ -183,8 +212,7 @@ test("a near cache is bounded in entries and in age", async (t) => {
   assert.equal(await small.isHit("a"), false);
   const brief = await nearStore(t, { maxAgeMs: 1_000 });
   await brief.warm("key");
-  await new KeyvCoterie({ cluster, prefix: `${t.name}/` }).set("key", "unannounced");
-  await eventually(async () => await brief.store.get("key") === "unannounced");
+  await eventually(async () => !await brief.isHit("key"));
 });
 
 test("a near cache does not keep the process alive", async () => {

@@ -15,16 +15,16 @@ export interface NearCacheOptions {
   /** Above this many entries, the least recently used one is evicted. Defaults to 10,000. */
   maxEntries?: number | undefined;
   /**
-   * How long a value is served from memory. It bounds the staleness after a write by anything but a
-   * store with a near cache. Defaults to 10 seconds.
+   * How long a value is served from memory. Defaults to 10 seconds. With nodes before 0.6.0, it
+   * bounds the staleness after a write by anything but a store with a near cache.
    */
   maxAgeMs?: number | undefined;
 }
 
 export interface KeyvStoreOptions extends StoreOptions {
   /**
-   * Keeps the results of reads in this process. Writes through any store that has the same prefix,
-   * the same namespace and a near cache evict them. It is off by default.
+   * Keeps the results of reads in this process. A key is evicted when anyone changes it, and when
+   * it expires. It is off by default.
    */
   nearCache?: NearCacheOptions | boolean | undefined;
 }

@@ -19,6 +19,8 @@ export interface Request {
   newQuery?: Request["query"];
   /** Parameters that are omitted for nodes before 0.5.0. */
   latestQuery?: Request["query"];
+  /** Returns the fields that replace those which nodes before 0.6.0 refuse. */
+  forOlderNodes?: (() => Pick<Request, "query" | "body">) | undefined;
   /** Returns the body with delays in place of absolute times. It is set if there are any. */
   withDelays?: (() => string) | undefined;
   /** Names the feature for the error message, if nodes before `since` refuse this request. */

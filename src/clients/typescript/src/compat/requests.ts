@@ -19,17 +19,24 @@ interface TimedEntry {
 
 type Send<T> = (request: Request) => Promise<T>;
 
-/** Sends requests to one node with their `newQuery` and `latestQuery`, unless it refuses them. */
+/** Sends requests to one node with their newer parameters and fields, unless it refuses them. */
 export class NewParameters {
   readonly #fallbacks: Fallbacks;
   readonly #subject: Subject = { kind: "parameters" };
   readonly #latestSubject: Subject = { kind: "latest_parameters" };
+  readonly #fieldsSubject: Subject = { kind: "older_fields" };
 
   constructor(fallbacks: Fallbacks) {
     this.#fallbacks = fallbacks;
   }
 
   negotiate<T>(request: Request, send: Send<T>): Promise<T> {
+    const { forOlderNodes } = request;
+    if (forOlderNodes) {
+      return this.#fallbacks.negotiate(this.#fieldsSubject, ["bad_argument"],
+        () => send(request), () => send({ ...request, ...forOlderNodes() }));
+    }
+    if (!request.newQuery && !request.latestQuery) return send(request);
     return this.#offer(this.#latestSubject, request.latestQuery, request, (adapted) =>
       this.#offer(this.#subject, request.newQuery, adapted, send));
   }
@@ -62,7 +69,7 @@ export function explainUnsupported(
   error: CoterieError,
   requiredLevel: number | undefined,
   { feature, since }: Request,
-): Unsupported | undefined {
+): CoterieError | undefined {
   const isLevelLow = requiredLevel !== undefined || LOW_LEVEL.test(error.message);
   if (!feature) return isLevelLow ? new Unsupported(error.message, error) : undefined;
   if (!isLevelLow && !isUnsupported(error, since)) return undefined;

@@ -21,6 +21,14 @@ export interface Poll {
   release?: true;
 }
 
+/** The constant fields of a cache's element in a shared poll. */
+export interface PollFields {
+  /** The settings that the cluster compares with those of other caches of this name. */
+  settings?: object | undefined;
+  /** The prefix of the key-value store whose changes invalidate the cache. */
+  prefix?: string | undefined;
+}
+
 export interface Renewal {
   lease: string | null;
   position: number;
@@ -47,14 +55,13 @@ export function noLease(): CoterieError {
 export class CacheLease {
   readonly name: string;
   readonly maxStalenessMs: number;
-  /** The settings that the cluster compares with those of other caches of this name. */
-  readonly settings: object | undefined;
+  readonly fields: PollFields;
   readonly #evict: Evict;
   readonly #leases = new Map<string, { position: number; until: number }>();
   #validUntil = 0;
 
-  constructor(name: string, maxStalenessMs: number, evict: Evict, settings?: object) {
-    this.settings = settings;
+  constructor(name: string, maxStalenessMs: number, evict: Evict, fields: PollFields) {
+    this.fields = fields;
     this.name = name;
     this.maxStalenessMs = maxStalenessMs;
     this.#evict = evict;

@@ -9,7 +9,9 @@ import { toJson } from "../common/wire.js";
 import { FailureStreak } from "../transport/background-errors.js";
 import type { Endpoint } from "../transport/endpoint.js";
 import { isFinal, type Course, type Transport } from "../transport/transport.js";
-import { noLease, type CacheLease, type Poll, type Renewal } from "./cache-lease.js";
+import {
+  noLease, type CacheLease, type Poll, type PollFields, type Renewal,
+} from "./cache-lease.js";
 
 const MAX_CACHES = 1_024;
 /** A request has at most 1 MiB. A cache and each of its leases need at most this much of that. */
@@ -20,7 +22,7 @@ export const RELEASE_MS = 500;
 const JOIN_MS = 20;
 
 type Item = Renewal | { error: Problem };
-type Element = Poll & { name: string; settings?: object };
+type Element = Poll & PollFields & { name: string };
 
 interface Member {
   lease: CacheLease;
@@ -139,7 +141,7 @@ export class CachePoller {
   async #renew(members: Member[], signal: Signal | undefined): Promise<boolean> {
     const maxLeases = Math.floor((MAX_BYTES / members.length - CACHE_BYTES) / LEASE_BYTES);
     const elements = members.map(({ lease }) =>
-      ({ name: lease.name, settings: lease.settings, ...lease.poll(maxLeases) }));
+      ({ name: lease.name, ...lease.fields, ...lease.poll(maxLeases) }));
     const course = { signal, background: true, timeoutMs: Infinity, streak: this.#streak };
     try {
       await this.#send(elements, course, (items, sentAt) => {
@@ -180,11 +182,14 @@ export class CachePoller {
   ): Promise<void> {
     const waitMs = Math.min(...caches.map((cache) => cache.maxStalenessMs)) / 4;
     const [path, body] = ["leases/caches", toJson({ caches })];
+    const forOlderNodes = caches.some((cache) => cache.prefix !== undefined)
+      ? () => ({ body: toJson({ caches: caches.map((one) => ({ ...one, prefix: undefined })) }) })
+      : undefined;
     const course = { ...limits, endpoint: this.#endpoint, singleAttempt: true };
     return this.#transport.persist({ ...course, kind: "free" }, async (turn) => {
-      const request = { method: "POST", path, body, waitMs, returns: ["items"] } as const;
       const sentAt = leaseTime();
-      const { json } = await turn.endpoint.call(request, turn);
+      const { json } = await turn.endpoint.call(
+        { method: "POST", path, body, forOlderNodes, waitMs, returns: ["items"] }, turn);
       this.#endpoint = turn.endpoint;
       onItems((json as { items: Item[] }).items, sentAt);
     });

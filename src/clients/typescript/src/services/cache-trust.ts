@@ -7,7 +7,9 @@ import { CacheFallbacks, type CacheSource } from "../compat/caches.js";
 import { FailureStreak } from "../transport/background-errors.js";
 import type { Endpoint } from "../transport/endpoint.js";
 import { isFinal, type Transport } from "../transport/transport.js";
-import { CacheLease, noLease, type Evict, type Poll, type Renewal } from "./cache-lease.js";
+import {
+  CacheLease, noLease, type Evict, type Poll, type PollFields, type Renewal,
+} from "./cache-lease.js";
 import { CachePoller, RELEASE_MS, RETRY_MS } from "./cache-poller.js";
 import { Cache } from "./caches.js";
 
@@ -26,9 +28,8 @@ export interface Trust {
   close(): Promise<void>;
 }
 
-interface Terms extends Priority {
+interface Terms extends Priority, PollFields {
   maxStalenessMs?: number;
-  settings?: object | undefined;
 }
 
 /** Returns the trust of a cache that no invalidation concerns. It is valid until it is closed. */
@@ -69,13 +70,13 @@ class SharedTrust implements CacheSource {
     transport: Transport,
     pollerFor: (name: string) => CachePoller,
     name: string,
-    { maxStalenessMs, background, settings }: Terms & { maxStalenessMs: number },
+    { maxStalenessMs, background, ...fields }: Terms & { maxStalenessMs: number },
   ) {
     this.scope = new Scope(transport.closed);
     this.#transport = transport;
     this.#pollerFor = pollerFor;
     this.#priority = { background };
-    this.#lease = new CacheLease(name, maxStalenessMs, this.#evict, settings);
+    this.#lease = new CacheLease(name, maxStalenessMs, this.#evict, fields);
     this.#fallbacks = new CacheFallbacks(transport.fallbacks, this);
     this.#streak = new FailureStreak(transport.errors);
     const responded = new Promise<void>((resolve) => (this.#onReady = resolve));

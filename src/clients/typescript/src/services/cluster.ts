@@ -267,8 +267,8 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** @internal Returns a cache of stored values, which does not keep the process alive. */
-  nearCache(name: string, limits: NearCacheLimits): NearCache {
-    return new NearCache(this.#transport, this.#trusts, this.values, name, limits);
+  nearCache(prefix: string, limits: NearCacheLimits): NearCache {
+    return new NearCache(this.#transport, this.#trusts, this.values, prefix, limits);
   }
 
   /** Creates a loading cache for a single value, such as an application's settings. */

@@ -5,13 +5,14 @@ import {
 import {
   backoffMs, onAbort, pause, Scope, Silence, within, type CallLimits,
 } from "../common/waiting.js";
+import { Watermarks } from "../common/watermarks.js";
 import type { JsonRequest, Request } from "../common/wire.js";
 import type { Report, WorkLoop } from "../common/work-loop.js";
 import type { NodeProgress } from "../compat/node-progress.js";
 import type { Feed } from "../transport/feed.js";
 import type { Transport } from "../transport/transport.js";
 import { ESSENTIAL, type Session } from "../session/session.js";
-import type { JournalEntry, JournalEvent, JournalPage } from "./journal-types.js";
+import type { JournalEntry, JournalEvent, JournalPage, Position } from "./journal-types.js";
 import { lostWork } from "./session-worker.js";
 import { Fatal, perform, type Trade } from "./shift.js";
 
@@ -32,46 +33,35 @@ interface CursorState {
 /** The cluster excludes only other sessions, so the callers within one session take turns here. */
 const taken = new WeakMap<Session, Set<string>>();
 
-const MAX_SEEN_CURSORS = 10_000;
-/** The positions that each client has seen, least recently used first. */
-const seen = new WeakMap<Transport, Map<string, number>>();
-
-/** Records a position of a cursor, and returns the highest one that this client has seen. */
-export function highestSeen(
-  transport: Transport,
-  journal: string,
-  consumer: string,
-  position: number,
-): number {
-  const positions = seen.get(transport) ?? new Map<string, number>();
-  const key = `${journal}/${consumer}`;
-  const highest = Math.max(positions.get(key) ?? 0, position);
-  positions.delete(key);
-  seen.set(transport, positions.set(key, highest));
-  const [oldest = key] = positions.keys();
-  if (positions.size > MAX_SEEN_CURSORS) positions.delete(oldest);
-  return highest;
-}
+/** The positions of cursors, by "JOURNAL/CONSUMER". */
+export const positions = new Watermarks();
+/** The ids of the entries that `waitVisible` has found, by journal. */
+export const visibleIds = new Watermarks();
 
 /** Returns the entries after a position. `behind` counts the entries after the page. */
 export function pageAfter(
   transport: Transport,
   name: string,
-  query: { after: number; limit: number | undefined },
+  query: { after: Position["after"]; limit: number | undefined },
   options: CallLimits,
 ): Promise<JournalPage & { behind: number }> {
-  return transport.read({ path: "journals", name, query, returns: ["items"] }, options);
+  const request = { method: "GET", path: "journals", name, query, returns: ["items"] } as const;
+  const visible = visibleIds.raise(transport, name);
+  const current = { query: { ...query, visible }, forOlderNodes: () => ({ query }) };
+  return transport.json(visible > 0 ? { ...request, ...current } : request, options);
 }
 
 export class Cursor {
   readonly session: Session;
   readonly journal: Journal;
   readonly #consumer: string;
+  readonly #key: string;
 
   constructor(session: Session, journal: Journal, consumer: string) {
     this.session = session;
     this.journal = journal;
     this.#consumer = consumer;
+    this.#key = `${journal.name}/${consumer}`;
   }
 
   async read(options: CallLimits): Promise<CursorState> {
@@ -86,7 +76,7 @@ export class Cursor {
     signal: AbortSignal,
     action: (state: CursorState) => Promise<number | "now">,
   ): Promise<number> {
-    const key = `${this.journal.name}/${this.#consumer}`;
+    const key = this.#key;
     const keys = taken.get(this.session) ?? new Set();
     taken.set(this.session, keys);
     for (let tries = 0; keys.has(key); ++tries) await pause(backoffMs(tries), signal);
@@ -135,7 +125,7 @@ export class Cursor {
   }
 
   #note(state: CursorState): CursorState {
-    highestSeen(this.session.transport, this.journal.name, this.#consumer, state.position);
+    positions.raise(this.session.transport, this.#key, state.position);
     return state;
   }
 

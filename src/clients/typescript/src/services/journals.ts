@@ -11,7 +11,7 @@ import { now, type CallLimits } from "../common/waiting.js";
 import { guardQuery, headerOf, toJson, type Request } from "../common/wire.js";
 import { NodeProgress } from "../compat/node-progress.js";
 import { Feed, type Cut } from "../transport/feed.js";
-import { Cursor, CursorWorker, highestSeen, pageAfter } from "./cursor.js";
+import { Cursor, CursorWorker, pageAfter, positions, visibleIds } from "./cursor.js";
 import type {
   AppendOptions, BatchContext, ConsumerInfo, Gap, JournalEntry, JournalEvent, JournalPage,
   NewJournalEntry, Position, ProcessOptions,
@@ -65,21 +65,22 @@ export class Journal extends NamedService {
   /** Returns a page of up to `limit` (default: 100) entries with ids greater than `after`. */
   read(options: CallOptions & Position & { limit?: number } = {}): Promise<JournalPage> {
     warnUnknown("journal.read", options, [...CALL, "after", "limit"]);
-    const { name } = this;
-    const query = { after: options.after, limit: options.limit };
-    const request = { method: "GET", path: "journals", name, query, returns: ["items"] } as const;
-    return this.transport.json(request, options);
+    const { after, limit } = options;
+    return pageAfter(this.transport, this.name, { after, limit }, options);
   }
 
   /**
-   * Waits until `read` returns every entry that anyone has appended before this call, for as long
-   * as the client stays at the same node. Returns false if `timeoutMs` passes without a quorum.
+   * Waits until `read` returns every entry that anyone has appended before this call. Returns
+   * false if `timeoutMs` passes without a quorum. The guarantee survives a failover between nodes
+   * of 0.6.0 or later, for the 10,000 journals that the client has used most recently.
    */
   async waitVisible(options: CallOptions = {}): Promise<boolean> {
     rejectUnknown("journal.waitVisible", options, CALL);
     try {
       // The read of a cursor is linearizable, so the node must catch up first.
-      await this.transport.read({ path: "cursors", name: this.name, returns: ["count"] }, options);
+      const request = { path: "cursors", name: this.name, returns: ["count"] };
+      const { last } = await this.transport.read<{ last?: number }>(request, options);
+      visibleIds.raise(this.transport, this.name, last);
       return true;
     } catch (error) {
       options.signal?.throwIfAborted();
@@ -271,7 +272,7 @@ export class Journal extends NamedService {
     const query = { instance: `${fields.application}/${fields.instance}`, consumer };
     const request = { path: "instance-cursors", name, query, returns: ["position"] };
     const found = await unless("not_found", transport.read<{ position: number }>(request, limits));
-    return found && highestSeen(transport, name, consumer, found.position);
+    return found && positions.raise(transport, `${name}/${consumer}`, found.position);
   }
 
   #readAtNode<T>(path: string, query: Request["query"], options: CallLimits): Promise<T> {

@@ -16,7 +16,10 @@ export interface StoredText {
   text: string;
 }
 
-/** It also remembers that a key is missing. Without a valid lease, every read goes to a node. */
+/**
+ * Follows the commits under a prefix, which is also the cache's name. It also remembers that a key
+ * is missing. Without a valid lease, every read goes to a node.
+ */
 export class NearCache {
   readonly #transport: Transport;
   readonly #values: Values;
@@ -30,15 +33,16 @@ export class NearCache {
     transport: Transport,
     trusts: CacheTrusts,
     values: Values,
-    name: string,
+    prefix: string,
     { maxEntries, maxAgeMs }: NearCacheLimits,
   ) {
     this.#transport = transport;
     this.#values = values;
-    this.#name = name;
+    this.#name = prefix;
     this.#store =
       new CacheStore({ maxEntries, expireAfterWriteMs: maxAgeMs, expireAfterAccessMs: Infinity });
-    this.#trust = trusts.open(name, (what) => { this.#evict(what?.key); }, { background: true });
+    this.#trust =
+      trusts.open(prefix, (what) => { this.#evict(what?.key); }, { prefix, background: true });
   }
 
   /** A hit returns its result without a promise. */
@@ -48,8 +52,8 @@ export class NearCache {
   }
 
   /**
-   * Returns the outcome of a write, and evicts its key from all near caches with this name. Without
-   * a key, it clears them. A failed invalidation does not fail the write: the maximum age applies.
+   * Returns the outcome of a write, after evicting its key, or all keys if there is none. The
+   * caches that cannot follow commits get an invalidation, whose failure does not fail the write.
    */
   async invalidateAfter<T>(write: Promise<T>, key: string | undefined): Promise<T> {
     try {

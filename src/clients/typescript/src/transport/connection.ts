@@ -159,7 +159,10 @@ export class Pool {
 
   /** Returns a connection, which belongs to the caller until its response ends. */
   take(): Connection {
-    for (let idle; (idle = this.#idle.pop()); idle.close()) if (now() < idle.expiry) return idle;
+    for (let idle; (idle = this.#idle.pop()); ) {
+      if (now() < idle.expiry) return idle;
+      idle.close();
+    }
     const connection = new Connection(this.#address, this);
     this.#all.add(connection);
     return connection;

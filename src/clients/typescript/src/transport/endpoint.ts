@@ -47,7 +47,6 @@ export class Endpoint {
 
   /** Sends a request once. `headers` are added to those of the request. */
   call(request: Request, attempt: Attempt, headers?: Request["headers"]): Promise<Answer> {
-    if (!request.newQuery && !request.latestQuery) return this.#call(request, attempt, headers);
     return this.#parameters.negotiate(request, (adapted) => this.#call(adapted, attempt, headers));
   }
 
