@@ -232,7 +232,7 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
             services = pool.submit(suite, user, "services", world, one)
             autonomy = pool.submit(suite, user, "autonomy", world)
             examples(build, user)
-            check_restricted_runtimes(user, plain.folder / "s")
+            check_restricted_runtimes(user, one.folder / "s")
             suite(user, "batching", world)
             suite(user, "fallbacks", world)
             suite(user, "sharing", world)
