@@ -44,19 +44,19 @@ def ids(futures):
 def case_a_batch_keeps_the_order_options_and_keys_of_its_adds(folder):
     with SessionNode(folder) as node:
         calls = start(node, dict(message="ä", traceparent=TRACE, priority=0),
-                      dict(message="c", key="C"), dict(message=b"\xff", group="g", delay=1),
+                      dict(message=b"\xff", group="g", delay=1), dict(message="c", key="C"),
                       dict(message="d", key="D"), dict(message="f", key="\n"))
-        automatic, explicit = sorted((node.next("POST queues") for _ in range(2)),
-                                     key=lambda sent: sent.sequence)
+        automatic = node.next("POST queues")
         equal((automatic.sequence, automatic.headers["Traceparent"]), ("1 0 0 automatic", None))
         equal(automatic.respond(committed=1, ids=[1, 2]).json["entries"], [
             {"message": "ä", "traceparent": TRACE, "priority": 0},
             {"message": "ff", "binary": True, "group": "g", "delay_ms": 1000}])
-        equal(explicit.sequence, "2 0 0")
+        explicit = node.next("POST queues")
+        equal(explicit.sequence, "2 1 0")
         equal(explicit.respond(committed=2, ids=[9, 3]).json["entries"],
               [{"message": "c", "key": "C"}, {"message": "d", "key": "D"}])
         raises(coterie.BadArgument, calls.pop().result, PATIENCE)
-        equal(ids(calls), [1, 9, 2, 3])
+        equal(ids(calls), [1, 2, 9, 3])
 
 
 def case_a_full_queue_splits_a_batch_and_only_a_single_add_waits_for_room(folder):

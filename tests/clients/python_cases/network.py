@@ -152,7 +152,7 @@ def case_a_body_without_a_length_counts_only_after_a_graceful_close(folder):
 
 def case_a_response_that_is_not_a_nodes_counts_as_lost(folder):
     foreign = [b"HTTP/1.1 %d X\r\nConnection: close\r\n\r\n<html>" % status
-               for status in (200, 302, 400, 403, 404, 413, 429)]
+               for status in (200, 302, 400, 403, 404, 429)]
     foreign += [answer(200, {"ok": True}, "Connection: close\r\n"),
                 answer(404, {"title": "no such upstream"}, "Connection: close\r\n")]
     hello = HELLO.replace(HEAD, HEAD + b"Connection: close\r\n")

@@ -13,7 +13,7 @@ from unittest import mock
 import coterie
 from coterie._core.common import validity
 from coterie._core.services import holds
-from coterie._core.transport import connections, failover, parser, retries, transport
+from coterie._core.transport import connections, parser, retries, transport
 
 from .support import PATIENCE, beside, equal, raises, take, until
 
@@ -158,11 +158,13 @@ def case_a_refused_connection_is_reported_or_the_next_node_is_used(folder):
 
 def case_opening_a_stream_gets_only_the_remaining_time(folder):
     with script(folder) as node, mock.patch.object(retries.Tries, "left", return_value=0):
+        node.cluster._inner._client.transport.timeout = 0.9
         for call in (lambda: node.cluster.lock("x"), lambda: take(node.cluster.values.watch("x"))):
             with mock.patch.object(connections.Connection, "send",
                                    side_effect=coterie.Indeterminate("silent")) as send:
                 raises(coterie.Unavailable, call)
-            send.assert_called_once_with(mock.ANY, (None, failover.LATENESS, mock.ANY))
+            send.assert_called_once()
+            assert send.call_args.args[1].silence <= 0.9, send.call_args
 
 
 def case_a_lost_answer_is_not_repeated(folder):

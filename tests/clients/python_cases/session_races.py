@@ -303,7 +303,7 @@ def case_a_delivery_after_its_stop_request_or_its_worker_is_requeued(folder):
 def case_a_release_is_retried_when_a_proxy_refuses_it(folder):
     with SessionNode(folder) as node:
         releasing = beside(node.lock().release)
-        for status in (429, 404, 408, 403, 400, 413, 302, 200):
+        for status in (429, 404, 408, 403, 400, 302, 200):
             equal(node.next("DELETE session/locks").intercept(status).sequence, "2 1 0")
         node.next("DELETE session/locks").respond(committed=11, released=True)
         releasing.result(PATIENCE)

@@ -82,18 +82,19 @@ class _Call:
 
     def _without_session(self) -> Reply:
         transport, request, tries = self._transport, self._request, self._tries
-        timing = transport.timing_of_call(request, tries, 0, self._client.options.enabled)
+        has_sessions = self._client.options.enabled
+        timing = transport.timing_of_call(request, tries, has_sessions, 0, tries.end)
         return self._attempt(request, timing) or self._on_loop(
             lambda: transport.call(request, tries=tries, failure=self._failure))
 
     def _in_session(self, session: Session) -> Reply:
-        request, tries, write = self._request, self._tries, Write()
+        request, tries, write = self._request, self._tries, Write(self._request)
         timing = self._transport.timing_of_attempt(request, tries.begin_attempt(), end=tries.end)
         write.direct_since = monotonic()
         try:
             session.window.begin(write)
             if reply := self._attempt(session.signed(request, write), timing):
-                session.on_reply(reply)
+                session.on_reply(write, reply)
                 session.window.resolve(write)
                 return reply
             write.direct_since = math.inf
@@ -113,9 +114,9 @@ class _Call:
         try:
             connection = pool.blocking.take()
             if not connection and pool.has_room_for_blocking():
-                timeout = min(pool.connect_timeout, timing.silence)
+                timeout = min(pool.connect_timeout, timing.patience())
                 if connection := self._thread.run(lambda: pool.connect_blocking(timeout)):
-                    connection.shake_hands(timeout)
+                    connection.shake_hands(min(timeout, timing.patience()))
             if not connection:
                 return None
             try:

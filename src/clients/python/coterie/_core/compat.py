@@ -52,15 +52,16 @@ def lacks_route(error: Error) -> bool:
 
     A proxy in front of a new node may only let through what the clients of 0.4.0 sent.
     """
-    return isinstance(error, NotFound) or error.problem.get("proxy_status") in (403, 404, 405, 413)
+    return (isinstance(error, NotFound) and "required_level" not in error.problem
+            or error.problem.get("proxy_status") in (403, 404, 405, 413))
 
 
 def is_unsupported(error: Error, since: str) -> bool:
-    """Returns whether the node does not know the request's route, method or one of its fields."""
+    """Returns whether the node or the feature level lacks a request's route, method or field."""
     # The second wording is that of 0.4.0 and later, which have all features of that version.
     lacks_field = ("' is not known here; these are: " in str(error)
                    or since != "0.4.0" and str(error).startswith("unknown parameter or field"))
-    return (error.code == "other_method"
+    return (error.code == "other_method" or "required_level" in error.problem
             or isinstance(error, NotFound) and str(error).startswith("there is no such route")
             or isinstance(error, BadArgument) and lacks_field)
 
@@ -72,8 +73,9 @@ def requires(feature: str, since: str = "0.4.0") -> Iterator[None]:
         yield
     except Error as error:
         if is_unsupported(error, since):
-            raise Unavailable(f"the node does not support {feature}: upgrade all nodes to {since} "
-                              "or later") from error
+            part = "cluster" if "required_level" in error.problem else "node"
+            raise Unavailable(f"the {part} does not support {feature}: upgrade all nodes to "
+                              f"{since} or later", {"remedy": error.remedy}) from error
         raise
 
 

@@ -6,6 +6,7 @@ from datetime import datetime
 from typing import AsyncIterator, Literal, Mapping, Sequence
 
 from .._core.common.shapes import Json, encoded, in_seconds, ms, parse, rfc3339
+from .._core.compat import requires
 from .._core.services.owner import Service
 from .._core.transport.http import Path, Request
 from ..records import Duration, Status, Token
@@ -30,12 +31,14 @@ class Admin(Service):
         await self._set_passive(application, instance, False)
 
     async def _set_passive(self, application: str, instance: str, is_passive: bool) -> None:
-        await self._client.json(Request("PATCH", "instances", f"{application}/{instance}",
-                                        body=encoded({"passive": is_passive})))
+        with requires("passivating instances"):
+            await self._client.json(Request("PATCH", "instances", f"{application}/{instance}",
+                                            body=encoded({"passive": is_passive})))
 
     async def revoke_session(self, session: int) -> None:
         """Refuses further renewals of a session. What it holds is freed when its TTL expires."""
-        await self._client.json(Request("DELETE", "sessions", str(session)))
+        with requires("sessions"):
+            await self._client.json(Request("DELETE", "sessions", str(session)))
 
     async def activate_node(self) -> Status:
         """Puts the node back into service, and returns its status."""

@@ -10,7 +10,7 @@ from .._core.common.clock import monotonic
 from .._core.common.middleware import Adding
 from .._core.common.shapes import (
     Json, as_bytes, as_text, encoded, in_seconds, json_of, ms, parse, rfc3339)
-from .._core.compat import Convert, requires, with_longest_pause, with_start_times
+from .._core.compat import Convert, requires, with_longest_pause
 from .._core.services.adds import Adds
 from .._core.services.deliveries import Source
 from .._core.services.owner import Owner, Service
@@ -18,7 +18,7 @@ from .._core.services.queue_codec import (
     check_start, entry_json, filter_query, is_binary, key_text, requires_attempts,
     valid_traceparent)
 from .._core.services.session_work import DeliveryFeed
-from .._core.transport.http import Path, Reply, Request, key_or_new
+from .._core.transport.http import Path, Request, key_or_new
 from .._core.transport.retries import Tries
 from ..errors import BadArgument, NotFound, Timeout
 from ..records import (
@@ -58,8 +58,8 @@ class Queue(Service):
         to pass to the worker; an invalid one is ignored. `attempts` replaces the queue's maximum
         number of attempts, and raises Unavailable below feature level 6.
 
-        Concurrent calls share requests, but keep their own outcomes. Calls with the same kind of
-        key (generated, explicit or none) also keep their order.
+        Concurrent calls share requests, but keep their own outcomes. A client's calls of `add` and
+        `add_all` for one queue take effect in order, unless they raise Indeterminate.
         """
         entry = NewTask(message, type, key, group, priority, delay, expires, handler_timeout,
                         traceparent, not_before, attempts)
@@ -81,7 +81,7 @@ class Queue(Service):
                           {"Traceparent": trace} if trace else {},
                           key=key_text(entry.key), is_key_automatic=entry.key is None)
         with requires("binary messages and handler timeouts"), requires_attempts([entry]):
-            return await self._client.part(Adds).add(request)
+            return (await self._client.part(Adds).add(request))[0]
 
     async def add_all(self, entries: Iterable[NewTask | str | bytes], *,
                       key: str | None = None) -> list[int]:
@@ -105,9 +105,7 @@ class Queue(Service):
         tasks, key = [entry_json(one) for one in entries], key_text(key)
         features = "binary messages, handler timeouts and trace contexts"
         with requires(features), requires_attempts(entries):
-            reply: Reply = await self._client.perform(
-                with_start_times(self._client.transport.fallbacks, build))
-        return list(reply.json["ids"])
+            return await self._client.part(Adds).add(Request("POST", "queues", self.name), build)
 
     def work(self, concurrency: int = 1, *, at_a_time: int | None = None) -> Worker[Task]:
         """Returns a worker that yields the queue's entries as Task objects.

@@ -11,7 +11,8 @@ from .._core.services.owner import Service
 from .._core.services.views import View
 from .._core.services.watches import ValueWatch
 from .._core.transport.http import Request
-from ..errors import BadArgument, Closed, Indeterminate, Unavailable
+from .._core.transport.retries import passes
+from ..errors import BadArgument, Error, Indeterminate, Limit
 from ..records import Change, Committed, Duration, Guard, Step, Value
 from ._streams import Watch
 
@@ -63,14 +64,17 @@ class Values(Service):
         """Sets the keys, and returns the new revision of each. The writes share requests.
 
         Each key is written as with `put`, in no particular order. Unlike `transact`, this is not
-        atomic: after an error, some keys may be set. Only Unavailable means that none is.
+        atomic: after an error, some keys may be set. The call then raises Indeterminate, unless
+        the error is a permanent refusal of a key: BadArgument, NotAllowed or Limit.
         """
         items = dict(items)
         revisions: dict[str, int] = {}
         try:
             await call_each(items, lambda key: self.put(key, items[key], ttl=ttl), revisions)
-        except (Unavailable, Closed) as error:
-            if not revisions:
+        except Error as error:
+            is_refusal = (isinstance(error, (BadArgument, Limit)) and not passes(error)
+                          or error.code == "not_allowed")
+            if is_refusal or not revisions or isinstance(error, Indeterminate):
                 raise
             raise Indeterminate(f"only {len(revisions)} of {len(items)} keys were set: "
                                 f"{error}") from error

@@ -1,4 +1,4 @@
-"""Combines concurrent adds to a queue into batches."""
+"""Keeps the order of the adds to a queue, and combines concurrent ones into batches."""
 
 from __future__ import annotations
 
@@ -8,36 +8,36 @@ import functools
 import json
 from collections import OrderedDict
 from dataclasses import replace
-from typing import Callable, NamedTuple
+from typing import Callable
 
-from ...errors import Error, Indeterminate, Unavailable
+from ...errors import Error, Indeterminate, Limit, Unavailable
 from ..common.clock import monotonic
 from ..common.shapes import Json, as_text
 from ..compat import Convert, with_start_times
 from ..transport.http import Reply, Request, check_key, key_or_new
-from ..transport.retries import Tries, is_committed, passes
+from ..transport.retries import Tries, is_committed, passes, shortest_attempt
 from .client import Client
 
 MAX_BATCH = 256
 MAX_BATCH_BYTES = 256 << 10
 
 
-class _Obstacle(NamedTuple):
-    """The latest temporary error in a lane, and when it occurred."""
-
-    error: Error
-    seen: float
+# It returns the request of an `add_all`, which is atomic and therefore shares it with no other add.
+Build = Callable[[Convert], Request]
 
 
 class _Add:
     """One call. `request` adds its entry alone; an automatic key is chosen only when it is sent."""
 
-    def __init__(self, request: Request, timeout: float) -> None:
+    def __init__(self, request: Request, build: Build | None, timeout: float) -> None:
         self.request = request
-        self.started = monotonic()
-        self.deadline = self.started + timeout
-        self.outcome: asyncio.Future[int] = asyncio.get_running_loop().create_future()
+        self.build = build
+        # Automatic, explicit and missing keys cannot share a request.
+        self.kind = build or (request.is_key_automatic, bool(request.key))
+        self.deadline = monotonic() + timeout
+        self.outcome: asyncio.Future[list[int]] = asyncio.get_running_loop().create_future()
         self.doubt: Indeterminate | None = None  # An earlier batch may have added the entry.
+        self.obstacle: Error | None = None  # The latest temporary error that has delayed the entry.
 
     def entry(self) -> Json:
         """Converts options to the same text as `Request.encoded`. For enums, JSON would differ."""
@@ -57,12 +57,9 @@ class _Add:
         if not self.outcome.done():
             self.outcome.set_exception(self.doubt or error)
 
-    def time_out(self, obstacle: _Obstacle | None) -> None:
-        """Fails with the error that delayed this call, e.g. Limit if the queue was full."""
-        if obstacle and obstacle.seen >= self.started:
-            self.fail(copy.copy(obstacle.error))
-        else:
-            self.fail(Unavailable("the add timed out before it could be sent"))
+    def time_out(self) -> None:
+        self.fail(copy.copy(self.obstacle)
+                  or Unavailable("the add timed out while it waited for earlier adds"))
 
     def on_batch_error(self, error: Error, derived_key: str) -> None:
         if isinstance(error, Indeterminate):
@@ -76,30 +73,22 @@ class _Add:
                 self.fail(error)
 
 
-class _LaneKey(NamedTuple):
-    """The adds that can share a request. Automatic, explicit and missing keys cannot be mixed."""
-
-    queue: str
-    has_automatic_keys: bool
-    has_explicit_keys: bool
-
-
 class Adds:
     """Routes each add to its lane. A lane exists only while it has adds."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        self._lanes: dict[_LaneKey, _Lane] = {}
+        self._lanes: dict[str, _Lane] = {}
 
-    async def add(self, request: Request) -> int:
-        """Returns the id of the request's entry."""
+    async def add(self, request: Request, build: Build | None = None) -> list[int]:
+        """Returns the ids of the entries. With `build`, the request only names the queue."""
         self._client.check_open()
         if request.key:
             check_key(request.key)
-        key = _LaneKey(as_text(request.name), request.is_key_automatic, bool(request.key))
-        if key not in self._lanes:
-            self._lanes[key] = _Lane(self._client, lambda: self._lanes.pop(key))
-        return await self._lanes[key].add(request)
+        queue = as_text(request.name)
+        if queue not in self._lanes:
+            self._lanes[queue] = _Lane(self._client, lambda: self._lanes.pop(queue))
+        return await self._lanes[queue].add(_Add(request, build, self._client.transport.timeout))
 
 
 class _Lane:
@@ -111,11 +100,9 @@ class _Lane:
         self._waiting: OrderedDict[_Add, None] = OrderedDict()
         self._batch: list[_Add] = []
         self._task: asyncio.Task[None] | None = None
-        self._obstacle: _Obstacle | None = None
         asyncio.get_running_loop().call_soon(self._next_batch)
 
-    async def add(self, request: Request) -> int:
-        add = _Add(request, self._client.transport.timeout)
+    async def add(self, add: _Add) -> list[int]:
         self._waiting[add] = None
         try:
             return await add.outcome
@@ -140,8 +127,8 @@ class _Lane:
         """Gives each add its outcome. A failed batch is halved until each error has one owner."""
         now = monotonic()
         for add in batch:
-            if add.deadline <= now:
-                add.time_out(self._obstacle)
+            if add.deadline <= now + shortest_attempt(self._client.transport.timeout):
+                add.time_out()
         batch = [add for add in batch if not add.outcome.done()]
         if not batch:
             return
@@ -149,17 +136,21 @@ class _Lane:
         # A queue that is too full for the batch may have room for a part of it.
         tries = Tries(self._client.transport, batch[0].deadline - now, urgent=True,
                       retries_limits=len(batch) == 1)
+        build = batch[0].build or functools.partial(_request_for, batch, key)
         try:
-            reply: Reply = await self._client.perform(with_start_times(
-                self._client.transport.fallbacks, functools.partial(_request_for, batch, key)),
-                tries)
+            reply: Reply = await self._client.perform(
+                with_start_times(self._client.transport.fallbacks, build), tries)
+            ids = reply.json["ids"]
             for index, add in enumerate(batch):
                 if not add.outcome.done():
-                    add.outcome.set_result(int(reply.json["ids"][index]))
+                    add.outcome.set_result(ids if add.build else [int(ids[index])])
             return
         except Exception as error:
             if isinstance(error, Error) and passes(error):
-                self._obstacle = _Obstacle(error, monotonic())
+                # A full queue is also the reason why the later adds cannot succeed.
+                delayed = [*self._batch, *self._waiting] if isinstance(error, Limit) else batch
+                for add in delayed:
+                    add.obstacle = error
             for index, add in enumerate(batch):
                 if isinstance(error, Error) and len(batch) > 1:
                     add.on_batch_error(error, f"{key}/{index}")
@@ -176,7 +167,7 @@ def _take_batch(waiting: OrderedDict[_Add, None]) -> list[_Add]:
         add = next(iter(waiting))
         if not add.outcome.done():
             size += len(add.request.body)
-            if batch and size > MAX_BATCH_BYTES:
+            if batch and (size > MAX_BATCH_BYTES or add.kind != batch[0].kind):
                 break
             batch.append(add)
         del waiting[add]

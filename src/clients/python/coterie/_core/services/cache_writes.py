@@ -53,4 +53,4 @@ async def _send(client: Client, method: str, name: str, query: Json, body: bytes
     wait, transport = query["wait"], client.transport
     request = Request(method, "caches", name, query, body, is_idempotent=True, needs_quorum=wait,
                       path=Path.ALONE if wait else Path.SHARED)
-    await transport.call(request, lasts=transport.patience if wait else 0)
+    await transport.call(request, transport.patience if wait else 0, extends_timeout=False)

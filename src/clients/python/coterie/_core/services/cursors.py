@@ -117,16 +117,17 @@ async def pending(client: Client, journal: str, consumer: str, limit: int) -> Js
         except Unavailable as error:
             if error.code == "session_ended":
                 raise
-            position = await _position_without_quorum(client, journal, consumer)
+            position = await _position_without_quorum(client, journal, consumer, tries.end)
             if position is not None:
                 return await _page(client, journal, position, limit)
             await tries.after(node, error)
 
 
-async def _position_without_quorum(client: Client, journal: str, consumer: str) -> int | None:
+async def _position_without_quorum(client: Client, journal: str, consumer: str,
+                                   end: float) -> int | None:
     """Reads a node's replica. Returns None if some node has a quorum, or if none can be read."""
     transport = client.transport
-    statuses = await asyncio.gather(*map(transport.status_of, transport.nodes),
+    statuses = await asyncio.gather(*(transport.status_of(one, end=end) for one in transport.nodes),
                                     return_exceptions=True)
     reachable = {node: status for node, status in zip(transport.nodes, statuses)
                  if isinstance(status, dict)}
@@ -136,7 +137,7 @@ async def _position_without_quorum(client: Client, journal: str, consumer: str) 
                       {"instance": client.sessions.full_name, "consumer": consumer})
     for node in reachable:
         try:
-            reply = await transport.attempt(node, request, transport.attempt_time)
+            reply = await transport.attempt(node, request, transport.attempt_time, end=end)
         except Error as error:
             if not (passes(error) or isinstance(error, Indeterminate)
                     or is_unsupported(error, "0.5.0")):

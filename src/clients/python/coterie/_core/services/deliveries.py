@@ -12,7 +12,7 @@ from ...errors import Error, Indeterminate, LockLost
 from ..common.shapes import Json, encoded
 from ..session.holdings import WorkItem
 from ..session.session import Session
-from ..transport.http import Request
+from ..transport.http import Path, Request
 from ..transport.retries import Tries, is_committed, passes
 
 MAX_BATCH = 256
@@ -94,7 +94,7 @@ class Deliveries:
         async with self._registering:
             before = self._registered.get(source, 0)
             if before is None:
-                await self._session.outlast_abandoned_writes()
+                await self._session.outlast_abandoned_writes(tries)
             wanted = sum(shift.concurrency for shift in self._shifts.get(source, []))
             if source.kind == "queues":
                 request = Request("PUT", "session/queues", source.name, {"concurrency": wanted})
@@ -165,7 +165,7 @@ class Deliveries:
 
     async def _send(self, source: Source, body: bytes) -> Error | None:
         if source.kind == "runners":
-            return await self._write(Request("POST", "session/runs", body=body))
+            return await self._write(Request("POST", "session/runs", body=body, path=Path.URGENT))
         if source.name not in self._results:
             self._results[source.name] = deque()
             self._session.runtime.spawn(self._flush(source.name))
@@ -189,7 +189,8 @@ class Deliveries:
 
     async def _send_batch(self, queue: str, batch: list[_Result]) -> None:
         body = b'{"results":[%b]}' % b",".join(result.body for result in batch)
-        error = await self._write(Request("POST", "session/entries", queue, body=body))
+        error = await self._write(
+            Request("POST", "session/entries", queue, body=body, path=Path.URGENT))
         for result in batch:
             if error and len(batch) > 1:  # One invalid result must not fail the others.
                 await self._send_batch(queue, [result])

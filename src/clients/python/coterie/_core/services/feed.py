@@ -18,7 +18,7 @@ from ..common.waiting import Bell
 from ..transport.connections import Connection
 from ..transport.http import Request
 from ..transport.nodes import Node
-from ..transport.retries import Tries, is_too_large, passes
+from ..transport.retries import Tries, is_too_large
 from .client import Client
 
 T = TypeVar("T")
@@ -170,7 +170,7 @@ class Feed(Generic[T]):
                     raise error
             elif isinstance(error, Indeterminate):
                 error = Unavailable(str(error))
-            elif not passes(error):
+            elif not tries.may_retry(error):
                 raise error
             try:
                 await tries.after(node, error)
@@ -185,7 +185,8 @@ class Feed(Generic[T]):
 
     def _time_to_open(self, tries: Tries) -> float:
         fails_over_early = self.client.options.enabled and not self._stays_at_node
-        return tries.begin_attempt() if fails_over_early else self.transport.stream_timeout(tries)
+        return (tries.cap(tries.begin_attempt()) if fails_over_early
+                else self.transport.stream_timeout(tries))
 
     async def _read_until(self, fallback_end: Awaitable[None], read: Awaitable[Ending]) -> Ending:
         """Reads a stream that serves as a fallback, and closes it when the fallback ends."""

@@ -191,7 +191,7 @@ async def acquire(client: Client, request: Request, wait: float | None) -> Held:
                 transport.give_back(connection)
                 raise
         except Error as error:
-            if not passes(error) and not isinstance(error, (Indeterminate, LockLost)):
+            if not tries.may_retry(error) and not isinstance(error, (Indeterminate, LockLost)):
                 raise
             is_overdue = end is not None and monotonic() > end + ELECTION_TIME
             if is_overdue and error.code == "no_quorum":

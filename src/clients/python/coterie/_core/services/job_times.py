@@ -19,7 +19,7 @@ MIN_INTERVAL_MS = 100
 PAGE_SIZE = 100
 MAX_TIMES = 3600
 HORIZON = timedelta(hours=24)  # The times of a cron schedule are fetched this far ahead.
-REFRESH = 3000.0  # They are fetched again after this long, since zone rules can change.
+REFRESH = 1800.0  # They are fetched again after this long, since zone rules can change.
 RETRY = 5.0
 
 

@@ -193,7 +193,7 @@ async def _without_session(client: Client, request: Request,
 
 async def _submit(session: Session, request: Request, tries: Tries) -> Claim:
     assert request.name is not None
-    write = Write()
+    write = Write(request)
     await session.reserve(write, tries)
     claim = Claim(session, request.name, write.number)
     try:

@@ -17,7 +17,7 @@ from ..common.validity import Timeline, Validity
 from ..common.waiting import Signal
 from ..session import handlers
 from ..transport.connections import Connection
-from ..transport.http import Request
+from ..transport.http import Path, Request
 from .client import Client
 from .failures import failure_json, message_of
 from .feed import Feed
@@ -88,8 +88,8 @@ class StreamShift(Shift):
         try:
             if self.is_over:
                 raise LockLost("the connection that delivered this work item has closed")
-            await self._client.transport.call_only(self._connection.node,
-                                                   Request("POST", "results", body=body))
+            await self._client.transport.call_only(
+                self._connection.node, Request("POST", "results", body=body, path=Path.URGENT))
         except Error as error:
             # Behind a load balancer, LockLost can come from a node that never had the ticket.
             if must_arrive or not isinstance(error, LockLost):

@@ -15,10 +15,11 @@ from .session import Session
 BALANCER_PROBES = 5
 
 
-async def starts_paused(transport: Transport, follows: bool, previous: Session | None) -> bool:
+async def starts_paused(transport: Transport, follows: bool, previous: Session | None,
+                        end: float) -> bool:
     if follows:
         with contextlib.suppress(Error):
-            status = await transport.status_of(transport.nodes[0])
+            status = await transport.status_of(transport.nodes[0], end=end)
             return status["state"] in ("passive", "passivating")
     return previous is not None and previous.is_paused
 

@@ -16,6 +16,7 @@ from ..common.validity import Validity, lease_clock
 from ..common.waiting import Bell
 from ..transport.http import Path, Reply, Request
 from ..transport.nodes import Node
+from ..transport.replies import NotSent
 from ..transport.retries import Failure, Tries, is_committed, passes
 from ..transport.transport import Transport
 from .holdings import Receiver, SessionHold, WorkItem
@@ -282,10 +283,11 @@ class Session:
             self.check_valid()
             raise Unavailable(f"the write timed out behind {self.window.size} earlier writes")
 
-    def on_reply(self, reply: Reply) -> None:
+    def on_reply(self, write: Write, reply: Reply) -> None:
         """Notes the success of a write. This method is thread-safe."""
         if "coterie-index" in reply.headers:
             self.seen_index = max(self.seen_index, reply.index)
+            self.window.committed = max(self.window.committed, write.number)
 
     async def send(self, write: Write, request: Request, tries: Tries,
                    failure: Failure | None = None) -> Reply:
@@ -299,31 +301,36 @@ class Session:
                 if not failure:
                     self.check_valid()
                     if write not in self.window:
-                        raise Unavailable("the calling thread was suspended during the write")
+                        raise Unavailable("the write was abandoned to make room for later ones")
                 node = failure.node if failure else self.transport.node
                 try:
                     if failure:
                         raise failure.error
                     reply = await self.transport.attempt(node, self.signed(request, write),
                                                          tries.begin_attempt(), end=tries.end)
-                    self.on_reply(reply)
+                    self.on_reply(write, reply)
                     return reply
                 except Error as error:
                     failure = None
                     self._on_error(error)
-                    if isinstance(error, Indeterminate) and is_committed(error):
-                        raise  # The cluster may have forgotten the keys of a resent write.
+                    if is_committed(error):
+                        self.window.committed = max(self.window.committed, write.number)
+                        raise
                     # A proxy may have delivered an earlier copy before the session ended.
                     if isinstance(error, Indeterminate) or error.code == "session_ended":
                         is_in_doubt = True
                         self.check_valid()
-                    elif is_committed(error) or not passes(error):
+                    elif not tries.may_retry(error):
                         raise
                     elif error.code == "passive" and not is_in_doubt:
                         raise  # Nodes can stay passive for hours, which must not block the window.
+                    if not isinstance(error, NotSent):
+                        self.window.on_failure(write, node)
+                    if write.is_given_up:
+                        raise
                     await tries.after(node, error, is_in_doubt=is_in_doubt)
         except Error as error:
-            if is_committed(error) or not is_in_doubt:
+            if is_committed(error) or not (is_in_doubt or write.is_given_up):
                 raise
             self.window.abandon(write)
             unknown = Indeterminate(f"the outcome of the write is unknown: {error}")
@@ -336,7 +343,7 @@ class Session:
             self.window.resolve(write)
 
     async def write(self, request: Request, tries: Tries) -> Reply:
-        write = Write(is_urgent=request.path is Path.URGENT)
+        write = Write(request)
         await self.reserve(write, tries)
         return await self.send(write, request, tries)
 
@@ -352,10 +359,11 @@ class Session:
                     raise
                 await tries.after(node, error)
 
-    async def outlast_abandoned_writes(self) -> None:
+    async def outlast_abandoned_writes(self, tries: Tries) -> None:
         """Waits until no write that has been abandoned can be executed after the next write."""
         last = self.window.abandoned()
-        await self.window.until(lambda: self.window.acknowledged() >= last)
+        if not await self.window.until(lambda: self.window.acknowledged() >= last, tries.left()):
+            raise Unavailable("the write timed out while it waited for earlier writes")
 
     def _sequence(self, number: int, is_key_automatic: bool = False) -> str:
         suffix = " automatic" if is_key_automatic else ""

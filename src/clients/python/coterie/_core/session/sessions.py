@@ -96,7 +96,7 @@ class Sessions:
             except Indeterminate as error:
                 await tries.after(node, Unavailable(str(error)))
             except Error as error:
-                if not passes(error):
+                if not tries.may_retry(error):
                     raise
                 await tries.after(node, error)
         return None
@@ -129,7 +129,7 @@ class Sessions:
             # Validity counts from a key's first use, so an old key would yield a lapsed session.
             if not self._pending or lease_clock() > self._pending[1] + options.ttl / 2:
                 is_paused = restores_passive or await pausing.starts_paused(
-                    transport, options.follow_node, self.latest)
+                    transport, options.follow_node, self.latest, tries.end)
                 self._pending = secrets.token_hex(16), lease_clock(), is_paused
             key, sent, is_paused = self._pending
             request = Request("POST", "sessions", body=encoded({
@@ -214,7 +214,7 @@ class Sessions:
             await lapsed.confirm_close(tries)
             with contextlib.suppress(ValueError):  # Another write has removed it.
                 self._lapsed.remove(lapsed)
-        await session.outlast_abandoned_writes()
+        await session.outlast_abandoned_writes(tries)
 
     async def register(self) -> None:
         """Opens a session, watches its state, and replaces it whenever it ends."""

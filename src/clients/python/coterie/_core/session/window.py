@@ -5,23 +5,31 @@ from __future__ import annotations
 import asyncio
 import itertools
 import math
-from collections import OrderedDict
+from collections import Counter, OrderedDict
 from typing import Callable
 
 from ..common.clock import monotonic
 from ..common.waiting import Bell
 from ..transport.failover import Failover
+from ..transport.http import Path, Request
+from ..transport.nodes import Node
 
 STALLED_ATTEMPTS = 3  # A direct call may take an attempt's time to connect, for TLS, and to read.
+MIN_FAILURES = 3  # A write that fills the window is abandoned after at least this many failures.
 URGENT_SHARE = 8  # One in this many numbers of the window is reserved for urgent writes.
 
 
 class Write:
     """One write of a session. Its number is 0 until `Window.begin` assigns one."""
 
-    def __init__(self, is_urgent: bool = False) -> None:
+    def __init__(self, request: Request) -> None:
         self.number = 0
-        self.is_urgent = is_urgent
+        self.is_urgent = request.path is Path.URGENT
+        # The session's own state depends on its other writes, e.g. on results and registrations.
+        self.is_dispensable = not self.is_urgent and (
+            request.route == "session/locks" or not request.route.startswith("session"))
+        self.failures: Counter[Node] | None = None  # It counts once a later write is committed.
+        self.is_given_up = False  # It has kept failing while later writes waited for room.
         self.direct_since = math.inf  # It is finite while an application's thread sends the write.
 
 
@@ -35,6 +43,7 @@ class Window:
     def __init__(self, failover: Failover, size: int) -> None:
         self.size = size
         self.waiters = 0
+        self.committed = 0  # The highest number of a committed write, except after a race.
         self._failover = failover
         self._bell = Bell()
         self._numbers = itertools.count(1)
@@ -63,6 +72,12 @@ class Window:
             self._abandoned.add(write.number)
             self._abandoned.difference_update(sorted(self._abandoned)[:-1])
         self.resolve(write)
+
+    def on_failure(self, write: Write, node: Node) -> None:
+        if write.is_dispensable and self.committed > write.number:
+            write.failures = write.failures or Counter()
+            write.failures[node] += 1
+            self._admit()
 
     def __contains__(self, write: Write) -> bool:
         return write in self._unresolved
@@ -111,11 +126,11 @@ class Window:
             if timer:
                 timer.cancel()
 
-    async def until(self, condition: Callable[[], object]) -> None:
+    async def until(self, condition: Callable[[], object], timeout: float) -> bool:
         """Waits for a condition of the numbers, or until the window is closed."""
         self.waiters += 1
         try:
-            await self._bell.until(lambda: self._is_closed or condition())
+            return await self._bell.until(lambda: self._is_closed or condition(), timeout)
         finally:
             self.waiters -= 1
 
@@ -133,11 +148,24 @@ class Window:
             write, turn = next(iter(self._queue.items()))
             if not self._is_closed and not turn.cancelled():
                 if not self._has_room_for(write):
+                    if self._give_up_oldest():
+                        continue
                     self._stall_check = self._stall_check or turn.get_loop().call_later(
                         self._failover.attempt_time, self._abandon_stalled)
                     return
                 self.begin(write)
             self._dismiss(write)
+
+    def _give_up_oldest(self) -> bool:
+        """Abandons the oldest write if it keeps failing alone, and returns whether it did."""
+        oldest = next(iter(self._unresolved.copy()), None)
+        if (not oldest or not oldest.failures or len(oldest.failures) < len(self._failover.pools)
+                or sum(oldest.failures.values()) < MIN_FAILURES):
+            return False
+        oldest.is_given_up = True
+        self._abandoned.add(oldest.number)
+        self._unresolved.pop(oldest, None)
+        return True
 
     def _dismiss(self, write: Write) -> None:
         if (turn := self._queue.pop(write, None)) and not turn.cancelled():

@@ -156,8 +156,7 @@ class Connection(BaseConnection, asyncio.Protocol):
         return await self._bell.until(lambda: self._events != events, timeout)
 
     async def _more(self) -> None:
-        timing = self.timing
-        if not await self.advance(min(timing.silence, timing.deadline - monotonic())):
+        if not await self.advance(self.timing.patience()):
             raise self.lost(TIMED_OUT)
 
     async def head(self) -> Response:

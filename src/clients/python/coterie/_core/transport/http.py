@@ -11,8 +11,12 @@ from typing import NamedTuple
 from urllib.parse import quote
 
 from ...errors import BadArgument
+from ..common.clock import monotonic
 from ..common.shapes import Json, as_text
 from .nodes import Node
+
+# A node gets this share of an attempt's time, so that its own error arrives before the timeout.
+NODE_SHARE = 0.8
 
 _UNRESERVED = re.compile(r"[A-Za-z0-9_.~/-]*")
 _INVALID_KEY = re.compile(r"[\x00-\x1f\x7f\ud800-\udfff]|^ | $")
@@ -36,8 +40,8 @@ def check_key(key: str) -> None:
 class Path(enum.Enum):
     """How a request reaches its node."""
 
-    SHARED = enum.auto()  # It shares the read or the write lane with other short calls.
-    URGENT = enum.auto()  # It shares a lane only with other urgent calls, and overtakes the rest.
+    SHARED = enum.auto()  # It shares a lane with other short calls of its kind.
+    URGENT = enum.auto()  # It is a release or a result, which overtakes other writes.
     ALONE = enum.auto()  # It takes a connection at once, however many others are in use.
     PINNED = enum.auto()  # It is alone, and only pinned requests reuse its connection.
 
@@ -48,6 +52,15 @@ class Timing(NamedTuple):
     timeout_ms: int | None  # The node gives up after this long. A stream has no such limit.
     silence: float  # The attempt fails after this many seconds without a byte sent or received.
     deadline: float = math.inf  # It also fails at this time of the monotonic clock.
+
+    def patience(self) -> float:
+        """Returns how long the attempt may wait for its next byte."""
+        return min(self.silence, self.deadline - monotonic())
+
+    def node_time(self) -> int | None:
+        """Returns `timeout_ms`, shortened so that the node's error arrives before the deadline."""
+        left = (self.deadline - monotonic()) * 1000 * NODE_SHARE
+        return self.timeout_ms and max(int(min(self.timeout_ms, left)), 1)
 
 
 @dataclass

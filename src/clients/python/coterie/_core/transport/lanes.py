@@ -6,7 +6,7 @@ import asyncio
 import copy
 import math
 from collections import OrderedDict
-from typing import NamedTuple
+from typing import Awaitable, NamedTuple
 
 from ...errors import Closed, Error, Indeterminate, Unavailable
 from .. import compat
@@ -19,7 +19,8 @@ from .http import Path, Reply, Request, Timing
 from .nodes import Node
 from .parser import ProtocolError
 from .pool import Pool
-from .replies import foreign, reply_to
+from .replies import NotSent, foreign, reply_to
+from .retries import is_refused_by_proxy
 
 MAX_ITEMS = 256
 MAX_BYTES = 256 << 10
@@ -35,10 +36,13 @@ class Slots(NamedTuple):
     without_batches: int
 
 
+LARGE = RELEASES = LOCAL = Slots(2, 2)
 READS = Slots(2, 4)
 WRITES = Slots(4, 8)
-URGENT = Slots(2, 2)
-LARGE = Slots(2, 2)
+
+# A node serves these routes without a quorum. A waiting invalidation uses no lane.
+_LOCAL_ROUTES = {"caches", "directories", "events", "instance-cursors", "messages", "plugins",
+                 "schedule", "status"}
 
 
 def copy_of(error: Error) -> Error:
@@ -48,9 +52,12 @@ def copy_of(error: Error) -> Error:
     return result
 
 
-def was_queued(error: Error) -> bool:
-    """Returns whether the error is that of a call that never left its lane's queue."""
-    return "queued" in error.problem
+def _is_local(request: Request) -> bool:
+    """Returns whether the request needs no quorum."""
+    route, query = request.route, request.query
+    return route in _LOCAL_ROUTES or request.method == "GET" and bool(
+        query.get("stale") or query.get("max_age_ms") is not None or route == "members"
+        or route == "journals" and not query.get("visible"))
 
 
 class _Call:
@@ -65,6 +72,12 @@ class _Call:
         if len(request.body) <= MAX_BODY:
             item = batches.item_of(request, timing.timeout_ms)
             self.item = item if len(item) <= len(request.body) + MAX_ITEM_HEAD else b""
+
+    def item_to_send(self) -> bytes:
+        """Returns the item, with less time for the node if the call's deadline is near."""
+        node_time = self.timing.node_time()
+        is_current = node_time == self.timing.timeout_ms
+        return self.item if is_current else batches.item_of(self.request, node_time)
 
     def fail(self, error: Error) -> None:
         if not self.outcome.done():
@@ -86,10 +99,14 @@ class _Lane:
         self._queue: OrderedDict[_Call, None] = OrderedDict()
         self._is_dispatch_due = False
 
-    async def send(self, request: Request, timing: Timing) -> Reply:
-        if not self._in_flight and not self._queue:
+    def is_idle(self) -> bool:
+        return not self._in_flight and not self._queue
+
+    async def send(self, request: Request, timing: Timing, call: _Call | None) -> Reply:
+        """Queues `call`. The caller passes None instead if the lane is idle."""
+        if not call:
             self._in_flight += 1
-        elif reply := await self._wait(_Call(request, timing)):
+        elif reply := await self._wait(call):
             return reply
         try:
             return await self._pool.exchange(request, timing)
@@ -122,8 +139,8 @@ class _Lane:
 
     def _expire(self, call: _Call) -> None:
         node = self._pool.node
-        call.fail(Indeterminate(f"{node} {TIMED_OUT}") if call.is_sent else Unavailable(
-            f"the call timed out behind earlier calls to {node}", {"queued": True}))
+        call.fail(Indeterminate(f"{node} {TIMED_OUT}") if call.is_sent
+                  else NotSent(f"the call timed out while it waited for earlier calls to {node}"))
 
     def _free_slot(self) -> None:
         self._in_flight -= 1
@@ -180,12 +197,14 @@ class _Lane:
             finally:
                 self._pool.give_back(connection)
         except Error as error:
-            if compat.lacks_route(error):
+            is_too_large = is_refused_by_proxy(error) and any(call.is_sent for call in calls)
+            is_refused = is_too_large or compat.lacks_route(error)
+            if is_refused and not is_too_large:
                 self._fallbacks.begin(self._no_batches)
             for call in reversed(calls):
                 may_have_started = call.is_sent and isinstance(error, Indeterminate)
-                if compat.lacks_route(error) and not may_have_started and not call.outcome.done():
-                    call.is_sent = False
+                if is_refused and not may_have_started and not call.outcome.done():
+                    call.is_sent, call.item = False, b""
                     self._queue[call] = None
                     self._queue.move_to_end(call, last=False)
                 else:
@@ -219,8 +238,8 @@ class _Lane:
     async def _exchange(self, connection: Connection, calls: list[_Call]) -> None:
         """Settles each call when its frame arrives, or when the node's silence exceeds its own."""
         timing = Timing(None, _shortest_silence(calls))
-        connection.send(self._pool.encode(batches.batch_of([one.item for one in calls]), timing),
-                        timing)
+        batch = batches.batch_of([call.item_to_send() for call in calls])
+        connection.send(self._pool.encode(batch, timing), timing)
         for call in calls:
             call.is_sent = True
         response = connection.response
@@ -268,24 +287,34 @@ async def _advance(connection: Connection, calls: list[_Call]) -> None:
 
 
 class Lanes:
-    """The lanes of one address. Reads never wait behind writes, nor small behind large ones."""
+    """The lanes of one address, which keep calls from waiting for what only others need."""
 
     def __init__(self, runtime: Runtime, pool: Pool, fallbacks: Fallbacks[Node]) -> None:
+        self._node = pool.node
         self._all = [_Lane(runtime, pool, fallbacks, slots)
-                     for slots in (READS, WRITES, URGENT, LARGE)]
-        self._reads, self._writes, self._urgent, self._large = self._all
+                     for slots in (LARGE, RELEASES, LOCAL, READS, WRITES)]
+        self._large, self._releases, self._local, self._reads, self._writes = self._all
 
-    def lane_for(self, request: Request) -> _Lane:
-        if request.path is Path.URGENT:
-            return self._urgent
+    def send(self, request: Request, timing: Timing) -> Awaitable[Reply]:
+        """Sends the request in its lane. The caller must await the result immediately."""
+        lane = self._lane_for(request)
+        if lane.is_idle():
+            return lane.send(request, timing, None)
+        call = _Call(request, timing)  # The size of the head is known only now.
+        return (lane if call.item else self._large).send(request, timing, call)
+
+    def _lane_for(self, request: Request) -> _Lane:
         if len(request.body) > MAX_BODY:
             return self._large
+        if request.path is Path.URGENT:
+            return self._releases
+        if _is_local(request):
+            return self._local
         return self._reads if request.method == "GET" else self._writes
 
-    def move_on(self, cause: Error) -> None:
-        """Fails the queued calls because their node has failed, so that they try another one."""
-        problem = {"code": cause.code} if isinstance(cause, Unavailable) else {}
-        error = Unavailable(str(cause), {**problem, "queued": True})
-        error.__cause__ = cause.__cause__
+    def move_on(self, has_responded: bool) -> None:
+        """Sends queued calls to the next address. A node that responds keeps the local ones."""
+        error = NotSent(f"the call timed out while it waited for {self._node}, which has failed")
         for lane in self._all:
-            lane.fail_queued(error)
+            if lane is not self._local or not has_responded:
+                lane.fail_queued(error)

@@ -19,7 +19,7 @@ from .connections import (
 from .http import Path, Reply, Request, Timing
 from .nodes import Node
 from .parser import Response
-from .replies import error_in, reply_to
+from .replies import NotSent, error_in, reply_to
 
 C = TypeVar("C", bound=BaseConnection)
 
@@ -85,7 +85,7 @@ class Pool:
     # ---- exchanges
 
     def encode(self, request: Request, timing: Timing) -> bytes:
-        return request.encoded(self.node, self._token, timing.timeout_ms)
+        return request.encoded(self.node, self._token, timing.node_time())
 
     def reply(self, request: Request, response: Response) -> Reply:
         self.responded = monotonic()
@@ -126,7 +126,9 @@ class Pool:
     async def take(self, timing: Timing, path: Path = Path.SHARED) -> Connection:
         self._runtime.check_open()
         idle = self._pinned if path is Path.PINNED else self._idle
-        connection = idle.take() or await self._connect(min(self.connect_timeout, timing.silence))
+        if (patience := timing.patience()) <= 0:
+            raise NotSent(f"the call timed out before it could be sent to {self.node}")
+        connection = idle.take() or await self._connect(min(self.connect_timeout, patience))
         self._busy[connection] = idle
         return connection
 
@@ -137,6 +139,7 @@ class Pool:
     async def _connect(self, timeout: float) -> Connection:
         node = self.node
         self._runtime.attach()
+        end = monotonic() + timeout
         try:
             sock = await sockets.connected(node, timeout)
             self._detect_restart()
@@ -145,7 +148,7 @@ class Pool:
             connection = kind(node, sock, self._on_lost)
             self._open.add(connection)
             try:
-                await within(timeout, asyncio.get_running_loop().create_connection(
+                await within(end - monotonic(), asyncio.get_running_loop().create_connection(
                     lambda: connection, sock=sock, ssl=self._tls,
                     server_hostname=node.host if node.tls else None))
                 self._runtime.check_open()

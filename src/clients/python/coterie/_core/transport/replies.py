@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 
-from ...errors import Error, Indeterminate, error_of
+from ...errors import Error, Indeterminate, Limit, Unavailable, error_of
 from ..common.shapes import Json
 from .http import Reply, Request
 from .nodes import Node
@@ -46,6 +46,10 @@ _INDEXED = {("POST", "session/locks/"), ("PUT", "session/queues/"), ("PUT", "ses
             ("DELETE", "session/runners/"), ("PATCH", "session")}
 
 
+class NotSent(Unavailable):
+    """The attempt has ended before it left the client, so it is no failure of a node."""
+
+
 def required_field(method: str, route: str) -> str | None:
     return _FIELDS.get((method, route), "items" if method == "GET" else None)
 
@@ -59,8 +63,11 @@ def object_in(data: bytes | bytearray) -> Json:
     return found if isinstance(found, dict) else {}
 
 
-def foreign(node: Node, status: int) -> Indeterminate:
-    """Returns the error for a response that no node has sent, which counts as a lost response."""
+def foreign(node: Node, status: int) -> Error:
+    """Returns the error for a response that no node has sent. All but a 413 count as lost."""
+    if status == 413:
+        return Limit(f"a proxy at {node} refused the request with HTTP status 413: send less data, "
+                     "or raise the proxy's limit for request bodies", {"proxy_status": status})
     return Indeterminate(f"{node} responded with HTTP status {status}, but not as a coterie node "
                          "does: check the address and any proxy", {"proxy_status": status})
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import math
 import random
@@ -12,10 +13,10 @@ from typing import Iterator, NamedTuple
 from ...errors import Error, Limit, Unavailable
 from ..common.clock import monotonic
 from .failover import Failover
+from .http import NODE_SHARE
 from .nodes import Node
+from .replies import NotSent
 
-# A node gets this share of an attempt's time, so that its own error arrives before the timeout.
-NODE_SHARE = 0.8
 # Background failures are reported once they have lasted this long, which an election does not.
 RECURRING = 5.0
 
@@ -40,6 +41,11 @@ def time_limit(seconds: float) -> Iterator[None]:
         _time_limit.reset(token)
 
 
+def shortest_attempt(timeout: float) -> float:
+    """Returns the time that a retry needs. With less, a write would probably end in doubt."""
+    return min(timeout / 10, 0.25)
+
+
 def passes(error: Error) -> bool:
     """Whether nothing was done, and it may go better later or elsewhere."""
     return isinstance(error, Unavailable) or (
@@ -59,6 +65,10 @@ def is_too_large(error: Error) -> bool:
     return error.problem.get("status") in (413, 431)
 
 
+def is_refused_by_proxy(error: Error) -> bool:
+    return error.problem.get("proxy_status") == 413
+
+
 def is_committed(error: Error) -> bool:
     """Returns whether the error is the final outcome of a session's write."""
     return "log_index" in error.problem
@@ -76,15 +86,19 @@ class Tries:
                  refusal_deadline: float = math.inf, retries_limits: bool = True,
                  in_background: bool = False) -> None:
         timeout = failover.timeout if timeout is None else timeout
-        self.end = monotonic() + min(timeout, _time_limit.get())
-        self._failover = failover
         self._is_in_background = in_background or timeout == math.inf
+        self._timeout = min(timeout, _time_limit.get())
+        self.end = monotonic() + self._timeout
+        self._failover = failover
         self._failing_since = math.inf
         self._is_urgent = urgent
         self._refusal_deadline = refusal_deadline
         self._retries_limits = retries_limits
         self._longest = 0.02
         self._untrusted: set[Node] = set()
+        self._error: Error | None = None  # The error of the latest attempt that was sent.
+        self._too_large: Error | None = None  # A proxy's 413, after which each address is tried.
+        self._tried: set[Node] = set()
         self._failures = 0
         self._timeouts = 0
         self._times_out_at = math.inf
@@ -92,17 +106,36 @@ class Tries:
     def left(self) -> float:
         return self.end - monotonic()
 
+    def cap(self, seconds: float) -> float:
+        """Shortens a timeout to the time that is left."""
+        return max(min(seconds, self.end - monotonic()), 0.001)
+
     def begin_attempt(self) -> float:
         """Returns the attempt's timeout, which doubles whenever three attempts have timed out."""
-        shortest = self._failover.attempt_time
-        limit = min(shortest * (1 << min(self._timeouts // 3, 5)), max(self.left(), shortest))
+        limit: float = self._failover.attempt_time * 2 ** min(self._timeouts // 3, 5)
         self._times_out_at = monotonic() + limit * NODE_SHARE
         return limit
+
+    def may_retry(self, error: Error) -> bool:
+        """Like `passes`, but also lets `after` try the other addresses after a proxy's 413."""
+        if is_refused_by_proxy(error):
+            self._too_large = error
+        return passes(error) or error is self._too_large
 
     async def after(self, node: Node, error: Error, *, is_in_doubt: bool = False) -> None:
         """Raises the error when there is to be no further attempt."""
         failover = self._failover
         failover.runtime.check_open()
+        if isinstance(error, NotSent):  # The call continues at the next address without a backoff.
+            failover.avoid(node)
+            if self.left() <= shortest_attempt(self._timeout):
+                raise self._error or error
+            return await asyncio.sleep(0)
+        self._error = error
+        if self._too_large:
+            self._tried.add(node)
+            if len(self._tried) == len(failover.pools):
+                raise self._too_large
         if isinstance(error, Limit) and not self._retries_limits and not is_in_doubt:
             raise error
         if error.code != "session_ended":
@@ -124,6 +157,6 @@ class Tries:
         self._longest = min(self._longest * 2, 2.0)
         if self._is_urgent and not isinstance(error, Limit):
             pause = min(pause, failover.attempt_time * _random.uniform(0.125, 0.25))
-        if hopeless or is_overdue or pause >= self.left():
+        if hopeless or is_overdue or pause + shortest_attempt(self._timeout) >= self.left():
             raise error
         await failover.runtime.pause(pause)

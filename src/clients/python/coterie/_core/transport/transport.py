@@ -16,21 +16,17 @@ from ..common.runtime import Runtime
 from ..common.shapes import Json, ms
 from .connections import Connection
 from .failover import LATENESS, Failover, Settings
-from .http import Path, Reply, Request, Timing
-from .lanes import Lanes, was_queued
+from .http import NODE_SHARE, Path, Reply, Request, Timing
+from .lanes import Lanes
 from .nodes import Node
-from .retries import NODE_SHARE, Failure, Tries, interruption_of, is_committed, passes
+from .replies import NotSent
+from .retries import Failure, Tries, interruption_of, is_committed, passes
 
 T = TypeVar("T")
 
 SILENCE = 15.0  # a stream without a line for so long is dead
 UPLOAD_RATE = 1 << 20  # The end of an upload is invisible, so this many bytes add a second.
 FIRST_NODE_CHECK = 5.0  # After a failover, the first node is checked at most this often.
-
-
-def _timing(node_time: float, silence: float, end: float) -> Timing:
-    """An attempt that begins shortly before the call's end still gets its time to respond."""
-    return Timing(ms(node_time), silence, max(end, monotonic() + silence))
 
 
 class Transport(Failover):
@@ -43,13 +39,16 @@ class Transport(Failover):
     # ---- calls
 
     async def call(self, request: Request, lasts: float = 0, *, tries: Tries | None = None,
-                   only_at: Node | None = None, failure: Failure | None = None) -> Reply:
+                   only_at: Node | None = None, failure: Failure | None = None,
+                   extends_timeout: bool = True) -> Reply:
         """Calls any node. `lasts` is how long the request waits for an event by its nature.
 
-        `failure` is the outcome of a first attempt that the caller has made itself.
+        That time is added to the call's timeout, unless `extends_timeout` is false. `failure` is
+        the outcome of a first attempt that the caller has made itself.
         """
         tries = tries or Tries(self, urgent=self.settings.fails_over_early)
         fails_over_early = self.settings.fails_over_early and not only_at
+        end = tries.end + (lasts if extends_timeout else 0)
         doubt: Indeterminate | None = None
         no_quorum: Error | None = None
         try:
@@ -60,7 +59,7 @@ class Transport(Failover):
                         raise failure.error
                     if fails_over_early and not request.may_repeat:
                         await self._check_responsive(node, tries)
-                    timing = self.timing_of_call(request, tries, lasts, fails_over_early)
+                    timing = self.timing_of_call(request, tries, fails_over_early, lasts, end)
                     return await self.send(node, request, timing)
                 except Indeterminate as error:
                     if not request.may_repeat:
@@ -70,7 +69,7 @@ class Transport(Failover):
                         doubt, error.key = error, request.key
                     await tries.after(node, Unavailable(str(error)))
                 except Error as error:
-                    if not passes(error):
+                    if not (passes(error) if only_at else tries.may_retry(error)):
                         raise
                     if request.needs_quorum and error.code == "no_quorum":
                         no_quorum = error
@@ -86,12 +85,12 @@ class Transport(Failover):
     async def call_only(self, node: Node, request: Request) -> Reply:
         """Calls one node, and retries only a temporary limit and a call that was never sent."""
         tries = Tries(self)
+        timing = Timing(ms(self.patience), self.patience + LATENESS, tries.end)
         while True:
             try:
-                return await self.send(
-                    node, request, _timing(self.patience, self.patience + LATENESS, tries.end))
+                return await self.send(node, request, timing)
             except Error as error:
-                if not (isinstance(error, Limit) and passes(error) or was_queued(error)):
+                if not (isinstance(error, Limit) and passes(error) or isinstance(error, NotSent)):
                     raise
                 await tries.after(node, error)
 
@@ -102,17 +101,16 @@ class Transport(Failover):
         """Limits an attempt to a node that is `limit` seconds late. This method is thread-safe."""
         self._check_first_node()
         lasts += len(request.body) / UPLOAD_RATE
-        return _timing(limit * NODE_SHARE + lasts, limit + lasts, end)
+        return Timing(int((limit * NODE_SHARE + lasts) * 1000), limit + lasts, end)
 
-    def timing_of_call(self, request: Request, tries: Tries, lasts: float,
-                       fails_over_early: bool) -> Timing:
+    def timing_of_call(self, request: Request, tries: Tries, fails_over_early: bool, lasts: float,
+                       end: float) -> Timing:
         """Returns the limits of the next attempt of `call`. This method is thread-safe."""
         if fails_over_early and request.may_repeat:
-            return self.timing_of_attempt(request, tries.begin_attempt(), lasts, tries.end)
-        patience = max(min(self.patience, tries.left()), min(self.patience, LATENESS))
-        # What can't be repeated has no better use for its time than to wait.
-        waits = patience if request.may_repeat else max(tries.left(), patience)
-        return _timing(patience, waits + lasts + LATENESS, tries.end)
+            return self.timing_of_attempt(request, tries.begin_attempt(), lasts, end)
+        # A request that cannot be retried has no better use for its time than to wait.
+        waits = self.patience if request.may_repeat else max(tries.left(), self.patience)
+        return Timing(ms(self.patience), waits + lasts + LATENESS, end)
 
     async def attempt(self, node: Node, request: Request, limit: float, lasts: float = 0,
                       end: float = math.inf) -> Reply:
@@ -123,15 +121,15 @@ class Transport(Failover):
         """Makes one attempt. If the node fails it, the calls that wait for that node move on."""
         lanes = self._lanes[node]
         is_alone = request.path is Path.ALONE or request.path is Path.PINNED
-        send = self.pools[node].exchange if is_alone else lanes.lane_for(request).send
+        send = self.pools[node].exchange if is_alone else lanes.send
         self.runtime.check_open()
         try:
             reply = await (self._with_new_query(node, request, timing, send)
                            if request.new_query or request.sender else send(request, timing))
         except (Unavailable, Indeterminate) as error:
-            if not (was_queued(error) or is_committed(error)
-                    or error.code in ("session_ended", "passive")):
-                lanes.move_on(error)
+            if len(self.nodes) > 1 and not (isinstance(error, NotSent) or is_committed(error)
+                                            or error.code in ("session_ended", "passive")):
+                lanes.move_on(has_responded="status" in error.problem)
             raise
         if request.needs_quorum:
             self.fallbacks.end(NO_QUORUM)
@@ -158,9 +156,10 @@ class Transport(Failover):
 
     # ---- the health of nodes
 
-    async def status_of(self, node: Node, needs_quorum: bool = False) -> Json:
+    async def status_of(self, node: Node, needs_quorum: bool = False,
+                        end: float = math.inf) -> Json:
         request = Request("GET", "status", needs_quorum=needs_quorum, path=Path.ALONE)
-        return (await self.attempt(node, request, self.attempt_time)).json
+        return (await self.attempt(node, request, self.attempt_time, end=end)).json
 
     async def _check_responsive(self, node: Node, tries: Tries) -> None:
         """Keeps a request that cannot be retried away from a node that is already frozen."""
@@ -189,7 +188,7 @@ class Transport(Failover):
 
     def stream_timeout(self, tries: Tries) -> float:
         """Returns the time that one node gets to begin a stream, given the caller's deadline."""
-        return min(self.patience, max(tries.left(), 0)) + LATENESS
+        return tries.cap(self.patience + LATENESS)
 
     async def open(self, node: Node, request: Request, limit: float | None = None) -> Connection:
         """Begins a stream on a connection of its own. The caller gives the connection back."""
