@@ -14,6 +14,8 @@ import pytest
 
 import coterie
 from coterie import _shared
+from coterie._core.services import cache_feed
+from coterie.testing import LocalCluster
 from support import PATIENCE, until
 
 pytest.importorskip("django", reason="apt-get install python3-django")
@@ -128,7 +130,8 @@ def test_a_near_hit_is_a_copy_and_each_write_invalidates_it(client):
         assert cache.get("key") == expected
 
 
-def test_add_and_incr_bypass_the_near_cache_and_its_age_bounds_other_writers(client, monkeypatch):
+def test_add_and_incr_bypass_the_near_cache_and_its_age_bounds_a_missed_change(client, monkeypatch):
+    monkeypatch.setattr(cache_feed._CacheFeed, "_apply", lambda *_: None)
     cache = CoterieCache(uuid.uuid4().hex, {"OPTIONS": NEAR})
     plain = CoterieCache(cache._prefix, {})
     cache.set_many({"count": 1, "gone": 1})
@@ -143,7 +146,32 @@ def test_add_and_incr_bypass_the_near_cache_and_its_age_bounds_other_writers(cli
     until(lambda: brief.get("count") == 20)
 
 
-def test_a_write_invalidates_the_near_caches_of_other_processes(local):
+def test_a_near_cache_follows_other_writers_and_expiry(local):
+    cache = CoterieCache(uuid.uuid4().hex, {"OPTIONS": NEAR})
+    with local.connect() as other:
+        key = cache._key("key", None)
+        other.values.put(key, "1")
+        assert near_hit(cache, "key") == 1
+        other.values.put(key, "2")
+        until(lambda: near_hit(cache, "key") == 2)
+        other.values.transact(coterie.Touch(key, 0.2))
+        until(lambda: cache.get("key") is None)
+
+
+def test_a_near_cache_is_bypassed_without_a_quorum():
+    with LocalCluster(3, timeout=PATIENCE) as local, local.connect() as client, _shared.override(client):
+        cache = CoterieCache("partitioned", {"OPTIONS": NEAR})
+        cache.set("key", 1)
+        assert near_hit(cache, "key") == 1
+        for node in local.nodes[1:]:
+            node.kill()
+        time.sleep(cache_feed.MAX_STALENESS)
+        with override_settings(COTERIE_STORAGE_TIMEOUT=0.2), pytest.raises(coterie.Unavailable):
+            cache.get("key")
+
+
+def test_a_write_invalidates_the_near_caches_of_processes_that_follow_no_prefix(local, monkeypatch):
+    monkeypatch.setattr(_near_cache, "Policy", lambda prefix: cache_feed.Policy())
     cache = CoterieCache(uuid.uuid4().hex, {"OPTIONS": NEAR})
     cache.set("key", 1)
     near_hit(cache, "key")

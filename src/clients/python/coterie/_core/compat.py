@@ -47,6 +47,10 @@ def no_shared_polls(node: object) -> Fallback:
                     "each cache takes its own connection")
 
 
+def no_prefixes(node: object) -> Fallback:
+    return Fallback(f"{node} is older than 0.6.0", "near caches miss expiries and other writers")
+
+
 def lacks_route(error: Error) -> bool:
     """Returns whether an address lacks a route that has no objects which could be missing.
 

@@ -7,7 +7,7 @@ import logging
 from typing import Collection, Iterator
 
 from .. import Cluster, Error
-from .._core.services.cache_store import Bounds, Cached, Load
+from .._core.services.cache_store import Bounds, Cached, Load, Policy
 from .._core.services.many import call_each
 from .._shared import cluster
 from ..aio._caches import LocalCache
@@ -22,7 +22,8 @@ class NearCache(LocalCache[str, bytes]):
 
     def __init__(self, client: Cluster, prefix: str, bounds: Bounds) -> None:
         # A token that covers the keys also covers this name.
-        super().__init__(client._inner._owner, f"{prefix}near", bounds, str, None)
+        super().__init__(client._inner._owner, f"{prefix}near", bounds, str, None,
+                         Policy(prefix=prefix))
         self.client = client
 
     def hit(self, key: str) -> bytes | None:
@@ -59,6 +60,8 @@ class NearCache(LocalCache[str, bytes]):
     def changing(self, keys: Collection[str] | None) -> Iterator[None]:
         """Invalidates the keys, or all keys, after the block has written them.
 
+        Other processes need this only if they or their nodes are older than 0.6.0.
+
         If the block fails, the cluster is probably unreachable, so only this process is notified.
         The block may remove the keys that it has not changed from `keys`.
         """
@@ -75,8 +78,8 @@ class NearCache(LocalCache[str, bytes]):
         try:
             self.client._thread.run(lambda: call_each(targets, self._invalidations.invalidate))
         except Error as error:
-            log.warning("cannot invalidate the near caches of other processes, which may serve an "
-                        "old value for up to max_age: %s", error)
+            log.warning("cannot send an invalidation, so near caches with clients or nodes before "
+                        "0.6.0 may serve an old value for up to max_age: %s", error)
 
 
 def read(client: Cluster, keys: list[str]) -> dict[str, bytes]:

@@ -38,6 +38,7 @@ class _Identity(NamedTuple):
     name: str
     max_staleness: float
     settings: tuple[tuple[str, int], ...]
+    prefix: str | None
 
 
 class _CacheFeed(CacheSubscription[None]):
@@ -154,7 +155,7 @@ class _CacheFeed(CacheSubscription[None]):
         return await self.client.part(CachePolls).poll(node, self._name, {
             "leases": [{"lease": id, "position": one.position} for id, one in self._leases.items()],
             "max_staleness_ms": ms(self._identity.max_staleness), "release": release,
-        }, dict(self._identity.settings), waits)
+        }, dict(self._identity.settings), self._identity.prefix, waits)
 
     def _on_lease(self, response: Json, sent: float) -> None:
         before = self._leases.pop(response["lease"], _Lease(0, 0))
@@ -217,7 +218,7 @@ class Replica(Generic[V]):
         self.store: Store[V] = Store(bounds, policy)
         self._is_local = policy.is_local
         self._identity = _Identity(as_text(name), min(bounds.max_staleness, MAX_STALENESS),
-                                   tuple(shared_settings(bounds, policy).items()))
+                                   tuple(shared_settings(bounds, policy).items()), policy.prefix)
         self._feed: _CacheFeed | None = None
         self._is_closed = False
         client.stores[self.store] = None

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-from typing import NamedTuple
+from typing import Callable, NamedTuple
 
 from ...errors import Closed, Error, error_of
 from .. import compat
 from ..common.shapes import Json, encoded
 from ..common.validity import lease_clock
-from ..transport.http import Path, Request
+from ..transport.http import Path, Reply, Request
 from ..transport.lanes import copy_of
 from ..transport.nodes import Node
 from ..transport.replies import foreign
+from ..transport.transport import Transport
 from .client import Client
 
 MAX_CACHES = 1024
@@ -26,9 +27,25 @@ class Polled(NamedTuple):
 
 
 class _Poll(NamedTuple):
-    element: bytes
-    lasts: float
+    body: Json
+    prefix: str | None
     outcome: asyncio.Future[Polled]
+
+
+async def _send(transport: Transport, node: Node, polls: list[_Poll],
+                request_for: Callable[[list[bytes]], Request]) -> tuple[Reply, float]:
+    """Returns the reply and the time of sending. An old node gets the polls without prefixes."""
+    async def send(with_prefixes: bool) -> tuple[Reply, float]:
+        request = request_for([
+            encoded({**one.body, "prefix": one.prefix} if with_prefixes else one.body)
+            for one in polls])
+        lasts, sent = min(one.body["max_staleness_ms"] for one in polls) / 4000, lease_clock()
+        return await transport.attempt(node, request, transport.attempt_time, lasts), sent
+
+    if not any(poll.prefix for poll in polls):
+        return await send(False)
+    return await compat.with_parameters(transport.fallbacks, compat.no_prefixes(node),
+                                        lambda: send(True), lambda: send(False), is_stream=False)
 
 
 class _Group:
@@ -70,11 +87,10 @@ class _Group:
         self._end()
 
     async def _exchange(self, polls: list[_Poll]) -> None:
-        (node, waits), sent = self.kind, lease_clock()
-        request = Request("POST", "leases/caches", path=Path.PINNED if waits else Path.ALONE,
-                          body=b'{"caches":[%b]}' % b",".join(poll.element for poll in polls))
-        reply = await self._transport.attempt(node, request, self._transport.attempt_time,
-                                              min(poll.lasts for poll in polls))
+        node, waits = self.kind
+        reply, sent = await _send(self._transport, node, polls, lambda elements: Request(
+            "POST", "leases/caches", body=b'{"caches":[%b]}' % b",".join(elements),
+            path=Path.PINNED if waits else Path.ALONE))
         items = reply.json["items"]
         if not isinstance(items, list) or len(items) != len(polls) or not all(
                 isinstance(item, dict) and item.keys() & {"lease", "error"} for item in items):
@@ -109,10 +125,11 @@ class CachePolls:
         self._groups: list[_Group] = []
         self._sharing: set[Node] = set()  # These nodes have accepted a shared poll.
 
-    async def poll(self, node: Node, name: str, body: Json, settings: Json, waits: bool) -> Polled:
+    async def poll(self, node: Node, name: str, body: Json, settings: Json, prefix: str | None,
+                   waits: bool) -> Polled:
         """Makes one attempt. Raises NotFound if the node grants no leases at all."""
         transport, fallback = self._client.transport, compat.no_shared_polls(node)
-        lasts = body["max_staleness_ms"] / 4000
+        poll = _Poll(body, prefix, asyncio.get_running_loop().create_future())
         # An invalid name must not make the node refuse the other caches.
         is_plain = name.isprintable() and len(name.encode()) <= MAX_NAME
         if is_plain and fallback not in transport.fallbacks:
@@ -120,8 +137,7 @@ class CachePolls:
                 # An old node closes the connection, which must therefore not be a pinned one.
                 polled = await self._poll_together(
                     node, name, waits and node in self._sharing,
-                    _Poll(encoded({"name": name, "settings": settings, **body}), lasts,
-                          asyncio.get_running_loop().create_future()))
+                    poll._replace(body={"name": name, "settings": settings, **body}))
                 self._sharing.add(node)
                 transport.fallbacks.end(fallback)
                 return polled
@@ -130,9 +146,8 @@ class CachePolls:
                     raise
                 self._sharing.discard(node)
                 transport.fallbacks.begin(fallback)
-        request = Request("POST", "leases/caches", name, body=encoded(body), path=Path.PINNED)
-        sent = lease_clock()
-        reply = await transport.attempt(node, request, transport.attempt_time, lasts)
+        reply, sent = await _send(transport, node, [poll], lambda bodies: Request(
+            "POST", "leases/caches", name, body=bodies[0], path=Path.PINNED))
         return Polled(reply.json, sent)
 
     async def _poll_together(self, node: Node, name: str, waits: bool, poll: _Poll) -> Polled:

@@ -69,6 +69,7 @@ class Policy:
     codec: Codec[Any] | None = None  # Only a cache that sends copies has one.
     is_flushable: bool = True
     has_statistics: bool = True
+    prefix: str | None = None  # A near cache follows this prefix of the key-value store.
 
 
 def shared_settings(bounds: Bounds, policy: Policy) -> Json:
