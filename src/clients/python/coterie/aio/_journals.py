@@ -2,20 +2,29 @@
 
 from __future__ import annotations
 
+import contextlib
 from typing import Iterable, Literal
 
-from .._core.common.shapes import Json, as_bytes, encoded, guarded, in_seconds, json_of, ms, parse
-from .._core.common.waiting import within
+from .._core.common.shapes import (
+    Json, as_bytes, as_text, encoded, guarded, in_seconds, json_of, ms, parse)
+from .._core.services.client import Client, Operation
 from .._core.services.cursors import CursorFeed, cursor_of, pending
 from .._core.services.owner import Owner, Service
 from .._core.services.watches import JournalWatch
 from .._core.services.work import WorkFeed
-from .._core.transport.http import Request, key_or_new
+from .._core.transport.http import Reply, Request, key_or_new
 from .._core.transport.retries import Tries
-from ..errors import Unavailable
+from ..errors import BadArgument, Unavailable
 from ..records import Consumer, Duration, Entry, Gap, Guard, NewEntry, Page
 from ._streams import Watch, Worker
 from ._work import Batch
+
+MAX_VISIBLE = 10_000  # A client remembers the result of `wait_visible` for this many journals.
+
+
+def _visible(client: Client) -> dict[str, int]:
+    """The id that each journal's reads must reach, in the order of the calls of `wait_visible`."""
+    return {}
 
 
 class Journal(Service):
@@ -52,24 +61,36 @@ class Journal(Service):
 
         Pass 0 to start at the oldest entry.
         """
-        page = await self._client.json(
-            Request("GET", "journals", self.name, {"after": after, "limit": limit}))
+        def reading() -> Operation[Reply]:
+            query = {"after": after, "limit": limit}
+            if visible := self._client.part(_visible).get(as_text(self.name)):
+                with contextlib.suppress(BadArgument):  # The node may be older than 0.6.0.
+                    return (yield Request("GET", "journals", self.name,
+                                          {**query, "visible": visible}))
+            return (yield Request("GET", "journals", self.name, query))
+
+        page = (await self._client.perform(reading())).json
         return parse(Page, {**page, "entries": page["items"], "more": page["next"] is not None})
 
     async def wait_visible(self, timeout: Duration | None = None) -> bool:
         """Waits until this client's reads contain every entry that has been acknowledged anywhere.
 
-        Returns False if no quorum confirms that within `timeout`, by default the client's. The
-        guarantee ends if the client fails over to another node.
+        Returns False if no quorum confirms that within `timeout`, by default the client's.
+
+        After a failover, `read` waits until the next node has these entries, or raises Unavailable.
+        This needs nodes of 0.6.0 or later, and covers the last 10,000 journals that you waited for.
         """
-        transport = self._client.transport
+        transport, name = self._client.transport, as_text(self.name)
         ms(timeout)  # This raises BadArgument for an invalid duration.
-        seconds = transport.timeout if timeout is None else in_seconds(timeout)
-        tries = Tries(transport, seconds, urgent=True)
         try:
-            await within(seconds, transport.call(Request("GET", "cursors", self.name), tries=tries))
-        except (Unavailable, TimeoutError):
+            reply = await transport.call(Request("GET", "cursors", name),
+                                         tries=Tries(transport, in_seconds(timeout), urgent=True))
+        except Unavailable:
             return False
+        visible = self._client.part(_visible)
+        visible[name] = max(visible.pop(name, 0), int(reply.json.get("last") or 0))
+        if len(visible) > MAX_VISIBLE:
+            del visible[next(iter(visible))]
         return True
 
     def follow(self, after: int | Literal["now"] = 0) -> Watch[Entry | Gap]:
