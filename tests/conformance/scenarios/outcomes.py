@@ -12,19 +12,21 @@ from relay import Relay
 from remote import Inbox, Remote
 from testbed import Testbed
 
-CALL_TIMEOUT = 1
-CALLS_PER_BURST = 60
-FAULTS = ["stall", "stall", "lose", "cut", "refuse", "proxy"]
-NO_EFFECT = {"unavailable", "unreachable", "no_quorum", "timeout", "session_ended", "limit"}
+NAME = "outcomes"
+CALL_TIMEOUT, CALL_INTERVAL = 1, 0.004
+FAULTS = ["stall", "lose", "cut", "refuse", "proxy"]
+NO_EFFECT = {"unavailable", "unreachable", "no_quorum", "timeout", "session_ended", "limit", "bad_answer"}
 ALLOWED_COUNTS = {"success": (1,), "no effect": (0,), "indeterminate": (0, 1)}
 
 
-def begin_write(client: Remote, name: str, label: str, choose: random.Random) -> Inbox:
-    """Starts a write whose every execution leaves one trace of its label. The large ones fill the sockets' buffers."""
-    operation = choose.choice(["increment", "put", "put", "add", "append"])
-    if operation in ("add", "append"):
-        return client.begin(operation, name=name, message=label)
-    return client.begin(operation, key=f"{name}/{label}", value="1" + " " * 8192)
+def begin_write(client: Remote, label: str, choose: random.Random) -> Inbox:
+    """Starts a write that stores its label. A second execution stores it again, or fails. The large ones fill the sockets' buffers."""
+    operation = choose.choice(["put", "put", "put", "commit", "add", "append"])
+    if operation == "put":
+        return client.begin("put", key=f"{NAME}/{label}", value="x" * 32_000, if_revision=0)
+    if operation == "commit":
+        return client.begin("commit", puts={}, append=[[NAME, label]])
+    return client.begin(operation, name=NAME, message=label)
 
 
 def outcome_of(call: Inbox) -> str:
@@ -36,53 +38,49 @@ def outcome_of(call: Inbox) -> str:
         return "no effect" if error.code in NO_EFFECT else "indeterminate"
 
 
-def executions(bed: Testbed, name: str) -> collections.Counter:
-    reader = bed.connect("c")
-    values = reader.get_many(keys=reader.keys(prefix=f"{name}/"))
-    counts = collections.Counter({key.partition("/")[2]: int(value) for key, value in values.items()})
-    for path in (f"journals/{name}", f"entries/{name}"):
+def executions(bed: Testbed) -> collections.Counter:
+    counts = collections.Counter(key.partition("/")[2] for key in bed.connect("c").keys(prefix=f"{NAME}/"))
+    for path in (f"journals/{NAME}", f"entries/{NAME}"):
         page = bed.http("c", "GET", path, limit="10000")
         equal(page["next"], None)
         counts.update(entry["message"] for entry in page["items"])
     return counts
 
 
-def check_outcomes(bed: Testbed, name: str, sessions: bool) -> None:
-    seed = int(os.environ.get("OUTCOME_SEED", 1))
+@scenario("Write exactly once", "A success is stored once, and a write without effect is absent")
+def true_outcomes(bed: Testbed) -> None:
+    def write_for(seconds: float) -> None:
+        for label in itertools.islice(labels, round(seconds / CALL_INTERVAL)):
+            calls[label] = begin_write(client, label, choose)
+            time.sleep(CALL_INTERVAL)
+
+    seed = int(os.environ.get("OUTCOME_SEED", 2))
     choose, labels = random.Random(seed), map(str, itertools.count())
-    relays = [Relay(bed.folder / f"{name}-{node}.sock", bed.folder / node / "api.sock") for node in "ab"]
-    client = bed.connect(addresses=[relay.address for relay in relays], timeout=CALL_TIMEOUT, session_ttl=2, sessions=sessions)
-    bed.connect("c").add(name=name, message="first")
+    relays = [Relay(bed.folder / f"outcomes-{node}.sock", bed.folder / node / "api.sock") for node in "ab"]
+    clients = [bed.connect(addresses=[relay.address for relay in relays], timeout=CALL_TIMEOUT, **options)
+               for options in ({}, {"session_ttl": 2}, {"sessions": False})]
+    bed.connect("c").add(name=NAME, message="first")
     outcomes: dict[str, str] = {}
-    faults, deadline = choose.sample(FAULTS, len(FAULTS)), time.monotonic() + TIMEOUT
-    while faults or set(outcomes.values()) != set(ALLOWED_COUNTS):
-        assert time.monotonic() < deadline, f"the faults caused only {set(outcomes.values())}"
-        fault, calls = faults.pop() if faults else choose.choice(FAULTS), {}
-        # The fault begins while calls are in flight, and ends near the timeout of the next ones.
-        for pause, faulty in ((0, choose.choice([relays, relays, relays[:1]])), (choose.uniform(0.1, 0.6), []), (choose.uniform(0.5, 1), [])):
-            calls |= {label: begin_write(client, name, label, choose) for label in itertools.islice(labels, CALLS_PER_BURST)}
-            for relay in faulty:
-                relay.inject(fault)
-            time.sleep(pause * CALL_TIMEOUT)
+    rounds = [(choose.choice(clients), fault) for fault in FAULTS[1:]] + [(client, "stall") for client in clients]
+    deadline = time.monotonic() + TIMEOUT
+    while rounds or set(outcomes.values()) != set(ALLOWED_COUNTS):
+        assert rounds or time.monotonic() < deadline, f"the faults caused only {set(outcomes.values())}"
+        client, fault = rounds.pop(choose.randrange(len(rounds))) if rounds else (choose.choice(clients), choose.choice(FAULTS))
+        calls: dict[str, Inbox] = {}
+        write_for(0.2)
+        for relay in choose.choice([relays, relays, relays, relays[:1]]):
+            relay.inject(fault)
+        write_for(choose.uniform(1, 1.5) * CALL_TIMEOUT)  # So it ends when some calls have timed out, and others have not.
         for relay in relays:
             relay.inject()
         outcomes |= {label: outcome_of(call) for label, call in calls.items()}
-    client.close()
+    for client in clients:
+        client.close()
     becomes(lambda: all(relay.is_idle() for relay in relays))
     bed.await_nodes()  # Its writes follow all others in the log.
-    counts = executions(bed, name)
+    counts = executions(bed)
     wrong = {label: (outcome, counts[label]) for label, outcome in outcomes.items() if counts[label] not in ALLOWED_COUNTS[outcome]}
     assert not wrong, f"with the seed {seed}, {len(wrong)} of {len(outcomes)} outcomes contradict the number of executions: {wrong}"
-
-
-@scenario("Write exactly once", "A success is stored once, and a write without effect is absent")
-def with_a_session(bed: Testbed) -> None:
-    check_outcomes(bed, "outcomes", True)
-
-
-@scenario("Write exactly once", "Outcomes are also true without a session")
-def without_a_session(bed: Testbed) -> None:
-    check_outcomes(bed, "sessionless", False)
 
 
 @scenario("Wait until entries are visible", "A failover to a node that is behind hides no entries")
