@@ -6,7 +6,7 @@ import time
 from expect import becomes, equal, fails
 from protocol.sessionless import LOCK, held_line, run_line, work_line
 from protocol.streams import READY
-from protocol.workers import CURSOR, journal_entry, serve_journal
+from protocol.workers import CURSOR, READ, journal_entry, serve_journal
 from rules import rule
 from scripted_node import ACQUIRE, ADD, GET, OPEN, POLL, PUBLISH, PUT, REGISTER, delivery, entries_of
 from wire import drop, lacking, ok, refuse, stream, when
@@ -115,7 +115,7 @@ def consumer(node):
     request.end()
     batch = worker.take()
     batch.finish(outcome="done")
-    equal(batch.messages, ["7", "9"])
+    equal((batch.messages, request.needs_quorum, node.wait(READ, watch="true").needs_quorum), (["7", "9"], False, True))
 
 
 @rule("End a fallback", "A lock waiter moves to a session, and a drain covers a lock from before it", slow=True)

@@ -27,6 +27,7 @@ INVALID = {
     "oversized head": OK + b"A: b\r\n" * 20_000 + SIZED,
     "endless header": OK + b"A: " + b"b" * 200_000,
     "space before the colon": OK + b"Content-Length : 14\r\n\r\n" + BODY,
+    "carriage return in a header": OK + b"A: b\rc\r\n" + SIZED,
     "two lengths": OK + b"Content-Length: 2\r\n" + SIZED,
     "signed length": OK + b"Content-Length: +14\r\n\r\n" + BODY,
     "empty length": OK + b"Content-Length:\r\n\r\n" + BODY,

@@ -163,7 +163,8 @@ def progress(node):
     for text in ("skipped", "last"):
         task.progress(text=text)
     node.on("PUT progress", when(lambda request: request.body == b"last", hold, ok()))
-    equal(node.wait("PUT progress", body=b"last").handle, None)
+    last = node.wait("PUT progress", body=b"last")
+    equal((last.id, last.fence, last.handle), ("1", "1", None))
     task.finish(outcome="done")
     equal(node.wait_result("a"), "done")
 
