@@ -133,7 +133,7 @@ def too_large_results(node):
     worker = node.connect().work(name="q", concurrency=len(tickets))
     node.set_state(11, work=tickets)
     for task in worker.take(len(tickets)):
-        task.finish(outcome="done", result="x" * 1000)
+        task.finish(outcome="done", result="x" * 500)
     node.publish(12)
     accepted = {}
     node.on(RESULTS, when(lambda request: len(request.body) > 1500, proxy(413),
