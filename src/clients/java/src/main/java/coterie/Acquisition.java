@@ -1,8 +1,10 @@
 package coterie;
 
 import coterie.internal.Problem;
+import coterie.internal.Promise;
 import coterie.internal.transport.Request;
 import java.time.Duration;
+import java.util.Optional;
 
 /**
  * One call that acquires a lock, a permit or a leadership, with a session if one is available.
@@ -16,34 +18,53 @@ record Acquisition(Client client, String name, LockOptions options, Request requ
     this(client, name, options, options.request("locks", name), patience);
   }
 
+  /** Blocks until a lock is granted. `cancel` gives up the request. */
+  private interface Wait<E extends Exception> {
+    Hold await(Promise<Hold> granted, Runnable cancel) throws E;
+  }
+
   Hold acquire() throws InterruptedException {
-    var lock = new SessionLock(client, name, options, patience);
-    Hold hold;
-    try {
-      hold = lock.start().get();
-    } catch (InterruptedException e) {
-      lock.cancel();
-      throw e;
-    } catch (Problem e) {
-      throw Errors.of(e);
-    }
-    if (hold == null) {
-      hold = new Holding(client, requestBound, lock.remaining()).acquire();
-    }
-    return hold != null ? hold : restOf(lock).acquire();
+    return acquire((granted, cancel) -> {
+      try {
+        return granted.get();
+      } catch (InterruptedException e) {
+        cancel.run();
+        throw e;
+      } catch (Problem e) {
+        throw Errors.of(e);
+      }
+    });
   }
 
   Hold acquireUninterruptibly() {
-    var lock = new SessionLock(client, name, options, patience);
-    var hold = Calls.join(lock.start());
-    if (hold == null) {
-      hold = new Holding(client, requestBound, lock.remaining()).acquireUninterruptibly();
-    }
-    return hold != null ? hold : restOf(lock).acquireUninterruptibly();
+    return acquire((granted, cancel) -> Calls.join(granted));
   }
 
-  /** Returns the rest of a wait that began before the cluster supported sessions. */
-  private Acquisition restOf(SessionLock first) {
-    return new Acquisition(client, name, options, requestBound, first.remaining());
+  Optional<Hold> tryAcquire() throws InterruptedException {
+    try {
+      return Optional.of(acquire());
+    } catch (CoterieException e) {
+      return emptyIfHeld(e);
+    }
+  }
+
+  /** Rethrows any other error. */
+  static Optional<Hold> emptyIfHeld(CoterieException e) {
+    if (e.code().equals("held")) {
+      return Optional.empty();
+    }
+    throw e;
+  }
+
+  private <E extends Exception> Hold acquire(Wait<E> wait) throws E {
+    var lock = new SessionLock(client, name, options, patience);
+    var hold = wait.await(lock.start(), lock::cancel);
+    if (hold == null) {
+      var holding = new Holding(client, requestBound, lock.remaining());
+      hold = wait.await(holding.start(), holding::cancel);
+    }
+    // A wait that began before the cluster supported sessions continues in a session.
+    return hold != null ? hold
+        : new Acquisition(client, name, options, requestBound, lock.remaining()).acquire(wait);
   }
 }

@@ -3,7 +3,6 @@ package coterie;
 import coterie.internal.Context;
 import coterie.internal.Log;
 import coterie.internal.Threads;
-import coterie.internal.transport.Failure;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -44,7 +43,8 @@ final class BoundExecutor extends AbstractExecutorService implements Client.Part
     var task = new Task(Objects.requireNonNull(action, "action"), Context.current());
     try {
       if (!lifecycle.isKnown()) {
-        awaitState();
+        client.calls().await(
+            client.startWait("reading the instance's state", lifecycle::awaitKnown));
       }
       admit(task);
     } catch (CoterieException e) {
@@ -106,13 +106,6 @@ final class BoundExecutor extends AbstractExecutorService implements Client.Part
     }
   }
 
-  private void awaitState() {
-    client.calls().await(client.calls().<Void>start(known -> {
-      client.failAtDeadline(known, Failure.timedOut("reading the instance's state").error());
-      lifecycle.awaitKnown(known);
-    }));
-  }
-
   private synchronized void admit(Task task) {
     if (isShutDown) {
       throw new RejectedExecutionException("the executor was shut down");
@@ -168,7 +161,7 @@ final class BoundExecutor extends AbstractExecutorService implements Client.Part
 
   private synchronized boolean awaitOtherThreads() {
     int own = running.contains(Thread.currentThread()) ? 1 : 0;
-    return Threads.waitUntil(System.nanoTime() + Threads.nanos(client.drain()),
-        () -> threads == own, nanos -> TimeUnit.NANOSECONDS.timedWait(this, nanos));
+    return Threads.waitOn(this, System.nanoTime() + Threads.nanos(client.drain()),
+        () -> threads == own);
   }
 }

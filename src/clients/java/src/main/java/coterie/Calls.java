@@ -17,6 +17,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 
@@ -128,22 +129,20 @@ final class Calls {
 
   /** Sends the request. The response is null if the node refuses with that code. */
   Promise<Response> sendUnless(String code, Request request) {
-    var call = send(request);
-    Promise<Response> result = loop.promiseAfter(call);
-    result.follow(call, (response, error) ->
-        result.settle(response, error != null && error.is(code) ? null : error));
-    return result;
+    return sendUnless(error -> error.is(code), request);
   }
 
   /** Returns null if the node is too old for the feature that the request requires. */
   Response callIfSupported(Request request) {
-    return await(() -> {
-      var call = send(request);
-      Promise<Response> result = loop.promiseAfter(call);
-      result.follow(call, (response, error) -> result.settle(response,
-          error != null && OlderNodes.isUnsupported(error) ? null : error));
-      return result;
-    });
+    return await(() -> sendUnless(OlderNodes::isUnsupported, request));
+  }
+
+  private Promise<Response> sendUnless(Predicate<Problem> isExpected, Request request) {
+    var call = send(request);
+    Promise<Response> result = loop.promiseAfter(call);
+    result.follow(call, (response, error) ->
+        result.settle(response, error != null && isExpected.test(error) ? null : error));
+    return result;
   }
 
   /** All items of a list. Each page is read when the one before is used up. */

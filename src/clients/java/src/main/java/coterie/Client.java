@@ -20,7 +20,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 
 /** What the services share, and what is open and has to be ended by close(). */
@@ -146,6 +146,14 @@ final class Client {
     var timer = transport.loop().timer(() -> promise.fail(error));
     timer.setAt(transport.deadline());
     promise.then((value, thrown) -> timer.cancel());
+  }
+
+  /** Runs the task on the loop. Its promise fails unless the task settles it before the timeout. */
+  Promise<Void> startWait(String action, Consumer<Promise<Void>> task) {
+    return calls.start(result -> {
+      failAtDeadline(result, Failure.timedOut(action).error());
+      task.accept(result);
+    });
   }
 
   Producer producer() {
@@ -282,8 +290,7 @@ final class Client {
     }
     if (lockDrains > 0
         && parts(HeldLock.class).stream().noneMatch(one -> one.owner() == owner && one.isHeld())) {
-      Threads.waitUntil(transport.deadline(), () -> lockDrains == 0,
-          nanos -> TimeUnit.NANOSECONDS.timedWait(this, nanos));
+      Threads.waitOn(this, transport.deadline(), () -> lockDrains == 0);
     }
   }
 

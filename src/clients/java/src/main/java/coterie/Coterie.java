@@ -112,11 +112,7 @@ public final class Coterie implements AutoCloseable {
    */
   public Optional<Hold> tryLock(String name, LockOptions options) throws InterruptedException {
     var patience = options.patience() == null ? Duration.ZERO : options.patience();
-    try {
-      return Optional.of(new Acquisition(client, name, options, patience).acquire());
-    } catch (CoterieException e) {
-      return Holding.emptyIfHeld(e);
-    }
+    return new Acquisition(client, name, options, patience).tryAcquire();
   }
 
   /** Returns the lock's current holders and the number of callers waiting for it. */

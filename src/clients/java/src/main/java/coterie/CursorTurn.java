@@ -107,7 +107,7 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
   @Override
   public void onEnded(Problem why) {
     lease.lose();
-    deliver(null, new Failure(why, Failure.Kind.SAFE, 0));
+    deliver(null, Failure.safe(why));
   }
 
   @Override

@@ -13,7 +13,6 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.Optional;
 import java.util.concurrent.Flow;
-import java.util.concurrent.TimeUnit;
 
 /** Carries the events of one stream from the loop to one subscriber, as it asks for them. */
 final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription, Client.Part {
@@ -170,8 +169,7 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
   }
 
   private boolean awaitIdle() {
-    return Threads.waitUntil(System.nanoTime() + Threads.nanos(client.drain()), () -> !running,
-        nanos -> TimeUnit.NANOSECONDS.timedWait(this, nanos));
+    return Threads.waitOn(this, System.nanoTime() + Threads.nanos(client.drain()), () -> !running);
   }
 
   private synchronized void offer(T event) {

@@ -53,11 +53,7 @@ public final class Election {
    * @throws InterruptedException if the thread is interrupted while waiting
    */
   public Optional<Hold> tryCampaign(String label, Duration wait) throws InterruptedException {
-    try {
-      return Optional.of(standing(label, wait).acquire());
-    } catch (CoterieException e) {
-      return Holding.emptyIfHeld(e);
-    }
+    return standing(label, wait).tryAcquire();
   }
 
   /** Alias of {@link #tryCampaign}. */

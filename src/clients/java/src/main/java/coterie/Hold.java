@@ -1,5 +1,7 @@
 package coterie;
 
+import java.util.concurrent.atomic.AtomicBoolean;
+
 /**
  * A handle for a lock, semaphore permit or election leadership that you have acquired. The client
  * does not automatically reacquire a lock, permit or leadership that it has lost. This class is
@@ -10,6 +12,7 @@ public final class Hold implements AutoCloseable {
   private final Lease lease;
   private final Signal ending;
   private final Runnable release;
+  private final AtomicBoolean closed = new AtomicBoolean();
 
   Hold(Guard guard, Lease lease, Signal ending, Runnable release) {
     this.guard = guard;
@@ -72,6 +75,8 @@ public final class Hold implements AutoCloseable {
    */
   @Override
   public void close() {
-    release.run();
+    if (!closed.getAndSet(true)) {
+      release.run();
+    }
   }
 }

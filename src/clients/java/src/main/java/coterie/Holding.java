@@ -14,9 +14,7 @@ import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicBoolean;
 
 /** A {@link Hold} without a session: it waits at one node after another, holds, and gives back. */
 final class Holding implements Receiver, Client.Part, HeldLock {
@@ -40,7 +38,6 @@ final class Holding implements Receiver, Client.Part, HeldLock {
   /** Has what the release has shown: a loss, or null. */
   private final Promise<Problem> released;
   private final CompletableFuture<Void> streamEnded = new CompletableFuture<>();
-  private final AtomicBoolean closed = new AtomicBoolean();
   private EventStream exchange;
   private volatile Hold hold;
   private long openedAt;
@@ -66,35 +63,20 @@ final class Holding implements Receiver, Client.Part, HeldLock {
     released = transport.loop().promise();
   }
 
-  Hold acquire() throws InterruptedException {
-    start();
-    try {
-      return granted.get();
-    } catch (InterruptedException e) {
-      transport.loop().post(this::release);
-      throw e;
-    } catch (Problem e) {
-      throw Errors.of(e);
-    }
+  Promise<Hold> start() {
+    client.add(this);
+    transport.loop().post(() -> {
+      open();
+      awaitSessions();
+    });
+    return granted;
   }
 
-  Hold acquireUninterruptibly() {
-    start();
-    return Calls.join(granted);
-  }
-
-  /** For catching what acquire throws. */
-  static Optional<Hold> emptyIfHeld(CoterieException e) {
-    if (e.code().equals("held")) {
-      return Optional.empty();
-    }
-    throw e;
+  void cancel() {
+    transport.loop().post(this::release);
   }
 
   private void close() {
-    if (closed.getAndSet(true)) {
-      return;
-    }
     boolean wasValid = lease.giveBack();
     transport.loop().post(this::release);
     var found = released.joinOr(null);
@@ -155,14 +137,6 @@ final class Holding implements Receiver, Client.Part, HeldLock {
     }
   }
 
-  private void start() {
-    client.add(this);
-    transport.loop().post(() -> {
-      open();
-      awaitSessions();
-    });
-  }
-
   private void awaitSessions() {
     if (client.options().enabled() && !granted.isDone()) {
       transport.fallbacks().atNextCheck(recheck);
@@ -214,8 +188,7 @@ final class Holding implements Receiver, Client.Part, HeldLock {
     if (until - System.nanoTime() <= 0) {
       // Nobody has believed in it yet.
       exchange.close();
-      onFailure(new Failure(new Problem("timeout", "the lock expired before its grant arrived"),
-          Failure.Kind.SAFE, 0));
+      onFailure(Failure.safe(new Problem("timeout", "the lock expired before its grant arrived")));
       return;
     }
     exchange.keep();
@@ -229,8 +202,7 @@ final class Holding implements Receiver, Client.Part, HeldLock {
     if (releasing) {
       streamEnded.complete(null);
     } else {
-      onFailure(new Failure(new Problem("lock_lost", "the node closed the lock's connection"),
-          Failure.Kind.SAFE, 0));
+      onFailure(Failure.safe(new Problem("lock_lost", "the node closed the lock's connection")));
     }
   }
 

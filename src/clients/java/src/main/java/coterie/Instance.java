@@ -2,7 +2,6 @@ package coterie;
 
 import coterie.internal.Problem;
 import coterie.internal.compat.OlderNodes;
-import coterie.internal.transport.Failure;
 import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.Map;
@@ -208,10 +207,7 @@ public final class Instance {
     calls.onLoop(lifecycle::awaitDrain);
     // An activation waits for the listeners, so they must not wait for it.
     if (client.parts(StateListener.class).stream().noneMatch(StateListener::isCaller)) {
-      calls.<Void>start(result -> {
-        client.failAtDeadline(result, Failure.timedOut(action).error());
-        lifecycle.awaitActivation(result);
-      }).joinOr(null);
+      client.startWait(action, lifecycle::awaitActivation).joinOr(null);
     }
     long deadline = System.nanoTime() + TIME_TO_NOTIFY;
     client.parts(StateListener.class).forEach(listener -> listener.awaitIdle(deadline));

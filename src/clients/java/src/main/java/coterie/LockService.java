@@ -93,7 +93,7 @@ public final class LockService {
       try {
         return reenters() || own(asking(Duration.ZERO).acquireUninterruptibly());
       } catch (CoterieException e) {
-        return Holding.emptyIfHeld(e).isPresent();
+        return Acquisition.emptyIfHeld(e).isPresent();
       }
     }
 
@@ -102,7 +102,7 @@ public final class LockService {
       try {
         return take(Duration.ofNanos(unit.toNanos(time)));
       } catch (CoterieException e) {
-        return Holding.emptyIfHeld(e).isPresent();
+        return Acquisition.emptyIfHeld(e).isPresent();
       }
     }
 

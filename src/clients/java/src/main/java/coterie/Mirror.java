@@ -2,7 +2,6 @@ package coterie;
 
 import coterie.internal.Problem;
 import coterie.internal.Promise;
-import coterie.internal.transport.Failure;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -42,8 +41,7 @@ final class Mirror implements AutoCloseable {
   /** Blocks until the first value is available. Afterwards, it returns at once. */
   void awaitLoaded() {
     if (!loaded.get()) {
-      client.calls().await(client.calls().<Void>start(waiter -> {
-        client.failAtDeadline(waiter, Failure.timedOut("reading " + description).error());
+      client.calls().await(client.startWait("reading " + description, waiter -> {
         waiters.add(waiter);
         waiter.then((none, error) -> waiters.remove(waiter));
         wakeWaiters();

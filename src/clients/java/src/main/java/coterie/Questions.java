@@ -101,12 +101,7 @@ public final class Questions {
    * handler per node instead.
    */
   public List<InstanceAnswer> askInstances(String channel, byte[] question, Duration patience) {
-    var request = request(channel, question, patience).option("instances", true);
-    var response = client.calls().callUnless("bad_argument", request);
-    if (response == null) {
-      response = client.calls().call(request(channel, question, patience));
-    }
-    return response.json()
+    return client.calls().json(request(channel, question, patience).optional("instances", true))
         .objects("items", j -> new InstanceAnswer(j.optionalText("instance"), Answer.of(j)))
         .stream().filter(one -> !one.answer().result().equals("nobody")).toList();
   }

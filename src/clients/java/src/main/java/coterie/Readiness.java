@@ -2,7 +2,6 @@ package coterie;
 
 import coterie.internal.Threads;
 import java.time.Duration;
-import java.util.concurrent.TimeUnit;
 
 /**
  * Tracks whether an instance accepts requests. It keeps accepting them for the drain delay after it
@@ -78,8 +77,7 @@ final class Readiness {
   }
 
   private void awaitDelay() {
-    Threads.waitUntil(acceptsUntil, () -> false,
-        nanos -> TimeUnit.NANOSECONDS.timedWait(this, nanos));
+    Threads.waitOn(this, acceptsUntil, () -> false);
   }
 
   private long remainingDelay() {

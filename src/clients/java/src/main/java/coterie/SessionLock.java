@@ -13,7 +13,6 @@ import coterie.internal.transport.Response;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 
 /** Waits for, holds and releases a lock of the client's session. Its state belongs to the loop. */
 final class SessionLock implements Session.Participant, Client.Part, HeldLock {
@@ -38,7 +37,6 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
   private final Promise<Hold> granted;
   /** Completes with false if the release showed that the lock was no longer held. */
   private final Promise<Boolean> released;
-  private final AtomicBoolean closed = new AtomicBoolean();
   private Session session;
   /** The request that the cluster may know, or null. */
   private Write write;
@@ -275,9 +273,6 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
   }
 
   private void close() {
-    if (closed.getAndSet(true)) {
-      return;
-    }
     boolean wasValid = lease.giveBack();
     transport.loop().postUrgent(this::release);
     if (!released.joinOr(true) || !wasValid) {

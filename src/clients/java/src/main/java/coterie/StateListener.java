@@ -6,7 +6,6 @@ import coterie.internal.Threads;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
 /** Passes lifecycle events to one listener, in order and on a callback thread. */
@@ -49,8 +48,7 @@ final class StateListener implements Subscription, Client.Part {
 
   /** Waits until all events are delivered, unless the listener itself is the caller. */
   synchronized boolean awaitIdle(long deadline) {
-    return isCaller() || Threads.waitUntil(deadline, () -> !running,
-        nanos -> TimeUnit.NANOSECONDS.timedWait(this, nanos));
+    return isCaller() || Threads.waitOn(this, deadline, () -> !running);
   }
 
   @Override

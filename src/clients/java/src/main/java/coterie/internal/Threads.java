@@ -60,6 +60,11 @@ public final class Threads implements Executor {
     return condition.getAsBoolean();
   }
 
+  /** Does the same on a monitor that the caller holds. */
+  public static boolean waitOn(Object monitor, long deadline, BooleanSupplier condition) {
+    return waitUntil(deadline, condition, nanos -> TimeUnit.NANOSECONDS.timedWait(monitor, nanos));
+  }
+
   static boolean join(Thread thread, long deadline) {
     return waitUntil(deadline, () -> !thread.isAlive(),
         nanos -> TimeUnit.NANOSECONDS.timedJoin(thread, nanos));

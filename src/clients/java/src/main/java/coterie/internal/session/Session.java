@@ -192,7 +192,7 @@ public final class Session {
     synchronized (this) {
       valid = false;
     }
-    ended = new Failure(why, Failure.Kind.SAFE, 0);
+    ended = Failure.safe(why);
     expiry.cancel();
     renewal.cancel();
     poll.cancel();

@@ -82,7 +82,7 @@ final class SessionCall {
   }
 
   private Problem stop(Problem why) {
-    if (write != null && write.fail(new Failure(why, Failure.Kind.SAFE, 0)) && unsure == null) {
+    if (write != null && write.fail(Failure.safe(why)) && unsure == null) {
       unsure = Problem.indeterminate(request, why);
     }
     return unsure == null ? why : unsure;

@@ -299,9 +299,8 @@ public final class Sessions {
       var kind = failure.kind();
       if (failure.is("not_found") && hadSession) {
         // A cluster never loses a feature, and a fallback would change the client's guarantees.
-        onError(new Failure(new Problem("unavailable", "the node is not ready for client"
-            + " sessions: check that it belongs to the cluster", failure.error()),
-            Failure.Kind.SAFE, 0));
+        onError(Failure.safe(new Problem("unavailable", "the node is not ready for client"
+            + " sessions: check that it belongs to the cluster", failure.error())));
       } else if (failure.is("not_found")) {
         transport.fallbacks().markMissing(Feature.SESSIONS);
         if (observer != null) {
@@ -317,7 +316,7 @@ public final class Sessions {
       } else {
         // The callers have sent nothing yet, so their outcome is never indeterminate.
         if (!failure.is("indeterminate") && (last == null || !failure.is("unreachable"))) {
-          last = new Failure(failure.error(), Failure.Kind.SAFE, 0);
+          last = Failure.safe(failure.error());
         }
         retry(failure, "the client cannot open a session");
       }

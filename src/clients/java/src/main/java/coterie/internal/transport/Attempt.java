@@ -160,8 +160,8 @@ final class Attempt {
 
   /** Fails before the request is sent, so that the call can continue at the next address. */
   void leaveLane() {
-    fail(new Failure(new Problem("timeout", request + " timed out while it waited for earlier"
-        + " requests to " + endpoint.node()), Failure.Kind.SAFE, 0));
+    fail(Failure.safe(new Problem("timeout", request + " timed out while it waited for earlier"
+        + " requests to " + endpoint.node())));
   }
 
   // While the attempt waits in its lane, the requests ahead of it show whether the node is alive.

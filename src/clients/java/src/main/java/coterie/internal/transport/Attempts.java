@@ -98,7 +98,7 @@ public final class Attempts {
    */
   void seekQuorum(Failure failure, LongConsumer then) {
     var refusing = node();
-    var refusal = new Failure(failure.error(), Failure.Kind.SAFE, 0);
+    var refusal = Failure.safe(failure.error());
     moveOn(refusal);
     transport.quorum().find(found -> {
       nextIsLocal = found == null;

@@ -66,9 +66,9 @@ final class Endpoint {
   /** Lets the waiting calls move on if a request's failure shows that they would fail as well. */
   void onFailure(Failure failure) {
     if (failure.is("unreachable")) {
-      movable().forEach(attempt -> attempt.fail(new Failure(new Problem("unreachable",
+      movable().forEach(attempt -> attempt.fail(Failure.safe(new Problem("unreachable",
           attempt.request() + " was not sent: " + failure.error().getMessage(),
-          failure.error().getCause()), Failure.Kind.SAFE, 0)));
+          failure.error().getCause()))));
     } else if (failure.is("no_quorum")) {
       long now = System.nanoTime();
       lacksQuorumUntil = now + QUORUM_MEMORY;

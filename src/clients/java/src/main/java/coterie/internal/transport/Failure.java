@@ -36,10 +36,12 @@ public record Failure(Problem error, Kind kind, long pause, boolean committed) {
     this(error, kind, pause, false);
   }
 
+  public static Failure safe(Problem error) {
+    return new Failure(error, Kind.SAFE, 0);
+  }
+
   public static Failure timedOut(String action) {
-    return new Failure(
-        new Problem("timeout", action + " timed out: check that a quorum is reachable"), Kind.SAFE,
-        0);
+    return safe(new Problem("timeout", action + " timed out: check that a quorum is reachable"));
   }
 
   /** Returns a callback that settles the promise with its value or its failure. */
@@ -124,7 +126,7 @@ public record Failure(Problem error, Kind kind, long pause, boolean committed) {
    * which the response to a new request shows.
    */
   Failure asInterruption() {
-    return is("no_token") ? new Failure(error, Kind.SAFE, 0) : this;
+    return is("no_token") ? safe(error) : this;
   }
 
   /** Returns a final failure that explains why the node does not know the request, if so. */

@@ -96,7 +96,7 @@ public final class Feed implements Receiver {
 
   /** Goes on with another stream. Closing this one is the caller's. */
   public void reopen(Problem why) {
-    onFailure(new Failure(why, Failure.Kind.SAFE, 0));
+    onFailure(Failure.safe(why));
   }
 
   private void open() {

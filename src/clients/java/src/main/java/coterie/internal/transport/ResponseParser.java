@@ -61,11 +61,6 @@ final class ResponseParser {
     return keepsAlive;
   }
 
-  /** Returns whether the body goes to the sink. */
-  boolean isStream() {
-    return isStream;
-  }
-
   /** Returns the latest status, or 0 before the first. */
   int status() {
     return status;

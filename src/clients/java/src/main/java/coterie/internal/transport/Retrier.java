@@ -43,8 +43,8 @@ public abstract class Retrier implements Receiver {
 
   /** Schedules an attempt at the next node, and returns the backoff in nanoseconds. */
   protected final long retry(Failure failure) {
-    attempts.moveOn(failure.kind() == Failure.Kind.ELSEWHERE ? failure
-        : new Failure(failure.error(), Failure.Kind.SAFE, 0));
+    attempts.moveOn(
+        failure.kind() == Failure.Kind.ELSEWHERE ? failure : Failure.safe(failure.error()));
     long backoff = attempts.pause(failure);
     // A long backoff would use up the session's validity while the cluster elects a leader.
     if (!failure.is("limit")) {
