@@ -196,8 +196,12 @@ public final class Instance {
   private void setPassive(boolean passive) {
     register();
     var action = "changing the instance's state";
+    if (!passive) {
+      client.sessions().setStaysPassive(false);
+    }
     long index = calls.call(new Request("PATCH", "session").json(Map.of("passive", passive))
         .requiringSession(action)).index();
+    client.sessions().setStaysPassive(passive);
     calls.await(calls.<Void>start(result -> {
       var late = new Problem("indeterminate",
           action + " was committed, but has not taken effect in this client yet");

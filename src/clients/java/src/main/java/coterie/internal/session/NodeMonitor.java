@@ -9,7 +9,8 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * Pauses the session while all reachable nodes are passive or, with the option followNode, while
- * the first node is passive. It runs on the loop.
+ * the first node is passive. It also carries an unnamed instance's passive state into the next
+ * session, which stays paused until then. It runs on the loop.
  */
 final class NodeMonitor {
   private static final long SURVEY_INTERVAL = TimeUnit.SECONDS.toNanos(1);
@@ -20,6 +21,9 @@ final class NodeMonitor {
   private boolean paused;
   /** Whether a survey or a change of `paused` is in progress. */
   private boolean busy;
+  private volatile boolean staysPassive;
+  /** Whether the latest session has yet to be made passive again. */
+  private boolean restoring;
 
   NodeMonitor(Transport transport, boolean followsNode) {
     this.transport = transport;
@@ -30,10 +34,16 @@ final class NodeMonitor {
     return paused;
   }
 
+  /** Any thread may call this. */
+  void setStaysPassive(boolean stays) {
+    staysPassive = stays;
+  }
+
   /** Determines whether a new session has to start paused, and then runs the action. */
   void beforeOpening(Runnable action) {
-    if (!followsNode) {
-      paused = false;
+    restoring = staysPassive;
+    if (!followsNode || restoring) {
+      paused = restoring;
       action.run();
       return;
     }
@@ -45,9 +55,23 @@ final class NodeMonitor {
     });
   }
 
+  void onOpened(Session session) {
+    if (restoring) {
+      boolean sent = staysPassive;
+      var request = new Request("PATCH", "session").json(Map.of("passive", sent));
+      session.write(request, null, (response, failure) -> {
+        if (session.isValid()) {
+          // A concurrent activation may have overtaken this write.
+          restoring = sent != staysPassive;
+          onOpened(session);
+        }
+      });
+    }
+  }
+
   /** Handles a node's report of its own state, and asks other nodes if that is inconclusive. */
   void onReport(Session session, Address node, boolean isActive) {
-    if (busy) {
+    if (busy || restoring) {
       return;
     }
     var first = transport.nodes().get(0);

@@ -96,7 +96,12 @@ public final class Sessions {
     return monitor.isPaused();
   }
 
-  public boolean isEnabled() {
+  /** Sets whether later sessions start passive. The cluster keeps that only for named instances. */
+  public void setStaysPassive(boolean stays) {
+    monitor.setStaysPassive(stays && !options.named());
+  }
+
+  boolean isEnabled() {
     return options.enabled();
   }
 
@@ -290,6 +295,7 @@ public final class Sessions {
       current = new Session(transport, Sessions.this, body, firstSentAt);
       unclosed.put(current, new LinkedHashSet<>());
       hadSession = true;
+      monitor.onOpened(current);
       onState(current.state());
       finishOpening(null);
     }
