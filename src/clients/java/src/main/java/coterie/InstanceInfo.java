@@ -33,6 +33,8 @@ public record InstanceInfo(String session, String application, String instance, 
 
   static Watch<List<InstanceInfo>> watch(Client client, String application) {
     return new Watch<>(client, () -> new Source<>() {
+      private List<InstanceInfo> latest;
+
       @Override
       public Request request() {
         return Request.get("instances").option("application", application).option("watch", true)
@@ -42,7 +44,12 @@ public record InstanceInfo(String session, String application, String instance, 
       @Override
       public void onLine(Json line, Consumer<List<InstanceInfo>> out) {
         if (line.text("type").equals("instances")) {
-          out.accept(line.objects("items", InstanceInfo::of));
+          var instances = line.objects("items", InstanceInfo::of);
+          // Each new connection starts with the current list.
+          if (!instances.equals(latest)) {
+            latest = instances;
+            out.accept(instances);
+          }
         }
       }
     });

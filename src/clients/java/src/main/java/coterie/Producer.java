@@ -18,6 +18,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
 
 /**
@@ -114,10 +115,6 @@ final class Producer {
           ids.onAbort(UnaryOperator.identity());
         }
       });
-      if (isShared) {
-        // The batch continues for its other callers.
-        ids.onAbort(why -> Problem.indeterminate(this, why));
-      }
     }
 
     @Override
@@ -159,10 +156,18 @@ final class Producer {
           batch.stream().flatMap(add -> add.entries.stream()).toList(),
           sent -> sessions.send(request(queue, sent).divisible(isShared)
               .within(Duration.ofNanos(deadline - System.nanoTime()))));
+      var callers = new AtomicInteger(batch.size());
       int position = 0;
       for (var add : batch) {
         add.follow(call, position, isShared);
         position += add.entries.size();
+        // The request continues until its last caller has left.
+        add.ids.onAbort(why -> {
+          if (callers.decrementAndGet() == 0) {
+            call.abort(why);
+          }
+          return Problem.indeterminate(add, why);
+        });
       }
       call.then((response, error) -> transport.loop().post(() -> {
         limit = error != null && error.is("limit") && error.document().has("retry_after") ? error

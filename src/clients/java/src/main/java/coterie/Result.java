@@ -197,7 +197,10 @@ public final class Result {
   /** Returns the result to send for this queue entry, with all that its cluster can store. */
   Result forQueue(Json entry) {
     if (value.length > 0) {
-      return answer(value);
+      // Text is shorter than hexadecimal digits, unless it needs escapes or is not valid UTF-8.
+      var text = new String(value, StandardCharsets.UTF_8);
+      return text.chars().allMatch(c -> c >= ' ' && c != 0xfffd)
+          ? new Result(what, Map.of("message", text)) : answer(value);
     }
     // Only a cluster that accepts the extensions reports this field.
     if (!entry.has("postponements") || extension.isEmpty()) {

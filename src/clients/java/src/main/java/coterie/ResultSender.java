@@ -15,7 +15,6 @@ import java.util.Map;
 
 /** Reports the results of a session's deliveries, in batches for each queue. */
 final class ResultSender {
-  /** A batch of this size stays below 1 MiB, even with the longest error messages. */
   private static final int MAX_BATCH = 128;
   /** A batch also ends once its encoded results reach this size. Each has about 128 KiB at most. */
   private static final int MAX_RESULT_BYTES = 1 << 20;
@@ -25,14 +24,7 @@ final class ResultSender {
   /** A queue has an entry here while one of its batches is in flight. */
   private final Map<String, Deque<Pending>> queues = new HashMap<>();
 
-  private record Pending(Map<String, Object> fields, Runnable then) {
-    int resultBytes() {
-      if (fields.containsKey("failure")) {
-        return Request.utf8(Json.write(fields)).length;
-      }
-      return fields.get("message_hex") instanceof String digits ? digits.length() : 0;
-    }
-  }
+  private record Pending(Map<String, Object> fields, Runnable then) { }
 
   ResultSender(Transport transport, Session session) {
     this.transport = transport;
@@ -67,7 +59,7 @@ final class ResultSender {
     var batch = new ArrayList<Pending>();
     int resultBytes = 0;
     while (!waiting.isEmpty() && batch.size() < MAX_BATCH && resultBytes < MAX_RESULT_BYTES) {
-      resultBytes += waiting.peek().resultBytes();
+      resultBytes += Request.utf8(Json.write(waiting.peek().fields())).length;
       batch.add(waiting.remove());
     }
     write(queue, batch, () -> flush(queue));

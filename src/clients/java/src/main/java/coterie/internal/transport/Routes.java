@@ -59,7 +59,9 @@ final class Routes {
     }
     var member = MEMBERS.get(method + " " + route);
     if (response.body().length == 0) {
-      return member == null && !reads && response.status() != 200;
+      boolean needsIndex = route.startsWith("session") && !route.equals("session/close");
+      return member == null && !reads && response.status() != 200
+          && (!needsIndex || response.index() != 0);
     }
     return response.json() != null && (member == null || response.json().contains(member));
   }
