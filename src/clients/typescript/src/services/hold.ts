@@ -14,30 +14,37 @@ export abstract class Hold implements Guard, AsyncDisposable {
    * so compare it as a `BigInt`.
    */
   readonly fence: string;
-  /**
-   * A signal that is aborted when the lock is lost, but not when you release it. If the lock's
-   * lease expires, the signal is aborted before the lock is granted to anyone else, provided that
-   * the event loop is not blocked.
-   */
-  readonly lost: AbortSignal;
-  /**
-   * A signal that asks you to finish your work and release the lock. It is aborted when this
-   * instance is becoming passive or, without a session, when the node that granted the lock is
-   * stopping or becoming passive. It is also aborted when `close` drains the client, and when the
-   * lock is lost.
-   */
-  readonly ending: AbortSignal;
 
   readonly #lost = new Scope();
-  readonly #ending = new Scope(this.#lost.signal);
+  /** It is created with the signals on first use, because creating those is slow. */
+  #ending: Scope | undefined;
   #releasing: Promise<void> | undefined;
 
   /** @internal */
   constructor({ name, fence }: Guard) {
     this.name = name;
     this.fence = fence;
-    this.lost = this.#lost.signal;
-    this.ending = this.#ending.signal;
+  }
+
+  /**
+   * A signal that is aborted when the lock is lost, but not when you release it. If the lock's
+   * lease expires, the signal is aborted before the lock is granted to anyone else, provided that
+   * the event loop is not blocked.
+   */
+  get lost(): AbortSignal {
+    // `ending` must have been aborted when the application's listeners run.
+    this.#endingScope();
+    return this.#lost.signal;
+  }
+
+  /**
+   * A signal that asks you to finish your work and release the lock. It is aborted when this
+   * instance is becoming passive or, without a session, when the node that granted the lock is
+   * stopping or becoming passive. It is also aborted when `close` drains the client, and when the
+   * lock is lost.
+   */
+  get ending(): AbortSignal {
+    return this.#endingScope().signal;
   }
 
   /**
@@ -46,7 +53,7 @@ export abstract class Hold implements Guard, AsyncDisposable {
    */
   get valid(): boolean {
     this.check();
-    return !this.lost.aborted && !this.#releasing;
+    return !this.#lost.aborted && !this.#releasing;
   }
 
   /**
@@ -75,6 +82,11 @@ export abstract class Hold implements Guard, AsyncDisposable {
   /** @internal Implements `release`, which calls it once. */
   protected abstract free(): Promise<void>;
 
+  /** @internal The error that says why the lock was lost, if it was. */
+  protected get loss(): Error | undefined {
+    return this.#lost.reason as Error | undefined;
+  }
+
   /** @internal */
   protected get releasing(): Promise<void> | undefined {
     return this.#releasing;
@@ -82,12 +94,16 @@ export abstract class Hold implements Guard, AsyncDisposable {
 
   /** @internal */
   protected announceEnd(why: Error): void {
-    this.#ending.abort(why);
+    this.#endingScope().abort(why);
   }
 
   /** @internal Has no effect once the application has begun to release the lock. */
   protected markLost(why: string, cause?: unknown): void {
     if (this.#releasing) return;
     this.#lost.abort(new CoterieError("lock_lost", `lost lock ${this.name}: ${why}`, { cause }));
+  }
+
+  #endingScope(): Scope {
+    return (this.#ending ??= new Scope(this.#lost.signal));
   }
 }

@@ -20,11 +20,6 @@ const RECALL_MS = 2_000;
  */
 const POLL_DELAY_MS = 50;
 
-const ACQUIRE: Request =
-  { method: "POST", path: "session/locks", returns: ["fence", "Coterie-Index"] };
-const RELEASE: Request =
-  { method: "DELETE", path: "session/locks", returns: ["released"], isRelease: true };
-
 type Acquire = (limits: WaitLimits) => Promise<Hold>;
 
 /** One lock request. It is never carried over to another session. */
@@ -55,7 +50,8 @@ class Claim {
   async send(lock: LockOptions, tries: boolean, call: CallLimits): Promise<void> {
     const { shared, permits, label, delayMs } = lock;
     const query = { shared, permits, label, delayMs, try: tries || undefined };
-    const request = { ...ACQUIRE, name: this.name, query };
+    const [name, returns] = [this.name, ["fence", "Coterie-Index"]];
+    const request: Request = { method: "POST", path: "session/locks", name, query, returns };
     const onNumber = (number: number): void => { this.#number = number; };
     const answer = await this.session.write(request, { onNumber, ...call }).catch((e: unknown) => {
       if (!hasCode(e, "indeterminate")) this.#number = undefined;
@@ -72,8 +68,9 @@ class Claim {
 
   async #withdraw(): Promise<boolean> {
     if (this.#number === undefined) return false;
-    const query = { request: this.#number };
-    const { json } = await this.session.settle({ ...RELEASE, name: this.name, query });
+    const [name, query, returns] = [this.name, { request: this.#number }, ["released"]];
+    const { json } = await this.session.settle(
+      { method: "DELETE", path: "session/locks", name, query, returns, isRelease: true });
     return (json as { released: boolean }).released;
   }
 }
@@ -114,9 +111,9 @@ class SessionHold extends Hold {
 
   protected override async free(): Promise<void> {
     try {
-      if (this.lost.aborted) {
+      if (this.loss) {
         if (this.#claim.fence()) this.#claim.withdraw().catch(ignore);
-        throw this.lost.reason;
+        throw this.loss;
       }
       if (await within(this.#claim.withdraw(), this.#claim.session.transport.timeoutMs)) return;
       throw new CoterieError("lock_lost", `lost lock ${this.name}: it was broken`);
