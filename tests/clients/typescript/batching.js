@@ -89,15 +89,6 @@ await test("batches are bounded in entries and in bytes", async (use) => {
     [[1_000, "2 1 0 automatic"], [2, "3 2 0 automatic"], [2, "4 3 0"], [1, "5 4 0"]]);
 });
 
-await test("adds that alternate between own and generated keys form two batches", async (use) => {
-  const { queue, requests } = await mockQueue(use, accept);
-  const adds = range(6).map((i) => queue.add(`${i}`, i % 2 ? { key: `k${i}` } : {}));
-  assert.deepEqual(await outcomes(adds), range(6));
-  const batches = requests().map(({ body, sequence }) =>
-    [body.entries.map(({ message }) => message).join(), sequence.endsWith("automatic")]);
-  assert.deepEqual(batches.sort(), [["0,2,4", true], ["1,3,5", false]]);
-});
-
 await test("add ignores the index that Array.map passes as its options", async (use) => {
   const { queue } = await mockQueue(use, accept);
   assert.deepEqual(await Promise.all(["1", "2"].map(queue.add, queue)), [1, 2]);

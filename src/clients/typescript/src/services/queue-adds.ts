@@ -1,4 +1,4 @@
-// Sends queue adds, and combines concurrent calls of `add` into batches.
+// Sends the adds to each queue in call order, and combines concurrent calls of `add` into batches.
 import { randomUUID } from "node:crypto";
 
 import {
@@ -38,33 +38,36 @@ export function addRequest(
   };
 }
 
-function idsOf({ json }: Answer, count: number): [number, ...number[]] {
-  const { ids } = json as { ids?: [number, ...number[]] };
-  if (ids?.length === count) return ids;
+function idsOf({ json }: Answer, count?: number): number[] {
+  const { ids } = json as { ids?: number[] };
+  if (ids && ids.length === (count ?? ids.length)) return ids;
   throw new CoterieError("bad_answer", "the response does not have one id for each entry");
 }
 
-/** One call of `add` that has no outcome yet. */
-interface Call {
-  entry: EncodedEntry;
-  json: string;
+/** One call that has no outcome yet. */
+interface Pending {
   started: number;
   deadline: number;
   signal: AbortSignal | undefined;
   /** The entry's idempotency key, while a batch may have added the entry. */
-  uncertainKey: string | undefined;
+  uncertainKey?: string | undefined;
   /** The highest log index seen before the first batch whose outcome stayed unknown. */
   resentAfter?: number;
-  link?: Link<Call>;
+  link?: Link<unknown>;
   /** Stops watching the deadline and the signal. */
   unwatch(): void;
-  resolve(id: number): void;
+  resolve(ids: number[]): void;
   reject(error: unknown): void;
 }
 
+/** The entry of an `add`, or the request of an `addAll`, which is never part of a batch. */
+interface Single { entry: EncodedEntry; json: string }
+interface Whole { request: JsonRequest; key: string }
+type Call = Pending & Single;
+
 /** The batch in flight, with the calls that still wait for it. */
 interface Flight {
-  calls: Set<Call>;
+  calls: Set<Pending>;
   scope: Scope;
 }
 
@@ -74,15 +77,14 @@ function unconfirmed(key: string | undefined, cause: unknown): CoterieError {
 }
 
 /**
- * The pending adds to one queue that have the same kind of key. One request is in flight at a time,
- * which keeps the entries in call order. A failed batch fails no call: it is split until each error
- * belongs to one entry.
+ * The pending adds to one queue. One request is in flight at a time, which keeps the entries in
+ * call order. A failed batch fails no call: it is split until each error belongs to one entry.
  */
 class Batcher {
   readonly #sessions: Sessions;
   readonly #name: string;
   /** The calls that wait or are in the current batch, in call order. */
-  readonly #calls = new List<Call>();
+  readonly #calls = new List<Pending & (Single | Whole)>();
   #current: Flight | undefined;
   #maxSize = MAX_BATCH;
   /** The latest temporary limit, such as a full queue, and when it was reported. */
@@ -93,18 +95,16 @@ class Batcher {
     this.#name = name;
   }
 
-  add(entry: EncodedEntry, options: CallOptions): Promise<number> {
+  add(content: Single | Whole, options: CallOptions): Promise<number[]> {
     return new Promise((resolve, reject) => {
       const { signal } = options;
       const timeoutMs = this.#sessions.transport.timeoutOf(options);
       const started = now();
       const deadline = started + timeoutMs;
-      const json = toJson(entry);
       signal?.throwIfAborted();
       const unwatch = watchdog(timeoutMs, signal, (error) => { this.#abandon(call, error); });
-      const call: Call = {
-        entry, json, started, deadline, signal, uncertainKey: undefined, unwatch, resolve, reject,
-      };
+      const call: Pending & typeof content =
+        { started, deadline, signal, unwatch, resolve, reject, ...content };
       call.link = this.#calls.push(call);
     });
   }
@@ -114,7 +114,7 @@ class Batcher {
     for (;;) {
       await nextTurn();
       const batch = this.#nextBatch();
-      const [first] = batch;
+      const { first } = this.#calls;
       if (!first) break;
       const session = this.#sessions.current;
       if (session && batch.length > 1) {
@@ -133,33 +133,42 @@ class Batcher {
     const batch: Call[] = [];
     let bytes = 0;
     for (const call of this.#calls) {
+      if ("request" in call) break;
+      const [first = call] = batch;
       bytes += Buffer.byteLength(call.json);
-      // The entries of an ambiguous batch are resent apart from the others, with their own index.
-      if (batch[0] && (bytes > MAX_BATCH_BYTES || call.resentAfter !== batch[0].resentAfter)) break;
+      // The cluster forgets generated keys early only if the request has no other keys. The entries
+      // of an ambiguous batch are resent apart from the others, with their own index.
+      const fits = !call.entry.key === !first.entry.key && call.resentAfter === first.resentAfter;
+      if (call !== first && (bytes > MAX_BATCH_BYTES || !fits)) break;
       if (batch.push(call) >= this.#maxSize) break;
     }
     return batch;
   }
 
   /** Sends an ordinary write, which opens a session and retries until the call's deadline. */
-  async #sendAlone(call: Call, proceed?: () => void): Promise<void> {
+  async #sendAlone(call: Pending & (Single | Whole), proceed?: () => void): Promise<void> {
     this.#remove(call);
-    const { entry: { traceparent, ...entry }, signal, uncertainKey, resentAfter } = call;
-    const key = randomUUID();
+    const { signal, uncertainKey, resentAfter } = call;
     const onLimit = (error: unknown): void => {
       this.#noteLimit(error);
       proceed?.();
     };
     try {
-      const request = addRequest(this.#name, [entry], { key, isGenerated: true, traceparent });
+      const { request, key } = "request" in call ? call : this.#requestFor(call.entry);
       const timeoutMs = Math.max(call.deadline - now(), 1);
       const written = this.#sessions.write(request, { signal, timeoutMs, onLimit }, resentAfter);
-      call.resolve(idsOf(await namingKey(entry.key ?? `${key}/0`, written), 1)[0]);
+      call.resolve(idsOf(await namingKey(key, written), "request" in call ? undefined : 1));
       this.#grow();
     } catch (error) {
       this.#noteLimit(error);
       call.reject(uncertainKey && !signal?.aborted ? unconfirmed(uncertainKey, error) : error);
     }
+  }
+
+  #requestFor({ traceparent, ...entry }: EncodedEntry): Whole {
+    const key = randomUUID();
+    const request = addRequest(this.#name, [entry], { key, isGenerated: true, traceparent });
+    return { request, key: entry.key ?? `${key}/0` };
   }
 
   async #sendBatch(session: Session, batch: Call[]): Promise<void> {
@@ -172,7 +181,7 @@ class Batcher {
     let answer: Answer | undefined;
     try {
       answer = await this.#write(session, batch, key, current);
-      idsOf(answer, batch.length).forEach((id, i) => batch[i]?.resolve(id));
+      idsOf(answer, batch.length).forEach((id, i) => batch[i]?.resolve([id]));
       this.#grow();
     } catch (error) {
       this.#noteLimit(error);
@@ -220,7 +229,7 @@ class Batcher {
   }
 
   /** Fails a call that has timed out or was cancelled. Its batch continues for the others. */
-  #abandon(call: Call, error: Error): void {
+  #abandon(call: Pending, error: Error): void {
     this.#remove(call);
     const current = this.#current;
     if (current?.calls.delete(call) && current.calls.size === 0) current.scope.abort();
@@ -237,7 +246,7 @@ class Batcher {
     }
   }
 
-  #remove(call: Call): void {
+  #remove(call: Pending): void {
     call.unwatch();
     call.link?.remove();
   }
@@ -257,14 +266,16 @@ export class QueueAdds {
   }
 
   /** Adds one entry, and returns its id. */
-  add(name: string, entry: EncodedEntry, options: CallOptions): Promise<number> {
-    // The cluster forgets generated keys early only if the request has no other keys.
-    const lane = `${entry.key ? "own" : "generated"}/${name}`;
-    let batcher = this.#batchers.get(lane);
+  async add(name: string, entry: EncodedEntry, options: CallOptions): Promise<number> {
+    return (await this.send(name, { entry, json: toJson(entry) }, options))[0] as number;
+  }
+
+  send(name: string, content: Single | Whole, options: CallOptions): Promise<number[]> {
+    let batcher = this.#batchers.get(name);
     if (!batcher) {
-      this.#batchers.set(lane, (batcher = new Batcher(this.#sessions, name)));
-      void batcher.run(() => this.#batchers.delete(lane));
+      this.#batchers.set(name, (batcher = new Batcher(this.#sessions, name)));
+      void batcher.run(() => this.#batchers.delete(name));
     }
-    return batcher.add(entry, options);
+    return batcher.add(content, options);
   }
 }

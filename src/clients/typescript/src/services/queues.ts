@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 
 import { inCurrentContext } from "../common/context.js";
-import { CoterieError, isOutage, namingKey, unless } from "../common/errors.js";
+import { CoterieError, isOutage, unless } from "../common/errors.js";
 import {
   CALL, checkInteger, numberOf, rejectUnknown, warnUnknown, WORKER,
 } from "../common/options.js";
@@ -88,7 +88,7 @@ export class Queue {
    * `limit` if the queue is full.
    *
    * With a session, concurrent calls share requests, but each succeeds or fails by itself. Unless
-   * the queue is full, the calls with a `key` keep their order, and so do the calls without one.
+   * the queue is full, they take effect in call order, together with those of `addAll`.
    */
   async add(entry: Data | NewQueueEntry<Data>, options: AddOptions = {}): Promise<number> {
     // eslint-disable-next-line prefer-rest-params -- A rest parameter would change the type.
@@ -119,7 +119,7 @@ export class Queue {
       const encoded = entries.map(entryOf).map(encodeEntry);
       const terms = { key, isGenerated: !options.key, traceparent };
       const request = addRequest(this.name, encoded, terms);
-      return (await namingKey(key, this.#sessions.json<{ ids: number[] }>(request, options))).ids;
+      return this.#adds.send(this.name, { request, key }, options);
     };
     if (!this.#chain.interceptsAdds) return send(all);
     const traced = all.map(entryOf).map((entry) =>
