@@ -71,7 +71,7 @@ await test("fuzzing: a response parses equally however it is split or damaged", 
     assert.deepEqual(parse(damaged, split), parse(damaged));
   }
   for (const start of [OK, chunked, `${chunked}0\r\n`]) {
-    assert.match(parse(start + "0".repeat(20_000), () => 1_000), /16 KiB/);
+    assert.match(parse(start + "0".repeat(70_000), () => 1_000), /size of its headers/);
   }
 });
 
@@ -82,7 +82,7 @@ await test("interim responses and chunks are read, and ambiguous ones are lost",
   assert.equal(await put(`HTTP/1.1 103 Early Hints\r\n\r\n${chunked}\r\n0\r\n\r\n`), 1);
   for (const response of [
     sized(BODY, "Content-Length: 2\r\n"), sized(BODY, "Transfer-Encoding: chunked\r\n"),
-    sized(BODY, "Content-Encoding: gzip\r\n"), OK + "A: b\r\n".repeat(10_000), "SSH-2.0\r\n",
+    sized(BODY, "Content-Encoding: gzip\r\n"), OK + "A: b\r\n".repeat(20_000), "SSH-2.0\r\n",
   ]) await assert.rejects(put(response), { code: "indeterminate" }, response.slice(0, 60));
 });
 

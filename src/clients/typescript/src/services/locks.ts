@@ -13,13 +13,17 @@ import { NamedService } from "./named-service.js";
 import { Acquisition } from "./session-hold.js";
 import { StreamHold, type HoldLine } from "./stream-hold.js";
 
+/** A request that does not wait for the lock does not wait long for a quorum either. */
+const TRY_MS = 5_000;
+
 /** @internal A request that has ended holds nothing, so waiting goes on at another node. */
 export function acquire(
   sessions: Sessions,
   request: Request & { name: string },
-  { signal, timeoutMs, waitMs = Infinity }: WaitLimits,
+  { signal, timeoutMs = Infinity, waitMs = Infinity }: WaitLimits,
 ): Promise<Hold> {
   const until = now() + waitMs;
+  if (waitMs <= 0) timeoutMs = Math.min(timeoutMs, TRY_MS);
   return sessions.transport.persist({ kind: "free", signal, timeoutMs }, async (turn) => {
     const leftMs = until === Infinity ? undefined : Math.max(until - now(), 0);
     const query = { ...request.query, beats: true, waitMs: leftMs };

@@ -2,6 +2,7 @@
 import { types } from "node:util";
 
 import { CoterieError, messageOf } from "../common/errors.js";
+import type { Data } from "../common/types.js";
 import type { Report, WorkSource } from "../common/work-loop.js";
 import type { Transport } from "../transport/transport.js";
 import { decodeEntry } from "./queue-codec.js";
@@ -13,7 +14,11 @@ import type { Trade } from "./shift.js";
 const MAX_SENT_BYTES = 65_537;
 
 /** Copies a result. It does not throw for an invalid one, because that would repeat the work. */
-function copyResult(value: unknown, report: Report): Uint8Array | undefined {
+function copyResult(value: unknown, report: Report): Data | undefined {
+  // Bytes are sent in hexadecimal, which doubles their size.
+  if (typeof value === "string" && Buffer.byteLength(value) < MAX_SENT_BYTES) {
+    return value || undefined;
+  }
   const bytes = typeof value === "string" ? Buffer.from(value.slice(0, MAX_SENT_BYTES)) : value;
   if (types.isUint8Array(bytes)) {
     // An array whose buffer was transferred is empty, and `subarray` would throw.

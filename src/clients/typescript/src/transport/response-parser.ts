@@ -1,7 +1,7 @@
 // Parses one HTTP/1.1 response incrementally (RFC 9112). It performs no I/O.
 
-/** The limit for the header section, and for each line of the chunked encoding. */
-const MAX_HEAD_BYTES = 16_384;
+/** The limit for the head with its interim responses, and for each line of a chunked body. */
+const MAX_HEAD_BYTES = 64 << 10;
 const HEAD = /^HTTP\/1\.[01] [1-9]\d\d(?: .*)?(?:\r\n[!-9;-~]+:.*)*$/;
 /** The client reads no other headers. */
 const FIELD =
@@ -33,6 +33,7 @@ export class ResponseParser {
   readonly #sink: ResponseSink;
   /** The start of a header section or line whose end has not arrived. */
   #partial = "";
+  #interimBytes = 0;
   /** The number of bytes that remain of the body or the current chunk. */
   #remaining = 0;
 
@@ -65,7 +66,7 @@ export class ResponseParser {
     const delimiter = this.state === "head" ? "\r\n\r\n" : "\r\n";
     const found = bytes.indexOf(delimiter, offset, "latin1");
     const end = found < 0 ? bytes.length : found + delimiter.length;
-    if (end - offset > MAX_HEAD_BYTES) throw new Error("the HTTP response's headers exceed 16 KiB");
+    if (this.#interimBytes + end - offset > MAX_HEAD_BYTES) throw malformed("size of its headers");
     const text = bytes.toString("latin1", offset, found < 0 ? end : found);
     if (found >= 0) this.state = this.#parse(text);
     else if (this.state !== "head" || "HTTP/".startsWith(text.slice(0, 5))) this.#partial = text;
@@ -75,7 +76,7 @@ export class ResponseParser {
 
   /** Parses the header section or one line, and returns the next state. */
   #parse(text: string): State {
-    if (this.state === "head") return this.#parseHead(text);
+    if (this.state === "head") return this.#parseHead(text.replace(/\r\n[ \t]/g, " "));
     if (this.state === "trailer") return text === "" ? "complete" : "trailer";
     if (this.state === "chunkEnd") {
       if (text !== "") throw malformed("chunk");
@@ -89,7 +90,11 @@ export class ResponseParser {
   #parseHead(text: string): State {
     if (!HEAD.test(text)) throw malformed("status line or header");
     const [status, headers] = [Number(text.slice(9, 12)), new Map<string, string>()];
-    if (status < 200) return "head";
+    if (status === 101) throw malformed("change of protocol");
+    if (status < 200) {
+      this.#interimBytes += text.length + 4;
+      return "head";
+    }
     for (let field; (field = FIELD.exec(text)); ) {
       const [name, value] = [field[1]?.toLowerCase() ?? "", field[2]?.trim() ?? ""];
       headers.set(name, headers.has(name) ? `${headers.get(name) ?? ""}, ${value}` : value);
@@ -109,8 +114,9 @@ export class ResponseParser {
       if (encoding.toLowerCase() === "chunked" && length === undefined) return "chunkSize";
       throw malformed("Transfer-Encoding");
     }
-    if (length !== undefined && !/^\d{1,15}$/.test(length)) throw malformed("Content-Length");
-    this.#remaining = Number(length ?? Infinity);
-    return length === undefined ? "untilClose" : this.#remaining > 0 ? "body" : "complete";
+    const digits = /^(\d{1,15})(?: *, *\1)*$/.exec(length ?? "")?.[1];
+    if (length !== undefined && !digits) throw malformed("Content-Length");
+    this.#remaining = Number(digits ?? Infinity);
+    return !digits ? "untilClose" : this.#remaining > 0 ? "body" : "complete";
   }
 }
