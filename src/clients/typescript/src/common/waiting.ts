@@ -152,6 +152,11 @@ export function backoffMs(failures: number): number {
   return Math.min(20 * 2 ** failures, 2_000) * (0.5 + Math.random() / 2);
 }
 
+/** A retry just before the deadline could miss its response, and leave its outcome unknown. */
+export function hasTimeToRetry(deadline: number, timeoutMs: number): boolean {
+  return now() + Math.min(timeoutMs / 4, 500) < deadline;
+}
+
 /** A condition variable: its owner calls `notify` after each change that others may wait for. */
 export class Condition {
   readonly #listeners = new Set<() => void>();

@@ -75,10 +75,11 @@ export class Journal extends NamedService {
    * of 0.6.0 or later, for the 10,000 journals that the client has used most recently.
    */
   async waitVisible(options: CallOptions = {}): Promise<boolean> {
-    rejectUnknown("journal.waitVisible", options, CALL);
+    const feature = "journal.waitVisible";
+    rejectUnknown(feature, options, CALL);
     try {
       // The read of a cursor is linearizable, so the node must catch up first.
-      const request = { path: "cursors", name: this.name, returns: ["count"] };
+      const request = { path: "cursors", name: this.name, returns: ["count"], feature };
       const { last } = await this.transport.read<{ last?: number }>(request, options);
       visibleIds.raise(this.transport, this.name, last);
       return true;

@@ -6,7 +6,7 @@ import {
   CoterieError, hasCode, isCommitted, lacksSupport, unavailable, unless, Unsupported,
 } from "../common/errors.js";
 import {
-  now, pause, Scope, Silence, within, type CallLimits, type Priority, type Signal,
+  hasTimeToRetry, now, pause, Scope, Silence, within, type CallLimits, type Priority, type Signal,
 } from "../common/waiting.js";
 import { toJson, type JsonRequest, type Request } from "../common/wire.js";
 import { withDueTimes } from "../compat/requests.js";
@@ -111,7 +111,8 @@ export class Sessions {
     options: UseOptions,
     action: (session: Session | undefined, remaining: CallLimits) => Promise<T>,
   ): Promise<T> {
-    const deadline = now() + this.transport.timeoutOf(options);
+    const timeoutMs = this.transport.timeoutOf(options);
+    const deadline = now() + timeoutMs;
     const own = options.signal && new Scope(options.signal, this.transport.closed);
     const scope = own ?? this.transport.closed;
     const left = (signal: Signal | undefined): CallLimits =>
@@ -126,7 +127,7 @@ export class Sessions {
           options.signal?.throwIfAborted();
           const limitMs = isCommitted(error) ? error.retryAfterMs : undefined;
           const pauseMs = hasCode(error, "session_ended") ? 20 : limitMs;
-          if (pauseMs === undefined || now() + pauseMs >= deadline) throw error;
+          if (pauseMs === undefined || !hasTimeToRetry(deadline - pauseMs, timeoutMs)) throw error;
           if (limitMs !== undefined) options.onLimit?.(error);
           await pause(pauseMs, scope);
         }

@@ -5,7 +5,7 @@ import {
 } from "../common/errors.js";
 import type { ReadOptions, Status } from "../common/types.js";
 import {
-  backoffMs, now, pause, Scope, type CallLimits, type Priority, type Signal,
+  backoffMs, hasTimeToRetry, now, pause, Scope, type CallLimits, type Priority, type Signal,
 } from "../common/waiting.js";
 import type { JsonRequest, Request } from "../common/wire.js";
 import type { Fallbacks } from "../compat/fallbacks.js";
@@ -17,8 +17,6 @@ import { SILENCE_MS, type Line, type Stream } from "./stream.js";
 
 /** The first attempt waits so long for a node, each further one twice as long. */
 const FIRST_PATIENCE_MS = 2_000;
-/** A retry needs this much time, or its response might be late and its outcome unknown. */
-const MIN_RETRY_MS = 500;
 /** How often a client that has left its first node checks whether that node is healthy again. */
 const PROBE_INTERVAL_MS = 5_000;
 
@@ -214,7 +212,7 @@ export class Transport {
           }
           if (tooLarge && --tooLarge.left === 0) throw tooLarge.error;
           const pauseMs = Math.max(backoffMs(failures++), error.retryAfterMs ?? 0);
-          if (now() + pauseMs + Math.min(MIN_RETRY_MS, timeoutMs / 4) >= deadline) throw error;
+          if (!hasTimeToRetry(deadline - pauseMs, timeoutMs)) throw error;
           // Without a deadline, no caller would ever see the error.
           if (timeoutMs === Infinity) (streak ??= new FailureStreak(this.errors)).add(error);
           await pause(pauseMs, signal, course);
