@@ -290,7 +290,7 @@ def main():
     systems = {"coterie": (run_coterie, calls + queues), "redis": (run_redis, calls), "rq": (run_rq, queues), "celery": (run_celery, queues)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("system", choices=systems)
-    parser.add_argument("address")
+    parser.add_argument("address", help="a URL, or the path of a Unix socket")
     parser.add_argument("case")
     for name in ("count", "concurrency", "replicas"):
         parser.add_argument(name, type=int)
@@ -299,6 +299,8 @@ def main():
     run, cases = systems[args.system]
     if args.case not in cases:
         parser.error(f"{args.system} has no case {args.case!r}: use {', '.join(cases)}")
+    if args.system != "coterie" and "://" not in args.address:
+        args.address = ("redis+socket://" if args.system == "celery" else "unix://") + args.address
     args.api = args.api or ("blocking" if args.concurrency == 1 else "asyncio")
     args.total = WARM_UP + args.count
     print(json.dumps(run(args)), flush=True)

@@ -56,6 +56,41 @@ def case_an_interrupt_at_any_line_of_a_direct_write_leaves_the_client_usable(nod
         equal(cluster.values.get("interrupted").text, str(target))
 
 
+def case_an_interrupt_at_any_line_of_a_direct_lock_or_release_leaves_the_lock_free(nodes):
+    def interrupt(frame, event, _):
+        if event == "line" and next(lines) == target:
+            raise KeyboardInterrupt
+        return interrupt
+
+    gc.collect()
+    with nodes.connect() as cluster:
+        cluster._inner._client.transport.attempt_time = 0.5
+        cluster.lock("interrupted").release()
+        window = cluster._inner._client.sessions.latest.window
+        for target in itertools.count():
+            held, lines = None, itertools.count()
+            with contextlib.suppress(KeyboardInterrupt):
+                sys.settrace(interrupt)
+                held = cluster.lock("interrupted", wait=PATIENCE)
+                held.release()
+                sys.settrace(None)
+            if next(lines) <= target:
+                break
+            if held:
+                held.release()
+            until(lambda: not window._unresolved)
+            cluster.lock("interrupted", wait=PATIENCE).release()
+        assert target > 100
+
+
+def case_concurrent_releases_of_one_hold_all_succeed(nodes):
+    with nodes.connect() as cluster:
+        for _ in range(20):
+            held = cluster.lock("released.twice", wait=0)
+            for release in [beside(held.release) for _ in range(3)]:
+                release.result(PATIENCE)
+
+
 def case_a_signal_handler_can_fill_the_window_behind_the_write_that_it_interrupted(nodes):
     def write_and_run_handler(connection, data, timing):
         patch.stop()

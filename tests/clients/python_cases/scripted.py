@@ -28,7 +28,7 @@ def lines(*objects):
 
 def answer(status, body, more=""):
     kind = "application/json" if status < 300 else "application/problem+json"
-    text = json.dumps(body)
+    text = json.dumps(body if status < 300 else {"repeat": "no", **body})
     return (f"HTTP/1.1 {status} X\r\nContent-Type: {kind}\r\n{more}"
             f"Content-Length: {len(text)}\r\n\r\n{text}").encode()
 

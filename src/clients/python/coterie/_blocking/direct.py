@@ -7,7 +7,6 @@ such connection is free, it passes the request and the failure to the loop, and 
 from __future__ import annotations
 
 import functools
-import math
 from typing import TYPE_CHECKING, Awaitable, Callable, TypeVar, cast
 
 from .._core.common import native
@@ -50,7 +49,7 @@ def _perform(thread: LoopThread, client: Client, operation: Operation[T]) -> T:
         tries = client.tries_for(request)
         while True:
             try:
-                reply = _Call(thread, client, request, tries).send()
+                reply = _send(thread, client, request, tries)
             except Error as error:
                 request = operation.throw(error)
             else:
@@ -59,82 +58,95 @@ def _perform(thread: LoopThread, client: Client, operation: Operation[T]) -> T:
         return cast(T, finished.value)
 
 
-class _Call:
-    def __init__(self, thread: LoopThread, client: Client, request: Request, tries: Tries) -> None:
-        self._thread = thread
-        self._client = client
-        self._transport = client.transport
-        self._request = request
-        self._tries = tries
-        self._failure: Failure | None = None
+def _may_block(request: Request) -> bool:
+    """A blocked socket would stop all greenlets, and would miss the refusal of a large body."""
+    return not native.is_patched() and len(request.body) <= MAX_BODY
 
-    def send(self) -> Reply:
-        client, request = self._client, self._request
-        client.check_open()
-        # A blocked socket would stop all greenlets, and would miss the refusal of a large body.
-        if not native.is_patched() and len(request.body) <= MAX_BODY:
-            if request.method == "GET" or not (client.options.enabled or request.needs_session):
-                return self._without_session()
-            session = client.sessions.latest
-            if session and session.is_valid() and session.window.is_half_empty():
-                return self._in_session(session)
-        return self._on_loop(lambda: client.send(request, self._tries))
 
-    def _without_session(self) -> Reply:
-        transport, request, tries = self._transport, self._request, self._tries
-        has_sessions = self._client.options.enabled
-        timing = transport.timing_of_call(request, tries, has_sessions, 0, tries.end)
-        return self._attempt(request, timing) or self._on_loop(
-            lambda: transport.call(request, tries=tries, failure=self._failure))
+def session_for(client: Client, request: Request) -> Session | None:
+    """Returns the session in which the calling thread may send this write, if there is one."""
+    session = client.sessions.latest
+    if session and session.is_valid() and session.window.is_half_empty() and _may_block(request):
+        return session
+    return None
 
-    def _in_session(self, session: Session) -> Reply:
-        request, tries, write = self._request, self._tries, Write(self._request)
-        timing = self._transport.timing_of_attempt(request, tries.begin_attempt(), end=tries.end)
-        write.direct_since = monotonic()
-        try:
-            session.window.begin(write)
-            if reply := self._attempt(session.signed(request, write), timing):
-                session.on_reply(write, reply)
-                session.window.resolve(write)
-                return reply
-            write.direct_since = math.inf
-            return self._on_loop(
-                lambda: self._client.sessions.resume(session, write, request, tries, self._failure))
-        except _ORDINARY_OUTCOMES:
-            session.window.resolve(write)
-            raise
-        except BaseException:  # A signal handler can raise anywhere.
-            session.window.abandon(write)
-            raise
 
-    def _attempt(self, request: Request, timing: Timing) -> Reply | None:
-        """Returns the reply, or None if the event loop must continue."""
-        pool = self._transport.pools[self._transport.node]
-        data = pool.encode(request, timing)
-        try:
-            connection = pool.blocking.take()
-            if not connection and pool.has_room_for_blocking():
-                timeout = min(pool.connect_timeout, timing.patience())
-                if connection := self._thread.run(lambda: pool.connect_blocking(timeout)):
-                    connection.shake_hands(min(timeout, timing.patience()))
-            if not connection:
-                return None
-            try:
-                return pool.reply(request, connection.exchange(data, timing))
-            finally:
-                if not self._client.is_inherited():
-                    pool.blocking.put(connection)
-        except _ORDINARY_OUTCOMES:
-            raise
-        except Error as error:
-            self._failure = Failure(pool.node, error)
+def _send(thread: LoopThread, client: Client, request: Request, tries: Tries) -> Reply:
+    client.check_open()
+    transport, has_sessions = client.transport, client.options.enabled
+    if request.method != "GET" and (session := session_for(client, request)):
+        return _write(thread, client, session, request, tries)
+    if not _may_block(request) or request.method != "GET" and (has_sessions
+                                                               or request.needs_session):
+        return thread.run(lambda: client.send(request, tries))
+    timing = transport.timing_of_call(request, tries, has_sessions, 0, tries.end)
+    outcome = _attempt(thread, client, request, timing)
+    if isinstance(outcome, Reply):
+        return outcome
+    failure = outcome
+    return _continue(thread, request, failure,
+                     lambda: transport.call(request, tries=tries, failure=failure))
+
+
+def _write(thread: LoopThread, client: Client, session: Session, request: Request,
+           tries: Tries) -> Reply:
+    write = Write(request)
+    try:
+        return begin_write(thread, client, session, write, request, tries) or _continue(
+            thread, request, write.direct_failure,
+            lambda: client.sessions.resume(session, write, request, tries))
+    except _ORDINARY_OUTCOMES:
+        session.window.resolve(write)
+        raise
+    except BaseException:  # A signal handler can raise anywhere.
+        session.window.abandon(write)
+        raise
+
+
+def begin_write(thread: LoopThread, client: Client, session: Session, write: Write,
+                request: Request, tries: Tries) -> Reply | None:
+    """Makes the first attempt. After None or an exception, the caller must resolve the write."""
+    timing = client.transport.timing_of_attempt(request, tries.begin_attempt(), end=tries.end)
+    write.direct_since = monotonic()
+    session.window.begin(write)
+    outcome = _attempt(thread, client, session.signed(request, write), timing)
+    if isinstance(outcome, Reply):
+        session.on_reply(write, outcome)
+        session.window.resolve(write)
+        return outcome
+    write.direct_failure = outcome
+    return None
+
+
+def _attempt(thread: LoopThread, client: Client, request: Request,
+             timing: Timing) -> Reply | Failure | None:
+    """Returns None if no connection is free."""
+    pool = client.transport.pools[client.transport.node]
+    try:
+        connection = pool.blocking.take()
+        if not connection and pool.has_room_for_blocking():
+            timeout = min(pool.connect_timeout, timing.patience())
+            if connection := thread.run(lambda: pool.connect_blocking(timeout)):
+                connection.shake_hands(min(timeout, timing.patience()))
+        if not connection:
             return None
-
-    def _on_loop(self, make: Callable[[], Awaitable[Reply]]) -> Reply:
         try:
-            return self._thread.run(make)
-        except Closed as closed:  # Even without a loop, a write must report what it may have done.
-            error = self._failure and self._failure.error
-            if isinstance(error, Indeterminate) and self._request.method != "GET":
-                raise error from closed
-            raise
+            return pool.reply(request, connection.exchange(pool.encode(request, timing), timing))
+        finally:
+            if not client.is_inherited():
+                pool.blocking.put(connection)
+    except _ORDINARY_OUTCOMES:
+        raise
+    except Error as error:
+        return Failure(pool.node, error)
+
+
+def _continue(thread: LoopThread, request: Request, failure: Failure | None,
+              make: Callable[[], Awaitable[Reply]]) -> Reply:
+    """Passes a call to the event loop."""
+    try:
+        return thread.run(make)
+    except Closed as closed:  # Even without a loop, a write must report what it may have done.
+        if failure and isinstance(failure.error, Indeterminate) and request.method != "GET":
+            raise failure.error from closed
+        raise

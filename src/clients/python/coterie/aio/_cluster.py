@@ -11,14 +11,12 @@ from .._core.common.middleware import checked_middleware
 from .._core.common.runtime import ErrorHandler
 from .._core.common.shapes import Json, as_bytes, in_seconds, ms, parse
 from .._core.compat import requires
-from .._core.services import holders
 from .._core.services.cache_feed import MAX_STALENESS
 from .._core.services.cache_store import Policy, bounds_of, encode_key
 from .._core.services.directories import DataFolder, SharedFolder, locate
 from .._core.services.finding import Addresses, Trust, client_for
 from .._core.services.owner import Owner, Service
 from .._core.services.plugins import Plugins
-from .._core.services.session_locks import acquire
 from .._core.services.watches import EventWatch, InstanceWatch, LeaderWatch, MemberWatch, event_of
 from .._core.session.options import session_options
 from .._core.transport.http import Request
@@ -27,7 +25,7 @@ from ..records import QueueInfo, Status
 from ._admin import Admin
 from ._caches import CachedReference, K, LoadingCache, V
 from ._config import Config
-from ._holds import Hold, Opening
+from ._holds import Acquisition, Hold, Opening
 from ._instance import Instance
 from ._jobs import Jobs
 from ._journals import Journal
@@ -139,14 +137,7 @@ class Cluster(Service):
     def _hold(self, fallback: Request, query: Json, wait: Duration | None) -> Opening[Hold]:
         seconds = in_seconds(wait)
         request = Request("POST", "session/locks", fallback.name, {**query, "try": seconds == 0})
-
-        async def make() -> Hold:
-            client, holder = self._client, holders.caller()
-            await client.holders.admit(holder)
-            held = await acquire(client, request, fallback, seconds)
-            held.holder = holder
-            return Hold(held)
-        return Opening(make)
+        return Acquisition(self._owner, request, fallback, seconds)
 
     async def lock_info(self, name: str, *, stale: bool = False) -> LockInfo:
         """Returns the lock's holders and its number of waiters. See `Values.get` for `stale`."""

@@ -5,8 +5,13 @@ from __future__ import annotations
 import asyncio
 from typing import Any, AsyncContextManager, Awaitable, Callable, Generator, Generic, TypeVar
 
+from .._core.common.shapes import ms
 from .._core.common.waiting import Interruption
+from .._core.services import holders
 from .._core.services.holds import Held
+from .._core.services.owner import Owner
+from .._core.services.session_locks import Claim, acquire
+from .._core.transport.http import Request
 from ..errors import LockLost
 from ..records import Guard
 
@@ -21,8 +26,11 @@ class Opening(Generic[T]):
     """
 
     def __init__(self, make: Callable[[], Awaitable[T]]) -> None:
-        self._make = make
+        self._maker = make
         self._entered: list[tuple[object, T]] = []  # each with the task that entered it
+
+    async def _make(self) -> T:
+        return await self._maker()
 
     def __await__(self) -> Generator[Any, None, T]:
         return self._make().__await__()
@@ -98,3 +106,21 @@ class Hold(HoldFacts):
         except LockLost:
             if is_own or error is None or isinstance(error, Exception):
                 raise
+
+
+class Acquisition(Opening[Hold]):
+    """A call of `lock` or `campaign`. The blocking client makes its first attempt itself."""
+
+    def __init__(self, owner: Owner, request: Request, fallback: Request,
+                 wait: float | None) -> None:
+        self._entered = []
+        self._owner, self._request, self._fallback, self._wait = owner, request, fallback, wait
+
+    async def _make(self, begun: Claim | None = None, spent: float = 0) -> Hold:
+        ms(self._wait)  # This raises BadArgument for an invalid duration.
+        client, holder = self._owner.client, holders.caller()
+        if not begun:
+            await client.holders.admit(holder)
+        held = await acquire(client, self._request, self._fallback, self._wait, begun, spent)
+        held.holder = holder
+        return Hold(held)

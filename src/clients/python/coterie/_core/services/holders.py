@@ -64,15 +64,15 @@ class Holders:
     """The locks that the application has acquired and not yet released."""
 
     def __init__(self) -> None:
-        # The application need not release a lock that it has lost.
-        self.locks: weakref.WeakSet[Lock] = weakref.WeakSet()
+        # Any thread can change this set. The application need not release a lock that it has lost.
+        self.locks: weakref.WeakKeyDictionary[Lock, None] = weakref.WeakKeyDictionary()
         self._is_draining = False
         self._is_closed = False
         self._bell = Bell()
 
     async def admit(self, holder: object) -> None:
         """During a drain, blocks a caller that has no lock, and raises Closed after `close`."""
-        if self._is_draining and all(lock.holder is not holder for lock in self.locks):
+        if self._is_draining and all(lock.holder is not holder for lock in self._listed()):
             await self._bell.until(lambda: self._is_closed)
             raise Closed("the client is closed")
 
@@ -80,9 +80,12 @@ class Holders:
         self._is_closed = True
         self._bell.ring()
 
+    def _listed(self) -> list[Lock]:
+        return [lock for reference in self.locks.keyrefs() if (lock := reference())]
+
     def in_use(self, closer: object) -> list[Lock]:
         """Returns the locks whose holders are running, other than those of `closer`."""
-        return [lock for lock in self.locks
+        return [lock for lock in self._listed()
                 if lock.holder is not closer and _is_running(lock.holder)]
 
     async def drain(self, closer: object, end: float) -> list[Lock]:

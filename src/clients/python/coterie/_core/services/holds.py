@@ -35,7 +35,7 @@ class Held:
         self._entered = native.new_lock()  # acquired by the first `with`, and never released
         self._releasing: asyncio.Task[None] | None = None
         client.streams.add(self._close)
-        client.holders.locks.add(self)
+        client.holders.locks[self] = None
 
     def enter(self, holder: object) -> None:
         """Raises unless this is the first `with` of a hold that has not been released."""
@@ -153,7 +153,7 @@ class StreamHeld(Held):
             self._reader.cancel()
             client.transport.give_back(self._connection)
             client.streams.discard(self._close)
-            client.holders.locks.discard(self)
+            client.holders.locks.pop(self, None)
             client.lifecycle.holds.discard(self)
             client.lifecycle.on_progress()
 

@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import math
-from dataclasses import dataclass
 
 from ...errors import Busy, Error, Indeterminate, LockLost, Unavailable
 from ..common.clock import monotonic
 from ..common.runtime import log
-from ..common.shapes import ms
 from ..session.session import Session
 from ..session.window import Write
-from ..transport.http import Path, Request
+from ..transport.http import Path, Reply, Request
 from ..transport.retries import Tries, is_committed, passes
 from . import holds
 from .client import Client
@@ -20,31 +18,45 @@ from .client import Client
 RECALL_TIME = 2.0  # A node has this long to return a cached grant to a caller that does not wait.
 
 
-@dataclass
 class Claim:
     """A lock request. `index` and `granted` come from its response, which later states override."""
 
-    session: Session
-    name: str
-    number: int
-    index: int = 0
-    granted: str | None = None
+    def __init__(self, session: Session, request: Request) -> None:
+        self.session = session
+        self.name = request.name or ""
+        self.delay: float = (request.query.get("delay_ms") or 0) / 1000
+        self.write = Write(request)
+        self.index = 0
+        self.granted: str | None = None
+        self.is_submitted = False  # The event loop is responsible for it, and not a blocked thread.
+
+    def on_reply(self, reply: Reply) -> None:
+        self.index, self.granted = reply.index, reply.json["fence"]
 
     def fence(self) -> str | None:
         is_overridden = self.session.index >= self.index
-        return self.session.locks.get(self.number) if is_overridden else self.granted
+        return self.session.locks.get(self.write.number) if is_overridden else self.granted
 
     def is_gone(self) -> bool:
-        return self.session.index >= self.index and self.number not in self.session.locks
+        return self.session.index >= self.index and self.write.number not in self.session.locks
 
-    async def withdraw(self) -> bool | None:
+    def withdrawal(self) -> Request:
+        return Request("DELETE", "session/locks", self.name, {"request": self.write.number},
+                       path=Path.URGENT)
+
+    def abandon(self) -> None:
+        """Voids the request after its thread was interrupted."""
+        if not self.is_submitted:
+            self.session.window.abandon(self.write)
+            if self.write.number:
+                self.session.runtime.spawn(self.withdraw())
+
+    async def withdraw(self, begun: Write | None = None) -> bool | None:
         """Releases or voids the request. Returns whether it held the lock, if that is known."""
-        request = Request("DELETE", "session/locks", self.name, {"request": self.number},
-                          path=Path.URGENT)
         try:
-            return bool((await self.session.persist(request)).json["released"])
+            return bool((await self.session.persist(self.withdrawal(), begun)).json["released"])
         except Error as error:
-            was_accepted = self.index or self.number in self.session.locks
+            was_accepted = self.index or self.write.number in self.session.locks
             if was_accepted and not is_committed(error):  # Renewals would keep the lock forever.
                 self.session.lapse(f"the release of lock {self.name} was refused: {error}")
             elif self.session.is_valid():
@@ -54,12 +66,17 @@ class Claim:
 
 
 class SessionHeld(holds.Held):
-    def __init__(self, client: Client, claim: Claim, fence: int, delay: float) -> None:
-        super().__init__(client, claim.name, fence)
-        self._claim = claim
+    """The blocking client creates and releases it in the application's thread.
+
+    Only `free_in_background` and the coroutines need the event loop.
+    """
+
+    def __init__(self, client: Client, claim: Claim, fence: str) -> None:
+        self.claim = claim
+        self.is_free = False  # The release has been confirmed, or has ended the session.
         self._session = claim.session
-        self._delay = delay
         self._why = claim.session.end_reason
+        super().__init__(client, claim.name, int(fence))
         self._session.holds.add(self)
 
     def valid_for(self) -> float:
@@ -69,7 +86,7 @@ class SessionHeld(holds.Held):
         return not self._is_let_go and not self._session.is_valid()
 
     def on_state(self) -> None:
-        if self._claim.is_gone():
+        if self.claim.is_gone():
             self.lose("an operator broke it")
 
     def lose(self, reason: str) -> None:
@@ -81,86 +98,130 @@ class SessionHeld(holds.Held):
     def _detach(self) -> None:
         self._session.holds.discard(self)
         if self.ending.is_set():  # A drain or `revoke` may be waiting.
-            self._session.bell.ring()
+            self._client.runtime.on_loop(self._session.bell.ring)
         self._client.streams.discard(self._close)
 
-    async def release(self) -> None:
-        if self._client.is_inherited():
-            return
+    def let_go(self) -> bool:
+        """Stops reporting the lock as held. Returns whether nothing else has begun to free it."""
         if self in self._session.holds and not self._session.is_valid():
             self.lose(self._session.end_reason)
+        is_first = self in self._session.holds
         self._is_let_go = True
         self._detach()
-        try:
-            await self._free(self._client.transport.timeout)
-        finally:
-            self._client.holders.locks.discard(self)
+        return is_first
+
+    def on_released(self, was_held: bool | None) -> None:
+        self.is_free = True
+        if was_held is False and not self.lost.is_set():
+            self.lose("an operator broke it")
+
+    def finish(self) -> None:
+        """Ends a call of `release`, and raises LockLost if the hold has not lasted."""
+        self._client.holders.locks.pop(self, None)
         self._owner = None
         if self.lost.is_set():
             raise LockLost(f"lock {self.name} was lost: {self._why}")
 
+    async def release(self, timeout: float | None = None) -> None:
+        if self._client.is_inherited():
+            return
+        self.let_go()
+        try:
+            await self._free(self._client.transport.timeout if timeout is None else timeout)
+        finally:
+            self._client.holders.locks.pop(self, None)
+        self.finish()
+
     async def revoke(self) -> None:
         """Takes the lock from its holder. Its delay applies unless the holder releases it."""
         async def free_after_delay() -> None:
-            await self._session.until(lambda: self._is_let_go, self._delay)
+            await self._session.until(lambda: self._is_let_go, self.claim.delay)
             await self._free(self._client.transport.timeout)
 
         if self in self._session.holds:
             self.lose("the instance became passive")
             freeing = self._client.spawn(free_after_delay())
-            if not self._delay:
+            if not self.claim.delay:
                 await asyncio.wait([freeing])
 
     async def _close(self) -> None:
         if self in self._session.holds:
             self.lose("the client was closed")
-            if self._delay:  # Closing the session frees the lock too, but applies the delay.
+            if self.claim.delay:  # Closing the session frees the lock too, but applies the delay.
                 await self._free(self._client.transport.patience)
+
+    def free_in_background(self, begun: Write | None = None) -> asyncio.Task[None]:
+        """Starts the release, or continues the one that an application's thread has begun."""
+        async def withdraw() -> None:
+            # An interrupted thread may have dropped the response after resolving its write.
+            is_repeated = begun and begun.number and begun not in self._session.window
+            was_held = await self.claim.withdraw(begun)
+            self.on_released(None if is_repeated else was_held)
+
+        if begun and self._releasing:
+            self._session.window.abandon(begun)
+        self._releasing = self._releasing or self._client.spawn(withdraw())
+        return self._releasing
 
     async def _free(self, timeout: float) -> None:
         """The release continues in the background after a timeout or cancellation."""
-        async def withdraw() -> None:
-            if await self._claim.withdraw() is False and not self.lost.is_set():
-                self.lose("an operator broke it")
-
-        if not self._session.is_valid():
-            return
-        self._releasing = self._releasing or self._client.spawn(withdraw())
-        await asyncio.wait([self._releasing], timeout=timeout)
-        if not self._releasing.done():
-            log.warning("the release of lock %s is not confirmed yet; retrying", self.name)
+        if self._session.is_valid() and not self.is_free:
+            done, _ = await asyncio.wait([self.free_in_background()], timeout=timeout)
+            if not done:
+                log.warning("the release of lock %s is not confirmed yet; retrying", self.name)
 
 
-async def acquire(client: Client, request: Request, fallback: Request,
-                  wait: float | None) -> holds.Held:
-    """Acquires a lock with `request` in a session, or with `fallback` if there are no sessions."""
-    ms(wait)  # This raises BadArgument for an invalid duration.
-    end = math.inf if wait is None else monotonic() + wait
+def hold_at_once(client: Client, claim: Claim, holder: object) -> SessionHeld | None:
+    """Takes a granted lock in the application's thread, or returns None if the loop must decide.
+
+    The hold is registered before the checks, so any later change on the event loop affects it.
+    """
+    if not claim.granted:
+        return None
+    held, session = SessionHeld(client, claim, claim.granted), claim.session
+    held.holder = holder
+    if not (claim.fence() and session.is_active and session.is_valid()
+            and not client.lifecycle.is_closed):
+        held.lose("it was not handed out")
+        return None
+    if not session.is_polling:
+        session.is_polling = True  # Further holds need not wake the loop again.
+        client.runtime.schedule(session.bell.ring)
+    return held
+
+
+async def acquire(client: Client, request: Request, fallback: Request, wait: float | None,
+                  begun: Claim | None = None, spent: float = 0) -> holds.Held:
+    """Acquires a lock with `request` in a session, or with `fallback` if there are no sessions.
+
+    It continues a request on which an application's thread has spent some seconds already.
+    """
+    end = math.inf if wait is None else monotonic() + wait - spent
 
     def new_tries() -> Tries:
         return Tries(client.transport, urgent=True,
                      refusal_deadline=end + holds.ELECTION_TIME + client.transport.attempt_time)
 
     tries = new_tries()
+    tries.end -= spent
     while True:
-        session = await client.sessions.current(tries)
+        session = begun.session if begun else await client.sessions.current(tries)
         if not session:
             if held := await _without_session(client, fallback,
                                               wait and max(end - monotonic(), 0)):
                 return held
             tries = new_tries()
             continue
-        node = client.transport.node
+        node, claim, begun = client.transport.node, begun or Claim(session, request), None
         try:
-            claim = await _submit(session, request, tries)
+            await _submit(claim, request, tries)
             try:
                 left = RECALL_TIME if wait == 0 else end - monotonic()
                 fence = await _await_grant(claim, left)
             finally:
                 tries = new_tries()  # The time spent waiting is not part of the call's timeout.
             if fence:
-                delay = (request.query.get("delay_ms") or 0) / 1000
-                return SessionHeld(client, claim, int(fence), delay)
+                return SessionHeld(client, claim, fence)
             if monotonic() >= end and session.is_active:
                 raise Busy(f"lock {claim.name} is held by another owner")
         except Error as error:
@@ -191,15 +252,14 @@ async def _without_session(client: Client, request: Request,
     return None if is_withdrawn or acquiring.cancelled() else acquiring.result()
 
 
-async def _submit(session: Session, request: Request, tries: Tries) -> Claim:
-    assert request.name is not None
-    write = Write(request)
-    await session.reserve(write, tries)
-    claim = Claim(session, request.name, write.number)
+async def _submit(claim: Claim, request: Request, tries: Tries) -> None:
+    session, claim.is_submitted = claim.session, True
     try:
-        reply = await session.send(write, request, tries)
+        if not claim.index:
+            claim.on_reply(await session.write(request, tries, claim.write))
     except asyncio.CancelledError:
-        session.runtime.spawn(claim.withdraw())
+        if claim.write.number:
+            session.runtime.spawn(claim.withdraw())
         raise
     except Indeterminate as error:
         session.runtime.spawn(claim.withdraw())
@@ -207,8 +267,6 @@ async def _submit(session: Session, request: Request, tries: Tries) -> Claim:
         if isinstance(cause, Error) and not isinstance(cause, Indeterminate):
             raise cause from None
         raise Unavailable(f"cannot acquire lock {claim.name}: {cause}") from None
-    claim.index, claim.granted = reply.index, reply.json["fence"]
-    return claim
 
 
 async def _await_grant(claim: Claim, timeout: float) -> str | None:

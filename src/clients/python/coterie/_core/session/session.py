@@ -17,7 +17,7 @@ from ..common.waiting import Bell
 from ..transport.http import Path, Reply, Request
 from ..transport.nodes import Node
 from ..transport.replies import NotSent
-from ..transport.retries import Failure, Tries, is_committed, passes
+from ..transport.retries import Tries, is_committed, passes
 from ..transport.transport import Transport
 from .holdings import Receiver, SessionHold, WorkItem
 from .window import Window, Write
@@ -269,7 +269,7 @@ class Session:
         while True:
             self.is_polling = False
             self.has_quorum &= self.is_watched
-            await self.until(lambda: self.holds or expects_changes())
+            await self.until(lambda: self.is_polling or self.holds or expects_changes())
             self.is_polling = True
             if await self.until(expects_changes, HOLD_POLL_DELAY) or self.holds:
                 await self._insist(poll_at)
@@ -277,8 +277,9 @@ class Session:
     # ---- writes
 
     async def reserve(self, write: Write, tries: Tries) -> None:
-        """Assigns the next sequence number. The caller must call `send` immediately."""
-        await self.window.reserve(write, tries.left())
+        """Assigns a sequence number if the write has none. Call `send` immediately afterwards."""
+        if not write.number:
+            await self.window.reserve(write, tries.left())
         if not write.number:
             self.check_valid()
             raise Unavailable(f"the write timed out behind {self.window.size} earlier writes")
@@ -289,13 +290,9 @@ class Session:
             self.seen_index = max(self.seen_index, reply.index)
             self.window.committed = max(self.window.committed, write.number)
 
-    async def send(self, write: Write, request: Request, tries: Tries,
-                   failure: Failure | None = None) -> Reply:
-        """Retries a write until its outcome is known. Raises Indeterminate if it stays unknown.
-
-        `failure` is the outcome of a first attempt that the caller has made itself.
-        """
-        is_in_doubt = False
+    async def send(self, write: Write, request: Request, tries: Tries) -> Reply:
+        """Retries a write until its outcome is known. Raises Indeterminate if it stays unknown."""
+        is_in_doubt, failure, write.direct_since = False, write.direct_failure, math.inf
         try:
             while True:
                 if not failure:
@@ -342,19 +339,21 @@ class Session:
         finally:
             self.window.resolve(write)
 
-    async def write(self, request: Request, tries: Tries) -> Reply:
-        write = Write(request)
+    async def write(self, request: Request, tries: Tries, begun: Write | None = None) -> Reply:
+        """Sends a new write, or completes one that an application's thread has begun."""
+        write = begun or Write(request)
         await self.reserve(write, tries)
         return await self.send(write, request, tries)
 
-    async def persist(self, request: Request) -> Reply:
+    async def persist(self, request: Request, begun: Write | None = None) -> Reply:
         """Retries a write for as long as the session is valid."""
         tries = Tries(self.transport, math.inf, urgent=True)
         while True:
             node = self.transport.node
             try:
-                return await self.write(request, tries)
+                return await self.write(request, tries, begun)
             except Error as error:
+                begun = None
                 if not passes(error) or not self.is_valid():
                     raise
                 await tries.after(node, error)

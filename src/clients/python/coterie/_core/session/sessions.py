@@ -21,7 +21,7 @@ from ..common.waiting import Bell
 from ..compat import NO_SESSIONS
 from ..transport.http import Path, Reply, Request
 from ..transport.nodes import Node
-from ..transport.retries import Failure, Tries, is_committed, passes
+from ..transport.retries import Tries, is_committed, passes
 from ..transport.transport import Transport
 from . import pausing
 from .options import SessionOptions
@@ -196,12 +196,11 @@ class Sessions:
                 raise doubt from error
             raise
 
-    async def resume(self, session: Session, write: Write, request: Request, tries: Tries,
-                     failure: Failure | None) -> Reply:
+    async def resume(self, session: Session, write: Write, request: Request, tries: Tries) -> Reply:
         """Completes a write without an idempotency key that an application's thread has begun."""
         node = self.transport.node
         try:
-            return await session.send(write, request, tries, failure)
+            return await session.send(write, request, tries)
         except Error as error:
             if not passes(error):
                 raise

@@ -13,6 +13,7 @@ from ..common.waiting import Bell
 from ..transport.failover import Failover
 from ..transport.http import Path, Request
 from ..transport.nodes import Node
+from ..transport.retries import Failure
 
 STALLED_ATTEMPTS = 3  # A direct call may take an attempt's time to connect, for TLS, and to read.
 MIN_FAILURES = 3  # A write that fills the window is abandoned after at least this many failures.
@@ -31,6 +32,7 @@ class Write:
         self.failures: Counter[Node] | None = None  # It counts once a later write is committed.
         self.is_given_up = False  # It has kept failing while later writes waited for room.
         self.direct_since = math.inf  # It is finite while an application's thread sends the write.
+        self.direct_failure: Failure | None = None  # The loop continues after this attempt.
 
 
 class Window:
@@ -58,7 +60,7 @@ class Window:
 
     def begin(self, write: Write) -> None:
         # The write is registered first, so that no other thread acknowledges its new number.
-        self._unresolved[write] = self._last + 1
+        self._unresolved.setdefault(write, self._last + 1)
         write.number = self._last = next(self._numbers)
 
     def resolve(self, write: Write) -> None:

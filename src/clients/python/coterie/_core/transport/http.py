@@ -22,7 +22,9 @@ _UNRESERVED = re.compile(r"[A-Za-z0-9_.~/-]*")
 _INVALID_KEY = re.compile(r"[\x00-\x1f\x7f\ud800-\udfff]|^ | $")
 
 
-def _quoted(value: object) -> str:
+def _quoted(value: object) -> object:
+    if type(value) is int:
+        return value
     text = as_text(value)
     return text if _UNRESERVED.fullmatch(text) else quote(text, errors="surrogateescape")
 

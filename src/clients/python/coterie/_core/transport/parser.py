@@ -28,6 +28,14 @@ def field_of(line: str) -> tuple[str, str]:
     return match[1].lower(), match[2].strip(" \t")
 
 
+@functools.lru_cache(maxsize=16)
+def _status_of(line: str) -> tuple[int, bool]:
+    """Returns the status, and whether the version is HTTP/1.0."""
+    if not (match := _STATUS_LINE.fullmatch(line)) or match[2] == "101":
+        raise ProtocolError("an invalid status line")
+    return int(match[2]), match[1] == "0"
+
+
 def _members(value: str) -> list[str]:
     """Splits a field's value that is a list (RFC 9110, 5.6.1)."""
     return [member for part in value.lower().split(",") if (member := part.strip(" \t"))]
@@ -76,14 +84,16 @@ class Response:
         if (head := self._take_through(b"\r\n\r\n", self._head_room)) is None:
             return False
         self._head_room -= len(head) + 4
-        first, *lines = _FOLD.sub(" ", head.decode("latin-1")).split("\r\n")
-        if not (match := _STATUS_LINE.fullmatch(first)) or match[2] == "101":
-            raise ProtocolError("an invalid status line")
-        if (status := int(match[2])) >= 200:  # Interim responses are skipped (RFC 9110, 15.2).
+        text = head.decode("latin-1")
+        if "\n " in text or "\n\t" in text:
+            text = _FOLD.sub(" ", text)
+        first, *lines = text.split("\r\n")
+        status, is_legacy = _status_of(first)
+        if status >= 200:  # Interim responses are skipped (RFC 9110, 15.2).
             self.headers = dict(map(field_of, lines))
             if len(self.headers) < len(lines):
                 self._combine_repeated(lines)
-            self._choose_framing(status, is_legacy=match[1] == "0")
+            self._choose_framing(status, is_legacy)
             self.status = status
         return True
 

@@ -75,7 +75,7 @@ def foreign(node: Node, status: int) -> Error:
 def error_in(node: Node, status: int, headers: dict[str, str], body: bytes) -> Error:
     is_problem = status >= 400 and headers.get("content-type", "").lower().startswith(PROBLEM_TYPE)
     problem = object_in(body) if is_problem else {}
-    if not isinstance(problem.get("code"), str):
+    if not isinstance(problem.get("code"), str) or "repeat" not in problem:
         return foreign(node, status)
     problem = {"title": f"{node} responded with HTTP status {status}", **problem, "status": status}
     for header, name in (("retry-after", "retry_after"), ("coterie-index", "log_index")):

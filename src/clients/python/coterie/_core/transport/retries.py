@@ -82,6 +82,15 @@ class Tries:
     that have no timeout or are `in_background`, so those are reported if they keep recurring.
     """
 
+    # Most calls need one attempt, so the state of the retries starts with these shared values.
+    _failures = _timeouts = 0
+    _failing_since = _times_out_at = math.inf
+    _longest = 0.02
+    _error: Error | None = None  # The error of the latest attempt that was sent.
+    _too_large: Error | None = None  # A proxy's 413, after which each address is tried.
+    _tried: frozenset[Node] = frozenset()
+    _untrusted: frozenset[Node] = frozenset()
+
     def __init__(self, failover: Failover, timeout: float | None = None, *, urgent: bool = False,
                  refusal_deadline: float = math.inf, retries_limits: bool = True,
                  in_background: bool = False) -> None:
@@ -90,18 +99,9 @@ class Tries:
         self._timeout = min(timeout, _time_limit.get())
         self.end = monotonic() + self._timeout
         self._failover = failover
-        self._failing_since = math.inf
         self._is_urgent = urgent
         self._refusal_deadline = refusal_deadline
         self._retries_limits = retries_limits
-        self._longest = 0.02
-        self._untrusted: set[Node] = set()
-        self._error: Error | None = None  # The error of the latest attempt that was sent.
-        self._too_large: Error | None = None  # A proxy's 413, after which each address is tried.
-        self._tried: set[Node] = set()
-        self._failures = 0
-        self._timeouts = 0
-        self._times_out_at = math.inf
 
     def left(self) -> float:
         return self.end - monotonic()
@@ -133,7 +133,7 @@ class Tries:
             return await asyncio.sleep(0)
         self._error = error
         if self._too_large:
-            self._tried.add(node)
+            self._tried |= {node}
             if len(self._tried) == len(failover.pools):
                 raise self._too_large
         if isinstance(error, Limit) and not self._retries_limits and not is_in_doubt:
@@ -149,7 +149,7 @@ class Tries:
                 and now >= self._failing_since + RECURRING):
             failover.runtime.report(error)
         if isinstance(error.__cause__, ssl.SSLCertVerificationError):
-            self._untrusted.add(node)
+            self._untrusted |= {node}
         hopeless = self.end < math.inf and len(self._untrusted) == len(failover.nodes)
         is_overdue = (now > self._refusal_deadline and error.code in ("no_quorum", "passive")
                       and self._failures >= len(failover.nodes))
