@@ -45,40 +45,8 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
             drain_delay: Duration = 2, local_caches_only: bool = False) -> Opening[Cluster]:
     """Creates a client on the running event loop. Use it with `async with` or `await`.
 
-    `nodes` lists nodes of one cluster, each as http[s]://HOST:PORT[/PREFIX] or the path of a Unix
-    socket or data directory. It defaults to the environment variable COTERIE_API. If that is not
-    set, the client discovers the nodes running on this machine.
-
-    `token` is the API token (default: COTERIE_TOKEN). `ca` is a PEM file of trusted CA certificates
-    or an SSLContext (default: COTERIE_CA if set, otherwise the system's CAs). `timeout` limits each
-    call, including retries, in seconds.
-
-    Locks, work and ephemeral keys belong to the client's session, which survives the failure of any
-    node. They are lost if the client cannot renew the session for `session_ttl` seconds (2 to 600).
-    `sessions=False` (default: COTERIE_SESSIONS) ties locks and work to their connections instead.
-
-    `application` (default: COTERIE_APP) and `instance` (default: COTERIE_INSTANCE, or a unique
-    name) identify this program. `Cluster.instances` lists them with `tags` and the address
-    `advertise`. `job_concurrency` limits the client's concurrent job runs. With `follow_node`, the
-    client is inactive while its first node is passive.
-
-    With `start_offline`, watches, workers, local jobs and the instance's registration start even if
-    the cluster is unreachable, and attach when it returns. Calls still raise Unavailable.
-
-    `middleware` lists objects, outermost first, whose generator methods enclose the adding and the
-    handling of each queue entry. `add(queue, entry)` yields the NewTask to send, and receives its
-    id. `handle(delivery)` yields while the handler runs, and receives a Handled. An error is raised
-    at the `yield`.
-
-    `on_error` receives errors that keep recurring in the background, at most one of each code in
-    ten seconds. It may be a coroutine function. By default, they are logged.
-
-    `drain_delay` is how long `Instance.accepting_requests` stays true after `Instance.ready` has
-    fallen. `local_caches_only` makes every self-loading cache local.
-
-    Raises BadArgument for an invalid setting or if the nodes discovered on this machine belong to
-    different clusters, and Unavailable if no local node is found. Nodes that you list are not
-    contacted until the first call.
+    See `coterie.connect` for the arguments and errors. `on_error` runs on the event loop, and may
+    be a coroutine function.
     """
     async def make() -> Cluster:
         options = session_options(

@@ -9,7 +9,7 @@ from .._core.common.shapes import (
     Json, as_bytes, as_text, encoded, guarded, in_seconds, json_of, ms, parse)
 from .._core.services.client import Client, Operation
 from .._core.services.cursors import CursorFeed, cursor_of, pending
-from .._core.services.owner import Owner, Service
+from .._core.services.owner import NamedService
 from .._core.services.watches import JournalWatch
 from .._core.services.work import WorkFeed
 from .._core.transport.http import Reply, Request, key_or_new
@@ -27,12 +27,8 @@ def _visible(client: Client) -> dict[str, int]:
     return {}
 
 
-class Journal(Service):
+class Journal(NamedService):
     """A durable, append-only log. Every reader receives every entry in the same order."""
-
-    def __init__(self, owner: Owner, name: str) -> None:
-        super().__init__(owner)
-        self.name = name
 
     async def append(self, message: str, *, type: str | None = None, key: str | None = None,
                      guard: Guard | None = None) -> int:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from .._core.common.shapes import as_bytes, in_seconds, ms, parse
 from .._core.services import cache_writes
 from .._core.services.client import Client
-from .._core.services.owner import Owner, Service
+from .._core.services.owner import NamedService
 from .._core.services.watches import CacheWatch, MessageWatch
 from .._core.services.work import WorkFeed
 from .._core.transport.http import Path, Request
@@ -23,12 +23,8 @@ def _sender(client: Client) -> str | None:
     return name if client.options.enabled and len(name.encode()) <= MAX_INSTANCE else None
 
 
-class Channel(Service):
+class Channel(NamedService):
     """A named channel for publish/subscribe and request/reply. Messages are not stored."""
-
-    def __init__(self, owner: Owner, name: str) -> None:
-        super().__init__(owner)
-        self.name = name
 
     async def publish(self, body: bytes | str) -> None:
         """Sends a message to the channel's current subscribers, with at-most-once delivery."""
@@ -90,12 +86,8 @@ class Channel(Service):
         return Worker(WorkFeed(self._client, request), Question)
 
 
-class Cache(Service):
+class Cache(NamedService):
     """Cluster-wide invalidation for a cache. Your application stores the cached values itself."""
-
-    def __init__(self, owner: Owner, name: str) -> None:
-        super().__init__(owner)
-        self.name = name
 
     async def invalidate(self, key: str | None = None, *, tag: str | None = None,
                          wait: bool = False, mark: str | None = None) -> None:

@@ -13,7 +13,7 @@ from .._core.common.shapes import (
 from .._core.compat import Convert, requires, with_longest_pause
 from .._core.services.adds import Adds
 from .._core.services.deliveries import Source
-from .._core.services.owner import Owner, Service
+from .._core.services.owner import NamedService
 from .._core.services.queue_codec import (
     check_start, entry_json, filter_query, is_binary, key_text, requires_attempts,
     valid_traceparent)
@@ -31,12 +31,8 @@ MAX_POLL = 5.0  # One request of `wait` lasts at most this many seconds.
 _FINAL_STATES = ("completed", "dead", "cancelled", "expired")
 
 
-class Queue(Service):
+class Queue(NamedService):
     """A durable work queue. Each entry is delivered at least once, to one worker at a time."""
-
-    def __init__(self, owner: Owner, name: str) -> None:
-        super().__init__(owner)
-        self.name = name
 
     async def add(self, message: str | bytes, *, type: str | None = None, key: str | None = None,
                   group: str | None = None, priority: int | None = None,

@@ -185,8 +185,7 @@ class Feed(Generic[T]):
 
     def _time_to_open(self, tries: Tries) -> float:
         fails_over_early = self.client.options.enabled and not self._stays_at_node
-        return (tries.cap(tries.begin_attempt()) if fails_over_early
-                else self.transport.stream_timeout(tries))
+        return tries.cap(tries.begin_attempt() if fails_over_early else self.transport.stream_time)
 
     async def _read_until(self, fallback_end: Awaitable[None], read: Awaitable[Ending]) -> Ending:
         """Reads a stream that serves as a fallback, and closes it when the fallback ends."""

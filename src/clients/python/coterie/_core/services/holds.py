@@ -177,7 +177,7 @@ async def acquire(client: Client, request: Request, wait: float | None) -> Held:
         request.query.update(beats=True, wait_ms=ms(left))
         has_waited = False
         try:
-            connection = await transport.open(node, request, transport.stream_timeout(tries))
+            connection = await transport.open(node, request, tries.cap(transport.stream_time))
             try:
                 timeline = Timeline(connection.sent)
                 while (line := await transport.line(connection)) is not None:

@@ -43,3 +43,9 @@ class Service:
     @property
     def _client(self) -> Client:
         return self._owner.client
+
+
+class NamedService(Service):
+    def __init__(self, owner: Owner, name: str) -> None:
+        super().__init__(owner)
+        self.name = name

@@ -35,7 +35,8 @@ class Failover:
         self.node = nodes[0]  # is asked until it fails
         self.timeout = settings.timeout
         self.patience = self.timeout / 3  # with one node
-        self.attempt_time = min(ATTEMPT_TIME, settings.longest_attempt, self.patience + LATENESS)
+        self.stream_time = self.patience + LATENESS  # A node has this long to begin a stream.
+        self.attempt_time = min(ATTEMPT_TIME, settings.longest_attempt, self.stream_time)
         self.attempts_per_round = max(len(nodes), 3)  # One address may be a load balancer.
         self.fallbacks: Fallbacks[Node] = Fallbacks(runtime, self._find_node)
         self.pools = {node: Pool(runtime, node, settings.token, settings.tls, self.patience)

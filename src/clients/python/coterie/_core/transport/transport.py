@@ -186,13 +186,9 @@ class Transport(Failover):
 
     # ---- streams
 
-    def stream_timeout(self, tries: Tries) -> float:
-        """Returns the time that one node gets to begin a stream, given the caller's deadline."""
-        return tries.cap(self.patience + LATENESS)
-
     async def open(self, node: Node, request: Request, limit: float | None = None) -> Connection:
         """Begins a stream on a connection of its own. The caller gives the connection back."""
-        silence = min(limit or self.patience + LATENESS, SILENCE)
+        silence = min(limit or self.stream_time, SILENCE)
         timing, send = Timing(None, silence, monotonic() + SILENCE), self.pools[node].open
         connection = await (self._with_new_query(node, request, timing, send) if request.new_query
                             else send(request, timing))
