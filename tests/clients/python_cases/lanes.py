@@ -43,7 +43,7 @@ class Batch:
             rest = rest[int(length):]
 
     def frame(self, key, status=200, **members):
-        body = json.dumps(members).encode() if members else key.encode()
+        body = json.dumps({"repeat": "no", **members}).encode() if members else key.encode()
         self.exchange.peer.sendall(self._head + b'%d %d %d\tETag: "1"\n%s' % (
             self.keys.index(key), status, len(body), body))
         self._head = b""
