@@ -208,8 +208,8 @@ def timeouts(node, case):
     assert max(int(request.timeout_ms or 0) for request in node.seen(route)) <= 810, node.distinct(route, "timeout_ms")
 
 
-@rule("Schedule calls", "put_many is indeterminate if it fails after any key was or may have been written", {
-    "written": (ok(revision=1), refuse("not_allowed"), "indeterminate"), "lost": (drop, refuse("not_allowed"), "indeterminate"),
+@rule("Schedule calls", "put_many reports a permanent refusal only if every key's outcome is known", {
+    "written": (ok(revision=1), refuse("not_allowed"), "not_allowed"), "lost": (drop, refuse("not_allowed"), "indeterminate"),
     "refused": (refuse("not_allowed"), refuse("not_allowed"), "not_allowed")})
 def put_many(node, case):
     node.on(BATCH, refuse("not_found"))
