@@ -57,8 +57,8 @@ def alive(pid):
 
 
 class cluster:
-    def __init__(self, folder, names="abc", config=None):
-        self.folder, self.config, self.nodes = pathlib.Path(folder), config, {}
+    def __init__(self, folder, names="abc", config=None, program=None):
+        self.folder, self.config, self.nodes, self.program = pathlib.Path(folder), config, {}, program
         self.ports = dict(zip(names, free_ports(len(names))))
         self.seeds = ",".join(f"127.0.0.1:{p}" for p in self.ports.values())
         self.hosts, self.inside = {}, []  # where a node binds, if not 127.0.0.1; a command that runs each node
@@ -73,7 +73,7 @@ class cluster:
     def start(self, name, *more):
         if name not in self.ports:
             self.ports[name] = free_ports(1)[0]
-        words = [*self.inside, COTERIE, "run", "--name", name, "--bind", f"{self.hosts.get(name, '127.0.0.1')}:{self.ports[name]}",
+        words = [*self.inside, self.program or COTERIE, "run", "--name", name, "--bind", f"{self.hosts.get(name, '127.0.0.1')}:{self.ports[name]}",
                  "--seeds", self.seeds, "--data", str(self.folder / name), *more]
         if self.config:
             words += ["--config", str(self.config)]
@@ -81,7 +81,7 @@ class cluster:
         self.nodes[name] = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.environment(name))
 
     def command(self, name, *words):
-        return [COTERIE, "--node", str(self.folder / name / "control.sock"), *words]
+        return [self.program or COTERIE, "--node", str(self.folder / name / "control.sock"), *words]
 
     def run(self, name, *words, text=None, seconds=60):
         """Exit status, output, errors."""

@@ -9,6 +9,9 @@ they use the single Redis. Each round starts new servers and rotates the order o
 three nodes with the replicated Redis and with a follower of three etcd servers. For bullmq-replicated, the driver waits
 for the replicas after each add. The case `hit` reads from the near cache of the Keyv store; compare it with a Redis get.
 
+--managed compares a managed node, which clients reach through its Unix socket, with one Redis over TCP. Each language
+makes one call at a time, and blocking Python also calls from 16 threads.
+
 COTERIE names the CLI, and JEDIS_CLASSPATH lists the jars of Jedis and its dependencies. The Python driver runs in this
 interpreter. The servers store their data under TMPDIR, which must be on a disk for the flushes to count.
 """
@@ -43,19 +46,21 @@ class System(NamedTuple):
     cases: dict[str, list[str]]  # By language.
     replicas: int = 0
     scale: float = 1  # Slow systems run fewer operations.
+    checkout: pathlib.Path = builds.ROOT
+    program: str = os.environ["COTERIE"]
 
 
 EVERY_CASE = dict.fromkeys(builds.LANGUAGES, CALLS + QUEUES)
 WRITES = ["put", "lock"]
 SYSTEMS = {
     "coterie": System("coterie", "coterie", EVERY_CASE),
-    "baseline": System("coterie", "coterie", EVERY_CASE),
+    "coterie-managed": System("coterie", "coterie-managed", EVERY_CASE),
     "redis": System("redis", "redis", {"python": CALLS, "node": CALLS, "java": CALLS + QUEUES}),
     "redis-replicated": System("redis", "redis-replicated", {"python": WRITES, "node": WRITES, "java": WRITES + QUEUES}, replicas=2),
     "bullmq": System("bullmq", "redis", {"node": QUEUES}),
     "rq": System("rq", "redis", {"python": QUEUES}, scale=0.25),
     "celery": System("celery", "redis", {"python": QUEUES}, scale=0.5),
-    "coterie-single": System("coterie", "coterie-single", {"node": ["get", "put", "add", "hit"]}),
+    "coterie-single": System("coterie", "coterie-single", {"node": [*CALLS, "add", "hit"]}),
     "bullmq-replicated": System("bullmq", "redis-replicated", {"node": ["add"]}, replicas=2, scale=0.5),
     "etcd": System("etcd", "etcd", {"node": ["get", "put"]}, scale=0.15),
 }
@@ -68,7 +73,10 @@ COUNTS = {
     "node": {("get", 1): 5000, ("put", 1): 1000, ("lock", 1): 500, ("add", 64): 10_000, ("work", 64): 10_000},
     "java": {("get", 1): 15_000, ("put", 1): 3000, ("lock", 1): 1500, ("add", 64): 20_000, ("work", 64): 20_000},
 }
-LIKE_FOR_LIKE_COUNTS = {("get", 1): 4000, ("get", 64): 60_000, ("put", 1): 800, ("put", 64): 24_000, ("add", 1): 800, ("add", 64): 10_000, ("hit", 1): 300_000}
+LIKE_FOR_LIKE_COUNTS = {("get", 1): 8000, ("get", 64): 60_000, ("put", 1): 2000, ("put", 64): 24_000, ("lock", 1): 1000, ("add", 1): 800, ("add", 64): 10_000,
+                        ("hit", 1): 300_000}
+LONE_COUNTS = {("get", 1): 8000, ("put", 1): 2000, ("lock", 1): 1000}
+THREADED_COUNTS = {("get", 16): 8000, ("put", 16): 4000, ("lock", 16): 2000}
 
 
 class Row(NamedTuple):
@@ -122,6 +130,8 @@ def comparisons(args: argparse.Namespace) -> Iterator[list[Row]]:
     """Yields the rows of each selected workload, one for each system."""
     for language in args.languages:
         workloads = LIKE_FOR_LIKE_COUNTS if args.like_for_like else COUNTS[language]
+        if args.managed:
+            workloads = LONE_COUNTS | (THREADED_COUNTS if language == "python" else {})
         counts = {(case, args.concurrency or concurrency): count for (case, concurrency), count in workloads.items() if case in args.cases}
         for (case, concurrency), count in counts.items():
             yield [Row(language, case, concurrency, name, max(concurrency, int(count * args.scale * SYSTEMS[name].scale)))
@@ -132,7 +142,8 @@ def build(args: argparse.Namespace, folder: pathlib.Path) -> dict[Row, builds.Dr
     """Returns the driver of each row that can run, and reports the other rows."""
     built, drivers = {}, {}
     for row in (row for rows in comparisons(args) for row in rows):
-        tree, checkout = (folder / "baseline", args.baseline) if row.system == "baseline" else (folder / "current", builds.ROOT)
+        checkout = SYSTEMS[row.system].checkout
+        tree = folder / ("current" if checkout == builds.ROOT else row.system.split()[-1])
         if not tree.exists():
             builds.copy_tree(checkout, tree)
         if (tree, row.language) not in built:
@@ -147,8 +158,10 @@ def build(args: argparse.Namespace, folder: pathlib.Path) -> dict[Row, builds.Dr
 
 
 def start_server(args: argparse.Namespace, system: System, folder: pathlib.Path) -> contextlib.AbstractContextManager[servers.Server]:
+    if system.server == "coterie-managed":
+        return servers.managed(folder, system.program)
     if system.library == "coterie":
-        return servers.coterie(folder, args.node_option, "a" if system.server == "coterie-single" else "abc")
+        return servers.coterie(folder, system.program, args.node_option, "a" if system.server == "coterie-single" else "abc")
     return servers.etcd(folder) if system.library == "etcd" else servers.redis(folder, args.redis_server, system.replicas)
 
 
@@ -156,15 +169,15 @@ def run_round(args: argparse.Namespace, number: int, drivers: dict[Row, builds.D
     with contextlib.ExitStack() as stack:
         running = {}
         for system in (SYSTEMS[row.system] for row in drivers):
-            if system.server not in running:
+            if (system.server, system.program) not in running:
                 folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="coterie-bench-")))
-                running[system.server] = stack.enter_context(start_server(args, system, folder))
+                running[system.server, system.program] = stack.enter_context(start_server(args, system, folder))
         for rows in comparisons(args):
             rows = [row for row in rows if row in drivers]
             for position in range(len(rows)):
                 row = rows[(position + number) % len(rows)]
                 try:
-                    yield row, measure(row, drivers[row], running[SYSTEMS[row.system].server])
+                    yield row, measure(row, drivers[row], running[SYSTEMS[row.system].server, SYSTEMS[row.system].program])
                 except RuntimeError as error:
                     print(f"Round {number + 1}, {row.language} {row.case} on {row.system}: {error}", file=sys.stderr)
 
@@ -182,9 +195,11 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--languages", nargs="+", choices=builds.LANGUAGES, default=list(builds.LANGUAGES))
     parser.add_argument("--cases", nargs="+", choices=CASES, default=CASES)
-    parser.add_argument("--systems", nargs="+", choices=[name for name in SYSTEMS if name != "baseline"])
+    parser.add_argument("--systems", nargs="+", choices=SYSTEMS)
     parser.add_argument("--like-for-like", action="store_true", help="compare equal numbers of servers from Node.js, which also needs etcd on the PATH")
-    parser.add_argument("--baseline", type=pathlib.Path, metavar="DIR", help="also measure the clients in DIR/src/clients, against the same nodes")
+    parser.add_argument("--managed", action="store_true", help="compare a managed node with one Redis")
+    parser.add_argument("--baseline", nargs=3, action="append", default=[], metavar=("VERSION", "DIR", "PROGRAM"),
+                        help="also measure the clients in DIR/src/clients against nodes of PROGRAM; can be repeated")
     parser.add_argument("--rounds", type=int, default=3, help="report the medians of this many rounds (default: 3)")
     parser.add_argument("--scale", type=float, default=1, help="multiply the operation counts and the JIT warm-up by this factor")
     parser.add_argument("--concurrency", type=int, help="run every case with this many concurrent calls")
@@ -193,11 +208,13 @@ def parse_arguments() -> argparse.Namespace:
     args = parser.parse_args()
     if any(number is not None and number <= 0 for number in (args.rounds, args.scale, args.concurrency)):
         parser.error("--rounds, --scale and --concurrency must be positive")
-    args.systems = args.systems or list(LIKE_FOR_LIKE_SYSTEMS if args.like_for_like else DEFAULT_SYSTEMS)
+    args.systems = args.systems or list(LIKE_FOR_LIKE_SYSTEMS if args.like_for_like else ["coterie-managed", "redis"] if args.managed else DEFAULT_SYSTEMS)
     if args.like_for_like:
         args.languages = ["node"]
-    if args.baseline:
-        args.systems.insert(0, "baseline")
+    for name in [name for name in args.systems if SYSTEMS[name].library == "coterie"]:
+        for version, checkout, program in args.baseline:
+            SYSTEMS[f"{name} {version}"] = SYSTEMS[name]._replace(checkout=pathlib.Path(checkout), program=program)
+            args.systems.insert(args.systems.index(name), f"{name} {version}")
     return args
 
 
@@ -206,7 +223,7 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     for name in [name for name in os.environ if name.startswith("COTERIE_")]:
         del os.environ[name]
-    programs = {{"coterie": os.environ["COTERIE"], "etcd": "etcd"}.get(SYSTEMS[name].library, args.redis_server) for name in args.systems}
+    programs = {{"coterie": SYSTEMS[name].program, "etcd": "etcd"}.get(SYSTEMS[name].library, args.redis_server) for name in args.systems}
     versions = sorted(builds.output(program, "--version").splitlines()[0].split(" sha=")[0] for program in programs)
     load = os.getloadavg()[0]
     with tempfile.TemporaryDirectory(prefix="coterie-bench-") as folder:

@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterator
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
 os.environ.setdefault("COTERIE", "coterie")
 
+from managed_apps import Application, single  # noqa: E402
 from nodes import cluster, eventually  # noqa: E402
 from ports import free_ports  # noqa: E402
 
@@ -44,9 +45,9 @@ def wait_for_startup(folder: pathlib.Path, ready: Callable[[], bool]) -> None:
 
 
 @contextlib.contextmanager
-def coterie(folder: pathlib.Path, options: list[str], names: str) -> Iterator[Server]:
+def coterie(folder: pathlib.Path, program: str, options: list[str], names: str) -> Iterator[Server]:
     """Runs one voter for each name. The address is always that of a current follower, if there is one."""
-    nodes, ports = cluster(folder, names), dict(zip(names, free_ports(len(names))))
+    nodes, ports = cluster(folder, names, program=program), dict(zip(names, free_ports(len(names))))
     if len(names) == 1:
         options = ["--bootstrap", "single", *options]
 
@@ -68,6 +69,18 @@ def coterie(folder: pathlib.Path, options: list[str], names: str) -> Iterator[Se
         yield Server([node.pid for node in nodes.nodes.values()], follower, token.strip())
     finally:
         nodes.end()
+
+
+@contextlib.contextmanager
+def managed(folder: pathlib.Path, program: str) -> Iterator[Server]:
+    """Runs the node that start() launches. Clients reach it through its Unix socket."""
+    application = Application(single(folder / "data"), command=[program], cwd=folder)
+    try:
+        if "pid" not in application.outcome():
+            raise RuntimeError(f"the managed node did not start: {application.lines}")
+        yield Server([application.outcome()["pid"]], lambda: str(folder / "data"))
+    finally:
+        application.close()
 
 
 @contextlib.contextmanager
