@@ -59,7 +59,8 @@ final class Routes {
     }
     var member = MEMBERS.get(method + " " + route);
     if (response.body().length == 0) {
-      boolean needsIndex = route.startsWith("session") && !route.equals("session/close");
+      boolean needsIndex = route.equals("session")
+          || route.startsWith("session/") && !route.equals("session/close");
       return member == null && !reads && response.status() != 200
           && (!needsIndex || response.index() != 0);
     }
