@@ -147,6 +147,13 @@ def empty_page(node):
     equal((client.entries(name="q"), client.purge(name="q")), ([7], 1))
 
 
+@rule("Resume a stream", "A bulk change that fails halfway is indeterminate", {"changed": (1, "indeterminate"), "unchanged": (0, "not_allowed")})
+def partial_change(node, case):
+    node.on("POST entries", when(lambda request: request.after, refuse("not_allowed"), ok(count=case[0], next="5-9")))
+    with fails(case[1]):
+        node.connect().purge(name="q")
+
+
 @rule("Directories", "The shared directory must be mounted")
 def shared_directory(node):
     node.on("GET directories", ok(data=None, shared=str(node.folder)))

@@ -20,7 +20,7 @@ from .._core.services.queue_codec import (
 from .._core.services.session_work import DeliveryFeed
 from .._core.transport.http import Path, Request, key_or_new
 from .._core.transport.retries import Tries
-from ..errors import BadArgument, NotFound, Timeout
+from ..errors import BadArgument, Error, Indeterminate, NotFound, Timeout
 from ..records import (
     Duration, EntryFilter, EntryStatus, NewTask, QueueEntry, QueueInfo, QueueOptions)
 from ._streams import Worker
@@ -234,8 +234,16 @@ class Queue(NamedService):
 
     async def _change(self, action: str, selection: Json) -> int:
         request = Request("POST", "entries", self.name, {"action": action, **selection})
-        with requires(f"the action {action!r} on queue entries"):
-            return sum([page["count"] async for page in self._client.pages(request)])
+        count = 0
+        try:
+            with requires(f"the action {action!r} on queue entries"):
+                async for page in self._client.pages(request):
+                    count += page["count"]
+        except Error as error:
+            if not count:
+                raise
+            raise Indeterminate(f"{count} entries were changed before an error: {error}") from error
+        return count
 
     async def release_key(self, key: str) -> bool:
         """Lets an idempotency key add an entry again, and returns whether the key was in use."""

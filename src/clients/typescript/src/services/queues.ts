@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 
 import { inCurrentContext } from "../common/context.js";
-import { CoterieError, isOutage, unless } from "../common/errors.js";
+import { CoterieError, indeterminate, isOutage, unless } from "../common/errors.js";
 import {
   CALL, checkInteger, numberOf, rejectUnknown, warnUnknown, WORKER,
 } from "../common/options.js";
@@ -359,11 +359,16 @@ export class Queue {
     rejectUnknown(feature, options, CALL);
     const request = { method: "POST", path: "entries", name: this.name, feature } as const;
     let count = 0;
-    for (let after: string | null | undefined; after !== null; ) {
-      const page: Counted & { next: string | null } =
-        await this.#transport.json({ ...request, ...COUNTED, query: { ...query, after } }, options);
-      count += page.count;
-      after = page.next;
+    try {
+      for (let after: string | null | undefined; after !== null; ) {
+        const next = { ...request, ...COUNTED, query: { ...query, after } };
+        const page: Counted & { next: string | null } = await this.#transport.json(next, options);
+        count += page.count;
+        after = page.next;
+      }
+    } catch (error) {
+      if (count === 0 || !(error instanceof CoterieError)) throw error;
+      throw indeterminate(`${count} entries were changed before an error: ${error.message}`, error);
     }
     return count;
   }

@@ -413,7 +413,16 @@ public final class WorkQueue {
   }
 
   private long changeAll(Request request) {
-    return calls.pages(request).mapToLong(page -> page.number("count")).sum();
+    long count = 0;
+    try {
+      for (var pages = calls.pages(request).iterator(); pages.hasNext();) {
+        count += pages.next().number("count");
+      }
+      return count;
+    } catch (CoterieException e) {
+      throw count == 0 ? e : new IndeterminateException(
+          count + " entries were changed before an error: " + e.getMessage(), e);
+    }
   }
 
   private boolean order(String method, long id) {
