@@ -7,6 +7,7 @@ from typing import Iterable, Literal
 
 from .._core.common.shapes import (
     Json, as_bytes, as_text, encoded, guarded, in_seconds, json_of, ms, parse)
+from .._core.compat import requires
 from .._core.services.client import Client, Operation
 from .._core.services.cursors import CursorFeed, cursor_of, pending
 from .._core.services.owner import NamedService
@@ -78,11 +79,12 @@ class Journal(NamedService):
         """
         transport, name = self._client.transport, as_text(self.name)
         ms(timeout)  # This raises BadArgument for an invalid duration.
-        try:
-            reply = await transport.call(Request("GET", "cursors", name),
-                                         tries=Tries(transport, in_seconds(timeout), urgent=True))
-        except Unavailable:
-            return False
+        tries = Tries(transport, in_seconds(timeout), urgent=True)
+        with requires("wait_visible"):
+            try:
+                reply = await transport.call(Request("GET", "cursors", name), tries=tries)
+            except Unavailable:
+                return False
         visible = self._client.part(_visible)
         visible[name] = max(visible.pop(name, 0), int(reply.json.get("last") or 0))
         if len(visible) > MAX_VISIBLE:

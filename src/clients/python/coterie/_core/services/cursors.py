@@ -108,7 +108,7 @@ async def pending(client: Client, journal: str, consumer: str, limit: int) -> Js
     tries = Tries(transport, urgent=True)
     while True:
         node = transport.node
-        brief = Tries(transport, min(tries.begin_attempt(), tries.left()), urgent=True)
+        brief = Tries(transport, tries.cap(tries.begin_attempt()), urgent=True)
         try:
             if not (cursor := await cursor_of(client, journal, consumer, brief)):
                 return None

@@ -131,7 +131,10 @@ class Tries:
             if self.left() <= shortest_attempt(self._timeout):
                 raise self._error or error
             return await asyncio.sleep(0)
-        self._error = error
+        earlier, self._error = self._error, error
+        if (earlier and earlier.code == "no_quorum" and not is_committed(earlier)
+                and self.left() < 0):
+            error = earlier  # It explains more than an attempt that the deadline has cut short.
         if self._too_large:
             self._tried |= {node}
             if len(self._tried) == len(failover.pools):
