@@ -170,7 +170,8 @@ export class Values {
   /**
    * Sets the keys and returns their new revisions. The writes are not atomic: after `indeterminate`
    * or a permanent refusal, such as `bad_name`, any of them may have been applied. `unavailable`,
-   * `no_quorum` and `timeout` mean that none was. `timeoutMs` applies to each write.
+   * `no_quorum` and `timeout` mean that none was. If any key's outcome is unknown, the error is
+   * always `indeterminate`. `timeoutMs` applies to each write.
    */
   async putMany(
     values: Iterable<readonly [string, Data]> | Readonly<Record<string, Data>>,
@@ -187,7 +188,7 @@ export class Values {
     } catch (error) {
       options.signal?.throwIfAborted();
       if (!(error instanceof CoterieError) || (revisions.size === 0 && !doubt)) throw error;
-      if (error.repeat === "no" && !hasCode(error, "closed", "unavailable")) throw error;
+      if (!doubt && error.repeat === "no" && !hasCode(error, "closed", "unavailable")) throw error;
       const count = `${revisions.size} of ${entries.length}`;
       throw indeterminate(`only ${count} keys are known to be set: ${error.message}`, error);
     }
