@@ -1,0 +1,49 @@
+"""The names and sizes of values, and locks and elections without a session."""
+
+from catalog import scenario
+from expect import becomes, equal, fails
+from testbed import Testbed
+
+
+@scenario("Key-value", "Names with any characters, and the limits of names and values")
+def names(bed: Testbed) -> None:
+    client = bed.connect()
+    for name in ("..", "a/../b", "//", "/a/", "?x=1&name=y#", "%2F%", " a+b ", "größe 🔒"):
+        client.put(key=name, value=name)
+        equal((client.get(key=name), client.keys(prefix=name)), (name, [name]))
+        hold = client.lock(name=name)
+        client.put(key=name, value="", guard=hold)
+        hold.release()
+    for name in ("", "a\nb"):
+        with fails("bad_name"):
+            client.put(key=name, value="")
+    client.put(key="largest", value="x" * (1 << 20))
+    with fails("limit"):
+        client.put(key="largest", value="x" * (2 << 20))
+    client.remove(key="largest")
+
+
+@scenario("Locks", "Locks, semaphores and elections without a session")
+def sessionless_locks(bed: Testbed) -> None:
+    client = bed.connect(tcp=True, sessions=False, session_ttl=None)
+    for _ in range(5):  # The lock delay does not apply to a release.
+        hold = client.lock(name="stream.delayed", delay=50, wait=0)
+        client.put(key="stream.fenced", value="", guard=hold)
+        hold.release()
+    with fails("lock_lost"):
+        client.put(key="stream.fenced", value="", guard=hold)
+    for name, mode, contender in (("stream.shared", {"shared": True}, {}), ("stream.semaphore", {"permits": 2}, {"permits": 2})):
+        holds = [client.lock(name=name, **mode) for _ in range(2)]
+        with fails("held"):
+            client.lock(name=name, wait=0, **contender)
+        for hold in holds:
+            hold.release()
+
+    leaders = client.watch_leader(name="stream.election")
+    equal(leaders.take(), None)
+    term = client.campaign(name="stream.election", label="first")
+    equal(leaders.take(), "first")
+    candidate = client.begin("campaign", name="stream.election", label="second")
+    term.release()
+    assert int(candidate.take().fence) > int(term.fence)
+    becomes(leaders.take, "second")
