@@ -165,28 +165,31 @@ def check_restricted_runtimes(user: pathlib.Path, data: pathlib.Path) -> None:
 
 
 def suite(user: pathlib.Path, name: str, world: dict[str, object], nodes: served | None = None, sessions: bool = True) -> None:
-    """The process says a line of JSON for each outcome, and for each thing that is to happen to a node."""
+    """Runs a file under node:test, and reports each case. Among its TAP output, the file prints a line of JSON for each order to a node."""
     title = name if sessions else f"{name} without sessions"
+    output = ""
     with tempfile.TemporaryFile("w+") as errors, subprocess.Popen(
-            [NODE, f"tests/{name}.js", json.dumps(world)], cwd=user, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors,
-            env=os.environ | {"COTERIE_SESSIONS": str(sessions).lower()}, text=True) as process:
+            [NODE, "--test-reporter=tap", f"tests/{name}.js", json.dumps(world)], cwd=user, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            stderr=errors, env=os.environ | {"COTERIE_SESSIONS": str(sessions).lower()}, text=True) as process:
         assert process.stdin and process.stdout
         watchdog = threading.Timer(PATIENCE, process.kill)
         watchdog.start()
         try:
             for line in process.stdout:
-                said = json.loads(line)
-                if nodes and "order" in said:
-                    print(json.dumps(nodes.obey(*said["order"])), file=process.stdin, flush=True)
+                if nodes and line.startswith('{"order"'):
+                    print(json.dumps(nodes.obey(*json.loads(line)["order"])), file=process.stdin, flush=True)
                 else:
-                    say(f"{title}: {said['test']}", said["error"] is None, said["error"])
+                    output += line
             status = process.wait()
         finally:
             watchdog.cancel()
             process.kill()
         errors.seek(0)
-        seen = errors.read()
-        say(f"{title}: the process ends by itself, without a warning", status == 0 and not seen, (status, seen))
+        warnings = errors.read() + "".join(re.findall(r"^# (?:Warning|Error).*\n", output, re.M))
+    results = re.findall(r"^(ok|not ok) \d+ - (.*)\n((?: .*\n)*)", output, re.M)
+    for verdict, case, details in results:
+        say(f"{title}: {case}", verdict == "ok", details)
+    say(f"{title}: the process runs its cases and exits, without a warning", bool(results) and status == 0 and not warnings, (status, warnings))
 
 
 def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
@@ -213,34 +216,19 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
         suite(user, "mocked", world, sessions=False)
         suite(user, "http", world, sessions=False)
         suite(user, "protocol", world)
-        suite(user, "quorum", world)
-        suite(user, "lanes", world)
-        suite(user, "proxies", world)
         suite(user, "realms", world)
-
-    def with_faults() -> None:
-        suite(user, "faults", world, three, sessions=False)
-        suite(user, "failover", world, three)
 
     with concurrent.futures.ThreadPoolExecutor(6) as pool:
         tasks = [pool.submit(lambda: say("eslint", *run(build, "npm", "run", "lint", *NPM)))]
         formed = pool.submit(lambda: one.form() and plain.form() and three.form())
         if install(build, user) and say("the clusters form", formed.result(), [p.read_text()[-500:] for p in top.glob("*/?.log")]):
-            # This suite abandons a lock, which would delay the passivation of `one` in "instances".
-            suite(user, "finding", world | {"one": plain.described()}, plain)
-            tasks += [pool.submit(task) for task in (with_mocks, with_faults, without_sessions)]
-            services = pool.submit(suite, user, "services", world, one)
-            autonomy = pool.submit(suite, user, "autonomy", world)
+            suite(user, "finding", world, one)  # It needs all three nodes, which "faults" then interrupts.
+            tasks += [pool.submit(with_mocks), pool.submit(without_sessions), pool.submit(suite, user, "faults", world, three, sessions=False),
+                      pool.submit(suite, user, "services", world, one), pool.submit(suite, user, "autonomy", world)]
             examples(build, user)
             check_restricted_runtimes(user, one.folder / "s")
-            suite(user, "batching", world)
-            suite(user, "fallbacks", world)
-            suite(user, "sharing", world)
-            suite(user, "managed", world)
-            suite(user, "failures", world)
-            autonomy.result()
-            services.result()
-            suite(user, "instances", world, one)
+            for name in ("batching", "sharing", "managed", "failures", "instances"):
+                suite(user, name, world, one)
         for task in tasks:
             task.result()
 

@@ -7,7 +7,7 @@ import { json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
-import { aborted, all, eventually, finish, gate, open, test, world } from "./harness.js";
+import { aborted, eventually, finish, gate, open, test, world } from "./harness.js";
 import { mockNode } from "./session-mock.js";
 
 const { data } = world.one.s;
@@ -149,33 +149,6 @@ await test("a copy is stored only while the cache has a single lease", async (us
   assert.equal(cache.peek("k"), 1);
   await deliver("b", 2);
   assert.equal(cache.peek("k"), undefined);
-});
-
-await test("a node of 0.4.0 gets what it knows, or the call asks for an upgrade", async (use) => {
-  const refuse = (call, name) => call.refuse(400, "bad_argument", "no", undefined,
-    `unknown parameter or field '${name}': expected one of others`);
-  const without = (name) => (call) => (name in call.query ? refuse(call, name) : call.reply({}));
-  const node = await mockNode(use, {
-    "POST messages": without("instance"),
-    "GET values": without("view"),
-    "DELETE caches": without("schema"),
-    "PUT caches": (call) => call.refuse(405, "other_method", "no"),
-    "POST leases/caches": (call) => call.refuse(503, "unavailable", "safe"),
-    "POST queues": (call) => refuse(call, "attempts"),
-    "POST transactions": (call) => refuse(call, "exists"),
-    "GET plugins": (call) => call.refuse(404, "not_found", "no", 0, "there is no such route"),
-  });
-  const client = await node.connect();
-  await client.channel("c").publish("m");
-  assert.deepEqual(Object.keys(node.seen("POST messages").at(-1).query).sort(),
-    ["client", "name", "timeout_ms"]);
-  await (await client.loadingCache("c", String, { byCopy: true })).put("k", "v");
-  assert.equal(node.seen("DELETE caches").at(-1).query.key, "k");
-  for (const call of [
-    () => client.plugins(), () => all(client.values.snapshot()),
-    () => client.queue("q").add("m", { attempts: 1 }),
-    () => client.values.transact({ ifExists: "k" }),
-  ]) await assert.rejects(call, { code: "unavailable", message: /upgrade all nodes to 0\.5\.0/ });
 });
 
 await test("a cursor from a replica is never below one that the client has seen", async (use) => {

@@ -8,28 +8,10 @@ import { Postpone, Reject, Retry } from "coterie";
 import {
   aborted, all, eventually, finish, gate, open, test, warningsOf, world,
 } from "./harness.js";
-import { mockNode } from "./session-mock.js";
+import { mockNode, QUEUES, resultsOf } from "./session-mock.js";
 
 const { data } = world.one.s;
 const cluster = await open(data);
-const RESULTS = "POST session/entries";
-const QUEUES = Object.fromEntries(
-  ["PUT session/queues", RESULTS].map((route) => [route, (call) => call.reply({}, 10)]));
-
-/** Returns the results that a worker reports for a handler that throws each of these values. */
-async function resultsOf(use, errors, fields, options = { onError() {} }) {
-  const node = await mockNode(use, QUEUES);
-  await (await node.connect()).queue("q").work(({ id }) => {
-    throw errors[id];
-  }, { concurrency: errors.length, ...options });
-  const work = errors.map((_, id) =>
-    ({ ticket: `${id}`, entry: { id, queue: "q", attempt: 1, ...fields } }));
-  await node.publish(11, { work });
-  const results = () => Object.values(Object.fromEntries(
-    node.seen(RESULTS).flatMap(({ body }) => body.results.map((one) => [one.ticket, one]))));
-  await eventually(() => results().length === errors.length);
-  return results();
-}
 
 await test("a failure has its type, frames and causes", async (use) => {
   class RenderError extends Error {}
@@ -67,11 +49,9 @@ await test("any thrown value becomes a small, well-formed result", async (use) =
   }
 });
 
-await test("an older cluster gets no failure, and a retry for a postponement", async (use) => {
-  assert.deepEqual(await resultsOf(use, [new Error("broken"), new Postpone(1.5, "busy")]), [
-    { ticket: "0", what: "retry", message: "broken" },
-    { ticket: "1", what: "retry", message: "busy", pause_ms: 2 },
-  ]);
+await test("a postponement's delay is rounded up, and must be a number", async (use) => {
+  const [{ what, pause_ms }] = await resultsOf(use, [new Postpone(1.5)], { postponements: 0 });
+  assert.deepEqual([what, pause_ms], ["postpone", 2]);
   assert.throws(() => new Postpone("soon"), { code: "bad_argument" });
 });
 
@@ -112,13 +92,16 @@ await test("add warns each time that it ignores data", async () => {
   ]);
 });
 
-await test("a computed delay may be fractional or negative", async () => {
+await test("a computed delay may be fractional or negative, but not invalid", async () => {
   const queue = cluster.queue("failures.delays");
   await queue.add("m", { delayMs: -0.5, expiresMs: 3_600_000.5 });
   await queue.addAll([{ message: "m", delayMs: 3_600_000.25 }, { message: "m", delayMs: -9 }]);
   assert.deepEqual((await all(queue.entries())).map((one) => one.state),
     ["ready", "delayed", "ready"]);
-  await assert.rejects(queue.add("m", { delayMs: NaN }), { code: "bad_argument" });
+  for (const bad of [
+    { delayMs: NaN }, { notBefore: new Date(NaN) }, { notBefore: 5 },
+    { notBefore: new Date(), delayMs: 1 },
+  ]) await assert.rejects(queue.add("m", bad), { code: "bad_argument" });
 });
 
 await test("a worker closes promptly while its cluster is down", async (use) => {

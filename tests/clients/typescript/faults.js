@@ -1,13 +1,25 @@
-// Three nodes, of which one is frozen and one killed. Load may end any lease here at any time.
+// Clients without a session while a node is frozen or killed. Load may end any lease at any time.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdtempSync, symlinkSync } from "node:fs";
+import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pipeline } from "node:stream";
 
-import { aborted, collect, eventually, finish, gate, open, order, test, world } from "./harness.js";
+import { aborted, eventually, finish, gate, open, order, test, world } from "./harness.js";
 
 const { a, b, c } = world.three;
 const quiet = { onError() {} };
+
+/** Returns an array that fills as the feed continues. */
+function collect(feed) {
+  const items = [];
+  (async () => {
+    for await (const item of feed) items.push(item);
+  })();
+  return items;
+}
 
 /** A client that is at `first` for sure, for it can't reach the other node before `widen()`. */
 async function openAt(first, other) {
@@ -23,6 +35,20 @@ async function succeed(cluster, held) {
   return { ...knew, later: BigInt(next.fence) > BigInt(held.fence) };
 }
 const TOLD = { valid: false, lost: true, later: true };
+
+await test("a responder works behind a load balancer", async (use) => {
+  let connections = 0;
+  const balancer = createServer((client) => {
+    const { port, hostname } = new URL([a, b, c][connections++ % 3].url);
+    pipeline(client, connect(port, hostname), client, () => {});
+  });
+  await once(balancer.listen(0, "127.0.0.1"), "listening");
+  use({ [Symbol.asyncDispose]: () => balancer.close() });
+  const address = `https://127.0.0.1:${balancer.address().port}`;
+  const channel = use(await open(address, { sessions: true })).channel("balanced");
+  await channel.answer(() => "here", quiet);
+  await eventually(async () => (await channel.ask()).some((one) => one.text === "here"));
+});
 
 await test("a frozen node: its holder and its worker are told first", async (use) => {
   const [cluster, widen] = await openAt(a.data, c);

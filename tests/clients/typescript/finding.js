@@ -56,32 +56,26 @@ await test("what is wrong is said, without the token", async () => {
   await refused("bad_argument", one.s.url, { caFile: join(folder(), "none.pem") });
   await refused("bad_argument", one.s.url.replace("//", `//me:${token}@`));
   await refused("bad_argument", one.s.url.replace("https://", ""));
+  await refused("bad_argument", `${one.s.url}/a?b`);
   await refused("bad_argument", []);
   await refused("unavailable", folder(), { timeoutMs: 100 });
 });
 
-async function removeToken(use, sessions, causes) {
+await test("removing a token ends holds, feeds and workers without a session", async (use) => {
   const made = await order("run", "s", "token", "add", "short", "--role", "write", "--names", "t.");
-  const cluster = use(await open(one.s.url, { token: /cot_\S+/.exec(made)[0], sessions }));
+  const cluster = use(await open(one.s.url, { token: /cot_\S+/.exec(made)[0], sessions: false }));
   await assert.rejects(cluster.values.put("other", ""), { code: "not_allowed" });
-  // The lock of a removed token stays taken until its lease ends, so each case has its own.
-  const held = await cluster.lock(`t.lock.${sessions}`);
+  const held = await cluster.lock("t.lock");
   const feed = cluster.channel("t.news").listen();
   await feed.ready;
   const worker = await cluster.queue("t.work").work(() => {}, { onError() {} });
   await order("run", "s", "token", "remove", "short");
-  assert.match((await aborted(held.lost)).cause.code, causes);
+  assert.equal((await aborted(held.lost)).cause.code, "no_token");
   await assert.rejects(held[Symbol.asyncDispose](), { code: "lock_lost" });
   // The feed is interrupted, and only its new request shows that the token was not just narrowed.
   assert.deepEqual((await feed.next()).value, { type: "gap" });
   await assert.rejects(feed.next(), { code: "no_token" });
   await assert.rejects(worker.done, { code: "no_token" });
-}
-
-await test("a token that is removed ends holds, feeds and workers", (use) =>
-  removeToken(use, false, /^no_token$/));
-// An open poll reports the end of the session, whereas a new request is refused for its token.
-await test("a token that is removed ends its session", (use) =>
-  removeToken(use, true, /^(session_ended|no_token)$/));
+});
 
 await finish();

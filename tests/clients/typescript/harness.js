@@ -1,7 +1,9 @@
-// Runs tests, and talks to typescript.py, which has the nodes' processes.
+// Fixtures for node:test, and the channel to typescript.py, which owns the nodes' processes.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readdirSync, readlinkSync } from "node:fs";
+import { test as nodeTest } from "node:test";
+import { clearInterval, setInterval } from "node:timers";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { connect } from "coterie";
@@ -25,29 +27,28 @@ export async function eventually(condition) {
   for (const end = Date.now() + PATIENCE_MS - 10_000; ; await sleep(20)) {
     const value = await condition();
     if (value) return value;
-    assert(Date.now() < end, `this never came: ${condition}`);
+    assert(Date.now() < end, `the condition never became true: ${condition}`);
   }
 }
 
-/** The body gets `use`: what it hands to that is closed afterwards, the last first. */
-export async function test(name, body) {
-  const used = [];
-  const use = (thing) => (used.unshift(thing), thing);
-  const run = async () => {
-    try {
-      await body(use);
-    } finally {
-      for (const thing of used) await thing[Symbol.asyncDispose]();
-    }
-  };
-  const over = new AbortController();
-  const late = sleep(PATIENCE_MS, undefined, over).then(() => assert.fail("it never ended"));
-  const error = await Promise.race([run(), late]).then(() => null, (e) => String(e?.stack ?? e));
-  over.abort();
-  console.log(JSON.stringify({ test: name, error }));
+/** Passes `use` to the body. Its arguments are disposed of after the test, in reverse order. */
+export function test(name, body) {
+  return nodeTest(name, { timeout: PATIENCE_MS }, (context) => {
+    // An idle client does not keep the event loop alive, and node:test would cancel the test.
+    const keepAlive = setInterval(() => {}, PATIENCE_MS);
+    const used = [];
+    context.after(async () => {
+      try {
+        for (const thing of used) await thing[Symbol.asyncDispose]();
+      } finally {
+        clearInterval(keepAlive);
+      }
+    }, { timeout: PATIENCE_MS });
+    return body((thing) => (used.unshift(thing), thing));
+  });
 }
 
-/** `SIGKILL` and the like, `start`, or `run` with the words of a command. */
+/** Sends a signal to a node, restarts it with `start`, or executes a CLI command with `run`. */
 export async function order(...words) {
   console.log(JSON.stringify({ order: words }));
   const [answer] = await once(process.stdin.resume(), "data");
@@ -78,14 +79,10 @@ export async function take(feed, count) {
   return items;
 }
 
-/** Fills while the feed goes on. */
-export function collect(feed) {
-  const items = [];
-  (async () => {
-    for await (const item of feed) items.push(item);
-  })();
-  return items;
-}
+export const range = (length) => Array.from({ length }, (_, i) => i);
+
+/** Returns the result or the error code of each call. */
+export const outcomes = (calls) => Promise.all(calls.map((call) => call.catch(({ code }) => code)));
 
 export function gate() {
   let open;
@@ -112,27 +109,11 @@ export async function warningsOf(action) {
   return warnings;
 }
 
-/** The actions of the clients' timers that check their fallbacks. */
-const checks = new Map();
-const { setInterval, clearInterval } = globalThis;
-globalThis.setInterval = (action, ms) => {
-  const timer = setInterval(ms === 30_000 ? () => {} : action, ms);
-  if (ms === 30_000) checks.set(timer, action);
-  return timer;
-};
-globalThis.clearInterval = (timer) => (checks.delete(timer), clearInterval(timer));
-
-/** Makes all clients check their fallbacks, which they never do by themselves in these tests. */
-export function checkFallbacks() {
-  for (const check of checks.values()) check();
-  return checks.size;
-}
-
 export function finish() {
   return test("no socket or timer is left", async () => {
     await eventually(() => socketCount() <= socketsAtStart);
     const timers = process.getActiveResourcesInfo().filter((kind) => kind === "Timeout");
-    // That of this test, and the last pause of `eventually`.
+    // This test's `keepAlive` counts, and so may the last sleep of `eventually`.
     assert(timers.length <= 2, `${timers.length} timers`);
   });
 }

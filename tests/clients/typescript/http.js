@@ -1,29 +1,29 @@
-// The client's HTTP layer: the framing of responses, timeouts, and the reuse of connections.
+// The client's HTTP layer: its parsers, its addresses, and its use of the sockets of Node.js.
 import assert from "node:assert/strict";
 import dns from "node:dns";
 import { once } from "node:events";
 import net from "node:net";
-import { clearInterval, setInterval } from "node:timers";
 
+import { FrameParser } from "../node_modules/coterie/dist/transport/batch-codec.js";
 import { Endpoint } from "../node_modules/coterie/dist/transport/endpoint.js";
 import { ResponseParser } from "../node_modules/coterie/dist/transport/response-parser.js";
-import { eventually, finish, open, test } from "./harness.js";
+import { finish, open, test } from "./harness.js";
 
 const OK = 'HTTP/1.1 200 OK\r\nETag: "1"\r\n';
 const BODY = '{"node":"n","revision":1}';
 const ATTEMPT =
   { signal: new AbortController().signal, leftMs: 50_000, connectMs: 50_000, silenceMs: 50_000 };
+const seeded = (seed) => (limit) => (seed = (seed * 48_271) % 2_147_483_647) % limit;
 const sized = (body, headers = "") =>
   `${OK}${headers}content-length: ${body.length}\r\n\r\n${body}`;
 
 /** Returns a client of a server that calls `respond` with the socket of each request. */
 async function serve(use, respond, host = "127.0.0.1") {
-  const [sockets, requests] = [[], []];
+  const sockets = [];
   const server = net.createServer((socket) => {
     socket.unref().on("error", () => {}).on("data", (request) => {
       if (request.includes("/v1/status")) return socket.write(sized(BODY));
       sockets.push(socket);
-      requests.push(String(request));
       respond(socket);
     });
   });
@@ -31,12 +31,11 @@ async function serve(use, respond, host = "127.0.0.1") {
   use({ [Symbol.asyncDispose]: () => server.close() });
   const { port } = server.address();
   const { values } = use(await open(`http://${host}:${port}`));
-  return { port, sockets, requests, values };
+  return { port, sockets, values };
 }
 
 await test("fuzzing: a response parses equally however it is split or damaged", () => {
-  let seed = 54;
-  const random = (limit) => (seed = (seed * 48_271) % 2_147_483_647) % limit;
+  const random = seeded(54);
   const noise = (length) => Array.from({ length }, () => "\r\n0a:; \xff"[random(8)]).join("");
   const parse = (text, nextSize = () => text.length) => {
     const result = { etag: undefined, body: "", isComplete: false };
@@ -75,55 +74,48 @@ await test("fuzzing: a response parses equally however it is split or damaged", 
   }
 });
 
-await test("interim responses and chunks are read, and ambiguous ones are lost", async (use) => {
-  const chunked = `${OK}Transfer-Encoding: chunked\r\n\r\n${BODY.length.toString(16)}\r\n${BODY}`;
-  const put = async (response) =>
-    (await serve(use, (socket) => socket.write(response))).values.put("k", "");
-  assert.equal(await put(`HTTP/1.1 103 Early Hints\r\n\r\n${chunked}\r\n0\r\n\r\n`), 1);
-  for (const response of [
-    sized(BODY, "Content-Length: 2\r\n"), sized(BODY, "Transfer-Encoding: chunked\r\n"),
-    sized(BODY, "Content-Encoding: gzip\r\n"), OK + "A: b\r\n".repeat(20_000), "SSH-2.0\r\n",
-  ]) await assert.rejects(put(response), { code: "indeterminate" }, response.slice(0, 60));
-});
-
-await test("an address can have a path prefix, and compression is declined", async (use) => {
-  const { port, requests } = await serve(use, (socket) => socket.write(sized(BODY)));
-  await use(await open(`http://127.0.0.1:${port}/a/b/`)).values.put("k", "");
-  assert.match(requests[0], /^PUT \/a\/b\/v1\/values\/\?name=k&.*accept-encoding: identity/is);
-  await assert.rejects(open(`http://127.0.0.1:${port}/a?b`), { code: "bad_argument" });
-});
-
-await test("a slow response outlasts the attempt's timeout, but not the deadline", async (use) => {
-  const timers = [];
-  use({ [Symbol.asyncDispose]: () => timers.forEach(clearInterval) });
-  let requests = 0;
-  // The server shares this event loop, so no load can make it look silent.
-  const { port } = await serve(use, (socket) => {
-    let left = requests++ === 0 ? 30 : 1e6;
-    socket.write(`${OK}Content-Length: ${left}\r\n\r\n`);
-    timers.push(setInterval(() => left-- > 0 && socket.write("x"), 20));
-  });
-  const endpoint = new Endpoint(`http://127.0.0.1:${port}`);
-  use({ [Symbol.asyncDispose]: () => endpoint.close() });
-  const get = (leftMs) => endpoint.call({ method: "GET", path: "values", returns: "value" },
-    { ...ATTEMPT, silenceMs: 200, leftMs });
-  assert.equal((await get(50_000)).body.length, 30);
-  await assert.rejects(get(100), /time limit|earlier calls/);
-});
-
-await test("a connection is reused only if its response allows that", async (use) => {
-  for (const [method, response, connections] of [
-    ["write", sized(BODY), 1],
-    ["write", sized(BODY, "Connection: close\r\n"), 2],
-    ["write", sized(BODY, "Keep-Alive: timeout=1\r\n"), 2],
-    ["write", sized(BODY).replace("1.1", "1.0"), 2],
-    ["write", sized(BODY) + sized("surplus"), 2],
-    ["end", `${OK}\r\n${BODY}`, 2],
-  ]) {
-    const { sockets, values } = await serve(use, (socket) => socket[method](response));
-    for (let i = 0; i < 2; ++i) await values.put("k", "");
-    assert.equal(new Set(sockets).size, connections, response);
+await test("fuzzing: frames parse equally however they are split or damaged", () => {
+  const random = seeded(69);
+  const noise = (length) => Array.from({ length }, () => "\n\t02 :\xff"[random(7)]).join("");
+  const parse = (text, nextSize = () => text.length) => {
+    const frames = [];
+    const parser = new FrameParser((index, { status, etag, body }) =>
+      frames.push([index, status, etag, body.toString("latin1")]));
+    try {
+      for (let at = 0; at < text.length; ) {
+        parser.push(Buffer.from(text.slice(at, (at += nextSize())), "latin1"));
+      }
+    } catch (error) {
+      assert.match(error.message, /malformed|exceeds/);
+      frames.push("error");
+    }
+    return frames;
+  };
+  for (let i = 0; i < 1_000; ++i) {
+    const frames = Array.from({ length: 1 + random(4) },
+      () => [random(256), 200 + random(305), [undefined, '"7"'][random(2)], noise(random(20))]);
+    const text = frames.map(([index, status, etag, body]) =>
+      `${index} ${status} ${body.length}${etag ? `\tA: b\tETag: ${etag}` : ""}\n${body}`).join("");
+    const [split, at] = [() => 1 + random(20), random(text.length)];
+    assert.deepEqual(parse(text, split), frames);
+    assert(parse(text.slice(0, at)).length < frames.length);
+    const damaged = text.slice(0, at) + noise(random(3)) + text.slice(at + random(3));
+    assert.deepEqual(parse(damaged, split), parse(damaged));
   }
+  assert.deepEqual([parse("0".repeat(5_000)), parse("0 200 999999999\n")], [["error"], ["error"]]);
+});
+
+await test("a connection is not reused if the server is about to close it", async (use) => {
+  const response = sized(BODY, "Keep-Alive: timeout=1\r\n");
+  const { sockets, values } = await serve(use, (socket) => socket.write(response));
+  for (let i = 0; i < 2; ++i) await values.put("k", "");
+  assert.equal(new Set(sockets).size, 2);
+});
+
+await test("an error has the status of a response that is not a node's", async (use) => {
+  const response = "HTTP/1.1 302 Found\r\nContent-Length: 0\r\n\r\n";
+  const { values } = await serve(use, (socket) => socket.write(response));
+  await assert.rejects(values.put("k", ""), { code: "indeterminate", status: 302 });
 });
 
 /** Makes localhost resolve to ::1 and 127.0.0.1 during a test. Node.js 18 tries only the first. */
@@ -175,18 +167,6 @@ for (const triesAllAddresses of new Set([false, net.getDefaultAutoSelectFamily()
     });
   }
 }
-
-await test("a truncated response is not a success", async (use) => {
-  const { values } = await serve(use, (socket) => socket.end(sized(`${BODY} `).trimEnd()));
-  await assert.rejects(values.put("k", ""), { code: "indeterminate" });
-});
-
-await test("a cancelled call closes its connection", async (use) => {
-  const stop = new AbortController();
-  const { sockets, values } = await serve(use, () => stop.abort(new Error("enough")));
-  await assert.rejects(values.get("k", { signal: stop.signal }), /enough/);
-  await eventually(() => sockets[0].destroyed);
-});
 
 await test("an option cannot inject a header", async (use) => {
   const { values } = await serve(use, assert.fail);

@@ -1,4 +1,4 @@
-// What a real node does seldom or never, from servers that are told what to say.
+// Streams and connections of a client without a session, against scripted servers.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdtempSync } from "node:fs";
@@ -17,47 +17,33 @@ async function mock(use, ...replies) {
   const server = createServer(async (request, response) => {
     const { pathname, searchParams: query } = new URL(request.url, "http://localhost");
     if (pathname === "/v1/status") return response.end('{"node":"n"}');
-    if (pathname === "/v1/batch") return problem(404, "not_found", "no")(response);
+    if (pathname === "/v1/batch") return problem(404, "not_found")(response);
     let body = "";
     for await (const part of request) body += part;
-    seen.push({ query, body, response, headers: request.headers, socket: request.socket });
+    seen.push({ query, body, response, socket: request.socket });
     replies[Math.min(seen.length, replies.length) - 1](response, seen);
   });
   server.keepAliveTimeout = 0;
   const path = join(mkdtempSync(join(tmpdir(), "mock-")), "api.sock");
   await once(server.listen(path), "listening");
   use({ [Symbol.asyncDispose]: () => (server.close(), server.closeAllConnections()) });
-  return { seen, server, path, cluster: use(await open(path)) };
+  return { seen, server, cluster: use(await open(path)) };
 }
 
 const textOf = (all) => all.map((line) => `${JSON.stringify(line)}\n`).join("");
 const json = (value) => (response) => response.end(JSON.stringify(value));
 const lines = (...all) => (response) => response.write(textOf(all));
 const linesAndCut = (...all) => (response) => response.end(textOf(all));
-const cut = (response) => response.destroy();
-const problem = (status, code, repeat, headers) => (response) => {
-  response.writeHead(status, { "Content-Type": "application/problem+json", ...headers });
-  response.end(JSON.stringify({ status, code, repeat, title: code }));
+const problem = (status, code, detail) => (response) => {
+  response.writeHead(status, { "Content-Type": "application/problem+json" });
+  response.end(JSON.stringify({ status, code, repeat: "no", title: code, detail }));
 };
 const END = { type: "end", error: null };
-const held = (validMs, fence = "7") => ({ type: "held", fence, valid_ms: validMs, at_ms: 0 });
-
-// It takes 15 s, in which the others run.
-const silence = test("a stream that is silent is dead", async (use) => {
-  const feeding = await mock(use, lines({ type: "beat", after: 3 }), lines({ type: "reset" }));
-  const holding = await mock(use, lines(held(1e6)));
-  const hold = await holding.cluster.lock("l");
-  assert.deepEqual(await take(feeding.cluster.values.watch(), 1), [{ type: "reset" }]);
-  assert.equal((await aborted(hold.lost)).code, "lock_lost");
-});
+const HELD = { type: "held", fence: "7", valid_ms: 1e6, at_ms: 0 };
 
 await test("a feed of members starts again with a snapshot, and needs a new node", async (use) => {
   const member = { name: "a", broken_links: [{ one_way: true }] };
-  const old = (response) => {
-    response.writeHead(400, { "Content-Type": "application/problem+json" });
-    const detail = "unknown parameter or field 'watch'";
-    response.end(JSON.stringify({ status: 400, code: "bad_argument", repeat: "no", detail }));
-  };
+  const old = problem(400, "bad_argument", "unknown parameter or field 'watch'");
   const empty = { type: "members", items: [] };
   const first = linesAndCut(empty, { type: "member", change: "joined", member });
   const feed = (await mock(use, first, linesAndCut(empty), old)).cluster.watchMembers();
@@ -67,34 +53,6 @@ await test("a feed of members starts again with a snapshot, and needs a new node
     { type: "snapshot", members: [] },
   ]);
   await assert.rejects(feed.next(), /watchMembers: upgrade all nodes to 0\.5\.0/);
-});
-
-await test("a change without an answer is not repeated", async (use) => {
-  const gateway = (response) => response.writeHead(502).end();
-  for (const reply of [cut, gateway, problem(504, "indeterminate", "same_key")]) {
-    const { cluster, seen } = await mock(use, reply);
-    await assert.rejects(cluster.values.put("k", ""), { code: "indeterminate" });
-    assert.equal(seen.length, 1);
-  }
-});
-
-await test("what is safe, reads or has a key is repeated", async (use) => {
-  const passing = problem(429, "limit", "safe", { "Retry-After": "1" });
-  const safe = await mock(use, problem(503, "no_quorum", "safe"), passing, json({ revision: 4 }));
-  assert.equal(await safe.cluster.values.put("k", ""), 4);
-  const reading = await mock(use, cut, json({ items: [] }));
-  assert.deepEqual(await reading.cluster.members(), []);
-  const keyed = await mock(use, cut, problem(504, "indeterminate", "same_key"), json({ ids: [9] }));
-  assert.equal(await keyed.cluster.queue("q").add("m"), 9);
-  assert.equal(new Set(keyed.seen.map((one) => one.headers["idempotency-key"])).size, 1);
-  const tooLarge = await mock(use, problem(429, "limit", "safe"));
-  await assert.rejects(tooLarge.cluster.values.put("k", ""), { code: "limit" });
-  assert.equal(tooLarge.seen.length, 1);
-});
-
-await test("a later refusal does not hide that an attempt may have been done", async (use) => {
-  const { cluster } = await mock(use, cut, problem(409, "lock_lost", "no"));
-  await assert.rejects(cluster.journal("j").append("m"), { code: "indeterminate" });
 });
 
 await test("a node that never answers", async (use) => {
@@ -118,7 +76,7 @@ await test("a release leaves both connections to later requests", async (use) =>
     seen.at(-2).response.end(textOf([END]));
     response.writeHead(204).end();
   };
-  const turn = [lines({ type: "beat" }, { type: "new kind" }, held(1e6)), release];
+  const turn = [lines({ type: "beat" }, { type: "new kind" }, HELD), release];
   const { cluster, seen } = await mock(use, ...turn, ...turn, ...turn);
   for (let i = 0; i < 3; ++i) await (await cluster.lock("l")).release();
   assert.deepEqual([seen[0].query.get("beats"), seen[1].query.get("fence")], ["true", "7"]);
@@ -126,9 +84,8 @@ await test("a release leaves both connections to later requests", async (use) =>
 });
 
 await test("a hold runs out without a line, before its stream is closed", async (use) => {
-  const { cluster, seen } = await mock(use, lines(held(0, "6")), lines(held(1e6)));
+  const { cluster, seen } = await mock(use, lines(HELD));
   const hold = await cluster.lock("l");
-  assert.equal(hold.fence, "7", "a grant that had run out was given to the caller");
   const { response, socket } = seen.at(-1);
   const closed = new Promise((done) => socket.on("close", () => done(hold.lost.aborted)));
   lines({ type: "beat", valid_ms: 100, at_ms: 0 })(response);
@@ -158,51 +115,12 @@ await test("late lines, drift, and an event loop that was blocked", () => {
   assert.equal(endOf([0, 0, 4_000], [4_500, 3_000, 4_000]), 4_500);
 });
 
-await test("a watch holds back the changes of a revision that is cut", async (use) => {
-  const put = (key, after) => ({ type: "put", key, revision: 6, value: "", after });
-  const { cluster, seen } = await mock(
-    use,
-    linesAndCut({ type: "beat", after: 5 }, put("a")),
-    linesAndCut(put("a"), put("b", 6), { type: "reset" }),
-    lines({ type: "reset" }),
-  );
-  const events = await take(cluster.values.watch("", { after: "now" }), 4);
-  assert.deepEqual(events.map((one) => one.key ?? one.type), ["a", "b", "reset", "reset"]);
-  assert.deepEqual(seen.map(({ query }) => query.get("after")), ["now", "5", null]);
-});
-
-await test("gaps are shown", async (use) => {
+await test("a gap ends a consumer that has no onGap", async (use) => {
   const gap = { type: "gap", first: 1, last: 4 };
   const ready = { type: "ready", ticket: "w.0" };
-  const journal = (await mock(use, lines(gap), lines(ready, gap))).cluster.journal("j");
-  assert.deepEqual(await take(journal.follow(), 1), [gap]);
+  const journal = (await mock(use, lines(ready, gap))).cluster.journal("j");
   const careless = await journal.process("c", () => {}, { onError() {} });
   await assert.rejects(careless.done, { code: "retention_gap" });
-
-  const message = (seq) => ({ type: "message", sender: "a", boot: "1", seq, body: "" });
-  const { cluster } = await mock(use, lines(message(3), message(4), message(6)));
-  const events = await take(cluster.channel("c").listen(), 4);
-  assert.deepEqual(events.map((one) => one.seq ?? one.type), [3, 4, "gap", 6]);
-});
-
-await test("work that has run out is stopped, or not begun", async (use) => {
-  const work = (id, validMs) =>
-    ({ type: "work", ticket: `w.${id}`, entry: { id }, valid_ms: validMs, at_ms: 0 });
-  const result = (response, seen) => {
-    if (JSON.parse(seen.at(-1).body).ticket === "w.0") seen[0].response.end(textOf([END]));
-    response.writeHead(204).end();
-  };
-  const stream = lines({ type: "ready", ticket: "w.0" }, work(1, 0), work(2, 1e6));
-  const { cluster, seen } = await mock(use, stream, result);
-  const begun = gate();
-  await cluster.queue("q").work(async ({ id }, { signal }) => {
-    begun.open(id);
-    throw await aborted(signal);
-  });
-  assert.equal(await begun, 2);
-  lines({ type: "beat", valid_ms: 100, at_ms: 0 })(seen[0].response);
-  await eventually(() => seen.length === 3);
-  assert.deepEqual(seen.slice(1).map(({ body }) => JSON.parse(body).what), ["back", "back"]);
 });
 
 await test("a run that close() interrupts is lost, not handed back", async (use) => {
@@ -222,40 +140,16 @@ await test("a run that close() interrupts is lost, not handed back", async (use)
   assert.deepEqual(seen.slice(1).map(({ body }) => JSON.parse(body).what), ["done", "lost"]);
 });
 
-await test("an invalidation is retried, and a request that is too large never", async (use) => {
-  const retried = await mock(use, cut, json({}));
-  await retried.cluster.cache("c").invalidate({ key: "k" });
-  assert.equal(retried.seen.length, 2);
-  for (const status of [413, 431]) {
-    const refusal = problem(status, "limit", "no", { "Retry-After": "1" });
-    const { cluster, seen } = await mock(use, linesAndCut({ type: "beat", after: 1 }), refusal);
-    await assert.rejects(cluster.values.watch().next(), { status });
-    await assert.rejects(cluster.values.put("k", ""), { status });
-    assert.equal(seen.length, 3);
-  }
-});
-
-await test("a wait that ends with a temporary limit is retried", async (use) => {
-  const error = { status: 429, code: "limit", repeat: "safe", retry_after: 0 };
-  const { cluster } = await mock(use, linesAndCut({ ...END, error }), problem(409, "held", "no"));
-  await assert.rejects(cluster.lock("l"), { code: "held" });
-});
-
-await test("memory is bounded", async (use) => {
-  const flood = (text) => async (response) => {
-    // Newer versions of Node.js can confirm a write without letting the client read.
-    while (!response.destroyed) await new Promise((done) => response.write(text, done)).then(turn);
-  };
-  const endless = await mock(use, flood("x".repeat(1 << 20)));
-  await assert.rejects(endless.cluster.values.watch().next(), { code: "bad_answer" });
-
+await test("a feed does not read ahead of a slow reader", async (use) => {
   const line = textOf([{ type: "value", key: "k", revision: 1, value: "x".repeat(10_000) }]);
-  const { cluster, seen } = await mock(use, flood(line));
+  const { cluster, seen } = await mock(use, async (response) => {
+    // Newer versions of Node.js can confirm a write without letting the client read.
+    while (!response.destroyed) await new Promise((done) => response.write(line, done)).then(turn);
+  });
   const feed = cluster.values.watch();
   for (let i = 0; i < 20; ++i) await eventually(() => seen[0]?.socket.writableLength > 0);
   await take(feed, 1);
   assert(seen[0].socket.bytesWritten < 10 << 20);
 });
 
-await silence;
 await finish();

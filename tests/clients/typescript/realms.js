@@ -7,8 +7,8 @@ import { compileFunction, createContext, runInContext } from "node:vm";
 
 import * as own from "coterie";
 
-import { eventually, finish, test } from "./harness.js";
-import { mockNode } from "./session-mock.js";
+import { finish, test } from "./harness.js";
+import { mockNode, resultsOf } from "./session-mock.js";
 
 // The realm has its own JavaScript classes, and shares the globals and modules of Node.js.
 const realm = createContext();
@@ -46,23 +46,12 @@ await test("calls fail if a socket's error comes from another realm", async (use
 });
 
 await test("a worker obeys the errors of another copy", async (use) => {
-  const RESULTS = "POST session/entries";
-  const accept = (call) => call.reply({}, 10);
-  const node = await mockNode(use, { "PUT session/queues": accept, [RESULTS]: accept });
   const errors = [
     new other.Reject("bad"), new other.Postpone(5, "busy"), new other.Retry("soon", { pauseMs: 7 }),
     runInContext("new TypeError('broken')", realm),
   ];
-  await (await node.connect()).queue("q").work(({ id }) => {
-    throw errors[id];
-  }, { concurrency: errors.length, onError() {} });
-  const work = errors.map((_, id) =>
-    ({ ticket: `${id}`, entry: { id, queue: "q", attempt: 1, postponements: 0 } }));
-  await node.publish(11, { work });
-  const results = () => Object.values(Object.fromEntries(
-    node.seen(RESULTS).flatMap(({ body }) => body.results.map((one) => [one.ticket, one]))));
-  await eventually(() => results().length === errors.length);
-  assert.deepEqual(results().map((one) => [one.what, one.message, one.pause_ms]), [
+  const results = await resultsOf(use, errors, { postponements: 0 });
+  assert.deepEqual(results.map((one) => [one.what, one.message, one.pause_ms]), [
     ["reject", "bad", undefined], ["postpone", "busy", 5], ["retry", "soon", 7],
     ["retry", "broken", undefined],
   ]);

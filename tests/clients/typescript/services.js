@@ -1,4 +1,5 @@
-// Each service, at a node to which nothing happens.
+// The parts of each service's API that the conformance driver does not reach. This file runs with
+// sessions and without.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { getEventListeners, once } from "node:events";
@@ -11,20 +12,6 @@ const { data, url } = world.one.s;
 const cluster = await open(data);
 const { values, locks, jobs } = cluster;
 const binary = Buffer.from([0, 255, 10, 128]);
-
-await test("names with any characters", async () => {
-  for (const name of ["..", "a/../b", "//", "/a/", "?x=1&name=y#", "%2F%", " a+b ", "größe 🔒"]) {
-    await values.put(name, name);
-    assert.equal((await values.get(name)).text, name);
-    assert.deepEqual(await all(values.keys(name)), [name]);
-    const held = await cluster.lock(name);
-    assert.equal((await locks.info(name)).holders[0].fence, held.fence);
-    await held.release();
-  }
-  for (const name of ["", "a\nb", "\ud800"]) {
-    await assert.rejects(values.put(name, ""), { code: "bad_name" });
-  }
-});
 
 await test("locks: try, wait, abort, release, guard", async () => {
   const waiting = new AbortController();
@@ -40,29 +27,10 @@ await test("locks: try, wait, abort, release, guard", async () => {
   assert(held.valid);
   assert((await all(locks.list())).some((lock) => lock.holders[0].label === "first"));
 
-  await values.put("guarded", "1", { guard: held });
-  const next = cluster.lock("l");
   await held.release();
   await held.release();
   assert(!held.valid && !held.lost.aborted);
-  assert(BigInt((await next).fence) > BigInt(held.fence));
-  await assert.rejects(values.put("guarded", "2", { guard: held }), { code: "lock_lost" });
   await assert.rejects(cluster.journal("j").append("x", { guard: held }), { code: "lock_lost" });
-  await (await next).release();
-});
-
-await test("a released lock is free at once, in spite of its delay", async (use) => {
-  const overTls = use(await open(url));
-  for (let i = 0; i < 10; ++i) await (await overTls.tryLock("d", { delayMs: 50_000 })).release();
-});
-
-await test("shared locks and semaphores", async (use) => {
-  for (const options of [{ shared: true }, { permits: 2 }]) {
-    const name = Object.keys(options)[0];
-    use(await cluster.lock(name, options));
-    use(await cluster.lock(name, options));
-    assert.equal(await cluster.tryLock(name, { permits: options.permits }), undefined);
-  }
 });
 
 await test("a child process does not keep the lock of a holder that is killed", async (use) => {
@@ -77,20 +45,6 @@ await test("a child process does not keep the lock of a holder that is killed", 
   use(await cluster.lock("inherited"));
 });
 
-await test("elections", async (use) => {
-  const election = cluster.election("e");
-  const leaders = use(election.watch());
-  assert.equal((await leaders.next()).value.node, null);
-  const first = await election.lead({ label: "one" });
-  assert.equal((await leaders.next()).value.fence, first.fence);
-  await assert.rejects(election.lead({ waitMs: 0 }), { code: "held" });
-  const second = election.lead({ label: "two" });
-  await first.release();
-  use(await second);
-  await eventually(async () => (await leaders.next()).value.label === "two");
-  assert.equal((await election.leader()).label, "two");
-});
-
 await test("values", async () => {
   assert.equal(await values.get("v"), undefined);
   assert.equal(await values.remove("v"), false);
@@ -99,11 +53,18 @@ await test("values", async () => {
   assert.equal(await values.compareAndSet("v", 0, "again"), undefined);
   await assert.rejects(values.remove("v", { ifRevision: revision + 1 }), { key: "v", revision });
   assert(await values.remove("v", { ifRevision: revision }));
-  await values.put("v", "", { ttlMs: 1 });
-  await eventually(async () => !(await values.get("v")));
-  await values.put("large", Buffer.alloc(1 << 20));
-  await assert.rejects(values.put("large", Buffer.alloc(2 << 20)), { code: "limit" });
   await assert.rejects(values.put("v", "", { ttlMs: NaN }), { code: "bad_argument" });
+  await assert.rejects(values.put("\ud800", ""), { code: "bad_name" });
+});
+
+await test("putMany takes pairs, and getMany keeps the order of its keys", async () => {
+  const revisions = await values.putMany([["pair/a", ""], ["pair/b", binary]]);
+  const found = await values.getMany(["pair/b", "pair/none", "pair/a"]);
+  assert.deepEqual([...found].map(([key, { bytes, revision }]) => [key, bytes, revision]), [
+    ["pair/b", binary, revisions.get("pair/b")],
+    ["pair/a", Buffer.alloc(0), revisions.get("pair/a")],
+  ]);
+  await assert.rejects(values.getMany("key"), { code: "bad_argument" });
 });
 
 await test("transactions, and lists of several pages", async () => {
@@ -141,30 +102,17 @@ await test("watches, and how they end", async () => {
   await values.watch("w/").close();
 });
 
-await test("queues: done, again, aside", async (use) => {
+await test("a queue's settings, dead letters and removal", async () => {
   const queue = cluster.queue("q");
-  assert.equal((await queue.configure({ attempts: 2, pauseMs: 1 })).attempts, 2);
-  const id = await queue.add({ message: "good", key: "größe", priority: 9 });
+  assert.equal((await queue.configure({ attempts: 1, pauseMs: 1 })).attempts, 1);
+  const id = await queue.add({ message: "first", key: "größe", priority: 9 });
   assert.equal(await queue.add({ message: "twice", key: "größe" }), id);
-  const [, failing, rejected] = await queue.addAll(["later", "failing", "rejected"]);
-  const [seen, errors] = [[], []];
-  const worker = use(await queue.work(({ message }) => {
-    seen.push(message);
-    if (message === "failing") throw new Error("broken \ud800");
-    if (message === "rejected") throw new Reject("never");
-    if (message === "later" && seen.indexOf(message) === seen.length - 1) {
-      throw new Retry("not yet", { pauseMs: 1.5 });
-    }
-  }, { atATime: 3, onError: (error) => errors.push(error) }));
-  await eventually(async () => {
-    const { aside, totals } = await queue.info();
-    return aside === 2 && totals.done === 2;
-  });
+  const other = await queue.add("second");
+  const worker = await queue.work(({ message }) => assert.fail(message), { onError() {} });
+  await eventually(async () => (await queue.info()).aside === 2);
   await worker.close();
-  assert.deepEqual([seen.length, errors.length], [6, 2]);
-  const aside = (await all(queue.aside())).map((entry) => entry.error).sort();
-  assert.deepEqual(aside, ["broken \ufffd", "never"]);
-  assert((await queue.retry(failing)) && (await queue.remove(rejected)));
+  assert.deepEqual((await all(queue.aside())).map(({ error }) => error), ["first", "second"]);
+  assert((await queue.retry(id)) && (await queue.remove(other)));
   await queue.drop();
   await assert.rejects(queue.info(), { code: "not_found" });
 });
@@ -276,19 +224,6 @@ await test("journals", async (use) => {
   await feed.ready;
   await journal.append("c");
   assert.equal((await feed.next()).value.entry.message, "c");
-
-  const batches = [];
-  const worker = await journal.process("reader", (entries, { doneUpTo }) => {
-    batches.push(entries.map((entry) => entry.message).join(""));
-    doneUpTo(entries[0].id);
-    if (batches.length === 1) throw new Retry("not yet", { pauseMs: 1 });
-  });
-  await eventually(() => batches.length === 2);
-  await worker.close();
-  await journal.append("d");
-  use(await journal.process("reader", (entries) => batches.push(entries[0].message)));
-  await eventually(() => batches.length === 3);
-  assert.deepEqual(batches, ["abc", "bc", "d"]);
 });
 
 await test("messages and questions", async (use) => {

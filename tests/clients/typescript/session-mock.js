@@ -9,6 +9,11 @@ import { eventually, open } from "./harness.js";
 
 export const TTL_MS = 600_000;
 
+export const [POLL, RESULTS] = ["POST session/poll", "POST session/entries"];
+export const committed = (value) => (call) => call.reply(value, 10);
+export const QUEUES = { "PUT session/queues": committed({}), [RESULTS]: committed({}) };
+export const delivery = (id, more) => ({ ticket: `t${id}`, entry: { id, queue: "q", ...more } });
+
 export function state(index, fields) {
   return { index, locks: [], stop: [], active: true, node_active: true, ...fields };
 }
@@ -26,18 +31,15 @@ function callOf({ method, url, headers }, body, response, send, isDone) {
     sequence: headers["coterie-sequence"],
     key: headers["idempotency-key"],
     needsQuorum: headers["coterie-require-quorum"] === "true",
-    /** The HTTP response, which the items of a batch share. */
     response,
     isOpen: () => !isDone() && !response.req.socket.destroyed,
     send,
     reply: (value, index) => json(200, value, index),
     value: (text) => send(200, { ETag: '"1"' }, text),
-    refuse: (status, code, repeat, index, title = code) =>
-      json(status, { status, code, repeat, title }, index),
-    refuseAsFull: (index) => json(429,
-      { status: 429, code: "limit", repeat: "safe", title: "full", retry_after: 0 }, index),
+    refuse: (status, code, repeat) => json(status, { status, code, repeat, title: code }),
+    refuseAsFull: () =>
+      json(429, { status: 429, code: "limit", repeat: "safe", title: "full", retry_after: 0 }, 10),
     line: (value) => response.write(`${JSON.stringify(value)}\n`),
-    end: (error) => response.end(`${JSON.stringify({ type: "end", error })}\n`),
     cut: () => response.destroy(),
   };
 }
@@ -72,12 +74,11 @@ export async function mockNode(use, routes = {}, grant = {}) {
   const keys = () => new Set(seen("POST sessions").map((call) => call.body.key));
   const handle = (call) => {
     calls.push(call);
-    node.routes[call.route]?.(call, seen(call.route).length);
+    node.routes[call.route]?.(call);
   };
   const limits = { id: 1, ttl_ms: TTL_MS, valid_ms: TTL_MS, window: 64, active: true, ...grant };
   const node = {
     seen,
-    connections: 0,
     path: join(mkdtempSync(join(tmpdir(), "mock-")), "api.sock"),
     routes: {
       "GET status": (call) => call.reply({ node: "n", state: "active", quorum: true }),
@@ -94,11 +95,14 @@ export async function mockNode(use, routes = {}, grant = {}) {
       const isNext = ({ body }) =>
         body.after >= index && tickets.every((ticket) => body.known.includes(ticket));
       return eventually(() => {
-        const poll = seen("POST session/poll").at(-1);
+        const poll = seen(POLL).at(-1);
         if (poll && isNext(poll)) return poll;
         if (poll?.isOpen()) poll.reply({ ...state(index, fields), work, tickets });
       });
     },
+    /** Returns the reported results by ticket. Under load, the client may repeat a report. */
+    results: () => Object.fromEntries(
+      seen(RESULTS).flatMap(({ body }) => body.results.map((one) => [one.ticket, one]))),
     connect: async (options) => use(await open(node.path, { sessionTtlMs: TTL_MS, ...options })),
   };
   const server = createServer((request, response) => {
@@ -106,8 +110,20 @@ export async function mockNode(use, routes = {}, grant = {}) {
     const send = (status, headers, text) => response.writeHead(status, headers).end(text);
     request.setEncoding("utf8").on("data", (part) => (body += part)).on("end", () =>
       handle(callOf(request, body, response, send, () => response.writableEnded)));
-  }).on("connection", () => ++node.connections);
+  });
   await once(server.listen(node.path), "listening");
   use({ [Symbol.asyncDispose]: () => (server.close(), server.closeAllConnections()) });
   return node;
+}
+
+/** Returns the results that a worker reports for a handler that throws each of these values. */
+export async function resultsOf(use, errors, fields, options = { onError() {} }) {
+  const node = await mockNode(use, QUEUES);
+  await (await node.connect()).queue("q").work(({ id }) => {
+    throw errors[id];
+  }, { concurrency: errors.length, ...options });
+  const work = errors.map((_, id) => delivery(id, { attempt: 1, ...fields }));
+  await node.publish(11, { work });
+  await eventually(() => work.every(({ ticket }) => node.results()[ticket]));
+  return work.map(({ ticket }) => node.results()[ticket]);
 }

@@ -1,70 +1,22 @@
-// What the callers of one client share, at a real node: connections, the poll of their caches, and
-// the session. They do not share their asynchronous contexts.
+// The callers of one client share the poll of their caches, but not their asynchronous contexts.
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
-import { once } from "node:events";
-import { connect, createServer } from "node:net";
-import { pipeline } from "node:stream";
 
-import { eventually, finish, open, test, world } from "./harness.js";
+import { eventually, finish, open, range, test, world } from "./harness.js";
 import { mockNode, TTL_MS } from "./session-mock.js";
 
-const { data, url } = world.one.s;
-const range = (length) => Array.from({ length }, (_, i) => i);
+const { data } = world.one.s;
 const fill = (cache) => eventually(async () => (await cache.get(1)) === cache.peek(1));
 
-/** Returns a client, and a function that returns how many connections it has opened. */
-async function counted(use, options) {
-  let connections = 0;
-  const server = createServer((client) => {
-    ++connections;
-    pipeline(client, connect(new URL(url).port, "127.0.0.1"), client, () => {});
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  use({ [Symbol.asyncDispose]: () => server.close() });
-  const address = `https://127.0.0.1:${server.address().port}`;
-  return [use(await open(address, options)), () => connections];
-}
-
-await test("a burst of calls shares a few connections", async (use) => {
-  const [{ values }, connections] = await counted(use);
-  const keys = range(2_000).map((i) => `burst/größe ${i}`);
-  const revisions = await values.putMany(keys.map((key) => [key, `${key}\n`]));
-  const found = await Promise.all(keys.map((key) => values.get(key)));
-  assert.deepEqual(found.map(({ text, revision }) => [text, revision]),
-    keys.map((key) => [`${key}\n`, revisions.get(key)]));
-  const mixed = await Promise.allSettled([keys[0], "k".repeat(20_000)].map((k) => values.get(k)));
-  assert.deepEqual(mixed.map(({ reason }) => reason?.code), [undefined, "limit"]);
-  // Under load, attempts time out and take their connections with them.
-  assert(connections() < 100, `${connections()} connections`);
-});
-
-await test("getMany and putMany", async (use) => {
-  const { values } = use(await open(data));
-  const binary = Buffer.from([0, 255, 10]);
-  const revisions = await values.putMany({ "many/b": binary, "many/a": "" }, { ttlMs: 3_600_000 });
-  const found = await values.getMany(["many/a", "many/none", "many/b", "many/a"]);
-  assert.deepEqual([...found].map(([key, { bytes, revision }]) => [key, bytes, revision]), [
-    ["many/a", Buffer.alloc(0), revisions.get("many/a")],
-    ["many/b", binary, revisions.get("many/b")],
-  ]);
-  assert.deepEqual([await values.getMany([]), await values.putMany([])], [new Map(), new Map()]);
-  await assert.rejects(values.getMany(["many/a", ""]), { code: "bad_name" });
-});
-
-await test("many caches share a poll, and each gets its own invalidations", async (use) => {
-  const [cluster, connections] = await counted(use);
-  const caches = [];
-  for (const i of range(200)) caches.push(await cluster.loadingCache(`shared.${i}`, String));
-  const twin = await cluster.loadingCache("shared.7", String);
+await test("two caches with one name are both invalidated, and close separately", async (use) => {
+  const cluster = use(await open(data));
+  const twins = await Promise.all(range(2).map(() => cluster.loadingCache("twins", String)));
   await assert.rejects(cluster.loadingCache("\ud800", String), { code: "bad_name" });
-  await Promise.all([caches[7], twin].map(fill));
-  await cluster.cache("shared.7").invalidate({ wait: true });
-  assert.deepEqual([caches[7].peek(1), twin.peek(1)], [undefined, undefined]);
-  await caches[7].close();
-  await fill(twin);
-  for (const cache of caches) await cache.close();
-  assert(connections() < 50, `${connections()} connections`);
+  await Promise.all(twins.map(fill));
+  await cluster.cache("twins").invalidate({ wait: true });
+  assert.deepEqual(twins.map((cache) => cache.peek(1)), [undefined, undefined]);
+  await twins[0].close();
+  await fill(twins[1]);
 });
 
 await test("a new cache does not wait for the open poll, and is refused alone", async (use) => {

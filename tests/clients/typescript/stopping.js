@@ -1,4 +1,4 @@
-// A node that stops in order.
+// A node that stops gracefully.
 import assert from "node:assert/strict";
 
 import { aborted, finish, open, order, test, world } from "./harness.js";
