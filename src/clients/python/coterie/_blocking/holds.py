@@ -71,6 +71,7 @@ class Hold(HoldFacts):
         # A signal handler may release the lock too, so the wait for another caller is limited.
         is_alone = not native.is_patched() and self._sending.acquire(
             timeout=client.transport.attempt_time)
+        held.is_released_twice |= not is_alone and not native.is_patched()
         try:
             session = direct.session_for(client, request)
             if is_alone and held.let_go() and session is held.claim.session:

@@ -6,13 +6,12 @@ from typing import AsyncGenerator, AsyncIterator, Iterable, Literal, Mapping
 
 from .._core.common.shapes import as_text
 from .._core.services import values
-from .._core.services.many import call_each
+from .._core.services.many import call_each, refuses_key
 from .._core.services.owner import Service
 from .._core.services.views import View
 from .._core.services.watches import ValueWatch
 from .._core.transport.http import Request
-from .._core.transport.retries import passes
-from ..errors import BadArgument, Error, Indeterminate, Limit
+from ..errors import BadArgument, Error, Indeterminate
 from ..records import Change, Committed, Duration, Guard, Step, Value
 from ._streams import Watch
 
@@ -72,9 +71,7 @@ class Values(Service):
         try:
             await call_each(items, lambda key: self.put(key, items[key], ttl=ttl), revisions)
         except Error as error:
-            is_refusal = (isinstance(error, (BadArgument, Limit)) and not passes(error)
-                          or error.code == "not_allowed")
-            if is_refusal or not revisions or isinstance(error, Indeterminate):
+            if refuses_key(error) or not revisions or isinstance(error, Indeterminate):
                 raise
             raise Indeterminate(f"only {len(revisions)} of {len(items)} keys were set: "
                                 f"{error}") from error

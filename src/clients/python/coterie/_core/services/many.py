@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import Awaitable, Callable, Collection, TypeVar
 
-from ...errors import Indeterminate
+from ...errors import BadArgument, Error, Indeterminate, Limit
+from ..transport.retries import passes
 
 K = TypeVar("K")
 T = TypeVar("T")
@@ -13,11 +14,17 @@ T = TypeVar("T")
 MAX_CONCURRENT = 512  # This many calls fill two batches.
 
 
+def refuses_key(error: Exception) -> bool:
+    """Returns whether the error is a permanent refusal of one key."""
+    return (isinstance(error, (BadArgument, Limit)) and not passes(error)
+            or isinstance(error, Error) and error.code == "not_allowed")
+
+
 async def call_each(keys: Collection[K], call: Callable[[K], Awaitable[T]],
                     results: dict[K, T] | None = None) -> None:
     """Stores each key's result. After an error, it only completes the calls that have begun.
 
-    It raises an unknown outcome in preference to other errors, because those promise no effect.
+    It raises the error that promises the least: an unknown outcome first, and a refusal last.
     """
     remaining = iter(keys)
     errors: list[Exception] = []
@@ -35,4 +42,4 @@ async def call_each(keys: Collection[K], call: Callable[[K], Awaitable[T]],
 
     await asyncio.gather(*(work() for _ in range(min(len(keys), MAX_CONCURRENT))))
     if errors:
-        raise next((error for error in errors if isinstance(error, Indeterminate)), errors[0])
+        raise min(errors, key=lambda one: (not isinstance(one, Indeterminate), refuses_key(one)))

@@ -74,6 +74,7 @@ class SessionHeld(holds.Held):
     def __init__(self, client: Client, claim: Claim, fence: str) -> None:
         self.claim = claim
         self.is_free = False  # The release has been confirmed, or has ended the session.
+        self.is_released_twice = False  # One of two releases then finds the lock already free.
         self._session = claim.session
         self._why = claim.session.end_reason
         super().__init__(client, claim.name, int(fence))
@@ -112,7 +113,7 @@ class SessionHeld(holds.Held):
 
     def on_released(self, was_held: bool | None) -> None:
         self.is_free = True
-        if was_held is False and not self.lost.is_set():
+        if was_held is False and not (self.is_released_twice or self.lost.is_set()):
             self.lose("an operator broke it")
 
     def finish(self) -> None:

@@ -127,9 +127,9 @@ class Tries:
         failover = self._failover
         failover.runtime.check_open()
         if isinstance(error, NotSent):  # The call continues at the next address without a backoff.
-            failover.avoid(node)
             if self.left() <= shortest_attempt(self._timeout):
                 raise self._error or error
+            failover.avoid(node)
             return await asyncio.sleep(0)
         earlier, self._error = self._error, error
         if (earlier and earlier.code == "no_quorum" and not is_committed(earlier)
