@@ -3,6 +3,9 @@ import assert from "node:assert/strict";
 import { chmodSync, mkdtempSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { mock } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import tls from "node:tls";
 import { inspect } from "node:util";
 
 import { connect } from "coterie";
@@ -41,6 +44,19 @@ await test("TLS with a token from the environment, behind a dead address", async
   const held = use(await cluster.lock("tls"));
   await cluster.values.put("tls", "yes", { guard: held });
   assert(!inspect([cluster, held], { depth: 20, showHidden: true }).includes(token));
+});
+
+await test("a TLS connection is reused after a fast response", async (use) => {
+  const cluster = use(await open(one.s.url, { token, caFile }));
+  const connects = mock.method(tls, "connect");
+  for (let i = 0; i < 50; i++, await sleep(2)) {
+    const reading = cluster.values.get("tls");
+    // The response arrives before the event loop has confirmed the write.
+    process.nextTick(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5));
+    await reading;
+  }
+  mock.reset();
+  assert(connects.mock.callCount() < 10, `${connects.mock.callCount()} handshakes`);
 });
 
 await test("what is wrong is said, without the token", async () => {

@@ -124,8 +124,9 @@ export class Connection {
     this.#idleSince = now();
     this.expiry = this.#idleSince + Math.min(keepAliveMs, IDLE_MS);
     if (this.#silenceMs === 0) this.watchSilence(IDLE_MS);
-    // A server may respond before it has read the whole request.
-    if (keepAliveMs > 0 && this.socket?.writableLength === 0) this.#pool.release(this);
+    // A server may respond before it has read a large request. TLS confirms even small writes late.
+    const pending = this.socket?.writableLength ?? Infinity;
+    if (keepAliveMs > 0 && pending <= 64 << 10) this.#pool.release(this);
     else this.close();
     exchange.onEnd();
   }
