@@ -70,6 +70,14 @@ def own_keys(node):
     equal(([entry["key"] for entry in entries_of(keyed)[-2:]], "automatic" in keyed.sequence), (["c", "d"], False))
 
 
+@rule("Combine adds", "Adds with and without their own key share requests of at most 16 entries")
+def mixed_keys(node):
+    _, calls = combine(node, [{"message": str(n), "key": f"k{n}"} if n % 2 else n for n in range(1, 65)], accept_entries)
+    equal(outcomes(calls), list(range(1, 65)))
+    assert 8 <= max(len(entries_of(add)) for add in node.seen(ADD)) <= 16
+    equal([add for add in node.seen(ADD) if "automatic" in add.sequence and any(n % 2 for n in messages(add))], [])
+
+
 @rule("Combine adds", "A request has at most 1,000 entries and 1 MiB")
 def bounds(node):
     _, calls = combine(node, [*range(1, 1101), *({"message": " " * 400_000 + str(number)} for number in range(1101, 1104))], accept_entries)

@@ -15,6 +15,8 @@ import { resent, type Sessions } from "../session/sessions.js";
 import type { EncodedEntry } from "./queue-codec.js";
 
 const MAX_BATCH = 1_000;
+/** The cluster forgets generated keys early only if their request has no other keys. */
+const MAX_MIXED_BATCH = 16;
 
 /** Returns an atomic add. The node gives the key `KEY/POSITION` to each entry that has none. */
 export function addRequest(
@@ -131,14 +133,15 @@ class Batcher {
 
   #nextBatch(): Call[] {
     const batch: Call[] = [];
-    let bytes = 0;
+    let [bytes, isMixed] = [0, false];
     for (const call of this.#calls) {
       if ("request" in call) break;
       const [first = call] = batch;
       bytes += Buffer.byteLength(call.json);
-      // The cluster forgets generated keys early only if the request has no other keys. The entries
-      // of an ambiguous batch are resent apart from the others, with their own index.
-      const fits = !call.entry.key === !first.entry.key && call.resentAfter === first.resentAfter;
+      isMixed ||= !call.entry.key !== !first.entry.key;
+      // The entries of an ambiguous batch are resent apart from the others, with their own index.
+      const fits = call.resentAfter === first.resentAfter &&
+        !(isMixed && batch.length >= MAX_MIXED_BATCH);
       if (call !== first && (bytes > MAX_BATCH_BYTES || !fits)) break;
       if (batch.push(call) >= this.#maxSize) break;
     }

@@ -19,6 +19,7 @@ from ..transport.retries import Tries, is_committed, passes, shortest_attempt
 from .client import Client
 
 MAX_BATCH = 256
+MAX_MIXED_BATCH = 16  # Automatic keys are forgotten early only if their request has no other keys.
 MAX_BATCH_BYTES = 256 << 10
 
 
@@ -32,8 +33,8 @@ class _Add:
     def __init__(self, request: Request, build: Build | None, timeout: float) -> None:
         self.request = request
         self.build = build
-        # Automatic, explicit and missing keys cannot share a request.
-        self.kind = build or (request.is_key_automatic, bool(request.key))
+        # Entries with and without keys cannot share a request.
+        self.kind = build or request.is_key_automatic or bool(request.key)
         self.deadline = monotonic() + timeout
         self.outcome: asyncio.Future[list[int]] = asyncio.get_running_loop().create_future()
         self.doubt: Indeterminate | None = None  # An earlier batch may have added the entry.
@@ -162,12 +163,14 @@ class _Lane:
 
 def _take_batch(waiting: OrderedDict[_Add, None]) -> list[_Add]:
     batch: list[_Add] = []
-    size = 0
+    size, key_kinds = 0, set()
     while waiting and len(batch) < MAX_BATCH:
         add = next(iter(waiting))
         if not add.outcome.done():
             size += len(add.request.body)
-            if batch and (size > MAX_BATCH_BYTES or add.kind != batch[0].kind):
+            key_kinds.add(add.request.is_key_automatic)
+            if batch and (size > MAX_BATCH_BYTES or add.kind != batch[0].kind
+                          or len(key_kinds) > 1 and len(batch) >= MAX_MIXED_BATCH):
                 break
             batch.append(add)
         del waiting[add]
@@ -184,4 +187,5 @@ def _request_for(batch: list[_Add], key: str, convert: Convert) -> Request:
     # A resent batch is a part of one earlier batch, so its adds have the same `resent_after`.
     return Request("POST", "queues", first.name, {"batch": True}, body,
                    key=key if first.key or first.is_key_automatic else None,
-                   is_key_automatic=first.is_key_automatic, resent_after=first.resent_after)
+                   is_key_automatic=all(add.request.is_key_automatic for add in batch),
+                   resent_after=first.resent_after)

@@ -30,6 +30,8 @@ final class Producer {
   /** Only a single call can exceed these limits. */
   static final int MAX_BATCH_ENTRIES = 1000;
   static final int MAX_BATCH_BYTES = 256 << 10;
+  /** The cluster forgets automatic keys early only if their request has no other keys. */
+  private static final int MAX_MIXED_ENTRIES = 16;
   /** The errors that are true of every call in a batch. */
   private static final Set<String> OUTAGES = Set.of("unreachable", "no_quorum");
 
@@ -185,6 +187,7 @@ final class Producer {
       long now = System.nanoTime();
       long bytes = 0;
       int count = 0;
+      boolean isMixed = false;
       for (; !waiting.isEmpty() && batch.size() < maxCalls; waiting.remove()) {
         var add = waiting.peek();
         if (!add.ids.isDone() && add.deadline - now < transport.shortestAttempt()) {
@@ -196,11 +199,11 @@ final class Producer {
         }
         bytes += add.bytes;
         count += add.entries.size();
-        // The cluster forgets automatic keys early only if a request has no other keys. A batch
-        // ends at its first deadline, which must leave each call half of its remaining time.
         var first = batch.peek();
-        if (first != null && (bytes > MAX_BATCH_BYTES || count > MAX_BATCH_ENTRIES
-            || add.hasOwnKeys != first.hasOwnKeys
+        isMixed |= first != null && add.hasOwnKeys != first.hasOwnKeys;
+        // A batch ends at its first deadline, which must leave each call half of its time.
+        if (first != null && (bytes > MAX_BATCH_BYTES
+            || count > (isMixed ? MAX_MIXED_ENTRIES : MAX_BATCH_ENTRIES)
             || add.deadline - first.deadline > first.deadline - now)) {
           break;
         }
