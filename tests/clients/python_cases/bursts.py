@@ -5,7 +5,7 @@ import contextlib
 from unittest import mock
 
 import coterie
-from coterie._core.transport import replies, sockets
+from coterie._core.transport import lanes, pool, replies, sockets
 from coterie._core.transport.http import Request, Timing
 
 from .support import PATIENCE, beside, equal, raises, until
@@ -43,7 +43,8 @@ def case_many_threads_share_a_few_connections(nodes):
         cluster._inner._client.transport.attempt_time = PATIENCE
         for thread in [beside(work, number) for number in range(64)]:
             thread.result(PATIENCE)
-        assert connected.call_count <= 16, connected.call_count
+        slots = lanes.LARGE, lanes.RELEASES, lanes.LOCAL, lanes.READS, lanes.WRITES
+        assert connected.call_count <= pool.MAX_BLOCKING + sum(one.with_batches for one in slots)
 
 
 def case_many_keys_are_read_and_written_and_an_invalid_one_fails_the_call(nodes):

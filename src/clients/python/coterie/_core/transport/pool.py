@@ -24,7 +24,7 @@ from .replies import NotSent, error_in, reply_to
 C = TypeVar("C", bound=BaseConnection)
 
 MAX_IDLE = 16  # The idle connections of each kind.
-MAX_BLOCKING = 6  # The connections for application threads. Further threads use the lanes.
+MAX_BLOCKING = 16  # The connections for application threads. Further threads use the lanes.
 LONGEST_IDLE = 60.0  # half of the time after which a node closes one
 
 
