@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""The client for Python: its wheel is built, installed and checked, and then used as the README
-says, against scripted nodes, and against a live cluster through freezes and kills.
+"""Builds, installs, lints and type-checks the Python client's wheel, and tests it with pytest.
 
-usage: COTERIE=path/to/coterie python.py [WORD]    with a word only the cases that have it
+usage: COTERIE=path/to/coterie python.py [PYTEST_OPTION...]    e.g. -k caches, which skips linting
+
+python_cases covers what is specific to Python. tests/conformance covers what all clients share.
 """
 
-import faulthandler
 import os
 import pathlib
 import re
@@ -13,8 +13,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
-import traceback
+from xml.etree import ElementTree
 
 sys.dont_write_bytecode = True
 HERE = pathlib.Path(__file__).resolve().parent
@@ -22,139 +21,89 @@ SOURCE = HERE.parents[1] / "src/clients/python"
 CASES = HERE / "python_cases"
 sys.path.insert(0, str(HERE.parent / "integration"))
 
-from nodes import COTERIE, check, finish  # noqa: E402
+from nodes import COTERIE, check, finish, skip  # noqa: E402
+
+CAN_BUILD = ("import importlib.metadata as m, pip, wheel;"
+             "assert int(m.version('setuptools').split('.')[0]) >= 61")
 
 
-def start(*words, **how):
-    return subprocess.Popen([str(word) for word in words], stdin=subprocess.DEVNULL, text=True,
-                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **how)
+def start(*words, **options):
+    return subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                            stderr=subprocess.STDOUT, text=True, **options)
 
 
-def ends_well(what, process, prints=None):
-    try:
-        out = process.communicate(timeout=240)[0]
-    except subprocess.TimeoutExpired:
-        process.kill()
-        out = process.communicate()[0] + " (it did not end)"
-    # On a loaded machine, -X dev reports slow callbacks of asyncio.
-    out = re.sub(r"(?m)^Executing .* took [\d.]+ seconds\n", "", out)
-    out = re.sub(r"(?m)^this is a development node.*\n", "", out)
-    return check(what, process.returncode == 0 and prints in (None, out), out[-3000:])
+def succeeds(what, process):
+    output = process.communicate()[0]
+    return check(what, process.returncode == 0, output[-3000:])
 
 
-def builder():
-    """A Python that can build a wheel. Ends the test when a tool is missing."""
-    has_all = ("import importlib.util as u, importlib.metadata as m;"
-               "assert u.find_spec('pip') and u.find_spec('wheel');"
-               "assert int(m.version('setuptools').split('.')[0]) >= 61")
-    missing = [tool for tool in ("mypy", "flake8", "openssl") if not shutil.which(tool)]
+def python_for(probe):
     for python in filter(shutil.which, (sys.executable, "/usr/bin/python3")):
-        if subprocess.run([python, "-c", has_all], capture_output=True).returncode == 0:
-            break
-    else:
-        missing += ["python3-pip", "python3-setuptools", "python3-wheel"]
-    if missing:
-        print("skipped: apt-get install " + " ".join(missing))
-        sys.exit(77)
-    return python
+        if subprocess.run([python, "-c", probe], capture_output=True).returncode == 0:
+            return python
 
 
 def install(python, copy, site):
     pip = [python, "-m", "pip", "--isolated", "--disable-pip-version-check", "--no-cache-dir"]
     wheel = copy.parent / "coterie-0.6.0-py3-none-any.whl"
-    return (ends_well("the wheel is built", start(*pip, "wheel", "--no-index", "--no-deps",
-                                                  "--no-build-isolation", "-w", copy.parent, copy))
-            and ends_well("it is installed, and needs nothing else",
-                          start(*pip, "install", "--no-index", "--target", site, wheel))
+    return (succeeds("the wheel is built", start(*pip, "wheel", "--no-index", "--no-deps",
+                                                 "--no-build-isolation", "-w", copy.parent, copy))
+            and succeeds("it is installed, and needs nothing else",
+                         start(*pip, "install", "--no-index", "--target", site, wheel))
             and check("it says that it is typed", (site / "coterie/py.typed").exists()))
 
 
-def examples_in(folder):
-    """Each program of the README as a file, with what it prints."""
+def extract_examples(folder):
+    """Writes each program of the README to a file, and its expected output beside it."""
     folder.mkdir()
     text = (SOURCE / "README.md").read_text()
     found = re.findall(r"```python\n([^`]*)```\n\n```text\n([^`]*)```", text)
     check("each example shows what it prints", len(found) == text.count("```python") > 0)
-    for number, (program, prints) in enumerate(found, 1):
+    for number, (program, output) in enumerate(found, 1):
         (folder / f"example_{number}.py").write_text(program)
-        yield folder / f"example_{number}.py", prints
+        (folder / f"example_{number}.txt").write_text(output)
 
 
-def run_cases(module, word, *given):
-    from python_cases.support import Skipped
-
-    mode = ", without sessions" if "COTERIE_SESSIONS" in os.environ else ""
-    for name, case in list(vars(module).items()):
-        if name.startswith("case_") and word in f"{module.__name__}.{name}":
-            what, began = name[5:].replace("_", " ") + mode, time.monotonic()
-            faulthandler.dump_traceback_later(200)  # shows where it hangs
-            try:
-                case(*given)
-                check(f"{what} ({time.monotonic() - began:.1f} s)", True)
-            except Skipped as remedy:
-                print(f"skipped: {what}: {remedy}")
-            except Exception:
-                check(what, False, traceback.format_exc(limit=-4))
-            faulthandler.cancel_dump_traceback_later()
-
-
-def use(folder, site, examples, word):
-    sys.path.insert(0, str(site))
-    from python_cases import caches, failures, instances, processes, scripted, servers, services
-    from python_cases import batches, concurrency, direct, fallbacks, queues, session_races, support
-    from python_cases import middleware
-    from python_cases import bursts, cache_polls, lanes, layers, managed, native, network
-    from python_cases import cache_settings, files, health, local_jobs, shared_state
-
-    with support.live_cluster(folder) as nodes:
-        with support.without_sessions():
-            for module in (scripted, network):
-                run_cases(module, word, folder)
-        for module in (layers, session_races, caches, cache_polls, queues, batches, lanes, direct,
-                       fallbacks, managed, cache_settings, files):
-            run_cases(module, word, folder)
-        run_cases(middleware, word, folder)
-        if not check("three nodes are ready", nodes.is_ready(), nodes.logs()):
-            return
-        for path, prints in examples if word in "readme" else []:
-            program = start(sys.executable, "-X", "dev", path, cwd=path.parent,
-                            env=nodes.for_programs("ab"))
-            ends_well(f"the README's {path.stem} prints what it says", program, prints)
-        for module in (services, processes, servers, instances, concurrency, bursts, native, health,
-                       local_jobs, shared_state):
-            run_cases(module, word, nodes)
-
-    # The service cases expect an empty cluster.
-    (folder / "2").mkdir()
-    with support.without_sessions(), support.live_cluster(folder / "2") as nodes:
-        if check("three new nodes are ready", nodes.is_ready(), nodes.logs()):
-            for module in (services, failures):
-                run_cases(module, word, nodes)
+def run_pytest(python, folder):
+    """Reports each test in the format that tools/report reads."""
+    program, report = os.path.abspath(shutil.which(COTERIE) or COTERIE), folder / "report.xml"
+    env = {name: value for name, value in os.environ.items() if not name.startswith("COTERIE_")}
+    env.update(COTERIE=program, COTERIE_BIN=program, PYTHONPATH=f"{folder}/site",
+               XDG_STATE_HOME=f"{folder}/state", XDG_RUNTIME_DIR=tempfile.mkdtemp(dir=folder),
+               README_EXAMPLES=f"{folder}/examples", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
+    status = subprocess.run([python, "-B", "-m", "pytest", f"--basetemp={folder}/t",
+                             f"--junitxml={report}", *sys.argv[1:]], cwd=CASES, env=env).returncode
+    for test in ElementTree.parse(report).iter("testcase") if report.exists() else ():
+        what = f"{test.get('classname')}.{test.get('name')}"
+        reason = "; ".join(one.get("message", one.tag) for one in test)
+        if test.find("skipped") is None:
+            check(what, len(test) == 0, reason)
+        else:
+            skip(what, reason)
+    check("pytest succeeds", status == 0, f"it exited with the status {status}")
 
 
 def main():
-    python, word = builder(), "".join(sys.argv[1:])
-    for name in [name for name in os.environ if name.startswith("COTERIE_")]:
-        del os.environ[name]
+    builder, tester = python_for(CAN_BUILD), python_for("import pytest")
+    if not (builder and tester and all(map(shutil.which, ("mypy", "flake8", "openssl")))):
+        print("skipped: apt-get install mypy flake8 openssl python3-pip python3-setuptools "
+              "python3-wheel python3-pytest")
+        sys.exit(77)
     with tempfile.TemporaryDirectory(prefix="coterie-py-") as name:
         folder = pathlib.Path(name)
-        os.environ.update(COTERIE_BIN=os.path.abspath(shutil.which(COTERIE) or COTERIE),
-                          XDG_STATE_HOME=str(folder / "state"))
-        copy, site = folder / "source", folder / "site"
+        copy, examples = folder / "source", folder / "examples"
         shutil.copytree(SOURCE, copy, ignore=shutil.ignore_patterns("build", "*.egg-info"))
-        examples = list(examples_in(folder / "examples"))
-        checkers = {} if word else {
-            "flake8 has no finding": start("flake8", "-j1", "coterie", folder / "examples", CASES,
-                                           __file__, cwd=copy),
+        extract_examples(examples)
+        checkers = {} if sys.argv[1:] else {
+            "flake8 has no finding": start("flake8", "-j1", "coterie", examples, CASES, __file__,
+                                           cwd=copy),
             "mypy --strict has none, in the package and in its users": start(
-                "mypy", "--strict", "--cache-dir", os.devnull, "coterie", folder / "examples",
+                "mypy", "--strict", "--cache-dir", os.devnull, "coterie", examples,
                 shutil.copy(CASES / "typed.py", folder), cwd=copy)}
-        try:
-            if install(python, copy, site):
-                use(folder, site, examples, word)
-        finally:
-            for what, process in checkers.items():
-                ends_well(what, process)
+        if install(builder, copy, folder / "site"):
+            run_pytest(tester, folder)
+        for what, process in checkers.items():
+            succeeds(what, process)
     finish()
 
 

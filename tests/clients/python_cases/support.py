@@ -1,101 +1,78 @@
-"""The live cluster, and what cases share."""
+"""The live cluster, and functions that wait for threads and programs."""
 
 import contextlib
-import logging
+import functools
+import importlib.util
 import os
-import pathlib
 import subprocess
+import sys
 import threading
 from concurrent.futures import Future
-from unittest import mock
+
+import pytest
 
 import coterie
-from coterie._core.transport import nodes as places
 from nodes import cluster, eventually
 from ports import free_ports
 
-PATIENCE = 90  # no case waits so long unless it fails
-
-logging.getLogger("coterie").addHandler(logging.NullHandler())
-# Other clusters may run on this machine: the cases look into their own directories alone.
-places.other_directories = list
+PATIENCE = 90  # Only a failing test waits this many seconds.
+CLIENT = {"timeout": PATIENCE, "session_ttl": PATIENCE}
 
 
-class Skipped(Exception):
-    """A case needs a package that is not installed."""
+class LiveCluster(cluster):
+    """Holds at a and b outlast a loaded machine. Tests make c fail, and a also serves HTTPS."""
 
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.pem, self.key = make_certificate(folder)
+        self.api = f"127.0.0.1:{free_ports(1)[0]}"
+        self.url = f"https://{self.api}"
 
-class live(cluster):
-    """Holds at a and b outlast a loaded machine. c is the one to fail, and a has a port."""
-
-    dev = None  # a `coterie dev` that was told to end
-
-    def begin(self):
-        self.pem, key = self.folder / "api.pem", self.folder / "api.key"
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
-                        "ec_paramgen_curve:P-256", "-nodes", "-days", "2", "-subj", "/CN=test",
-                        "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", self.pem],
-                       check=True, capture_output=True)
-        port = free_ports(1)[0]
-        self.url = f"https://127.0.0.1:{port}"
-        self.launch("a", "60s", "--api", f"127.0.0.1:{port}", "--api-certificate", str(self.pem),
-                    "--api-certificate-key", str(key))
-        self.launch("b", "60s")
-        self.launch("c", "3s")
-
-    def launch(self, name, ttl, *more):
-        self.start(name, "--session-ttl", ttl, "--gate-delay", "0s", *more)
-
-    def is_ready(self):
-        def ready(name):
+    def repair(self):
+        """Starts the nodes that do not run, and waits until all are ready."""
+        def is_ready(name):
             with self.connect(name) as client, contextlib.suppress(coterie.Unavailable):
-                client.values.get("needs a majority")
+                client.values.get("needs a quorum")
                 status = client.status()
                 return status.ready and status.voters_in_contact == status.voters == 3
-        return eventually(lambda: self.running() != list("abc") or all(map(ready, "abc")),
-                          PATIENCE) and self.running() == list("abc")
 
-    def logs(self):
-        return [path.read_text()[-600:] for path in self.folder.glob("*.log")]
+        tls = "--api", self.api, "--api-certificate", self.pem, "--api-certificate-key", self.key
+        for name, ttl, *more in (("a", "60s", *tls), ("b", "60s"), ("c", "3s")):
+            if name not in self.running():
+                self.start(name, "--session-ttl", ttl, "--gate-delay", "0s", *more)
+        until(lambda: len(self.running()) < 3 or all(map(is_ready, "abc")))
+        assert len(self.running()) == 3, [log.read_text() for log in self.folder.glob("*.log")]
 
-    def paths(self, names):
-        return [self.folder / name for name in names]
+    def connect(self, names="a", library=coterie, **options):
+        return library.connect([self.folder / name for name in names], **CLIENT | options)
 
-    def connect(self, names="a", timeout=PATIENCE, **options):
-        return coterie.connect(self.paths(names), timeout=timeout, session_ttl=PATIENCE, **options)
+    connect_async = functools.partialmethod(connect, library=coterie.aio)
 
-    def for_programs(self, names):
-        return {**os.environ, "PYTHONPATH": str(pathlib.Path(coterie.__file__).parents[1]),
-                "COTERIE_API": ",".join(map(str, self.paths(names)))}
-
-
-@contextlib.contextmanager
-def live_cluster(folder):
-    nodes = live(folder)
-    try:
-        nodes.begin()
-        yield nodes
-    finally:
-        nodes.end()
-        if nodes.dev:
-            nodes.dev.wait()
+    def for_programs(self, names="a"):
+        return {**os.environ, "COTERIE_API": ",".join(str(self.folder / name) for name in names)}
 
 
-def without_sessions():
-    """Returns a context manager and decorator in which clients use request-bound holds."""
-    return mock.patch.dict(os.environ, COTERIE_SESSIONS="false")
+def make_certificate(folder):
+    pem, key = folder / "api.pem", folder / "api.key"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+                    "ec_paramgen_curve:P-256", "-nodes", "-days", "2", "-subj", "/CN=test",
+                    "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", pem],
+                   check=True, capture_output=True)
+    return pem, key
 
 
-def raises(kind, function, *args, **options):
-    try:
-        result = function(*args, **options)
-    except kind as error:
-        return error
-    raise AssertionError(f"no {kind.__name__}, but {result!r}")
+def needs(module):
+    return pytest.mark.skipif(not importlib.util.find_spec(module),
+                              reason=f"apt-get install python3-{module}")
 
 
-def equal(seen, expected):
-    assert seen == expected, f"{seen!r} is not {expected!r}"
+def python(*arguments, status=0, **options):
+    """Runs a program, checks its exit status, and returns its output and errors."""
+    done = subprocess.run([sys.executable, *arguments], stdin=subprocess.DEVNULL, text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE,
+                          **options)
+    assert done.returncode == status, done.stdout
+    return done.stdout
 
 
 def until(condition):
@@ -104,19 +81,18 @@ def until(condition):
 
 def take(watch):
     item = watch.take(PATIENCE)
-    assert item is not None, "nothing has come"
+    assert item is not None, "no event arrived"
     return item
 
 
 def beside(function, *args, **options):
-    """In a thread that keeps no failed test from ending."""
-    future = Future()
-
+    """Calls the function in a daemon thread, which cannot keep a failed test from ending."""
     def run():
         try:
             future.set_result(function(*args, **options))
         except BaseException as error:
             future.set_exception(error)
 
+    future = Future()
     threading.Thread(target=run, daemon=True).start()
     return future

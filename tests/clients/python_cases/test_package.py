@@ -1,13 +1,17 @@
-"""The package's imports: no cycles, and each layer uses only the ones below it."""
+"""The README's examples, and the layers of the package's imports."""
 
 import ast
 import graphlib
+import os
 import pathlib
+import re
+
+import pytest
 
 import coterie
+from support import python
 
-from .support import equal, raises
-
+EXAMPLES = sorted(pathlib.Path(os.environ["README_EXAMPLES"]).glob("*.py"))
 LAYERS = ["errors", "_outcomes", "records", "_core.common", "_core.compat", "_core.managed",
           "_core.transport", "_core.session", "_core.services", "aio", "_blocking"]
 
@@ -38,17 +42,20 @@ def layer_of(module):
                  if f"{module}.".startswith(f"{layer}.")), len(LAYERS))
 
 
-def upward(imports):
-    return [(module, target) for module, targets in imports.items() for target in targets
-            if layer_of(target) > layer_of(module)]
-
-
-def case_imports_have_no_cycle_and_point_downwards(folder):
+def test_imports_have_no_cycle_and_point_downwards():
     imports = imports_in(pathlib.Path(coterie.__file__).parent)
     assert "_core.transport.transport" in imports["_core.session.session"]
+    assert layer_of("_core.transport.transport") < layer_of("_core.session.session")
     graphlib.TopologicalSorter(imports).prepare()
-    equal(upward(imports), [])
+    assert [(module, target) for module, targets in imports.items() for target in targets
+            if layer_of(target) > layer_of(module)] == []
 
-    imports["_core.transport.pool"].add("_core.session.session")
-    raises(graphlib.CycleError, graphlib.TopologicalSorter(imports).prepare)
-    equal(len(upward(imports)), 1)
+
+@pytest.mark.parametrize("path", EXAMPLES, ids=lambda path: path.stem)
+def test_an_example_of_the_readme_prints_what_it_says(nodes, folder, path):
+    # A node that an example starts must not appear beside those of the live cluster.
+    env = {**nodes.for_programs("ab"), "XDG_RUNTIME_DIR": folder}
+    output = python("-X", "dev", path, cwd=path.parent, env=env)
+    # On a loaded machine, -X dev reports slow callbacks of asyncio.
+    output = re.sub(r"(?m)^(Executing .* took .*|this is a development node.*)\n", "", output)
+    assert output == path.with_suffix(".txt").read_text()

@@ -1,1 +1,0 @@
-"""The cases of python.py. Each function case_* is one, and fails by an exception."""

@@ -1,0 +1,154 @@
+"""Adds and results in situations that the conformance scenarios do not arrange."""
+
+import asyncio
+import enum
+import time
+from datetime import datetime, timedelta, timezone
+
+import pytest
+from pytest import raises
+
+import coterie
+from coterie._core.services import adds
+from mock_node import VALID
+from support import PATIENCE, beside, until
+
+
+def start(node, *messages, **options):
+    """Starts an add for each message in one iteration of the event loop, and returns futures."""
+    async def all_at_once():
+        queue, loop = node.cluster._inner.queue("q"), asyncio.get_running_loop()
+        return [asyncio.run_coroutine_threadsafe(queue.add(message, **options), loop)
+                for message in messages]
+
+    futures = node.cluster._thread.run(all_at_once)
+    if not node.sessions:
+        node.open()
+    return futures
+
+
+def offered_keys(calls):
+    return [raises(coterie.Indeterminate, call.result, PATIENCE).value.key for call in calls]
+
+
+def test_options_have_the_same_value_alone_and_in_a_batch(node):
+    member = enum.Enum("Kind", {"MAIL": "mail"}, type=str).MAIL
+    options = {"type": member, "group": member, "key": member, "priority": 0}
+    start(node, "a", **options)
+    alone = node.next("POST queues").respond(committed=1, ids=[1])
+    start(node, "a", "a", **options)
+    assert node.next("POST queues").json["entries"][0] == {
+        "message": "a", "type": alone.query["type"], "group": alone.query["group"],
+        "key": alone.key, "priority": 0}
+
+
+def test_a_start_time_is_converted_to_utc(node):
+    start(node, "a", not_before=datetime(2100, 1, 1, 1, tzinfo=timezone(timedelta(hours=1))))
+    assert node.next("POST queues").query["not_before"] == "2100-01-01T00:00:00.000Z"
+
+
+def test_an_unsent_add_reports_a_full_queue_only_if_that_delayed_it(node):
+    def start_overdue(count):
+        [call] = start(node, "overdue")
+        [lane] = node.cluster._inner._client.part(adds.Adds)._lanes.values()
+        until(lambda: len(lane._waiting) == count)
+        list(lane._waiting)[-1].deadline = time.monotonic()
+        return call
+
+    start(node, "a", "b")
+    both, delayed = node.next("POST queues"), start_overdue(1)
+    both.respond(429, committed=1, retry_after=0)
+    first, later = node.next("POST queues"), start_overdue(2)
+    first.respond(committed=2, ids=[1])
+    node.next("POST queues").respond(committed=3, ids=[2])
+    raises(coterie.Limit, delayed.result, PATIENCE)
+    raises(coterie.Unavailable, later.result, PATIENCE)
+
+
+def test_each_combined_add_in_doubt_offers_its_own_key(node):
+    calls, key = start(node, "a", "b"), node.next("POST queues").key
+    node.is_ending = True
+    node.cluster.close()
+    assert offered_keys(calls) == [f"{key}/0", f"{key}/1"]
+
+
+@pytest.mark.parametrize("messages", ["a", "ab"])
+def test_an_add_offers_no_key_that_the_cluster_may_have_forgotten(node, messages):
+    calls = start(node, *messages)
+    node.next("POST queues").respond(410)
+    node.next("POST session/close").respond()
+    node.open()
+    node.next("POST queues").respond(504, committed=9)
+    assert set(offered_keys(calls)) == {None}
+
+
+def test_adds_in_doubt_are_not_sent_again_without_keys(node):
+    calls = start(node, "a", "b", key="")
+    assert node.next("POST queues").respond(410).key is None
+    assert (offered_keys(calls), node.count("POST queues")) == ([None, None], 1)
+
+
+def test_pending_results_are_combined_and_an_invalid_one_fails_alone(node):
+    first, second, third = node.deliver(3)
+    beside(first.done)
+    alone, done = node.next("POST session/entries"), beside(second.done)
+    until(lambda: second._piece.is_settled)
+    retried = beside(third.retry)
+    until(lambda: third._piece.is_settled)
+    alone.respond(committed=12)
+    for status, expected in ((400, {"2": "done", "3": "retry"}), (200, {"2": "done"}),
+                             (400, {"3": "retry"}), (200, {"3": "lost"})):
+        assert {one["ticket"]: one["what"] for one in node.results(status)} == expected
+    done.result(PATIENCE)
+    raises(coterie.BadArgument, retried.result, PATIENCE)
+
+
+@pytest.mark.parametrize("result", ["\ud800", {"not": "bytes"}])
+def test_an_unencodable_result_still_completes_its_entry(node, result):
+    reporting = beside(node.deliver(1)[0].done, result)
+    assert node.results() == [{"ticket": "1", "what": "done"}]
+    reporting.result(PATIENCE)
+
+
+def test_a_refused_result_still_completes_its_entry(node):
+    reporting = beside(node.deliver(1)[0].done, "result")
+    node.results(400)
+    assert node.results() == [{"ticket": "1", "what": "done"}]
+    raises(coterie.BadArgument, reporting.result, PATIENCE)
+
+
+@pytest.mark.parametrize("status, what", [(None, "requeue"), (0, "requeue"), (1, "lost")])
+def test_only_an_exit_with_a_failure_counts_against_an_entry(node, status, what):
+    def handle(task):
+        with task:
+            raise SystemExit(status)
+
+    exiting = beside(handle, *node.deliver(1))
+    assert node.results()[0]["what"] == what
+    raises(SystemExit, exiting.result, PATIENCE)
+
+
+def test_a_stop_request_reads_the_clock(node):
+    [task] = node.deliver(1)
+    node.skipped = VALID
+    assert task.stop.is_set()
+    raises(coterie.LockLost, task.done)
+
+
+def test_a_transaction_depends_on_one_delivery(node):
+    old, new = node.deliver(2)
+    transact = node.cluster.values.transact
+    raises(coterie.BadArgument, transact, coterie.IfCurrent(old), coterie.Complete(new))
+    beside(transact, coterie.Complete(new, b"\xff"), coterie.IfCurrent(new),
+           coterie.Enqueue("next", coterie.NewTask(b"\xfe", traceparent="invalid")))
+    assert node.next("POST transactions").json == {
+        "if": [], "then": [], "enqueue": [{"queue": "next", "message": "fe", "binary": True}],
+        "delivery": {"queue": "q", "id": 1, "fence": "2", "complete": True, "result_hex": "ff"}}
+
+
+@pytest.mark.parametrize("backoff, maximum, sent",
+                         [(86_400, None, 86_400_000), (60, None, None), (7200, 1, 1000)])
+def test_a_long_backoff_raises_only_the_default_maximum(node, backoff, maximum, sent):
+    beside(node.cluster.queue("q").configure, coterie.QueueOptions(None, backoff, maximum))
+    node.open()
+    assert node.next("PUT queues").json.get("longest_pause_ms") == sent
