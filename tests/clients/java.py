@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""The client for Java: its jar is built and linted, and runs its README's examples and the tests in java/.
+"""Builds and lints the Java client's jar, and runs its README's examples and the JUnit tests in java/.
 
-usage: COTERIE=path/to/coterie java.py [GROUP...]
-The groups are those of java/Main.java; with any, nothing else runs. The tests print `ok WHAT` or `failed WHAT`, and
-`do ORDER NODE` for what is to happen to a node, which is answered with a line.
+usage: COTERIE=path/to/coterie java.py [CLASS...]
+With names such as QueuesTest, only those classes run. A test prints `do ORDER NAME` to act on a node or token, and reads a line in response.
+Behaviour that all clients share is tested in tests/conformance.
 """
 
 import concurrent.futures
@@ -17,6 +17,7 @@ import sys
 import tempfile
 import threading
 import zipfile
+from xml.etree import ElementTree
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
@@ -27,7 +28,13 @@ from ports import free_ports  # noqa: E402
 
 SOURCE = HERE.parent.parent / "src/clients/java"
 EXAMPLES = HERE.parent.parent / "docs/examples/java"
-FELIX = pathlib.Path("/usr/share/java/org.apache.felix.framework.jar")
+LIBRARIES = [pathlib.Path(f"/usr/share/java/{name}.jar") for name in (
+    "org.apache.felix.framework", "junit-jupiter-api", "junit-jupiter-engine", "junit-jupiter-params", "junit-platform-console", "junit-platform-reporting")]
+CLASS_PATH = os.pathsep.join(map(str, LIBRARIES))
+CLASSES = {file.stem: re.findall(r"package (.*);", file.read_text())[0] + "." + file.stem
+           for file in sorted((HERE / "java").glob("*.java")) if "org.junit.jupiter.api.Test" in file.read_text()}
+# These classes mostly wait for other processes, so they get a JVM of their own. FailuresTest disturbs the nodes, and runs last.
+SLOW, LAST = ["ManagedTest", "UnloadingTest"], ["FailuresTest"]
 QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 JAVAC = ["javac", *("-J" + word for word in QUICK), "-encoding", "UTF-8", "-proc:none"]
 PATIENCE = 600
@@ -54,7 +61,7 @@ def run(*words: object, cwd: pathlib.Path | None = None, **environment: str) -> 
 
 def need_tools() -> None:
     missing = [tool for tool in ("java", "javac", "jar", "checkstyle", "openssl") if not shutil.which(tool)]
-    missing += [] if FELIX.exists() else ["libfelix-framework-java"]
+    missing += [jar.name for jar in LIBRARIES if not jar.exists()]
     if not missing:
         version = re.search(r"javac (\d+)", run("javac", "-version")[1])
         missing += [] if version and int(version[1]) >= 17 else ["javac 17"]
@@ -87,13 +94,13 @@ def build(folder: pathlib.Path) -> pathlib.Path:
     (folder / "Examples.java").write_text(FRAME.format("".join(blocks)))
     sources = [*folder.glob("*.java"), *(HERE / "java").rglob("*.java"), *EXAMPLES.glob("*.java")]
     if not check("examples and tests compile against it",
-                 *run(*JAVAC, "-Xlint:all,-try,-path", "-Werror", "-cp", f"{jar}:{FELIX}", "-d", folder / "classes", *sources)):
+                 *run(*JAVAC, "-Xlint:all,-try,-path,-classfile", "-Werror", "-cp", f"{jar}:{CLASS_PATH}", "-d", folder / "classes", *sources)):
         finish()
     return jar
 
 
 class tested(cluster):
-    """Of three; b has a port with TLS, and c a plain one."""
+    """Three nodes, of which b has a port with TLS, and c a plain one."""
 
     def __init__(self, folder: pathlib.Path) -> None:
         super().__init__(folder)
@@ -108,6 +115,12 @@ class tested(cluster):
     def obey(self, order: str, name: str) -> str:
         if order == "start":
             self.start(name, "--gate-delay", "0s", *self.more[name])
+        elif order == "restore":
+            self.signal(name, signal.SIGCONT)
+            if name not in self.running():
+                self.obey("start", name)
+        elif order == "await":
+            self.nodes[name].wait(PATIENCE)
         elif order == "kill":
             self.kill(name)
         elif order == "token":
@@ -115,15 +128,29 @@ class tested(cluster):
         elif order == "revoke":
             self.run("b", "token", "remove", name)
         else:
-            self.signal(name, {"freeze": signal.SIGSTOP, "thaw": signal.SIGCONT, "stop": signal.SIGTERM}[order])
+            self.signal(name, {"freeze": signal.SIGSTOP, "stop": signal.SIGTERM}[order])
         return "done"
 
 
-def run_tests(nodes: tested, jar: pathlib.Path, groups: list[str]) -> None:
-    folder = nodes.folder
-    words = ["java", *QUICK, f"-Djdk.net.hosts.file={folder / 'hosts'}", "-cp", f"{jar}:{folder / 'classes'}:{FELIX}", "coterie.Main", *groups]
-    settings = {"FOLDER": str(folder), "JAR": str(jar), "RELEASED_API": str(HERE / "java-released-api.txt")}
-    with open(folder / f"java-{groups[0]}.log", "w+") as log, subprocess.Popen(
+def report(results: pathlib.Path, classes: list[str]) -> None:
+    cases = [case for file in results.glob("*.xml") for case in ElementTree.parse(file).iter("testcase")]
+    for case in cases:
+        problems = [part.text or part.tag for part in case if part.tag in ("failure", "error", "skipped")]
+        name, seconds = re.sub(r"\(.*\)", "", case.attrib["name"]), float(case.attrib["time"])
+        check(f"{case.attrib['classname'].rpartition('.')[2]}.{name}" + (f" ({seconds:.0f} s)" if seconds >= 3 else ""),
+              not problems, re.sub(r"\tat (org|java)\..*", "", "".join(problems)))
+    absent = {CLASSES[name] for name in classes} - {case.attrib["classname"] for case in cases}
+    check("every class has run", not absent, absent)
+
+
+def run_tests(nodes: tested, jar: pathlib.Path, classes: list[str]) -> None:
+    folder, results = nodes.folder, nodes.folder / f"results-{classes[0]}"
+    words = ["java", *QUICK, f"-Djdk.net.hosts.file={folder / 'hosts'}", "-cp", f"{jar}:{folder / 'classes'}:{CLASS_PATH}",
+             "org.junit.platform.console.ConsoleLauncher", "--details=none", "--config=junit.jupiter.execution.timeout.default=4m",
+             f"--reports-dir={results}", *(f"--select-class={CLASSES[name]}" for name in classes)]
+    # With a runtime directory of their own, managed nodes stay hidden from the test of discovery.
+    settings = {"FOLDER": str(folder), "JAR": str(jar), "RELEASED_API": str(HERE / "java-released-api.txt"), "XDG_RUNTIME_DIR": tempfile.mkdtemp(dir=folder)}
+    with open(folder / f"java-{classes[0]}.log", "w+") as log, subprocess.Popen(
             words, env=os.environ | nodes.doors | settings, stdin=subprocess.PIPE,
             stdout=subprocess.PIPE, stderr=log, text=True) as tests:
         assert tests.stdin and tests.stdout
@@ -131,27 +158,26 @@ def run_tests(nodes: tested, jar: pathlib.Path, groups: list[str]) -> None:
         watchdog.start()
         try:
             for line in tests.stdout:
-                kind, _, rest = line.strip().partition(" ")
-                if kind == "do":
-                    print(nodes.obey(*rest.split()), file=tests.stdin, flush=True)
-                else:
-                    what, _, seen = rest.partition("\t")
-                    with REPORTING:
-                        check(what, kind == "ok", seen)
+                if line.startswith("do "):
+                    print(nodes.obey(*line.split()[1:]), file=tests.stdin, flush=True)
             status = tests.wait()
         finally:
             watchdog.cancel()
             tests.kill()
         log.seek(0)
         logged = log.read()
-        check("the tests have run to their end", status == 0, logged[-3000:])
-        _, found, trace = logged.partition("unexpected error on the client's I/O thread")
+    _, found, trace = logged.partition("unexpected error on the client's I/O thread")
+    with REPORTING:
+        report(results, classes)
+        check("JUnit exits with status 0", status == 0, logged[-3000:])
         check("the client's I/O thread logs no unexpected error", not found, trace[:3000])
 
 
 def main() -> None:
     need_tools()
-    groups = sys.argv[1:]
+    chosen = sys.argv[1:]
+    if not set(chosen) <= set(CLASSES):
+        sys.exit("the test classes are " + ", ".join(CLASSES))
     for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA", "COTERIE_APP", "COTERIE_INSTANCE", "COTERIE_SESSIONS"):
         os.environ.pop(name, None)
     with tempfile.TemporaryDirectory(prefix="coterie-java-") as name, concurrent.futures.ThreadPoolExecutor() as beside:
@@ -160,14 +186,14 @@ def main() -> None:
         (folder / "hosts").write_text("127.0.0.1 localhost\n127.0.0.2 two.test\n127.0.0.1 two.test\n")
         nodes = tested(folder)
         try:
-            lint = None if groups else beside.submit(run, "checkstyle", "-c", SOURCE / "checkstyle.xml", SOURCE / "src", HERE / "java", EXAMPLES,
+            lint = None if chosen else beside.submit(run, "checkstyle", "-c", SOURCE / "checkstyle.xml", SOURCE / "src", HERE / "java", EXAMPLES,
                                                      JAVA_ARGS=" ".join(QUICK))
             for node in "abc":
                 nodes.obey("start", node)
             jar = build(folder)
             if not check("three nodes", eventually(lambda: nodes.wait(3) == [0, 0, 0] and nodes.leader(), 90), (folder / "a.log").read_text()):
                 finish()
-            scripted = None if groups else beside.submit(run_tests, nodes, jar, ["scripted"])
+            slow = None if chosen else beside.submit(run_tests, nodes, jar, SLOW)
             if lint:
                 check("checkstyle finds nothing", *lint.result())
                 for example, says in (("Hello", "hello with fencing token"), ("Examples", "leads 3 members")):
@@ -175,9 +201,10 @@ def main() -> None:
                                     COTERIE_API=",".join(str(folder / node) for node in "abc"))
                     warnings = [line for line in out.splitlines() if "WARNING" in line and "this is a development node" not in line]
                     check(f"the README's {example} runs", good and says in out and not warnings, out)
-            run_tests(nodes, jar, groups or ["live"])
-            if scripted:
-                scripted.result()
+            run_tests(nodes, jar, chosen or [one for one in CLASSES if one not in SLOW + LAST])
+            if slow:
+                slow.result()
+                run_tests(nodes, jar, LAST)
         finally:
             nodes.end()
     finish()

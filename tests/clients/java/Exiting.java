@@ -40,7 +40,7 @@ public final class Exiting {
   }
 
   private static void exitWithLock(Coterie cluster, String mode) throws Exception {
-    var held = cluster.lock("exiting");
+    var held = cluster.lock("exiting/" + mode);
     if (mode.equals("hook")) {
       var worker = cluster.queue("exiting").work(1, work -> Result.done());
       Runtime.getRuntime().addShutdownHook(new Thread(() -> {

@@ -1,8 +1,13 @@
 package coterie;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
+import java.nio.channels.SocketChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -17,74 +22,51 @@ import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.function.Executable;
 
-/** Checks, waits, and orders to the test driver. */
-final class Kit {
+/** Waits, real nodes, and the check that a test class leaves no thread or socket behind. */
+abstract class Kit {
   static final Path FOLDER = Path.of(System.getenv("FOLDER"));
   static final Duration LONG = Duration.ofSeconds(60);
+  static final String ODD = "../a//b?c=%41&d+e #\u00e4\ud83d\ude00";
+  static final byte[] BINARY = {0, -1, 10, -128};
   private static final BufferedReader DRIVER =
       new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+  private static int threadsBefore;
+  private static long descriptorsBefore;
 
-  interface Body {
-    void run() throws Exception;
+  @BeforeAll
+  static void countResources() throws IOException {
+    threadsBefore = threads().size();
+    // Java keeps a socket of its own from the first channel on.
+    SocketChannel.open().close();
+    descriptorsBefore = descriptors();
   }
 
-  private Kit() { }
-
-  static void test(String what, Body body) {
-    long began = System.nanoTime();
-    try {
-      body.run();
-      long seconds = TimeUnit.NANOSECONDS.toSeconds(System.nanoTime() - began);
-      System.out.println("ok " + what + (seconds < 3 ? "" : " (" + seconds + " s)"));
-    } catch (Exception | AssertionError e) {
-      var places = Arrays.stream(e.getStackTrace()).limit(6).toList();
-      System.out.println(
-          ("failed " + what + "\t" + e + " " + e.getCause() + " " + places).replace('\n', ' '));
-    }
+  @AfterAll
+  static void leavesNoThreadOrSocket() throws Exception {
+    assertTrue(threads().size() <= threadsBefore, () -> "threads are left: " + threads());
+    eventually(() -> descriptors() <= descriptorsBefore);
   }
 
-  static void same(Object seen, Object wanted) {
-    if (!Objects.deepEquals(seen, wanted)) {
-      throw new AssertionError(seen + " instead of " + wanted);
-    }
-  }
-
-  static void holds(boolean condition) {
-    same(condition, true);
-  }
-
-  static <T extends Exception> T fails(Class<T> kind, Body body) {
-    try {
-      body.run();
-    } catch (Exception e) {
-      if (kind.isInstance(e)) {
-        return kind.cast(e);
-      }
-      throw new AssertionError(e);
-    }
-    throw new AssertionError("no " + kind);
-  }
-
-  static CoterieException fails(String code, Body body) {
-    var e = fails(CoterieException.class, body);
-    if (!e.code().equals(code)) {
-      throw new AssertionError(e.code() + " instead of " + code, e);
-    }
-    return e;
+  static CoterieException fails(String code, Executable call) {
+    var error = assertThrows(CoterieException.class, call);
+    assertEquals(code, error.code(), error::toString);
+    return error;
   }
 
   static CoterieException failsLater(String code, Future<?> future) {
-    var cause = fails(ExecutionException.class, () -> done(future)).getCause();
     return fails(code, () -> {
-      throw (Exception) cause;
+      throw assertThrows(ExecutionException.class, () -> done(future)).getCause();
     });
   }
 
   static void eventually(Callable<Boolean> condition) throws Exception {
     long end = System.nanoTime() + LONG.toNanos();
     while (!condition.call()) {
-      holds(end - System.nanoTime() > 0);
+      assertTrue(end - System.nanoTime() > 0, "the condition did not become true");
       Thread.sleep(20);
     }
   }
@@ -93,9 +75,12 @@ final class Kit {
     return Objects.requireNonNull(queue.poll(LONG.toSeconds(), TimeUnit.SECONDS), "nothing came");
   }
 
+  /** Runs the task on a new thread. */
   static <T> Future<T> beside(Callable<T> task) {
     var future = new FutureTask<>(task);
-    new Thread(future).start();
+    var thread = new Thread(future);
+    thread.setDaemon(true);
+    thread.start();
     return future;
   }
 
@@ -103,12 +88,13 @@ final class Kit {
     return future.get(LONG.toSeconds(), TimeUnit.SECONDS);
   }
 
+  /** Asks java.py to act on a node or token, and returns its response. */
   static String order(String what) throws IOException {
     System.out.println("do " + what);
     return DRIVER.readLine();
   }
 
-  /** A letter for each node. */
+  /** Connects to the nodes that these letters name. */
   static Coterie at(String nodes) {
     return builder(nodes).connect();
   }
@@ -128,15 +114,6 @@ final class Kit {
     return (Client) field.get(cluster);
   }
 
-  /** Makes the client check its fallbacks now, as it does by itself after 30 s. */
-  static void checkFallbacks(Coterie cluster) throws ReflectiveOperationException {
-    var client = client(cluster);
-    client.calls().onLoop(checked -> {
-      client.transport().fallbacks().checkNow();
-      checked.complete(null);
-    });
-  }
-
   /** Blocks the client's I/O thread during the task, so that its calls arrive together. */
   static <T> T together(Coterie cluster, Callable<T> task) throws Exception {
     var resume = new Semaphore(0);
@@ -148,12 +125,27 @@ final class Kit {
     }
   }
 
+  static ProcessBuilder java(Class<?> program, String argument) {
+    return new ProcessBuilder("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp",
+        System.getProperty("java.class.path"), program.getName(), argument);
+  }
+
+  /** Runs the program, and checks its exit status. */
+  static void run(ProcessBuilder program, int status) throws Exception {
+    var process = program.redirectError(ProcessBuilder.Redirect.INHERIT).start();
+    try {
+      assertEquals(status, done(process.onExit()).exitValue());
+    } finally {
+      process.destroyForcibly();
+    }
+  }
+
   static List<String> threads() {
     return Thread.getAllStackTraces().keySet().stream().map(Thread::getName)
         .filter(name -> name.startsWith("coterie")).toList();
   }
 
-  /** Those of sockets and selectors. */
+  /** Counts the file descriptors of sockets and selectors. */
   static long descriptors() throws IOException {
     try (var all = Files.list(Path.of("/proc/self/fd"))) {
       return all.filter(one -> {

@@ -1,5 +1,6 @@
 package coterie;
 
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
@@ -22,22 +23,29 @@ public final class ManagedExit {
     var mode = arguments[0];
     var options = Coterie.builder().sessionTtl(Duration.ofMinutes(10))
         .drain(mode.equals("overdue") || mode.equals("stuck") ? PAUSE : Kit.LONG);
-    var cluster = Managed.single(mode).client(options.sessions(!mode.equals("sessionless")))
+    var cluster = single(mode).client(options.sessions(!mode.equals("sessionless")))
         .start();
     var worker = cluster.queue("idle").work(1, work -> Result.done());
     if (mode.equals("hooks")) {
       useInHooks(cluster, worker, options.addresses(Kit.FOLDER.resolve(mode).toString()).connect());
     } else if (mode.equals("closing")) {
       // The shutdown begins while close() is waiting for the node.
-      Kit.beside(() -> {
+      new Thread(new FutureTask<>(() -> {
         Kit.eventually(() -> !Kit.threads().contains("coterie-io"));
         System.exit(0);
         return null;
-      });
+      })).start();
       cluster.close();
     } else if (!mode.equals("sessionless")) {
       leaveWhileWorking(cluster, mode);
     }
+  }
+
+  /** Returns the settings of a single node that stops with its last process. */
+  static NodeBuilder single(String name) {
+    return Coterie.node().set("name", name).set("data", Path.of(System.getenv("FOLDER"), name))
+        .set("bootstrap", "single").set("bind", "127.0.0.1:0").set("wait_for_stop", true)
+        .set("no-busy-wait", true);
   }
 
   private static void leaveWhileWorking(Coterie cluster, String mode) throws Exception {

@@ -1,7 +1,10 @@
 package coterie;
 
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
 import coterie.internal.Json;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.net.StandardProtocolFamily;
 import java.net.UnixDomainSocketAddress;
 import java.nio.ByteBuffer;
@@ -9,50 +12,61 @@ import java.nio.channels.ServerSocketChannel;
 import java.nio.channels.SocketChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
-import java.util.ArrayList;
+import java.time.Instant;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.regex.Pattern;
 
 /**
- * A node that does what the test says. In its JSON an apostrophe stands for a quote. By default, it
- * lacks the routes for batches and for the shared cache poll.
+ * A scripted node, in whose JSON an apostrophe stands for a quote. It serves the opens, renewals,
+ * polls and closes of sessions by itself, and passes all other requests to the test.
  */
 final class Mock implements AutoCloseable {
   private static int count;
 
   final Path path = Kit.FOLDER.resolve("mock" + ProcessHandle.current().pid() + "-" + ++count);
+  /** Every attempt of every request. */
   final BlockingQueue<Asked> asked = new LinkedBlockingQueue<>();
+  /** Each request once, so that the retries of a loaded machine do not disturb a script. */
+  final BlockingQueue<Call> calls = new LinkedBlockingQueue<>();
   final AtomicInteger probes = new AtomicInteger();
-  volatile boolean acceptsBatches;
-  volatile boolean sharesCachePolls;
-  /** If this is set, the node stops reading each large batch until a permit is available. */
+  volatile boolean available = true;
+  volatile boolean active = true;
+  volatile boolean hasEnded;
+  /** If this is set, the node accepts batches, but reads a large one only with a permit. */
   volatile Semaphore batchGate;
-  private final ServerSocketChannel door = ServerSocketChannel.open(StandardProtocolFamily.UNIX);
+  private final ServerSocketChannel listener;
   private final List<SocketChannel> channels = new CopyOnWriteArrayList<>();
+  private final Map<String, Call> seen = new ConcurrentHashMap<>();
+  private final List<String> work = new CopyOnWriteArrayList<>();
+  private volatile String state = "'index':1,'active':true";
+  private volatile long clientIndex;
 
   record Asked(String head, String body, SocketChannel channel) {
     void raw(String text) throws IOException {
       channel.write(ByteBuffer.wrap(text.replace('\'', '"').getBytes(StandardCharsets.UTF_8)));
     }
 
+    void respond(int status, String headers, String content) throws IOException {
+      raw("HTTP/1.1 " + status + " Scripted\r\n" + headers + "Content-Length: " + content.length()
+          + "\r\n\r\n" + content);
+    }
+
     void answer(String json) throws IOException {
-      raw("HTTP/1.1 200 OK\r\nContent-Length: " + json.length() + "\r\n\r\n" + json);
+      respond(200, "", json);
     }
 
-    void refuse(int status, String code, String repeat, String more) throws IOException {
-      refuse(status, code, repeat, more, "");
-    }
-
-    void refuse(int status, String code, String repeat, String more, String detail)
-        throws IOException {
-      var json = "{'code':'" + code + "','repeat':'" + repeat + "','detail':'" + detail + "'}";
-      raw("HTTP/1.1 " + status + " Failed\r\nContent-Type: application/problem+json\r\n" + more
-          + "Content-Length: " + json.length() + "\r\n\r\n" + json);
+    void refuse(int status, String code, String repeat, String detail) throws IOException {
+      respond(status, "Content-Type: application/problem+json\r\n",
+          "{'code':'" + code + "','repeat':'" + repeat + "','detail':'" + detail + "'}");
     }
 
     Asked stream(String... lines) throws IOException {
@@ -60,7 +74,7 @@ final class Mock implements AutoCloseable {
       return say(lines);
     }
 
-    /** Each line in two chunks, as a proxy may pass it on. */
+    /** Sends each line in two chunks, as a proxy may do. */
     Asked say(String... lines) throws IOException {
       for (var line : lines) {
         raw("1\r\n{\r\n" + Integer.toHexString(line.length() + 2) + "\r\n" + line + "}\n\r\n");
@@ -87,40 +101,71 @@ final class Mock implements AutoCloseable {
       return head.startsWith("POST /v1/batch ");
     }
 
-    /** Returns the items of a batch, with their fields as headers. */
-    List<Asked> items() {
-      var items = new ArrayList<Asked>();
-      for (int at = 0; at < body.length();) {
-        int begin = body.indexOf('\n', at) + 1;
-        var line = body.substring(at, begin - 1);
-        at = begin + Integer.parseInt(line.split("[ \t]")[2]);
-        items.add(new Asked(line.replace("\t", "\r\n"), body.substring(begin, at), channel));
-      }
-      return items;
-    }
-
     Json json() {
       return Json.parse(body.getBytes(StandardCharsets.ISO_8859_1));
     }
+  }
 
-    String key() {
-      return head.lines().filter(line -> line.startsWith("Idempotency-Key")).findAny().get();
+  interface Reply {
+    void to(Asked attempt) throws IOException;
+  }
+
+  /** A request and its retries. */
+  static final class Call {
+    private final List<Asked> attempts = new CopyOnWriteArrayList<>();
+    private Reply reply;
+
+    Asked first() {
+      return attempts.get(0);
+    }
+
+    void commit(int index, String json) {
+      reply(attempt -> attempt.respond(200, "Coterie-Index: " + index + "\r\n", json));
+    }
+
+    /** Sets the response to the pending attempt and to all later ones. */
+    synchronized void reply(Reply next) {
+      reply = next;
+      send(next, attempts.get(attempts.size() - 1));
+    }
+
+    /** Returns whether this is the first attempt. */
+    private synchronized boolean add(Asked attempt) {
+      attempts.add(attempt);
+      if (reply != null) {
+        send(reply, attempt);
+      }
+      return attempts.size() == 1;
     }
   }
 
-  Mock() throws IOException {
-    door.bind(UnixDomainSocketAddress.of(path));
+  Mock() {
+    try {
+      listener = ServerSocketChannel.open(StandardProtocolFamily.UNIX)
+          .bind(UnixDomainSocketAddress.of(path));
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
     Kit.beside(() -> {
       while (true) {
-        var channel = door.accept();
+        var channel = listener.accept();
         channels.add(channel);
         Kit.beside(() -> serve(channel));
       }
     });
   }
 
-  Coterie connect() {
-    return Coterie.builder().addresses(path.toString()).sessions(false).connect();
+  /** Sends a response, and ignores that the client may have abandoned the attempt. */
+  static void send(Reply reply, Asked attempt) {
+    try {
+      reply.to(attempt);
+    } catch (IOException e) {
+      return;
+    }
+  }
+
+  Coterie.Builder builder() {
+    return Coterie.builder().addresses(path.toString()).timeout(Kit.LONG);
   }
 
   /** Returns how many connections the node has ever accepted. */
@@ -132,9 +177,31 @@ final class Mock implements AutoCloseable {
     return Kit.next(asked);
   }
 
+  /** Returns the next request, which must have this method and this start of its path. */
+  Call expect(String method, String start) throws InterruptedException {
+    var call = Kit.next(calls);
+    assertTrue(call.first().head().startsWith(method + " /v1/" + start), call.first().head());
+    return call;
+  }
+
+  void setState(int index, String fields) {
+    state = "'index':" + index + ",'active':true," + fields;
+  }
+
+  /** Sets the state, and waits until a poll shows that the client has processed it. */
+  void awaitState(int index, String fields) throws Exception {
+    setState(index, fields);
+    Kit.eventually(() -> clientIndex == index);
+  }
+
+  /** Delivers entries of the queue q, whose messages are their tickets. */
+  void deliver(String... tickets) {
+    work.addAll(List.of(tickets));
+  }
+
   @Override
   public void close() throws IOException {
-    door.close();
+    listener.close();
     for (var channel : channels) {
       channel.close();
     }
@@ -162,15 +229,47 @@ final class Mock implements AutoCloseable {
   }
 
   private void route(Asked request) throws IOException {
-    boolean isProbe = request.isBatch() && request.body().isEmpty();
-    if (request.isBatch() && !acceptsBatches
-        || request.head().startsWith("POST /v1/leases/caches ") && !sharesCachePolls) {
-      request.refuse(404, "not_found", "no", "", "there is no such route");
-    } else if (isProbe) {
+    var target = request.head().split(" ")[1];
+    var route = target.split("\\?")[0];
+    if (request.isBatch() && batchGate == null) {
+      request.refuse(404, "not_found", "no", "there is no such route");
+    } else if (request.isBatch() && request.body().isEmpty()) {
       request.answer("");
+      probes.incrementAndGet();
+    } else if (route.equals("/v1/sessions") && (!available || hasEnded)) {
+      request.refuse(503, "no_quorum", "safe", "");
+    } else if (route.equals("/v1/sessions")) {
+      request.answer("{'id':1,'handle':'" + request.json().text("key") + "','ttl_ms':600,'active':"
+          + active + ",'valid_ms':600000,'window':64}");
+    } else if (hasEnded) {
+      request.refuse(410, "session_ended", "no", "");
+    } else if (route.equals("/v1/session/close")) {
+      request.answer("{}");
+    } else if (route.equals("/v1/session/renew")) {
+      request.answer("{'node_active':true,'valid_ms':600000," + state + "}");
+    } else if (route.equals("/v1/session/poll")) {
+      poll(request);
     } else {
+      var key = request.header("Coterie-Session") + request.header("Coterie-Sequence").split(" ")[0]
+          + target.replaceAll("[?&]timeout_ms=\\d+", "");
+      var call = seen.computeIfAbsent(key, any -> new Call());
+      if (call.add(request)) {
+        calls.add(call);
+      }
       asked.add(request);
     }
-    probes.addAndGet(isProbe ? 1 : 0);
+  }
+
+  private void poll(Asked request) {
+    var body = request.json();
+    clientIndex = body.number("after");
+    var tickets = List.copyOf(work);
+    var fresh = tickets.stream().filter(ticket -> !body.list("known").contains(ticket))
+        .map(ticket -> Map.of("ticket", ticket,
+            "entry", Map.of("queue", "q", "message", ticket, "created", Instant.EPOCH))).toList();
+    var response = "{'node_active':true,'tickets':" + Json.write(tickets) + ",'work':"
+        + Json.write(fresh) + "," + state + "}";
+    CompletableFuture.delayedExecutor(body.number("wait_ms"), TimeUnit.MILLISECONDS)
+        .execute(() -> send(attempt -> attempt.answer(response), request));
   }
 }

@@ -6,7 +6,7 @@ import java.util.function.Consumer;
 public final class Plugin implements Consumer<String> {
   @Override
   public void accept(String address) {
-    try (var cluster = address == null ? Managed.single("plugin").start()
+    try (var cluster = address == null ? ManagedExit.single("plugin").start()
         : Coterie.connect(address)) {
       cluster.lockService().getLockForName("plugin").lock();
       cluster.messaging().registerListener("plugin", message -> { });

@@ -1,8 +1,7 @@
 package coterie;
 
-import static coterie.Kit.holds;
-import static coterie.Kit.same;
-import static coterie.Kit.test;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.lang.reflect.Modifier;
 import java.lang.reflect.RecordComponent;
@@ -17,25 +16,23 @@ import java.util.TreeSet;
 import java.util.function.Consumer;
 import java.util.jar.JarFile;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
 
 /**
  * Checks binary compatibility: the jar must still have every line of java-released-api.txt. After
  * a release, add the lines that main() prints for its jar.
  */
 public final class ReleasedApi {
-  private ReleasedApi() { }
-
   public static void main(String[] arguments) throws Exception {
     describe(arguments[0]).forEach(System.out::println);
   }
 
-  static void run() {
-    test("the jar has all released types, members and record components", () -> {
-      var lost = new ArrayList<>(Files.readAllLines(Path.of(System.getenv("RELEASED_API"))));
-      holds(lost.size() > 100);
-      lost.removeAll(describe(System.getenv("JAR")));
-      same(lost, List.of());
-    });
+  @Test
+  void jarHasAllReleasedTypesMembersAndRecordComponents() throws Exception {
+    var lost = new ArrayList<>(Files.readAllLines(Path.of(System.getenv("RELEASED_API"))));
+    assertTrue(lost.size() > 100);
+    lost.removeAll(describe(System.getenv("JAR")));
+    assertEquals(List.of(), lost);
   }
 
   private static Set<String> describe(String jarFile) throws Exception {

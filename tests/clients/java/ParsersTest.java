@@ -1,5 +1,10 @@
 package coterie.internal.transport;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
 import coterie.internal.Json;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -9,15 +14,45 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
-/** Seeded fuzz tests of the parsers for HTTP, batch frames and JSON, and of UTF-8 validation. */
-public final class ParserFuzz {
+/** The parsers for HTTP, batch frames and JSON, and the validation of UTF-8. */
+final class ParsersTest {
   private static final int ROUNDS = 2000;
   private static final String ALPHABET = "a1 \"\\\r\n:{}[],u\u00e4\ud83d\ude00";
+  private static final String OK = "HTTP/1.1 200 OK\r\n";
+  private static final String SIZED = "Content-Length: 2\r\n\r\n{}";
+  private static final String CHUNKED = "Transfer-Encoding: chunked\r\n\r\n002 \r\n{}\r\n0\r\n\r\n";
 
-  private ParserFuzz() { }
+  @Test
+  void jsonSurvivesARoundTripAndInvalidJsonIsRefused() {
+    var all = Map.of("a\"\\\n", List.of(Long.MIN_VALUE, 0.5, true, "\u00e4\ud83d\ude00\u0001"));
+    assertEquals(all, Json.parse(Request.utf8(Json.write(all))).asMap());
+    for (var bad : List.of("", "[]", "{", "{\"a\":}", "{}x", "{\"a\":" + "[".repeat(9999))) {
+      assertThrows(IllegalArgumentException.class, () -> Json.parse(Request.utf8(bad)));
+    }
+  }
 
-  public static void run() {
+  @ParameterizedTest
+  @ValueSource(strings = {"HTTP/1.1 200\n" + SIZED, OK + CHUNKED,
+      "HTTP/1.1 304 Not Modified\r\nContent-Length: 5\r\n\r\n"})
+  void responseIsCompleteAndPersistent(String wire) throws IOException {
+    var parser = new ResponseParser(null);
+    assertTrue(parser.take(ByteBuffer.wrap(Request.utf8(wire))));
+    assertTrue(parser.keepsAlive());
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {OK + " Folded: x\r\n" + SIZED, "HTTP/1.0 200 OK\r\n" + CHUNKED})
+  void responseIsInvalid(String wire) {
+    assertThrows(IOException.class,
+        () -> new ResponseParser(null).take(ByteBuffer.wrap(Request.utf8(wire))));
+  }
+
+  @Test
+  void responsesParseTheSameHoweverTheyAreSplitOrDamaged() {
     var random = new Random(1);
     for (int round = 0; round < ROUNDS; round++) {
       var text = new StringBuilder();
@@ -28,17 +63,18 @@ public final class ParserFuzz {
       try {
         body = Request.utf8(Json.write(value));
       } catch (IllegalArgumentException e) {
-        same(StandardCharsets.UTF_8.newEncoder().canEncode(text), false);
+        assertFalse(StandardCharsets.UTF_8.newEncoder().canEncode(text));
         continue;
       }
       var wire = frame(body, random.nextBoolean());
-      same(parse(wire, 1 + random.nextInt(wire.length)), List.of(200, 7L, value));
+      assertEquals(List.of(200, 7L, value), parse(wire, 1 + random.nextInt(wire.length)));
       wire[random.nextInt(wire.length)] = (byte) ALPHABET.charAt(random.nextInt(ALPHABET.length()));
-      same(parse(wire, 1 + random.nextInt(9)), parse(wire, wire.length));
+      assertEquals(parse(wire, wire.length), parse(wire, 1 + random.nextInt(9)));
     }
   }
 
-  public static void frames() {
+  @Test
+  void framesParseTheSameHoweverTheyAreSplitOrDamaged() {
     var random = new Random(2);
     for (int round = 0; round < ROUNDS; round++) {
       var order = new ArrayList<>(List.of(0, 1, 2, 3));
@@ -51,9 +87,9 @@ public final class ParserFuzz {
         expected.add(List.of(index, 201, 7L, body));
       }
       var wire = Request.utf8(text.toString());
-      same(parseFrames(wire, 1 + random.nextInt(wire.length)), expected);
+      assertEquals(expected, parseFrames(wire, 1 + random.nextInt(wire.length)));
       wire[random.nextInt(wire.length)] = (byte) "09-\t\n :x".charAt(random.nextInt(8));
-      same(parseFrames(wire, 1 + random.nextInt(9)), parseFrames(wire, wire.length));
+      assertEquals(parseFrames(wire, wire.length), parseFrames(wire, 1 + random.nextInt(9)));
     }
   }
 
@@ -92,12 +128,6 @@ public final class ParserFuzz {
       return "incomplete";
     } catch (IOException | IllegalArgumentException e) {
       return e.getMessage();
-    }
-  }
-
-  static void same(Object actual, Object expected) {
-    if (!actual.equals(expected)) {
-      throw new AssertionError(actual + " instead of " + expected);
     }
   }
 }

@@ -1,0 +1,209 @@
+package coterie;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import coterie.internal.Json;
+import java.io.IOException;
+import java.math.BigDecimal;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.IntStream;
+import java.util.stream.LongStream;
+import org.junit.jupiter.api.Test;
+
+/** The management of jobs, their parameters, and local jobs. */
+final class JobsTest extends Fixture {
+  @Test
+  void jobIsScheduledPausedRunCancelledAndRemoved() throws Exception {
+    var jobs = a.scheduler();
+    var parameters = Map.of("n", 1L, "list", List.of("x", "y"), "half", 0.5);
+    var config = JobConfig.forJobRunnerKey("r").cron("0 0 0 1 1 ? 2199").zone("UTC")
+        .onOverlap(JobConfig.Overlap.ALLOW).withParameters(parameters);
+    assertTrue(jobs.scheduleJob(ODD, config) && !jobs.scheduleJob(ODD, config));
+    assertTrue(!jobs.scheduleJob(ODD, config.rerunIfLost()) && jobs.putJob(ODD, config));
+    fails("bad_cron", () -> jobs.putJob("bad", JobConfig.forJobRunnerKey("r").cron("x")));
+    jobs.pause(ODD);
+    assertTrue(jobs.getJobDetails(ODD).get().paused());
+    jobs.resume(ODD);
+    var runs = new LinkedBlockingQueue<Scheduler.Run>();
+    Handler<Scheduler.Run> runner = run -> {
+      runs.add(run);
+      return run.stop().await(LONG) ? Result.done("stopped") : Result.failed("no stop");
+    };
+    var running = b.scheduler().registerJobRunner("r", runner);
+    fails("exists", () -> b.scheduler().registerJobRunner("r", runner));
+    try (var other = at("b"); var first = withoutSessions("b"); var second = withoutSessions("b")) {
+      other.scheduler().registerJobRunner("r", runner);
+      first.scheduler().registerJobRunner("bound", runner);
+      fails("exists", () -> second.scheduler().registerJobRunner("bound", runner));
+    }
+    eventually(() -> jobs.getJobsByJobRunnerKey("r").allMatch(Scheduler.Job::runnable));
+    jobs.runNow(ODD);
+    assertEquals(parameters, next(runs).parameters());
+    assertEquals(1, jobs.cancelRuns(ODD));
+    eventually(() -> jobs.history(ODD, 1).get(0).message().endsWith("stopped"));
+    b.scheduler().unregisterJobRunner("r");
+    assertTrue(running.ended().isSet());
+    jobs.unscheduleJob(ODD);
+    assertTrue(jobs.getJobDetails(ODD).isEmpty() && jobs.jobs().noneMatch(j -> j.id().equals(ODD)));
+  }
+
+  @Test
+  void jobSkipsExcludedDatesAndHasNoOutputBeforeItRuns() {
+    var jobs = a.scheduler();
+    jobs.putJob("off", JobConfig.forJobRunnerKey("off").cron("0 0 0 * 1 ? 2199").except("01-01"));
+    assertEquals(Instant.parse("2199-01-02T00:00:00Z"),
+        jobs.getJobDetails("off").get().next().get());
+    assertTrue(jobs.output("off").isEmpty() && jobs.output("off", 1).isEmpty());
+  }
+
+  @Test
+  void closeWaitsForARunThatOutlastsTheDrainAndReportsItAsLost() throws Exception {
+    try (var client = mock.builder().sessions(false).drain(Duration.ofMillis(50)).connect()) {
+      var began = new LinkedBlockingQueue<Signal>();
+      var mayEnd = new Semaphore(0);
+      var started = beside(() -> client.scheduler().registerJobRunner("r", run -> {
+        began.add(run.stop());
+        mayEnd.acquireUninterruptibly();
+        return Result.back();
+      }));
+      var stream = mock.next().stream("'type':'ready','ticket':'w.0'", "'type':'work','ticket':"
+          + "'w.1','run':{'job':'j','scheduled':'2026-01-01T00:00:00Z','attempt':1,'fence':'1',"
+          + "'params':{}}");
+      var stop = next(began);
+      var runner = done(started);
+      var closed = beside(() -> {
+        runner.close();
+        return true;
+      });
+      mock.next().answer("{}");
+      boolean waits = stop.await(LONG) && !runner.ended().await(Duration.ofMillis(300));
+      mayEnd.release();
+      assertTrue(waits);
+      var result = mock.next();
+      assertTrue(result.body().contains("lost"));
+      result.answer("{}");
+      stream.say("'type':'end','error':null").cut();
+      assertTrue(done(closed));
+    }
+  }
+
+  @Test
+  void parametersAreConvertedAsDocumented() throws Exception {
+    var runs = new LinkedBlockingQueue<Map<String, Object>>();
+    var config = JobConfig.local().at(Instant.now()).withParameters(Map.of(
+        "price", new BigDecimal("19.990"), "id", new BigDecimal(Long.MAX_VALUE),
+        "wait", Duration.ofSeconds(2, 1), "when", Instant.EPOCH))
+        .withParameter("n", 1).withParameter("flags", new boolean[] {true});
+    try (var client = offline()) {
+      client.scheduler()
+          .scheduleLocal("once", config, run -> Result.done("" + runs.add(run.parameters())));
+      assertEquals(Map.of("price", 19.99, "id", Long.MAX_VALUE, "wait", 2000L,
+          "when", "1970-01-01T00:00:00Z", "n", 1L, "flags", List.of(true)), next(runs));
+    }
+  }
+
+  @Test
+  void intervalNeedsNoNodeEndsInTimeAndHasAHistory() throws Exception {
+    var begin = Instant.now().plusMillis(200).truncatedTo(ChronoUnit.MILLIS);
+    var config = JobConfig.local().every(Duration.ofMillis(100)).begin(begin);
+    var calls = new AtomicInteger();
+    try (var client = offline()) {
+      var jobs = client.scheduler();
+      try (var job = jobs.scheduleLocal("sweep", config, run -> calls.incrementAndGet() == 1
+          ? null : Result.done("\u00e4".repeat(200)))) {
+        eventually(() -> calls.get() > 2);
+      }
+      var runs = jobs.localHistory("sweep", 100).stream()
+          .filter(run -> run.started().isPresent()).toList();
+      assertEquals(Optional.of("failed"), runs.get(runs.size() - 1).outcome());
+      assertEquals("\u00e4".repeat(127), runs.get(0).message());
+      var ending = jobs.scheduleLocal("ends", config.end(begin.plusSeconds(1)), run -> null);
+      assertTrue(ending.ended().await(LONG) && ending.failure().isEmpty());
+      assertEquals(List.of(), jobs.localHistory("unknown", 1));
+    }
+    var times = LocalJob.Definition.of("ends", config).timesAfter(begin).orElseThrow();
+    assertEquals(LongStream.rangeClosed(1, 9).mapToObj(n -> 100 * n).toList(),
+        times.stream().map(time -> time.toEpochMilli() - begin.toEpochMilli()).toList());
+  }
+
+  @Test
+  void localJobKeepsItsIntervalAcrossPages() throws Exception {
+    var times = new LinkedBlockingQueue<Long>();
+    var config = JobConfig.local().every(Duration.ofMillis(100));
+    a.scheduler().scheduleLocal("tick", config, run -> {
+      times.add(run.scheduled().toEpochMilli());
+      return Result.done();
+    });
+    fails("exists", () -> a.scheduler().scheduleLocal("tick", config, r -> Result.done()));
+    long first = next(times);
+    for (long last = first; last - first <= 10_000;) {
+      long time = next(times);
+      assertTrue(time > last && (time - first) % 100 == 0);
+      last = time;
+    }
+  }
+
+  @Test
+  void overdueLocalJobRunsOnceAndInvalidOnesAreRefused() throws Exception {
+    var runs = new LinkedBlockingQueue<Map<String, Object>>();
+    Handler<Scheduler.Run> handler = run -> Result.done("" + runs.add(run.parameters()));
+    var jobs = b.scheduler();
+    var once = JobConfig.local().at(Instant.now().minus(LONG)).withParameters(Map.of("n", 1));
+    assertTrue(jobs.scheduleLocal("once", once, handler).ended().await(LONG));
+    assertEquals(List.of(Map.of("n", 1L)), List.copyOf(runs));
+    fails("bad_cron", () -> jobs.scheduleLocal("bad", JobConfig.local().cron("x"), handler));
+    assertThrows(IllegalArgumentException.class,
+        () -> jobs.scheduleLocal("bad", once.rerunIfLost(), handler));
+  }
+
+  @Test
+  void cronJobReportsWhenItsTimesRunOut() throws Exception {
+    var errors = new LinkedBlockingQueue<CoterieException>();
+    try (var c = mock.builder().onError(errors::add).connect()) {
+      var config = JobConfig.local().cron("* * * * * ?");
+      beside(() -> c.scheduler().scheduleLocal("j", config, run -> Result.done()));
+      var pages = new AtomicInteger();
+      mock.expect("POST", "schedule").reply(asked -> {
+        if (pages.incrementAndGet() == 1) {
+          answerTimes(asked, Duration.ofMillis(1));
+        }
+      });
+      eventually(() -> next(errors).getMessage().contains("job j has run out of times"));
+    }
+  }
+
+  @Test
+  void cronTimesAreFetchedADayAhead() throws Exception {
+    var config = JobConfig.local().cron("0 * * * * ?");
+    var dayAhead = Instant.now().plus(Duration.ofDays(1));
+    var latest = new AtomicReference<>(Instant.MIN);
+    beside(() -> named.scheduler().scheduleLocal("j", config, run -> Result.done()));
+    mock.expect("POST", "schedule")
+        .reply(asked -> latest.set(answerTimes(asked, Duration.ofMinutes(1))));
+    eventually(() -> latest.get().isAfter(dayAhead));
+  }
+
+  /** Responds with a full page of times, and returns the last of them. */
+  private static Instant answerTimes(Mock.Asked asked, Duration step) throws IOException {
+    var from = asked.json().time("from").orElseThrow();
+    var times = IntStream.rangeClosed(1, 100).mapToObj(i -> from.plus(step.multipliedBy(i)))
+        .toList();
+    asked.answer(Json.write(Map.of("times", times)));
+    return times.get(99);
+  }
+
+  private static Coterie offline() {
+    return Coterie.builder().addresses(FOLDER.resolve("absent").toString()).connect();
+  }
+}

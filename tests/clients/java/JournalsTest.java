@@ -1,0 +1,187 @@
+package coterie;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Journal pages, polling consumers, and gaps. */
+final class JournalsTest extends Fixture {
+  @Test
+  void journalIsAppendedToOnceReadInPagesAndProcessedInParts() throws Exception {
+    var items = IntStream.range(0, 5).mapToObj(i -> new Journal.Item("t", ODD + i)).toList();
+    var ids = a.journal("j").append(items, "key", null);
+    assertEquals(ids, b.journal("j").append(items, "key", null));
+    eventually(() -> b.journal("j").read(0, 9).entries().size() == 5);
+    var page = b.journal("j").read(0, 2);
+    assertTrue(page.more() && !page.gap() && page.after() == ids.get(1));
+    assertEquals(ODD + 1, page.entries().get(1).message());
+    var journals = b.journals();
+    assertEquals(2,
+        journals.processEntries("j", "c", 3, LONG, all -> Result.partial(all.get(1).id())));
+    assertEquals(3, journals.processEntries("j", "c", 9, LONG, all -> Result.done()));
+    assertEquals(0,
+        journals.processEntries("j", "c", 9, Duration.ofMillis(50), all -> Result.done()));
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void defaultConsumerFailsPartOfABatchPeeksCountsAndResets(boolean isNamed) {
+    try (var client = isNamed ? builder("a").instance("polling").connect() : at("a")) {
+      pollJournal(client, "polled." + isNamed);
+    }
+  }
+
+  @Test
+  void consumersAreListedAndRemovedAndLimitsAreSet() {
+    var journal = a.journal("managed");
+    journal.append("t", "m");
+    a.journals().reset("managed");
+    assertEquals("default", journal.consumers().get(0).name());
+    journal.removeConsumer("default");
+    assertEquals(List.of(), journal.consumers());
+    fails("limit", () -> journal.append("t", "x".repeat(3000)));
+    journal.setMaxMessageLength(3000);
+    journal.append("t", "x".repeat(3000));
+    journal.setRetention(Duration.ofHours(1));
+  }
+
+  @Test
+  void consumersOfOneClientAndCursorProcessEachEntryOnce() throws Exception {
+    var seen = new CopyOnWriteArrayList<Long>();
+    var ids = new ArrayList<Long>();
+    try (var client = builder("a").instance("one").connect()) {
+      for (int i = 0; i < 5; i++) {
+        client.journal("cursors").process("c", 2, entries -> {
+          entries.forEach(entry -> seen.add(entry.id()));
+          return Result.done();
+        });
+        ids.add(b.journal("cursors").append("t", "m"));
+      }
+      eventually(() -> seen.size() >= ids.size());
+      fails("bad_name", () -> client.journal("No Name").process("c", 1, all -> Result.done()));
+    }
+    assertEquals(ids, seen);
+  }
+
+  @Test
+  void namedInstanceThrowsAGapAndMovesItsCursorPastIt() throws Exception {
+    var call = beside(() -> assertThrows(GapException.class,
+        () -> named.journals().processEntries("j", "c", 9, LONG, entries -> Result.done())));
+    mock.expect("POST", "session/cursors").commit(3, "{'position':1,'trimmed':6}");
+    mock.expect("PUT", "session/cursors/?name=j&consumer=c&position=6&release=true")
+        .commit(4, "{}");
+    assertEquals(new Journal.Gap(2, 6), done(call).gap());
+  }
+
+  @Test
+  void processEntriesThrowsAGapWithoutASession() throws Exception {
+    var call = beside(() -> assertThrows(GapException.class,
+        () -> plain.journals().processEntries("j", "c", 9, LONG, entries -> Result.done())));
+    mock.next().stream("'type':'ready','ticket':'w.0'", "'type':'gap','first':2,'last':6");
+    assertEquals(new Journal.Gap(2, 6), done(call).gap());
+  }
+
+  @Test
+  void unhandledGapEndsProcessing() throws Exception {
+    var calls = new AtomicInteger();
+    var worker = beside(() -> plain.journal("j").process("c", 9, entries -> {
+      calls.incrementAndGet();
+      return Result.done();
+    }));
+    var stream = mock.next().stream("'type':'ready','ticket':'w.0'",
+        "'type':'gap','first':2,'last':6", "'type':'work','ticket':'w.1','entries':[]");
+    mock.next().answer("{}");
+    var result = mock.next();
+    assertTrue(result.body().contains("back"));
+    result.answer("{}");
+    stream.say("'type':'end','error':null").cut();
+    assertTrue(done(worker).ended().await(LONG));
+    assertEquals("retention_gap", done(worker).failure().get().code());
+    assertEquals(0, calls.get());
+  }
+
+  @Test
+  void handlerCanCloseItsOwnClient() throws Exception {
+    var closed = new CountDownLatch(1);
+    beside(() -> plain.journal("j").process("c", 9, entries -> {
+      plain.close();
+      closed.countDown();
+      return Result.done();
+    }));
+    mock.next().stream("'type':'ready','ticket':'w.0'",
+        "'type':'work','ticket':'w.1','entries':[]");
+    eventually(() -> closed.getCount() == 0);
+  }
+
+  @Test
+  void entryThatAnotherClientTookFromTheNodesCursorIsNotSkipped() {
+    var progress = new NodeProgress();
+    var failed = new Journal.Entry(7, null, "", "");
+    for (long id : List.of(3L, 4L, 9L)) {
+      progress.add(List.of(new Journal.Entry(id, null, "", ""), failed), 1);
+    }
+    assertEquals(4L, progress.endOfBatch(3).getAsLong());
+    assertTrue(progress.endOfBatch(2).isEmpty() && progress.endOfBatch(7).isEmpty());
+  }
+
+  @Test
+  void cursorNeverMovesBackwardsWithoutAQuorum() throws Exception {
+    var counted = beside(() -> named.journals().countEntries("j")
+        + named.journals().countEntries("j"));
+    var answers = new AtomicInteger();
+    var afters = new CopyOnWriteArrayList<String>();
+    var server = beside(() -> {
+      while (true) {
+        mock.calls.take().reply(asked -> {
+          var head = asked.head();
+          if (head.contains("/session/cursors") && answers.getAndIncrement() == 0) {
+            asked.answer("{'position':7}");
+          } else if (head.contains("/instance-cursors")) {
+            asked.answer("{'position':3}");
+          } else if (head.contains("/journals")) {
+            afters.add(asked.option("after"));
+            asked.answer("{'items':[]}");
+          } else if (head.contains("/status")) {
+            asked.answer("{'node':'a','quorum':" + afters.isEmpty() + "}");
+          }
+        });
+      }
+    });
+    done(counted);
+    server.cancel(true);
+    assertEquals(Set.of("7"), Set.copyOf(afters));
+  }
+
+  private static void pollJournal(Coterie client, String name) {
+    var journals = client.journals();
+    var ids = IntStream.range(0, 4).mapToObj(i -> journals.enqueue(name, "t", "m")).toList();
+    assertEquals(4L, journals.countEntries(name));
+    assertThrows(ArithmeticException.class,
+        () -> journals.processEntries(name, "default", 3, LONG, all -> {
+          throw new ArithmeticException();
+        }));
+    assertEquals(0,
+        journals.processEntries(name, "default", 3, LONG, all -> Result.failure(ids.get(0))));
+    assertEquals(2,
+        journals.processEntries(name, "default", 3, LONG, all -> Result.failure(ids.get(2))));
+    assertEquals(ids.subList(2, 4),
+        journals.peek(name, 9).stream().map(Journal.Entry::id).toList());
+    assertEquals(2L, journals.countEntries(name));
+    journals.reset(name);
+    assertEquals(0L, journals.countEntries(name));
+    assertEquals(0,
+        journals.processEntries(name, "default", 3, Duration.ZERO, all -> Result.done()));
+  }
+}

@@ -1,0 +1,272 @@
+package coterie;
+
+import static coterie.ManagedExit.single;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.logging.Logger;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Clients with a managed node: a real one, or a script in place of the program. */
+final class ManagedTest extends Kit {
+  private static final Logger LOGGER = Logger.getLogger("coterie");
+  private static final String READY = "echo '{\"type\":\"ready\",\"node\":\"own\",\"data\":\""
+      + FOLDER.resolve("absent") + "\"}'\n";
+
+  private final List<String> log = new CopyOnWriteArrayList<>();
+
+  @BeforeEach
+  void captureLog() {
+    LOGGER.setFilter(line -> !log.add(line.getLevel() + " " + line.getMessage()));
+  }
+
+  @AfterEach
+  void releaseLog() {
+    LOGGER.setFilter(null);
+  }
+
+  @Test
+  void startPassesItsSettingsOnAndCloseLeavesNothing() throws Exception {
+    var threads = threads();
+    var node = single("own").set("tag", Map.of("zone", "z")).set("seeds", null)
+        .set("linger", Duration.ofMinutes(10));
+    try (var cluster = node.start(with("COTERIE_API", System.getenv("PLAIN")))) {
+      assertEquals("own", cluster.status().node());
+      assertEquals(Map.of("zone", "z"), cluster.members().get(0).tags());
+      assertTrue(cluster.lock("own").isValid());
+    }
+    assertTrue(log.contains("INFO stopped"));
+    assertEquals(List.of(), commands());
+    assertTrue(threads.containsAll(threads()));
+  }
+
+  @Test
+  void processesShareTheNodesNameAndCursorsUnlessTheyHaveTheirOwn() throws Exception {
+    var options = Coterie.builder().instance("third");
+    try (var first = single("own").start();
+        var second = single("own").start();
+        var third = single("own").client(options).start(with("COTERIE_INSTANCE", "unused"));
+        var fourth = single("own").start(with("COTERIE_INSTANCE", "fourth"))) {
+      var all = List.of(first, second, third, fourth);
+      assertEquals(List.of("own", "own", "third", "fourth"),
+          all.stream().map(one -> one.instance().name()).toList());
+      first.journals().enqueue("shared", "t", "m");
+      for (var one : all) {
+        assertEquals(one == second ? 0L : 1L, one.journal("shared").count("c"));
+        if (one != second) {
+          assertEquals(1,
+              one.journals().processEntries("shared", "c", 9, LONG, batch -> Result.done()));
+        }
+      }
+    }
+  }
+
+  @Test
+  void addressesAreFallbacksAndUnknownLinesAreIgnored() throws Exception {
+    var program = script("read -r _; echo text; echo '{\"type\":\"new\"}'\n"
+        + "echo '{\"type\":\"log\",\"level\":\"error\",\"message\":\"{0} it\\u0027s\"}'\n"
+        + READY + "read -r _");
+    try (var cluster = Coterie.node().client(builder("a")).start(program)) {
+      assertEquals("a", cluster.status().node());
+      assertTrue(log.contains("SEVERE {0} it's"));
+    }
+  }
+
+  @Test
+  void failedStartSaysWhyAndLeavesNothing() throws Exception {
+    var threads = threads();
+    failsWith("bad_argument", "seeds is not", () -> Coterie.node().set("data", FOLDER).start());
+    failsWith("bad_argument", "seeds is set",
+        () -> Coterie.node().set("seeds", new String[] {"127.0.0.1"}).start());
+    failsWith("no_node", "set COTERIE_BIN",
+        () -> Coterie.node().start(with("COTERIE_BIN", FOLDER.resolve("absent").toString())));
+    failsWith("no_node", "0.5.0 or later", () -> Coterie.node().start(script(
+        "echo \"coterie: coterie has no command 'attach': see coterie --help\" >&2; exit 2")));
+    failsWith("no_node", "status 3: attach --timeout 1500ms", () -> Coterie.node()
+        .startTimeout(Duration.ofMillis(1500)).start(script("printf %s \"$*\" >&2; exit 3")));
+    var silent = script("cat >/dev/null");
+    failsWith("timeout", "not ready",
+        () -> Coterie.node().startTimeout(Duration.ofMillis(1)).start(silent));
+    Thread.currentThread().interrupt();
+    fails("interrupted",
+        () -> Coterie.node().client(Coterie.builder().interruptible(true)).start(silent));
+    assertTrue(Thread.interrupted());
+    assertEquals(List.of(), commands());
+    assertTrue(threads.containsAll(threads()));
+  }
+
+  @Test
+  void clientOptionsAndOtherTypesAreNotSettingsOfTheNode() throws Exception {
+    var invalid = IllegalArgumentException.class;
+    for (var name : List.of("token", "follow_node", "sessionTtl", "on-error")) {
+      assertTrue(assertThrows(invalid, () -> Coterie.node().set(name, "x")).getMessage()
+          .contains("client("));
+    }
+    Coterie.node().set("session-ttl", LONG).set("ca", FOLDER).set("advertise", "a");
+    assertThrows(invalid, () -> Coterie.node().set("seeds", List.of(new Object())));
+    assertThrows(invalid,
+        () -> single("never").client(Coterie.builder().application("a/b")).start());
+    assertFalse(Files.exists(FOLDER.resolve("never")));
+  }
+
+  @Test
+  void sessionSurvivesWhenTheCommandAndTheNodeAreKilled() throws Exception {
+    var options = Coterie.builder().timeout(LONG).sessionTtl(Duration.ofMinutes(10));
+    try (var cluster = single("own").client(options).start(); var held = cluster.lock("kept")) {
+      var command = commands().get(0);
+      var node = nodeIn("own").orElseThrow();
+      command.destroyForcibly();
+      node.destroyForcibly();
+      eventually(() -> !commands().isEmpty() && !commands().contains(command));
+      cluster.values().put("kept", "", new WriteOptions().guard(held.guard()));
+    }
+  }
+
+  @Test
+  void dyingCommandIsReportedAndOneThatGivesUpIsNotRestarted() throws Exception {
+    var errors = new LinkedBlockingQueue<CoterieException>();
+    var node = Coterie.node().client(Coterie.builder().onError(errors::add));
+    try (var cluster = node.start(script(READY + "exit 7"))) {
+      assertTrue(next(errors).getMessage().contains("exited with status 7"));
+    }
+    var error = "echo '{\"type\":\"error\",\"code\":\"unavailable\",\"message\":\"deleted\"}'";
+    try (var cluster = node.start(script(READY + error))) {
+      assertEquals("unavailable", next(errors).code());
+      eventually(() -> !threads().contains("coterie-node"));
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"hooks", "closing", "sessionless"})
+  void exitingJvmUsesItsNodeToTheEndAndWaitsForItToStop(String mode) throws Exception {
+    assertTrue(exit(mode, 0).containsAll(List.of("stopped", "last")));
+    if (mode.equals("hooks")) {
+      try (var cluster = single(mode).start()) {
+        assertEquals(List.of("by handler", "by hook"), cluster.values().keys("").toList());
+      }
+    }
+  }
+
+  @ParameterizedTest
+  @CsvSource({"terminated, 143", "daemon, 0", "closed, 0", "overdue, 143"})
+  void lockHolderAndSessionEndBeforeTheNodeStops(String mode, int status) throws Exception {
+    var output = exit(mode, status);
+    assertEquals(List.of("finished", "stopped", "last"),
+        output.stream().filter(List.of("finished", "stopped", "last")::contains).toList());
+    try (var cluster = single(mode).start()) {
+      cluster.tryLock("work").orElseThrow();
+    }
+  }
+
+  @Test
+  void jvmWhoseLockHolderNeverFinishesDoesNotDetach() throws Exception {
+    assertTrue(exit("stuck", 143).stream().noneMatch(List.of("stopped", "last")::contains));
+    eventually(() -> nodeIn("stuck").isEmpty());
+  }
+
+  @Test
+  void programWithoutItsEnvironmentIsRefusedBesideProduction() throws Exception {
+    var shop = Files.createDirectories(FOLDER.resolve("a+b shop"));
+    var other = Files.createDirectories(FOLDER.resolve("other"));
+    for (var project : List.of(shop, other)) {
+      Files.createFile(project.resolve("pom.xml"));
+      Files.copy(FOLDER.resolve("classes/coterie/CronJob.class"), Files
+          .createDirectories(project.resolve("target/coterie")).resolve("CronJob.class"));
+    }
+    var production = cronJob(shop, shop, FOLDER.resolve("production").toString());
+    try {
+      assertEquals("started", production.inputReader().readLine());
+      assertEquals("bad_argument true", outputOf(cronJob(shop, Path.of("/"))));
+      assertEquals("bad_argument true", outputOf(cronJob(shop, other)));
+      assertEquals("started", outputOf(cronJob(shop, Path.of("/"), "development")));
+      assertEquals("started", outputOf(cronJob(other, other)));
+    } finally {
+      outputOf(production);
+    }
+  }
+
+  @Test
+  void projectOfANestedClassIsThatOfItsOutermostJar() {
+    assertEquals("/srv/a b.jar", NodeBuilder.pathOf("jar:file:/srv/a%20b.jar!/BOOT-INF/classes!/"));
+    assertEquals("/srv/a.jar", NodeBuilder.pathOf("jar:nested:/srv/a.jar/!BOOT-INF/classes/!/"));
+    assertNull(NodeBuilder.pathOf("jrt:/java.sql"));
+  }
+
+  /** Runs ManagedExit, checks its exit status, and returns its output. */
+  private static List<String> exit(String mode, int status) throws Exception {
+    var log = FOLDER.resolve(mode + ".log");
+    var builder = java(ManagedExit.class, mode);
+    // The pause gives a JVM that does not wait the time to halt.
+    builder.environment().putAll(script("'" + System.getenv("COTERIE_BIN") + "' \"$@\"\n"
+        + "sleep 0.2; echo '{\"type\":\"log\",\"message\":\"last\"}'"));
+    run(builder.redirectOutput(log.toFile()), status);
+    return Files.readAllLines(log);
+  }
+
+  private static Process cronJob(Path project, Path directory, String... arguments)
+      throws IOException {
+    var builder = new ProcessBuilder("env", "-i", "HOME=" + FOLDER, "XDG_RUNTIME_DIR=" + project,
+        "COTERIE_BIN=" + System.getenv("COTERIE_BIN"),
+        System.getProperty("java.home") + "/bin/java", "-XX:TieredStopAtLevel=1",
+        "-cp", System.getenv("JAR") + ":" + project.resolve("target"), "coterie.CronJob");
+    builder.command().addAll(List.of(arguments));
+    return builder.directory(directory.toFile()).redirectError(ProcessBuilder.Redirect.DISCARD)
+        .start();
+  }
+
+  /** Lets the process exit, and returns its next line. */
+  private static String outputOf(Process process) throws Exception {
+    process.getOutputStream().close();
+    try (var output = done(process.onExit()).inputReader()) {
+      return output.readLine();
+    }
+  }
+
+  private static Optional<ProcessHandle> nodeIn(String name) {
+    // The node's child, which watches its runners, has the same command line.
+    var all = ProcessHandle.allProcesses().filter(one -> one.info().commandLine().orElse("")
+        .endsWith("--managed-node=" + FOLDER.resolve(name))).toList();
+    return all.stream().filter(one -> one.parent().filter(all::contains).isEmpty()).findAny();
+  }
+
+  private static void failsWith(String code, String text, Executable body) {
+    var message = fails(code, body).getMessage();
+    assertTrue(message.contains(text), message);
+  }
+
+  private static List<ProcessHandle> commands() {
+    return ProcessHandle.current().children().toList();
+  }
+
+  private static Map<String, String> with(String variable, String value) {
+    var environment = new HashMap<>(System.getenv());
+    environment.put(variable, value);
+    return environment;
+  }
+
+  /** Returns an environment in which this shell script is the coterie program. */
+  private static Map<String, String> script(String text) throws IOException {
+    var file = Files.writeString(Files.createTempFile(FOLDER, "program", ""), "#!/bin/sh\n" + text);
+    assertTrue(file.toFile().setExecutable(true));
+    return with("COTERIE_BIN", file.toString());
+  }
+}

@@ -1,0 +1,265 @@
+package coterie;
+
+import static org.junit.jupiter.api.Assertions.assertArrayEquals;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+
+/** Queue options, handlers and deliveries, beyond the conformance scenarios. */
+final class QueuesTest extends Fixture {
+  private static final String TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
+  private static final Duration SOON = Duration.ofMillis(10);
+
+  private final WorkQueue mockQueue = plain.queue("q");
+
+  static List<List<Result>> standardAndReleasedNames() {
+    return List.of(
+        List.of(Result.retry("1"), Result.retry("2", SOON), Result.requeue(), Result.reject("no")),
+        List.of(Result.again("1"), Result.again("2", SOON), Result.back(), Result.failed("no")));
+  }
+
+  @ParameterizedTest
+  @MethodSource("standardAndReleasedNames")
+  void retryCountsAnAttemptAndRequeueDoesNot(List<Result> results) throws Exception {
+    var queue = a.queue("attempts");
+    queue.configure(new QueueOptions().attempts(9).backoff(SOON, LONG));
+    long id = queue.add("entry");
+    var attempts = new LinkedBlockingQueue<Integer>();
+    queue.work(1, work -> {
+      attempts.add(work.entry().attempt());
+      return results.get(attempts.size() - 1);
+    });
+    eventually(() -> queue.deadLetters().anyMatch(entry -> entry.id() == id));
+    assertEquals(List.of(1, 2, 3, 3), List.copyOf(attempts));
+  }
+
+  @Test
+  void optionsLimitAQueueAndItsDeduplicationWindow() throws Exception {
+    var queue = a.queue("limited");
+    queue.configure(new QueueOptions().maxEntries(2).maxBytes(1000).dedupWindow(SOON));
+    isFullFor("limited", "x".repeat(2000));
+    long first = queue.add(new QueueItem("entry").key("k"));
+    eventually(() -> queue.add(new QueueItem("entry").key("k")) != first);
+    isFullFor("limited", "third");
+  }
+
+  @Test
+  void invalidOptionsAndFiltersAreRefused() {
+    var cut = new QueueOptions().backoff(Duration.ofDays(1), Duration.ofHours(1));
+    fails("bad_argument", () -> mockQueue.configure(cut));
+    var past = new QueueItem("m").notBefore(Instant.MIN);
+    assertThrows(IllegalArgumentException.class, () -> past.notBefore(Instant.MAX));
+    // A missing condition must not select the whole queue.
+    assertThrows(NullPointerException.class, () -> new EntryFilter().group(null));
+    assertThrows(IllegalArgumentException.class, () -> new EntryFilter().states());
+  }
+
+  @Test
+  void unencodableEntryDoesNotFailTheAddsAroundIt() throws Exception {
+    var queue = a.queue("unencodable");
+    var adds = together(a, () -> {
+      var before = List.of(queue.addAsync("a"), queue.addAsync("b"));
+      assertThrows(IllegalArgumentException.class, () -> queue.addAsync("\ud800"));
+      return List.of(before.get(0), before.get(1), queue.addAsync("c"));
+    });
+    assertEquals(List.of(done(adds.get(0)), done(adds.get(1)), done(adds.get(2))),
+        queue.entries().map(status -> status.entry().id()).toList());
+  }
+
+  @Test
+  void deadLettersAreListedRetriedAndRemoved() throws Exception {
+    var queue = a.queue("q");
+    queue.configure(new QueueOptions().attempts(2).pauses(SOON, LONG));
+    queue.add(new QueueItem("good").key(ODD));
+    var ids = queue.addAll(List.of(new QueueItem("throws"), new QueueItem("bad").priority(9)));
+    var calls = new AtomicInteger();
+    try (var worker = b.queue("q").work(2, work -> {
+      calls.incrementAndGet();
+      assertTrue(work.entry().fence() > 0);
+      if (work.message().equals("throws")) {
+        throw new IllegalStateException("half \ud83d");
+      }
+      return work.message().equals("good") ? Result.done() : Result.failed("no");
+    })) {
+      eventually(() -> queue.aside().count() == 2 && queue.info().get().taken() == 0);
+    }
+    assertEquals(4, calls.get());
+    assertTrue(queue.aside().anyMatch(entry -> entry.error().equals(Optional.of("no"))));
+    assertTrue(queue.retry(ids.get(0)) && queue.remove(ids.get(1)) && !queue.remove(ids.get(1)));
+    assertTrue(a.queues().stream().anyMatch(one -> one.name().equals("q") && one.length() == 1));
+  }
+
+  @Test
+  void handlerThatOutlastsTheDrainIsInterruptedAndRequeued() throws Exception {
+    var queue = a.queue("closing");
+    queue.add("one");
+    var began = new LinkedBlockingQueue<WorkQueue.Work>();
+    try (var hasty = Coterie.builder().addresses(FOLDER.resolve("b").toString())
+        .drain(Duration.ofMillis(500)).connect()) {
+      hasty.queue("closing").work(1, work -> {
+        began.add(work);
+        Thread.sleep(LONG.toMillis());
+        return Result.done();
+      });
+      eventually(() -> !began.isEmpty());
+    }
+    var first = next(began);
+    assertTrue(first.stop().isSet());
+    b.queue("closing").work(1, work -> Result.done("" + began.add(work)));
+    assertEquals(first.entry().attempt(), next(began).entry().attempt());
+  }
+
+  @Test
+  void constructedWorkItemIsUsableButIsNoDelivery() {
+    var work = new WorkQueue.Work(new WorkQueue.Entry(1, Instant.EPOCH, "", "ff",
+        Optional.empty(), Optional.empty(), 4, 1, 1, Optional.empty()), null);
+    work.progress("ignored");
+    assertArrayEquals(new byte[] {'f', 'f'}, work.bytes());
+    assertEquals(Optional.empty(), work.traceparent());
+    assertThrows(IllegalArgumentException.class, () -> plain.values().transaction().complete(work));
+  }
+
+  @Test
+  void textAndASharedTraceContextNeedNoNewFields() throws Exception {
+    var item = QueueItem.ofBytes(new byte[] {'m'}).traceparent(TRACE);
+    for (int i = 0; i < 2; i++) {
+      beside(() -> mockQueue.add(item));
+      var add = mock.next();
+      assertEquals(TRACE, add.header("Traceparent"));
+      assertEquals(List.of(Map.of("message", "m")), add.json().list("entries"));
+      add.answer("{'ids':[1]}");
+    }
+  }
+
+  @Test
+  void waitAcceptsAnyTimeoutAndCanBeInterrupted() throws Exception {
+    var status = beside(() -> mockQueue.wait(1, Duration.ofSeconds(Long.MAX_VALUE)));
+    var poll = mock.next();
+    assertEquals("5000", poll.option("wait_ms"));
+    poll.answer("{'state':'completed','result_hex':'ff'}");
+    assertArrayEquals(new byte[] {-1}, done(status).resultBytes().orElseThrow());
+    Thread.currentThread().interrupt();
+    assertThrows(InterruptedException.class, () -> mockQueue.wait(1, LONG));
+  }
+
+  @Test
+  void waitContinuesWithoutAQuorum() throws Exception {
+    var status = beside(() -> mockQueue.wait(1, LONG));
+    var poll = mock.next();
+    while (!poll.header("Coterie-Require-Quorum").isEmpty()) {
+      poll.refuse(503, "no_quorum", "safe", "");
+      poll = mock.next();
+    }
+    poll.answer("{'state':'completed'}");
+    assertEquals(EntryStatus.State.COMPLETED, done(status).state());
+  }
+
+  @Test
+  void latestProgressIsResentIfItFails() throws Exception {
+    var work = deliver(1).get(0);
+    IntStream.rangeClosed(1, 1000).forEach(step -> work.progress("step " + step));
+    for (var expected : List.of("step 1", "step 1000", "step 1000")) {
+      var report = mock.next();
+      assertEquals(expected, report.body());
+      report.refuse(503, "no_quorum", "safe", "");
+    }
+  }
+
+  @Test
+  void transactionKeepsItsOneDeliveryAndCopiesItsItems() throws Exception {
+    var works = deliver(2);
+    var item = new QueueItem("m");
+    var transaction = plain.values().transaction().enqueue("next", item)
+        .complete(works.get(0), "r").ifCurrent(works.get(0));
+    item.group("later");
+    assertThrows(IllegalArgumentException.class, () -> transaction.complete(works.get(1)));
+    beside(transaction::commit);
+    var body = mock.next().json();
+    assertEquals(List.of(Map.of("queue", "next", "message", "m")), body.list("enqueue"));
+    assertEquals(Map.of("queue", "q", "id", 7L, "fence", "1", "complete", true, "result_hex", "72"),
+        body.object("delivery").asMap());
+  }
+
+  @Test
+  void waitingResultsShareARequestEvenIfTheyAreUnencodable() throws Exception {
+    var last = new CompletableFuture<Void>();
+    beside(() -> named.queue("q").work(1, work -> {
+      if (work.message().equals("d")) {
+        last.complete(null);
+        work.stop().await();
+      }
+      return Result.done("\ud800");
+    }));
+    mock.expect("PUT", "session/queues").commit(2, "{}");
+    mock.deliver("a");
+    var first = mock.expect("POST", "session/entries");
+    mock.deliver("b", "c", "d");
+    done(last);
+    first.commit(3, "{}");
+    assertEquals(List.of("b done", "c done"), results(mock.expect("POST", "session/entries")));
+    mock.hasEnded = true;
+  }
+
+  @Test
+  void stoppedEntryThatWaitsForASlotIsRequeuedAtOnce() throws Exception {
+    var stops = new LinkedBlockingQueue<Signal>();
+    beside(() -> named.queue("q").work(1, work -> {
+      stops.add(work.stop());
+      work.stop().await();
+      return Result.done();
+    }));
+    mock.expect("PUT", "session/queues").commit(2, "{}");
+    mock.deliver("running", "waiting", "stopped");
+    var stop = next(stops);
+    mock.setState(3, "'stop':['stopped']");
+    var report = mock.expect("POST", "session/entries");
+    assertEquals(List.of("stopped requeue"), results(report));
+    assertFalse(stop.isSet());
+    mock.hasEnded = true;
+  }
+
+  // An add waits for room until its timeout. On a slow machine, it may time out in another way.
+  private static void isFullFor(String queue, String message) throws Exception {
+    try (var hasty = builder("a").timeout(Duration.ofSeconds(1)).connect()) {
+      eventually(() -> assertThrows(CoterieException.class, () -> hasty.queue(queue).add(message))
+          .code().equals("limit"));
+    }
+  }
+
+  private static List<String> results(Mock.Call call) {
+    return call.first().json().objects("results", j -> j.text("ticket") + " " + j.text("what"));
+  }
+
+  /** Starts a worker, and returns deliveries whose handlers run until they are stopped. */
+  private List<WorkQueue.Work> deliver(int count) throws Exception {
+    var started = new LinkedBlockingQueue<WorkQueue.Work>();
+    beside(() -> mockQueue.work(count, work -> {
+      started.add(work);
+      work.stop().await();
+      return Result.done();
+    }));
+    var stream = mock.next().stream("'type':'ready','ticket':'w.0'");
+    var all = new ArrayList<WorkQueue.Work>();
+    for (int fence = 1; fence <= count; fence++) {
+      stream.say("'type':'work','ticket':'w." + fence + "','entry':{'id':7,'fence':'" + fence
+          + "','created':'" + Instant.EPOCH + "'}");
+      all.add(next(started));
+    }
+    return all;
+  }
+}
