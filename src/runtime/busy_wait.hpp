@@ -1,4 +1,4 @@
-// When the loop keeps looking for work instead of sleeping (docs/internals/decisions/0026). It is told the times, and
+// When a thread keeps looking for work instead of sleeping (docs/internals/decisions/0026). It is told the times, and
 // reads no clock.
 #pragma once
 

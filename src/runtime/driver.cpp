@@ -26,6 +26,7 @@
 #include "net/resolver.hpp"
 #include "net/transport.hpp"
 #include "node/protocol.hpp"
+#include "runtime/busy_poll.hpp"
 #include "runtime/busy_wait.hpp"
 #include "runtime/clocks.hpp"
 #include "runtime/credential_thread.hpp"
@@ -413,7 +414,8 @@ result<void> driver::impl::serve_api() {
        [this](log_level level, std::string text) { log(level, std::move(text)); }, page, opt.engine.session_ttl, budget,
        [this] {
          if (std::exchange(is_api_wake_due, false)) wake_loop();
-       }},
+       },
+       opt.no_busy_wait},
       api_names->take(), opt.api);
   if (!started) return tl::unexpected(started.error());
   api = std::move(*started);
@@ -471,13 +473,7 @@ void driver::impl::run() noexcept {
 bool driver::impl::wait_busily(instant since) {
   if (opt.no_busy_wait || !busy.may_begin(since)) return false;
   ++busy_waits;
-  for (auto now = since; now - since < busy_wait::longest;) {
-    if (io.poll_one() != 0) return true;
-    std::this_thread::yield();
-    const auto before = std::exchange(now, read_steady());
-    busy.on_look(now, now - before);
-  }
-  return false;
+  return poll_busily(io, busy, since);
 }
 
 /// What else is ready shares the turn. To see that nothing is costs a call to the kernel, as much as a small turn:

@@ -21,6 +21,7 @@
 #include "net/endpoint.hpp"
 #include "net/listening.hpp"
 #include "net/sockets.hpp"
+#include "runtime/busy_poll.hpp"
 #include "runtime/clocks.hpp"
 #include "runtime/credentials.hpp"
 #include "runtime/doors/api_mail.hpp"
@@ -38,6 +39,8 @@ namespace {
 using any_socket = asio::local::stream_protocol;  // as of net::byte_stream::socket
 constexpr std::size_t most_refused = 64;          // connections that are only told that there are too many
 constexpr std::size_t kept_for_sockets = 32;      // who reaches the port can't shut out the node's own user
+// Asio waits and runs a handler in one call, so the work that pays for busy-waiting cannot be measured.
+constexpr duration work_per_handler = std::chrono::microseconds(20);
 
 /// The store and the peers need descriptors, too.
 std::size_t most_api_clients() {
@@ -261,10 +264,13 @@ std::vector<std::string> api_server::impl::check_certificate() {
 
 void api_server::impl::run() noexcept {
   const auto always = asio::make_work_guard(io_);
+  busy_wait busy;
   while (!io_.stopped()) {
     try {
       flush();
-      io_.run_one();
+      const auto idle = read_steady();
+      if (node_.no_busy_wait || !busy.may_begin(idle) || !poll_busily(io_, busy, idle)) io_.run_one();
+      busy.on_turn(read_steady() - idle, work_per_handler);
       flush();
       serve_urgent();
     } catch (const std::exception& e) {

@@ -34,6 +34,7 @@ class api_server {
     std::shared_ptr<memory_budget> budget;
     /// If set, `submit` need not wake the node: the server calls this after each event that it has handled.
     std::function<void()> flush{};
+    bool no_busy_wait = true;
   };
 
   /// `own`: the socket of the node's user, which listens; owned from now on; -1 = none yet. Refuses a port or path that
