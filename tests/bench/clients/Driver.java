@@ -2,6 +2,7 @@ import coterie.Coterie;
 import coterie.QueueItem;
 import coterie.Result;
 import coterie.WorkQueue;
+import java.io.IOException;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.Locale;
@@ -18,9 +19,8 @@ import java.util.stream.IntStream;
 /**
  * The Java driver of the client benchmark.
  *
- * <p>Usage: {@code Driver SYSTEM ADDRESS CASE COUNT CONCURRENCY REPLICAS}. The system {@code redis}
- * requires Jedis and JedisStore on the class path. The system property {@code warmup} sets the
- * number of operations that precede the measurement.
+ * <p>Usage: {@code Driver SYSTEM ADDRESS CASE COUNT CONCURRENCY REPLICAS}. The system property
+ * {@code warmup} sets the number of operations that precede the measurement.
  */
 public final class Driver {
   static final String VALUE = "v".repeat(100);
@@ -105,13 +105,11 @@ public final class Driver {
   }
 
   private static Store connect(String system, String address, int threads, int replicas)
-      throws ReflectiveOperationException {
+      throws IOException {
     var prefix = "bench." + UUID.randomUUID().toString().substring(0, 8);
     return switch (system) {
       case "coterie" -> new CoterieStore(address, prefix);
-      // Reflection lets this file compile without Jedis.
-      case "redis" -> (Store) Class.forName("JedisStore").getDeclaredConstructors()[0]
-          .newInstance(address, prefix, threads, replicas);
+      case "redis" -> new RedisStore(address, prefix, threads, replicas);
       default -> throw new IllegalArgumentException("unknown system: " + system);
     };
   }

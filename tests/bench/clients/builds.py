@@ -62,13 +62,10 @@ def node(tree: pathlib.Path, scale: float) -> Driver:
 
 
 def java(tree: pathlib.Path, scale: float) -> Driver:
-    classes, jedis = tree / "classes", os.environ.get("JEDIS_CLASSPATH", "")
-    path = os.pathsep.join(filter(None, [str(classes), output(tree / "src/clients/java/build.sh", classes), jedis]))
-    output("javac", "-cp", path, "-d", classes, HERE / "Driver.java", *([HERE / "JedisStore.java"] if jedis else []))
-    jars = [pathlib.Path(jar).stem for jar in jedis.split(os.pathsep)]
-    versions = [output("java", "--version").splitlines()[0], *(jar for jar in jars if "jedis" in jar)]
-    return Driver(["java", f"-Dwarmup={max(100, int(JAVA_WARM_UP * scale))}", "-cp", path, "Driver"], versions,
-                  {} if jedis else {"redis": "set JEDIS_CLASSPATH to the jars of Jedis and its dependencies"})
+    classes = tree / "classes"
+    path = os.pathsep.join([str(classes), output(tree / "src/clients/java/build.sh", classes)])
+    output("javac", "-cp", path, "-d", classes, *HERE.glob("*.java"))
+    return Driver(["java", f"-Dwarmup={max(100, int(JAVA_WARM_UP * scale))}", "-cp", path, "Driver"], [output("java", "--version").splitlines()[0]])
 
 
 LANGUAGES = {"python": python, "node": node, "java": java}

@@ -12,8 +12,8 @@ for the replicas after each add. The case `hit` reads from the near cache of the
 --managed compares a managed node, which clients reach through its Unix socket, with one Redis over TCP. Each language
 makes one call at a time, and blocking Python also calls from 16 threads.
 
-COTERIE names the CLI, and JEDIS_CLASSPATH lists the jars of Jedis and its dependencies. The Python driver runs in this
-interpreter. The servers store their data under TMPDIR, which must be on a disk for the flushes to count.
+COTERIE names the CLI. The Python driver runs in this interpreter. The servers store their data under TMPDIR, which must
+be on a disk for the flushes to count.
 """
 
 import argparse
@@ -149,6 +149,8 @@ def build(args: argparse.Namespace, folder: pathlib.Path) -> dict[Row, builds.Dr
         if (tree, row.language) not in built:
             print(f"Building the {tree.name} {row.language} client", file=sys.stderr)
             built[tree, row.language] = builds.LANGUAGES[row.language](tree, args.scale)
+            if args.managed and row.language == "python":
+                built[tree, row.language].command += ["--api", "blocking"]
         driver = built[tree, row.language]
         if remedy := driver.missing.get(SYSTEMS[row.system].library):
             print(f"Skipped {row.language} {row.case} on {row.system}: {remedy}", file=sys.stderr)
