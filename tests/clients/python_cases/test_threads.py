@@ -139,3 +139,26 @@ def test_many_threads_share_a_bounded_number_of_connections(cluster, name):
             thread.result(PATIENCE)
     slots = lanes.LARGE, lanes.RELEASES, lanes.LOCAL, lanes.READS, lanes.WRITES
     assert connected.call_count <= pool.MAX_BLOCKING + sum(one.with_batches for one in slots)
+
+
+def test_a_release_during_another_one_does_not_report_a_broken_lock(node):
+    open_session(node)
+    acquiring = beside(node.cluster.lock, "a")
+    node.next("POST session/locks").respond(committed=2, fence="1")
+    held = acquiring.result(PATIENCE)
+    first = beside(held.release)
+    in_flight = node.next("DELETE session/locks")
+    node.cluster._inner._client.transport.attempt_time = 0.5
+    second = beside(held.release)  # Like a signal handler, it cannot wait for the first.
+    node.next("DELETE session/locks").respond(committed=4, released=False)
+    second.result(PATIENCE)
+    in_flight.respond(committed=3, released=True)
+    first.result(PATIENCE)
+    assert not held.lost.is_set()
+
+
+def test_a_call_without_any_time_leaves_the_client_at_its_node(nodes, name):
+    with nodes.connect("ab", sessions=False) as client:
+        before = client._inner._client.transport.node
+        assert not client.journal(name).wait_visible(0)
+        assert client._inner._client.transport.node is before
