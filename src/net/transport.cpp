@@ -375,12 +375,15 @@ void transport::impl::dial(std::uint64_t id, const address& to) {
   // Posted, so that no handler is called from in here, whatever the resolver and the socket know at once.
   asio::post(io_, [self = shared_from_this(), a] {
     if (a->over || self->stopped_) return;
-    self->resolver_->resolve(a->to.host, [self, a](const resolver::addresses& found) {
+    const auto connect = [self, a](const resolver::addresses& found) {
       if (a->over || self->stopped_) return;
       for (const auto& host : found)
         if (const auto usable = usable_from(self->bound_host_, host)) a->hosts.push_back(*usable);
       self->try_next(a);
-    });
+    };
+    // A known address is refreshed in the background, so that a slow name server does not look like a broken link.
+    const auto known = self->resolver_->known(a->to.host);
+    known.empty() ? self->resolver_->resolve(a->to.host, connect) : connect(known);
   });
 }
 

@@ -309,6 +309,20 @@ TEST_CASE("a name that leads elsewhere later is followed, by datagrams and dials
   REQUIRE(reaches(before));
 }
 
+TEST_CASE("a dial uses the known address while the name server does not respond") {
+  asio::io_context io;
+  directory names{io, {{"node.test", {"127.0.0.1"}}}};
+  auto once = names.options(0ms);
+  once.ask = [&, ask = once.ask](const std::string& host, net::resolver::handler done) {
+    if (names.asked == 0) ask(host, std::move(done));
+  };
+  endpoint a(io, {.names = once}), b(io);
+  for (const std::size_t count : {1u, 2u}) {
+    a.net->dial(dialled | count, {"node.test", b.at().port});
+    REQUIRE(turn_until(io, [&] { return b.ups.size() == count; }));
+  }
+}
+
 TEST_CASE("an answer is kept for its time, whether the name resolves or not") {
   asio::io_context io;
   directory names{io, {{"node.test", {"127.0.0.1"}}}};
