@@ -14,8 +14,6 @@
 
 namespace coterie::settings {
 
-namespace {
-
 std::string_view trimmed(std::string_view text) {
   constexpr std::string_view blanks = " \t\r\n";
   text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
@@ -31,6 +29,8 @@ texts split_at_commas(std::string_view text) {
   }
   return all;
 }
+
+namespace {
 
 std::optional<bool> truth_of(std::string word) {
   for (auto& c : word) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;

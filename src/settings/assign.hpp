@@ -14,6 +14,10 @@ using given_value = detail::setting_value;
 /// command-line option or be displayed. It replaces `key`, and `key` replaces it.
 inline constexpr std::string_view key_data_name = "key-data";
 
+std::string_view trimmed(std::string_view);
+/// Returns the trimmed items that are not empty.
+texts split_at_commas(std::string_view);
+
 /// Returns the setting that an application calls `name`. Fails if there is none, or if only the CLI has it.
 result<const setting*> find_for_application(std::string_view name);
 

@@ -1,6 +1,7 @@
 #include "settings/environment.hpp"
 
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 
 #include <fmt/format.h>
@@ -43,12 +44,41 @@ result<void> note_unknown(values& to, std::string_view variable) {
   return {};
 }
 
-result<void> apply_variable(values& to, const std::string& name, const std::string& value, used_by user) {
-  if (name == key_data_name) return assign(to, name, value);
+/// Returns what is wrong with a value that was written for a shell, which `docker --env-file` does not involve.
+std::string_view ambiguity_of(const setting& s, std::string_view value) {
+  const bool is_list = std::holds_alternative<texts values::*>(s.where);
+  const bool is_table = std::holds_alternative<pairs values::*>(s.where);
+  const auto has = [](std::string_view text, std::string_view part) { return text.find(part) != text.npos; };
+  if (has(value, " #") || has(value, "\t#")) return "a comment: put it on a line of its own";
+  if (value.starts_with('$') || has(value, "${")) return "a variable, which nothing has expanded: write its value";
+  for (const auto& item : is_list || is_table ? split_at_commas(value) : texts{std::string(value)}) {
+    const auto equals = is_table ? item.find('=') : item.npos, separator = item.find_first_of("; \t\r\n");
+    const auto first = item.substr(0, equals), second = equals == item.npos ? "" : item.substr(equals + 1);
+    for (const auto& part : {first, second}) {
+      if (part.find_first_of("\"'") == 0) return "quotes, which would become part of it: remove them";
+      if (trimmed(part) != part) return "a space beside '=': remove it";
+    }
+    if (separator != item.npos && (is_list || (is_table && item.find('=', separator) != item.npos)))
+      return "items that are not separated by commas: write A,B";
+  }
+  return {};
+}
+
+result<void> apply_variable(values& to, const std::string& name, const std::string& untrimmed, used_by user) {
+  if (name == key_data_name) return assign(to, name, untrimmed);
+  const std::string value(trimmed(untrimmed));
   const auto& s = *find(name);
   if (user == used_by::application && is_for_cli_only(s))
     return fail(errc::bad_argument,
                 fmt::format("{} applies only to the CLI, not to an embedded node: unset it", variable_of(name)));
+  if (const auto why = ambiguity_of(s, value); !why.empty())
+    return fail(errc::bad_argument, fmt::format("the value of {} has {}", variable_of(name), why));
+  // Versions before 0.6.0 did not trim, so a node may have its data there.
+  if (std::error_code ec;
+      s.where == member(&values::local_home) && value != untrimmed && std::filesystem::exists(untrimmed, ec))
+    return fail(errc::bad_argument,
+                fmt::format("{} begins or ends with white space, and a directory of that name exists: rename it to {}",
+                            variable_of(name), value));
   return assign(to, s, value, variable_of(name));
 }
 
@@ -74,7 +104,7 @@ result<texts> read_environment(values& to, const char* const* environment, used_
   for (; environment != nullptr && *environment != nullptr; ++environment) {
     const std::string_view entry(*environment), variable = entry.substr(0, entry.find('='));
     const auto value = entry.substr(std::min(variable.size() + 1, entry.size()));
-    if (!variable.starts_with(variable_prefix) || value.empty() || is_service_link(variable, value)) continue;
+    if (!variable.starts_with(variable_prefix) || trimmed(value).empty() || is_service_link(variable, value)) continue;
     if (!contains(known, variable)) {
       if (const auto ok = note_unknown(changed, variable); !ok) return tl::unexpected(ok.error());
       continue;

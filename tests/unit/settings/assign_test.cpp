@@ -68,6 +68,30 @@ TEST_CASE("an invalid variable is named, and changes nothing") {
   CHECK(v.name.empty());
 }
 
+TEST_CASE("a variable is trimmed, and refused if it was written for a shell") {
+  values v;
+  REQUIRE(apply_all(v, {"COTERIE_NODE_DATA= /srv/my shop's data\r", "COTERIE_NODE_MAX_VOTERS=3 ",
+                        "COTERIE_NODE_CLUSTER=\r", "COTERIE_NODE_TAG=note=first floor; left,url=http://a/?b=c#d\r"})
+              .empty());
+  CHECK((v.local_home == "/srv/my shop's data" && v.max_voters == 3 && v.cluster == "default"));
+  CHECK(v.tags == pairs{{"note", "first floor; left"}, {"url", "http://a/?b=c#d"}});
+  for (const auto& [variable, cause] : pairs{{"DATA=\"/srv/a\"", "quotes"},
+                                             {"NAME='a'", "quotes"},
+                                             {"SEEDS=a,\"b\"", "quotes"},
+                                             {"TAG=zone=\"a\"", "quotes"},
+                                             {"SEEDS=a:1;b:1", "commas"},
+                                             {"API_NAMES=a b", "commas"},
+                                             {"TAG=zone=a rack=1", "commas"},
+                                             {"TAG=zone=a;rack=1", "commas"},
+                                             {"TAG=zone = a", "space"},
+                                             {"DATA=/srv/a # disk 2", "comment"},
+                                             {"DATA=$HOME/a", "expanded"},
+                                             {"NAME=web-${N}", "expanded"}}) {
+    INFO(variable);
+    CHECK(error_of_variable("COTERIE_NODE_" + variable).find(cause) != std::string::npos);
+  }
+}
+
 TEST_CASE("the variables of clients, of Kubernetes and of scripts are not settings") {
   values v;
   REQUIRE(apply_all(v, {"COTERIE_NODE=a", "COTERIE_API=https://a", "COTERIE_CA=ca.pem", "COTERIE_PORT=tcp://a:1",
