@@ -6,6 +6,7 @@ import http.server
 import json
 import os
 import pty
+import re
 import select
 import socket
 import struct
@@ -85,7 +86,7 @@ def tables(api: mock_api) -> None:
 
 
 def terminal(api: mock_api) -> None:
-    api.serve("/v1/members", {"items": MEMBERS + [member(f"node-{i}") for i in range(40)]})
+    api.serve("/v1/members", {"items": MEMBERS + [member(f"node-{i}", tags={"note": "x" * 60}) for i in range(40)] + [member("z", state="unreachable")]})
     ours, theirs = pty.openpty()
     fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 24, 80, 0, 0))
     received = bytearray()
@@ -105,6 +106,9 @@ def terminal(api: mock_api) -> None:
             first = draws("Reported by a")
             check("--watch fits the terminal, and keeps the broken links",
                   first.count("\n") == 23 and "more lines" in first and "a to c is blocked" in first, first)
+            rows = re.sub(r"\x1b\[[?\d;]*\w|\r", "", first).splitlines()
+            check("it counts the states, and lists trouble first", rows[1] == "Members: 44 alive, 1 unreachable" and rows[4].startswith("z "), rows)
+            check("it truncates long rows", max(map(len, rows)) == 80, rows)
             del api.responses["/v1/members"]
             check("the table stays during an outage", "leader" in draws("No response since"))
             api.serve("/v1/members", {"items": [member("returned")]})
@@ -113,6 +117,21 @@ def terminal(api: mock_api) -> None:
             watch.kill()
     os.close(ours)
     os.close(theirs)
+
+
+def waiting_for_votes(api: mock_api) -> None:
+    def checks(third: dict[str, object], wait: str) -> int:
+        api.serve("/v1/members", {"items": [member("a"), member("b", role="standby"), third]})
+        api.requests.clear()
+        api.run("status", "--replaceable", "--wait", wait)
+        return sum(path.startswith("/v1/replaceable") for path in api.requests)
+
+    api.serve("/v1/status", {**STATUS, "voters": 1})
+    api.serve("/v1/replaceable", {"replaceable": False, "why": "three machines or more are needed"})
+    check("--replaceable waits for the votes of a new third member", checks(member("c", role="standby"), "3s") > 1)
+    for third in (member("c", state="left"), member("c", tags={"coterie.non-voter": "true"})):
+        check("but not if there is none that may vote", checks(third, "60s") == 1, third)
+    api.serve("/v1/status", STATUS)
 
 
 def untrusted_responses(api: mock_api) -> None:
@@ -187,6 +206,7 @@ def main() -> None:
         api = mock_api()
         tables(api)
         terminal(api)
+        waiting_for_votes(api)
         untrusted_responses(api)
         credentials(api, folder)
         without_local_node(api)

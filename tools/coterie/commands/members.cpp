@@ -1,8 +1,10 @@
 // `coterie members` and `coterie cluster voters`. It must not depend on how the node is reached.
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <set>
 #include <thread>
+#include <tuple>
 
 #include <fmt/format.h>
 
@@ -158,6 +160,20 @@ json await_members(const common& c, std::uint32_t count, const member_filter& fi
   }
 }
 
+/// Returns the counts by state, and a table that begins with the members in trouble, because the screen may cut it off.
+std::string members_overview(const json& selected) {
+  std::map<std::string, std::size_t> counts;
+  for (const auto& m : selected) ++counts[visible(text_at(m, "state"))];
+  std::string text;
+  for (const auto& [state, count] : counts) text += fmt::format("{}{} {}", text.empty() ? "" : ", ", count, state);
+  std::vector<json> sorted(selected.begin(), selected.end());
+  std::ranges::stable_sort(sorted, {}, [](const json& m) {
+    const auto state = text_at(m, "state");
+    return std::tuple(state == "left", state == "alive", value_at(m, "broken_links").empty());
+  });
+  return fmt::format("Members: {}\n\n{}", text.empty() ? "none" : text, members_table(sorted));
+}
+
 /// Redraws the terminal every second. During an outage, the last list stays visible below the reason.
 [[noreturn]] void redraw_members(const common& c, node_view& view, json all, const member_filter& filter) {
   auto updated = clock_of(wall_now());
@@ -168,7 +184,7 @@ json await_members(const common& c, std::uint32_t count, const member_filter& fi
                              ? fmt::format("Reported by {} at {} UTC. Press Ctrl-C to exit.", source, updated)
                              : paint(colour::red, fmt::format("No response since {} UTC: {}", updated, outage));
     const auto selected = select_members(all, filter);
-    redraw_screen(heading + "\n\n" + members_table(selected), broken_links_text(all, selected));
+    redraw_screen(heading + "\n" + members_overview(selected), broken_links_text(all, selected));
     std::this_thread::sleep_for(ms(1'000));
     try {
       all = view.members(c.timeout);

@@ -77,13 +77,13 @@ std::string status_text(const json& s, const std::string& key_in_use) {
   throw e.exit_status() == timed_out ? command_error(no_node, e.what()) : e;
 }
 
-/// Waiting cannot help a cluster with one or two voters, unless a third member is about to get its vote back, as
-/// happens after its disk was replaced.
+/// Waiting cannot help if fewer than three members may vote. A new member gets its vote only after a while.
 bool has_too_few_voters(node_view& view, ms timeout) {
-  const auto voters = number_at(view.status(timeout), "voters");
-  if (voters != 2) return voters < 2;
+  const auto may_vote = [](const json& m) {
+    return text_at(m, "state") != "left" && text_at(value_at(m, "tags"), "coterie.non-voter") != "true";
+  };
   const auto all = view.members(timeout);
-  return std::count_if(all.begin(), all.end(), [](const json& m) { return text_at(m, "state") != "left"; }) < 3;
+  return number_at(view.status(timeout), "voters") < 3 && std::count_if(all.begin(), all.end(), may_vote) < 3;
 }
 
 json await_replaceable(const common& c, ms wait) {
