@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A node with many idempotency keys restarts within the memory that it ran in, and still has the keys."""
 
+import contextlib
 import pathlib
 import sys
 import tempfile
@@ -33,6 +34,13 @@ def manifest_size(nodes):
     return sum(file.stat().st_size for file in (nodes.folder / "a" / "db").glob("MANIFEST-*"))
 
 
+def is_idle(nodes):
+    """Returns whether no thread runs, waits for a CPU or waits for the disk."""
+    threads = pathlib.Path(f"/proc/{nodes.nodes['a'].pid}/task").glob("*/stat")
+    with contextlib.suppress(OSError):  # A thread has just ended.
+        return all(thread.read_text().rsplit(")", 1)[1].split()[0] == "S" for thread in threads)
+
+
 def main():
     with tempfile.TemporaryDirectory(prefix="coterie-restart-") as folder:
         nodes = cluster(folder, "a")
@@ -44,8 +52,10 @@ def main():
             ids = [add(nodes, batch) for batch in range(BATCHES)]
             # A restart also replays the log since RocksDB's last flush. That memory is bounded by the write buffers, but
             # varies by 40 MiB between two flushes, and does not depend on the number of keys.
+            # A flush runs in the background, so it must finish before the next batch.
+            eventually(lambda: is_idle(nodes), 60)
             unflushed = manifest_size(nodes)
-            while manifest_size(nodes) == unflushed:
+            while eventually(lambda: is_idle(nodes), 60) and manifest_size(nodes) == unflushed:
                 ids.append(add(nodes, len(ids)))
             running = peak_mib(nodes)
             nodes.stop("a", 120)
