@@ -16,6 +16,7 @@
 #include <asio/io_context.hpp>
 #include <asio/ip/address.hpp>
 
+#include "base/name_refresh.hpp"
 #include "net/lookups.hpp"
 
 namespace coterie::net {
@@ -30,10 +31,10 @@ class resolver : public std::enable_shared_from_this<resolver> {
   using look_up = std::function<void(const std::string& host, handler)>;
 
   struct options {
-    std::chrono::milliseconds ttl{5'000};  ///< an answer, also a negative one, is not asked for again so long
-    look_up ask{};                         ///< empty: the system's resolver
-    std::size_t max_names = 1'024;         ///< kept; a new one beyond that drops one that nobody waits for
-    std::size_t max_waiting = 1'024;       ///< handlers of one name; beyond it they are called with nothing
+    std::chrono::milliseconds ttl = name_ttl;  ///< An answer, even a negative one, is cached for this long.
+    look_up ask{};                             ///< empty: the system's resolver
+    std::size_t max_names = 1'024;             ///< kept; a new one beyond that drops one that nobody waits for
+    std::size_t max_waiting = 1'024;           ///< handlers of one name; beyond it they are called with nothing
   };
 
   explicit resolver(asio::io_context& io, options o) : opt_(std::move(o)), system_(std::in_place, io) {}

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/assert.hpp"
+#include "base/name_refresh.hpp"
 #include "swim/genesis.hpp"
 
 namespace coterie::swim {
@@ -26,7 +27,9 @@ int genesis::rank() const {
 
 instant genesis::start_at() const {
   if (standing_.empty()) return never;
-  return std::max(standing_since_ + opt_.stable_margin, quiet_until_) + patience() * opt_.rank_delay * rank() + jitter_;
+  // The members of an existing cluster can veto only after their next lookup has shown them these addresses.
+  const duration margin = opt_.stable_margin + (opt_.expect != 0 ? seed_lookup_interval : 0s);
+  return std::max(standing_since_ + margin, quiet_until_) + patience() * opt_.rank_delay * rank() + jitter_;
 }
 
 /// The factor by which all waiting is longer than on quick disks. No node knows the others' disks, so each failed

@@ -1,4 +1,5 @@
 // Genesis with a seed whose name resolves to several addresses.
+#include "base/name_refresh.hpp"
 #include "unit/swim/genesis_node.hpp"
 
 using namespace coterie;
@@ -30,13 +31,13 @@ struct counting_node : node {
   bool says(std::string_view text) const { return g.situation().find(text) != std::string::npos; }
   /// Returns whether the node neither proposes nor promises a ballot of the nodes 1 to 3.
   bool abstains() {
-    pass(10s);
+    pass(seed_lookup_interval + 10s);
     receive(genesis_prepare{{1, id(2)}, three});
     return !g.state().promised;
   }
   /// Runs a ballot until this node has accepted its own record.
   ballot propose() {
-    pass(3500ms);
+    pass(seed_lookup_interval + 3500ms);
     synced();
     const ballot b = g.state().promised;
     promise(b, 2);
@@ -150,6 +151,20 @@ TEST_CASE("an expected founder promises only a ballot of the nodes that it sees"
   CHECK(n.g.state().promised);
 }
 
+TEST_CASE("expected founders wait until an existing cluster has looked up their name again") {
+  counting_node n;
+  n.see({1, 2, 3});
+  n.pass(seed_lookup_interval + n.opt.redial);
+  n.synced();
+  CHECK(n.sent<genesis_prepare>().empty());
+
+  const auto existing = record_of({id(4), id(5), id(6)});
+  REQUIRE(n.g.on_hello(n.in_cluster(4, existing), std::nullopt, n.now));
+  n.pass(1s);
+  n.synced();
+  CHECK(n.g.state().id == existing.id());
+}
+
 TEST_CASE("all expected founders must accept, and each counts once") {
   counting_node n;
   n.see({1, 2, 3, 4});
@@ -171,7 +186,7 @@ TEST_CASE("other expected founders cannot finish or replace an accepted record")
   first.propose();
   counting_node n(first.g.state());
   n.see({1, 2, 4});
-  n.pass(3500ms);
+  n.pass(seed_lookup_interval + 3500ms);
   n.synced();
   for (const int i : {2, 4}) n.promise(n.g.state().promised, i);
   n.synced();
