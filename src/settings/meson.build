@@ -2,6 +2,7 @@ sources = files(
   'assign.cpp',
   'check.cpp',
   'environment.cpp',
+  'record.cpp',
   'table.cpp',
   'words.cpp',
 )

@@ -30,6 +30,8 @@ struct values : node_options, start_terms {
   /// the node has such a key.
   std::optional<secret_text> key_data{};
   std::vector<std::string> warnings{};  ///< Problems with the settings that do not prevent a start.
+  /// The JSON list that the node records (see record.hpp). Only the CLI sets it, to add sources and runners.
+  std::string description{};
 };
 
 using texts = std::vector<std::string>;

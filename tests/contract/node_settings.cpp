@@ -49,6 +49,21 @@ TEST_CASE("node_settings starts a node that shares a key with one from node_opti
   CHECK((!ec && a.kv().remove("k", ec) && !ec));
 }
 
+TEST_CASE("an embedded node records its settings, but not its key") {
+  const temporary_directory home;
+  const std::string key(64, 'a');
+  node_settings settings;
+  settings.set("bind", "127.0.0.1:0").set("data", home.path()).set("bootstrap", "single").set("key-data", key);
+  const auto n = node::start(settings.set("tag", {{"zone", "\"é\""}}));
+  std::string record;
+  std::getline(std::ifstream(home.path() / "run/settings.json"), record, '\0');
+  for (const char* entry : {R"("bootstrap", "value": "single", "from": "application")",
+                            R"("cluster", "value": "default", "from": "default")", R"({"zone": "\u0022é\u0022"})",
+                            R"json("key-data", "value": "(hidden)")json"})
+    CHECK(record.find(entry) != std::string::npos);
+  CHECK(record.find(key) == std::string::npos);
+}
+
 TEST_CASE("node_settings refuses what coterie run refuses") {
   node_settings s;
   CHECK(thrown([&] { s.set("seds", {"a", "b"}); }).says("'seds' is not known: did you mean seeds?"));

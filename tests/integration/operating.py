@@ -274,7 +274,26 @@ def archive(c, folder):
     inside = packed(folder / "gone.tar.gz")
     check("of one that is gone, too", status == 0 and "no node answers" in inside["README.txt"] and "node a " in inside["log.txt"]
           and any(s["from"] == "option" for s in json.loads(inside["settings.json"])), out + errors)
+    unrecorded(c, folder)
     check("no temporary file stays", not list(pathlib.Path(tempfile.gettempdir()).glob("coterie-debug-*")))
+
+
+def unrecorded(c: cluster, folder: pathlib.Path) -> None:
+    """An embedded node of an earlier version leaves no record, or that of another version."""
+    record = folder / "a/run/settings.json"
+    c.start("a")
+    check("a node records its settings", eventually(lambda: "is running" in c.run("a", "config")[1] and "say" not in record.read_text(), 20))
+    record.write_text(json.dumps(json.loads(record.read_text()) | {"version": "0.0.1"}))
+    found = {f["check"]: f for f in json.loads(c.run("a", "doctor", "--json")[1])}
+    check("doctor judges no settings that it does not know", "has not recorded" in found["network"]["value"]
+          and not {"encryption", "port", "advertised address"} & set(found), found)
+    c.kill("a")
+    record.unlink()
+    status, out, errors = c.run("a", "doctor")
+    check("nor those of a stopped node", status == 1 and not out and "has not recorded" in errors, out + errors)
+    c.run("a", "debug", str(folder / "unknown.tar.gz"))
+    inside = packed(folder / "unknown.tar.gz")
+    check("debug packs no default settings", "settings.json" not in inside and "files.txt" in inside, sorted(inside))
 
 
 def main():

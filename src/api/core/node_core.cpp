@@ -1,18 +1,34 @@
 #include "api/core/node_core.hpp"
 
+#include <iterator>
 #include <tuple>
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include <fmt/format.h>
 
 #include "api/core/options.hpp"
 #include "api/shared_home.hpp"
 #include "runtime/doors/api_server.hpp"
+#include "settings/record.hpp"
 
 namespace coterie::detail {
 
 namespace {
 constexpr ms folder_patience(5'000);  // for the shared home
 constexpr ms idle_patience(5'000);    // for threads that have no work
+
+/// On failure, the node runs without a record: the previous one is removed, because it describes another start.
+void write_settings_record(const std::filesystem::path& file, const std::string& text) {
+  ::mkdir(file.parent_path().c_str(), 0700);
+  const auto part = std::filesystem::path(file).replace_extension("part");
+  const int fd = ::open(part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+  const bool is_complete = fd >= 0 && ::write(fd, text.data(), text.size()) == std::ssize(text);
+  if (fd >= 0) ::close(fd);
+  if (!is_complete || ::rename(part.c_str(), file.c_str()) != 0) ::unlink(file.c_str());
+}
 }  // namespace
 
 node_core::node_core(const settings::values& o, bool with_old_headers)
@@ -37,6 +53,8 @@ result<std::shared_ptr<node_core>> node_core::start(const settings::values& o, b
     std::ignore = c->stop(ms(0));
     return tl::unexpected(c->host->worded(ok.error()));
   }
+  if (!c->home.empty())
+    write_settings_record(settings::record_file(c->home), settings::record_text(o, c->name, c->bound) + "\n");
   return c;
 }
 

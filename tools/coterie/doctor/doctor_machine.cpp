@@ -13,8 +13,8 @@
 #include <fmt/format.h>
 
 #include "doctor/doctor.hpp"
-#include "run/run_notes.hpp"
 #include "runtime/cgroup.hpp"
+#include "settings/record.hpp"
 
 namespace coterie::command {
 
@@ -37,7 +37,7 @@ finding clock_is_set() {
 
 std::optional<finding> clock_steps(const looked_at& l) {
   if (l.pid == 0 || !l.clock_at_start) return std::nullopt;
-  const auto step = ms(clock_offset() - *l.clock_at_start);
+  const auto step = ms(settings::clock_offset() - *l.clock_at_start);
   if (std::chrono::abs(step) < ms(500)) return finding{"clock steps", verdict::ok, "none since the node started", ""};
   return finding{"clock steps", verdict::warning,
                  fmt::format("it was set {} by {} since the node started", step.count() > 0 ? "ahead" : "back",

@@ -134,9 +134,11 @@ finding advertised(const net::own_addresses& own, const std::vector<address>& se
 }
 
 finding encryption(const address& bind, const run_options& o) {
+  const bool is_variable = o.from.contains("key-data") && o.from.at("key-data").starts_with('$');
+  const std::string key_data = is_variable ? "COTERIE_NODE_KEY_DATA" : "the setting key-data";
   if (o.key_data || !o.key_file.empty())
     return {"encryption", o.accept_unencrypted ? verdict::warning : verdict::ok,
-            fmt::format("with the keys in {}{}", o.key_data ? "COTERIE_NODE_KEY_DATA" : o.key_file.string(),
+            fmt::format("with the keys in {}{}", o.key_data ? key_data : o.key_file.string(),
                         o.accept_unencrypted ? ", but unencrypted traffic is accepted too" : ""),
             o.accept_unencrypted ? "remove --accept-unencrypted once all nodes have the key" : ""};
   if (bind.is_loopback()) return {"encryption", verdict::ok, "none, and only this machine can connect", ""};
@@ -235,6 +237,11 @@ finding list_of_seeds(const neighbourhood& n, const std::vector<seed_answer>& al
 }  // namespace
 
 findings check_network(const looked_at& l, ms patience) {
+  if (!l.has_settings) {
+    auto unchecked = refusal("network", "not checked, because " + missing_settings(l));
+    unchecked.result = verdict::warning;
+    return {unchecked};
+  }
   const auto& o = l.options;
   const auto bind = address::parse(o.bind);
   if (!bind) return {};  // the settings were refused for it
@@ -252,6 +259,11 @@ findings check_network(const looked_at& l, ms patience) {
   all.push_back(advertised(n.own, n.seeds));
   all.push_back(encryption(*bind, o));
   if (n.seeds.empty()) return all;
+  if (o.key_data && o.key_data->view().empty()) {
+    all.push_back({"seed", verdict::warning, "not checked, because the node's key is not in a file",
+                   "set COTERIE_NODE_KEY_DATA for this command too"});
+    return all;
+  }
   probe_options how{.each_address = o.bootstrap_expect != 0};
   if (o.key_data || !o.key_file.empty()) {
     const auto keys = secure::load_keys(o.key_file, o.key_data, o.cluster);

@@ -259,10 +259,11 @@ int pack_for_support(const common& c, const run_options& said, const std::string
   looked_at l;
   std::string unknown;
   try {
-    l = look_at(c, said);
+    l = locate(c, said);
   } catch (const command_error& e) {
     if (e.exit_status() == wrong_usage && said.given.empty()) throw;  // which of several?
     unknown = e.what();
+    l.has_settings = false;
   }
   l.options = in_force(l.options);
   auto now = rfc3339(wall_now()).substr(0, 19);
@@ -275,8 +276,12 @@ int pack_for_support(const common& c, const run_options& said, const std::string
   folder f(name);
   if (!unknown.empty()) f.missing("the node and its settings", unknown);
   if (!l.socket.empty()) ask_node(l.socket, f, std::min(c.timeout, ms(3'000)));
-  f.add("settings.json", without_arguments(to_json(l.options)));
-  f.add("doctor.json", to_json(examine(l, c.timeout)));
+  if (l.has_settings)
+    f.add("settings.json", without_arguments(to_json(l.options)));
+  else if (unknown.empty())
+    f.missing("settings", missing_settings(l));
+  const auto found = l.has_settings || !l.node.empty() ? examine(l, c.timeout) : check_machine(l);
+  f.add("doctor.json", to_json(found));
   add_machine(f, l);
   if (!l.home.empty()) {
     add_files(f, l.home);

@@ -23,7 +23,6 @@
 
 #include <fmt/format.h>
 
-#include "base/version.hpp"
 #include "commands.hpp"
 #include "coterie/node.hpp"
 #include "net/control_place.hpp"
@@ -64,6 +63,7 @@ node start_node(const run_options& o, node_log& log) {
   if (const auto within = settings::check(o); !within)
     throw command_error(failed, within.error().message, within.error().code);
   settings::values n = o;
+  n.description = json_text(to_json(in_force(o)));
   n.log = [&log](const std::string& line) { log.pass_on(line); };
   add_manifests(n, [&log](const std::string& what) { log.say(log_level::warn, what); });
   if (n.memory_budget_mib == 0) n.memory_budget_mib = cgroup::memory_budget_mib();
@@ -124,7 +124,7 @@ class foreground {
         signals_({SIGINT, SIGTERM, SIGHUP}),
         over_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
         node_(start_node(opt_, log)) {
-    leave_notes();
+    if (!node_.local_home().empty()) log_.keep(run_notes{node_.local_home()}.directory());
     introduce();
     if (const auto period = owner != nullptr ? 1s : watchdog_period())
       watchdog_ = std::jthread([=, this](const auto& s) { say_alive(*period, s); });
@@ -245,15 +245,6 @@ class foreground {
                 {"version", s.version}});
     } catch (const command_error&) {  // it is over: run() says why
     }
-  }
-
-  /// For `coterie config`, `doctor` and `debug`.
-  void leave_notes() {
-    const run_notes notes{node_.local_home()};
-    if (notes.home.empty()) return;
-    const json all{{"node", node_.name()},       {"version", coterie_version}, {"started", rfc3339(wall_now())},
-                   {"clock_ms", clock_offset()}, {"address", node_.address()}, {"settings", to_json(in_force(opt_))}};
-    if (notes.leave(all)) log_.keep(notes.directory());
   }
 
   int left(std::string_view how = "left the cluster") {

@@ -15,6 +15,7 @@
 #include "settings/assign.hpp"
 #include "settings/check.hpp"
 #include "settings/environment.hpp"
+#include "settings/record.hpp"
 
 namespace coterie::command {
 
@@ -23,22 +24,6 @@ namespace fs = std::filesystem;
 namespace {
 
 // ---- values as JSON and back ---------------------------------------------------------------------------------------
-
-std::string short_text(ms d) {
-  const auto n = d.count();
-  if (n != 0 && n % 3'600'000 == 0) return fmt::format("{}h", n / 3'600'000);
-  if (n != 0 && n % 60'000 == 0) return fmt::format("{}m", n / 60'000);
-  return n % 1'000 == 0 ? fmt::format("{}s", n / 1'000) : fmt::format("{}ms", n);
-}
-
-json value_of(const std::string& s) { return or_null(s); }
-json value_of(const fs::path& p) { return or_null(p.string()); }
-json value_of(ms d) { return short_text(d); }
-json value_of(const std::map<std::string, std::string>& m) { return m.empty() ? json::object() : json(m); }
-template <class T>
-json value_of(const T& v) {
-  return v;
-}
 
 void read(const json& j, std::string& to) { to = j.is_null() ? "" : j.get<std::string>(); }
 void read(const json& j, fs::path& to) { to = j.is_null() ? "" : j.get<std::string>(); }
@@ -55,8 +40,8 @@ json value_of(const runner_options& r) {
   return {{"command", r.command},
           {"user", or_null(r.user)},
           {"directory", or_null(r.directory)},
-          {"timeout", r.timeout ? json(short_text(*r.timeout)) : json(nullptr)},
-          {"grace", short_text(r.grace)},
+          {"timeout", r.timeout ? json(settings::duration_text(*r.timeout)) : json(nullptr)},
+          {"grace", settings::duration_text(r.grace)},
           {"env", std::move(names)}};
 }
 
@@ -92,9 +77,8 @@ void find_process(looked_at& l) {
   }
 }
 
-/// What a node notes at its start; nothing of another version's notes, or damaged ones.
-bool add_notes(looked_at& l, bool options_too) {
-  const auto notes = l.home.empty() ? std::nullopt : run_notes{l.home}.settings();
+/// Returns false if the record cannot be read.
+bool add_notes(looked_at& l, const std::optional<json>& notes, bool options_too) {
   if (!notes) return false;
   try {
     l.clock_at_start = notes->at("clock_ms").get<std::int64_t>();
@@ -105,15 +89,13 @@ bool add_notes(looked_at& l, bool options_too) {
   }
 }
 
-/// Hosts, nodes without a directory, and earlier versions note nothing: this is what the node tells.
-void ask_node(looked_at& l, ms patience) {
-  client node(l.socket);
-  const auto s = node.ask(wire::get_status{}, patience);
-  l.node = l.options.name = s.node;
-  l.options.cluster = s.cluster;
-  l.options.gossip_only = l.home.empty();
-  for (const auto& m : node.ask(wire::get_members{}, patience).members)
-    if (m.self) l.options.bind = l.options.advertise = m.at.str();
+/// Returns nothing if the node has stopped or hangs.
+std::optional<wire::status_info> status_if_responding(const fs::path& socket, ms patience) {
+  try {
+    return client(socket).ask(wire::get_status{}, patience);
+  } catch (const command_error&) {
+    return std::nullopt;
+  }
 }
 
 looked_at look_at_node(const fs::path& socket, ms patience) {
@@ -121,10 +103,17 @@ looked_at look_at_node(const fs::path& socket, ms patience) {
   l.socket = socket;
   l.home = home_of(socket).value_or(fs::path());
   l.options.local_home = l.home;
-  l.noted = add_notes(l, true);
-  find_process(l);
   std::error_code ec;
-  if (!l.noted && (!l.node.empty() || !fs::is_directory(l.home, ec))) ask_node(l, patience);
+  const bool has_directory = fs::is_directory(l.home, ec);
+  auto notes = has_directory ? run_notes{l.home}.settings() : std::nullopt;
+  const auto status = has_directory ? status_if_responding(socket, std::min(patience, ms(1'000)))
+                                    : client(socket).ask(wire::get_status{}, patience);
+  // An embedded node before 0.6.0 records nothing, so it leaves the record of another version in place.
+  if (notes && status && (*notes)["version"] != status->version) notes.reset();
+  l.noted = add_notes(l, notes, true);
+  l.has_settings = l.noted;
+  if (!l.noted && status) l.options.name = status->node;
+  find_process(l);
   return l;
 }
 
@@ -142,10 +131,7 @@ pid_t process_behind(const client& c) {
 }
 
 json value_of(const settings::setting& s, const settings::values& all) {
-  auto value = with_value(s, all, [](const auto& v) { return value_of(v); });
-  const auto* only = std::get_if<settings::one_of>(&s.may);
-  if (only == nullptr || !value.is_boolean()) return value;
-  return value.get<bool>() ? json(only->list().front()) : json(nullptr);
+  return json::parse(settings::value_as_json(s, all));
 }
 
 std::string standard_name(const std::string& name) {
@@ -165,15 +151,12 @@ run_options in_force(run_options o) {
 }
 
 json to_json(const run_options& o) {
-  json all = json::array();
-  const auto add = [&](const std::string& name, json value) {
-    const auto from = o.from.find(standard_name(name));
+  auto all = json::parse(settings::describe(o, o.from));
+  for (const auto& [runner, r] : o.runners) {
+    const auto name = "runner." + runner;
     all.push_back(
-        {{"name", name}, {"value", std::move(value)}, {"from", from == o.from.end() ? "default" : from->second}});
-  };
-  for (const auto& s : settings::table()) add(std::string(released_name(s)), value_of(s, o));
-  if (o.key_data) add(std::string(settings::key_data_name), "(hidden)");
-  for (const auto& [name, r] : o.runners) add("runner." + name, value_of(r));
+        {{"name", name}, {"value", value_of(r)}, {"from", o.from.contains(name) ? o.from.at(name) : "default"}});
+  }
   return all;
 }
 
@@ -212,7 +195,20 @@ void refuse_what_cannot_run(const run_options& o) {
   }
 }
 
+std::string missing_settings(const looked_at& l) {
+  return fmt::format(
+      "{} has not recorded its settings (a node records them only in a data directory, and an embedded node only since "
+      "0.6.0): pass the node's options instead, e.g. --config FILE",
+      l.node.empty() ? l.home.string() : l.node);
+}
+
 looked_at look_at(const common& c, const run_options& said) {
+  auto l = locate(c, said);
+  if (!l.has_settings && l.node.empty()) throw command_error(failed, missing_settings(l));
+  return l;
+}
+
+looked_at locate(const common& c, const run_options& said) {
   if (means_a_node(c, said)) return look_at_node(find_node(c.node, c.timeout), c.timeout);
   looked_at l;
   l.options = configured(said);
@@ -220,7 +216,7 @@ looked_at look_at(const common& c, const run_options& said) {
   l.home = l.options.local_home;
   l.socket = l.home / "control.sock";
   find_process(l);
-  add_notes(l, false);
+  add_notes(l, run_notes{l.home}.settings(), false);
   return l;
 }
 
@@ -229,12 +225,7 @@ int show_config(const common& c, const run_options& said) {
   const auto l = look_at(c, said);
   if (!of_node && l.options.from.empty()) find_node(c.node, c.timeout);  // Reports that no node is running.
   for (const auto& warning : l.options.warnings) complain(warning);
-  if (of_node && !l.noted)
-    throw command_error(
-        failed,
-        fmt::format("{} has not recorded its settings, so they cannot be shown (embedded nodes and nodes without "
-                    "--data never record them): pass the node's options instead, e.g. 'coterie config --config FILE'",
-                    l.node.empty() ? l.home.string() : l.node));
+  if (!l.has_settings) throw command_error(failed, missing_settings(l));
   if (!of_node) check_as_node_user(l);
   const auto all = to_json(in_force(l.options));
   if (c.as_json) {

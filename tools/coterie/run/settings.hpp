@@ -40,8 +40,14 @@ struct looked_at {
   pid_t pid = 0;                               ///< and its process, as far as visible
   std::optional<std::int64_t> clock_at_start;  ///< its wall clock minus the time since boot, in ms
   bool noted = false;                          ///< the options are those that the node noted at its last start
+  bool has_settings = true;                    ///< If false, `options` holds defaults that say nothing about the node.
 };
-/// What the options and their file say; without any, the node that is named, or runs. Throws what is wrong with either.
+/// Returns the settings from the options and their file. Without options, it returns those of the node that is named or
+/// running. Throws command_error if the options are invalid or no node is found.
+looked_at locate(const common&, const run_options& said);
+/// Does the same, but also throws if there is neither a running node nor a record of its settings.
 looked_at look_at(const common&, const run_options& said);
+/// Returns the error message for a node whose settings are not known.
+std::string missing_settings(const looked_at&);
 
 }  // namespace coterie::command
