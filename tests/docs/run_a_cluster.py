@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Follows docs/how-to/run-a-cluster.md literally, up to "Configure a node", and then misuses the install scripts.
+It continues with the life of that cluster: a key rotation, a renewal, lost disks, and a new start with a mistyped address.
 
 usage: COTERIE=build/tools/coterie/coterie run_a_cluster.py
 
@@ -8,6 +9,7 @@ outlives it. Each machine is a further network and mount namespace that looks li
 scripts stand in for ssh, sudo and systemctl; the last runs the ExecStart of the packaged unit as the unit's user.
 """
 
+import json
 import os
 import pathlib
 import re
@@ -28,6 +30,8 @@ SETUP = PLACE / "page/clone/cluster"
 MACHINES = {"10.0.0.1": "10.0.0.1", "10.0.0.2": "10.0.0.2", "10.0.0.3": "10.0.0.3", "db4.example.org": "10.0.0.4"}
 UNIT = dict(re.findall(r"^(\w+)=(.*)", (ROOT / "tools/packaging/coterie.service").read_text(), re.M))
 USER_ID = 64_123
+KEY_FILE = "/var/lib/coterie/cluster.key"
+JOINED, WAITING = "has joined the cluster", "has not joined yet"
 
 STAND_INS = {
     "ssh": f'''machine=$(cat {PLACE}/"$1".pid) || exit 255
@@ -35,8 +39,9 @@ STAND_INS = {
         exec nsenter --target "$machine" --net --mount env -i PATH="$PATH" sh -c "$*"''',
     "sudo": 'exec "$@"',
     "systemctl": f'''pid=$(cat /run/coterie/pid 2>/dev/null)
-        case $1 in enable) exit 0 ;; start) [ -z "$pid" ] || exit 0 ;; restart) ;; *) exit 1 ;; esac
+        case $1 in enable) exit 0 ;; start) [ ! -e "/proc/${{pid:-0}}/exe" ] || exit 0 ;; restart | stop) ;; *) exit 1 ;; esac
         while [ -n "$pid" ] && kill -9 "$pid" 2>/dev/null && [ -e "/proc/$pid/exe" ]; do sleep 0.05; done
+        [ $1 != stop ] || exit 0
         RUNTIME_DIRECTORY=/run/coterie setsid setpriv --reuid {UNIT["User"]} --regid {USER_ID} --clear-groups \\
           {UNIT["ExecStart"].removeprefix("/usr/bin/")} >>/run/coterie/log 2>&1 &
         echo $! >/run/coterie/pid
@@ -120,13 +125,89 @@ def check_install_script() -> None:
 
     changes_nothing("another machine's script is refused", (SETUP / "node1/install.sh").read_text(), 1, "is not the key of node1")
     ssh(host, "echo '# rotated' >>/var/lib/coterie/cluster.key; echo '# edited' >>/etc/coterie/coterie.toml")
-    changes_nothing("a changed key and configuration are kept", script, 0, "kept /var/lib/coterie/cluster.key")
+    changes_nothing("a changed key and configuration are kept", script, 0, "kept /etc/coterie/coterie.toml")
     ssh(host, "rm /etc/coterie/node.key")
     changes_nothing("existing data is refused", script, 1, "has the data of another node")
     done = ssh(host, "sh -s -- --force", script)
     kept = ssh(host, "tail -qn 1 /var/lib/coterie/cluster.key /etc/coterie/coterie.toml.~2~")
     check("--force keeps the cluster key and a backup", done[0] == 0 and kept == (0, "# rotated\n# edited\n"), (done, kept))
     same("and restarts the node", ssh(host, "coterie kv get greeting --timeout 1m"), (0, "hello"))
+
+
+def install(what: str, host: str, script: pathlib.Path, status: int, message: str, options: str = "") -> str:
+    done = ssh(host, f"sh -s -- {options}", script.read_text())
+    check(what, done[0] == status and message in done[1], done)
+    return done[1]
+
+
+def follow_advice(output: str, directory: pathlib.Path, member: str, machine: str = "") -> None:
+    command = next(line for line in output.splitlines() if line.startswith("  ssh MEMBER"))
+    shell(f"cd {directory}; " + command.replace("MEMBER", member).replace("MACHINE", machine))
+
+
+def wipe(host: str) -> None:
+    same(f"{host} loses its data", ssh(host, "systemctl stop coterie && find /var/lib/coterie -mindepth 1 -delete"), (0, ""))
+
+
+def rotate_key(host: str) -> None:
+    """Rotates the key on the three founders. The commands report db4 as offline."""
+    def founders_complete(step: str) -> bool:
+        return [n["node"] for n in printed(f"key {step}") if n["outcome"] != "refused"] == ["node1", "node2", "node3"]
+
+    def printed(command: str) -> list[dict[str, str]]:
+        return list(json.loads(ssh(host, f"coterie --json {command} 2>/dev/null")[1] or "[]"))
+
+    ssh(host, "coterie key generate /tmp/new.key")
+    old, new = printed("key list")[0]["sends"], printed("key list /tmp/new.key")[0]["key"]
+    for step in ("install /tmp/new.key", f"use {new}", f"remove {old}"):
+        check(f"key {step.split()[0]} succeeds", eventually(lambda: founders_complete(step), 30), printed("key list"))
+
+
+def check_life_after_rotation() -> None:
+    node1, node2, db4 = (SETUP / name / "install.sh" for name in ("node1", "node2", "db4"))
+    same("db4 stops before the rotation", ssh("db4.example.org", "kill $(cat /run/coterie/pid)"), (0, ""))
+    check("db4 is down", eventually(lambda: not re.search(r"db4 .*alive", ssh("10.0.0.1", "coterie key list")[1]), 60))
+    rotate_key("10.0.0.1")
+    current = ssh("10.0.0.1", f"cat {KEY_FILE}")
+
+    shell(f"coterie init --dir {SETUP} --renew")
+    for options in ("", "--force"):
+        output = install(f"a renewal {options} with the retired key names it", "10.0.0.1", node1, 0, f"kept {KEY_FILE}", options)
+        check("and leaves the member its key", JOINED in output and ssh("10.0.0.1", f"cat {KEY_FILE}") == current, output)
+    check("the certificate is renewed", eventually(lambda: serves_its_certificate("10.0.0.1", "node1"), 60))
+
+    output = install("a member that missed the rotation fails", "db4.example.org", db4, 1, "is a member, but its cluster key is refused")
+    follow_advice(output, SETUP, "10.0.0.1", "db4.example.org")
+    install("and returns after the printed fix", "db4.example.org", db4, 0, JOINED)
+
+    wipe("10.0.0.2")
+    output = install("a new disk with the retired key fails", "10.0.0.2", node2, 1, "has not joined, because its cluster key is refused")
+    follow_advice(output, SETUP, "10.0.0.1")
+    install("and joins after the printed fix", "10.0.0.2", node2, 0, JOINED)
+    same("with the cluster's data", ssh("10.0.0.2", "coterie kv get greeting --timeout 1m"), (0, "hello"))
+    wipe("db4.example.org")
+    output = install("the next replacement joins at once", "db4.example.org", db4, 0, JOINED)
+    check("without a remark about the key", KEY_FILE not in output, output)
+
+
+def check_corrected_address() -> None:
+    typo, corrected, hosts = PLACE / "typo", PLACE / "corrected", ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
+    shell(f"coterie init --dir {typo} 10.0.0.1 10.0.0.2 10.0.0.33; coterie init --dir {corrected} {' '.join(hosts)}")
+    snapshot = f"cat /etc/coterie/* {KEY_FILE} /run/coterie/pid | cksum"
+    before = ssh(hosts[0], snapshot)
+    install("a new directory does not take over a member", hosts[0], typo / "node1/install.sh", 1, "whose key is not in this script", "--force")
+    same("and changes nothing", ssh(hosts[0], snapshot), before)
+
+    for host in MACHINES:
+        wipe(host)
+    for number, status, message in ((1, 0, WAITING), (2, 0, WAITING), (3, 1, "did not start")):
+        install(f"with a mistyped address, node{number} {message}", hosts[number - 1], typo / f"node{number}/install.sh", status, message, "--force")
+    for number, status, message in ((1, 1, "run its scripts on the other machines"), (2, 0, WAITING), (3, 0, JOINED)):
+        install(f"with the corrected one, node{number}: {message}", hosts[number - 1], corrected / f"node{number}/install.sh", status, message, "--force")
+    for host in hosts:
+        same(f"{host} has the new directory's key", ssh(host, f"cat {KEY_FILE}"), (0, (corrected / "cluster.key").read_text()))
+        same("and a backup of the old one", ssh(host, f"cat {KEY_FILE}.~1~"), (0, (typo / "cluster.key").read_text()))
+        same("and is ready", ssh(host, "coterie status --ready --wait 1m"), (0, ""))
 
 
 def skip_all(why: str) -> None:
@@ -156,6 +237,8 @@ def main() -> None:
     if (PLACE / f"page/{steps[-1].line}.done").exists():
         check_result()
         check_install_script()
+        check_life_after_rotation()
+        check_corrected_address()
     else:
         for host in MACHINES:
             print(f"the log of {host}:", ssh(host, "tail /run/coterie/log")[1], file=sys.stderr)

@@ -83,6 +83,8 @@ def later_runs(folder: pathlib.Path) -> None:
     with (folder / "b/coterie.toml").open("a") as file:
         file.write("# it's mine\n")
     same("an edited configuration goes into the script", changed_by(folder), {"b/install.sh"})
+    (folder / "cluster.key").write_text("a" * 64 + "\n")
+    same("a rotated key goes into all copies and scripts", changed_by(folder), {name.replace("node.pem", "cluster.key") for name in renewed})
     (folder / "ca.pem").rename(folder / "old.pem")
     changed_by(folder, "--renew")
     check("clients with the previous CA certificate accept new certificates", verifies(folder, "b") and verifies(folder, "b", ca="old.pem"))
@@ -94,7 +96,7 @@ def damaged(folder: pathlib.Path) -> None:
     refused(folder, ["--api-names", "x.example.org"], "only to new machines")
     for name, content, message in [("ca.key", None, "ca.key is missing"), ("cluster.key", None, "cluster.key is missing"),
                                    ("ca.key", (folder / "b/node.key").read_bytes(), "is not the key of"), ("cluster.key", b"x\n", "cluster.key: "),
-                                   ("b/cluster.key", b"x\n", "differs from"), ("b/node.pem", b"", "no certificate"),
+                                   ("b/node.pem", b"", "no certificate"),
                                    ("b/coterie.toml", b"name =", "line 1"), ("b/coterie.toml", b'name = "b"', "bind is missing")]:
         (folder / name).rename(folder / "saved")
         if content is not None:

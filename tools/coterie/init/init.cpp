@@ -138,12 +138,7 @@ class cluster_setup {
     if (m.is_new) files_.create(own("coterie.toml"), m.configuration(), access::shareable);
 
     const auto cluster_key = required("cluster.key");
-    if (const auto copy = files_.read(own("cluster.key")); !copy)
-      files_.create(own("cluster.key"), cluster_key.view(), access::secret);
-    else if (*copy != cluster_key)
-      throw command_error(failed, fmt::format("{} differs from {}: put the current key into the second file, and "
-                                              "remove the first",
-                                              files_.path_of(own("cluster.key")), files_.path_of("cluster.key")));
+    files_.update(own("cluster.key"), cluster_key.view(), access::secret);
 
     // A new key is written after its certificate, so that an interruption leaves no certificate with the wrong key.
     const auto old_key = files_.read(own("node.key"));
