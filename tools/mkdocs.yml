@@ -70,6 +70,7 @@ nav:
       - C++ API: reference/cpp.md
       - C API: reference/c.md
       - Error codes: reference/errors.md
+      - Health conditions: reference/conditions.md
       - Events: reference/events.md
       - Metrics: reference/metrics.md
       - Limits: reference/limits.md

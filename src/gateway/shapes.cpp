@@ -152,10 +152,12 @@ constexpr auto all_shapes = std::to_array<shape>({
      "A queue's statistics. Entries are ready (`due`), blocked by their group (`behind`), delayed (`later`), active "
      "(`taken`) or dead-lettered (`aside`). `length` is the sum of the first three, and `places` is the combined "
      "concurrency of all workers. `finished` counts the entries that are kept for the result TTL. `cancelled` and "
-     "`timed_out` are totals since the queue was created.",
+     "`timed_out` are totals since the queue was created, and `failure_streak` counts the failed attempts since the "
+     "last success.",
      "name:string length:integer due:integer behind:integer later:integer taken:integer aside:integer bytes:integer "
      "places:integer oldest_ms:integer done_per_s:number totals:object warning:string? options:queue_options "
-     "cancelled:integer timed_out:integer finished:integer controls:queue_controls workers?:[queue_worker]"},
+     "cancelled:integer timed_out:integer finished:integer controls:queue_controls workers?:[queue_worker] "
+     "failure_streak?:integer"},
     {"queue_list", "All queues.", "items:[queue] next:string?"},
     {"queue_entry",
      "An entry of a queue. If `binary` is true, `message` consists of hexadecimal digits. A delivery has "
@@ -353,13 +355,18 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"instance_patch", "A request to passivate or activate an instance.", "passive:boolean"},
 
     // The cluster
+    {"condition",
+     "A health condition. `subjects` has the first 50 of the `count` affected nodes, queues or jobs. The `code` is "
+     "stable, and later versions may add codes.",
+     "code:string severity:(notice|warning|critical) subject_type:string subjects:[string] count:integer "
+     "summary:string remedy:string"},
     {"status", "The status of this node, as `coterie status --json` prints it.",
      "cluster:string cluster_id:string? node:string node_id:string state:string ready:boolean view_id:integer "
      "leader:string? term:integer commit_index:integer applied_index:integer quorum:boolean read_lease_ms:integer "
      "warnings:[string] voters:integer voters_in_contact:integer may_fail:integer? role:string parent:string? "
      "depth:integer children:integer boot:integer version:string passive:[string] counters:object level:integer "
      "level_supported:integer level_waits_for:[string] other_clusters:[object] leader_reason:string? "
-     "lead_zone:string?"},
+     "lead_zone:string? conditions?:[condition]"},
     {"replaceable", "Whether one node can be stopped safely, how many voters may fail, and the reason if none can.",
      "replaceable:boolean may_fail:integer why:string?"},
     {"directories", "Absolute paths on the node's machine. A directory that is not configured is null.",
@@ -376,10 +383,11 @@ constexpr auto all_shapes = std::to_array<shape>({
      "to:string tcp:boolean udp:boolean one_way:boolean text:string"},
     {"member",
      "A member, as this node sees it. `lag` is the number of committed log entries that it lacks, and `broken_links` "
-     "lists the faulty links from it to live members. The changes of a watch and nodes before 0.5.0 omit both.",
+     "lists the faulty links from it to live members. `conditions` has the codes of its health conditions, except for "
+     "notices. The changes of a watch and older nodes omit these three.",
      "name:string id:string address:string state:string role:string since:time? rtt_ms:number? tags:object "
      "version:string leader:boolean self:boolean passive:boolean log:integer parent:string? depth:integer "
-     "lag?:integer? broken_links?:[broken_link]"},
+     "lag?:integer? broken_links?:[broken_link] conditions?:[string]"},
     {"member_list", "All members.", "items:[member] next:string?"},
     {"members_line",
      "All members that have not left. It is the first line of a watch, is sent again after a slow client has missed "

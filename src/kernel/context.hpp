@@ -51,12 +51,13 @@ struct context {
 
   std::string held_back;  ///< why it takes no work unless an operator wants it to; empty = no such reason
 
-  std::vector<std::string> local_warnings{};  ///< The texts of the latest event of that name.
+  wire::conditions local_conditions{};  ///< Those of the latest event of that name.
 
   end_wanted end = end_wanted::none;
-  bool low_disk = false;  ///< data is refused until there is room again
-  bool failed = false;    ///< nothing is promised any more: the disk failed, or the identity is over
-  bool over = false;      ///< and nothing is done any more
+  bool low_disk = false;         ///< data is refused until there is room again
+  bool is_data_deleted = false;  ///< The node takes no part in consensus, and renews no session.
+  bool failed = false;           ///< nothing is promised any more: the disk failed, or the identity is over
+  bool over = false;             ///< and nothing is done any more
 
   std::map<read_id, disk_reader*> readers{};  ///< The owners of the disk reads that are in progress.
 

@@ -109,11 +109,11 @@ struct kernel {
   coterie::engine::joining joining{ctx, links, disk, members, replica, leadership, electorate};
   coterie::engine::session session{ctx};
   coterie::engine::handovers handovers{ctx, links, members, replica, names, placement};
-  coterie::engine::gate gate{ctx, links, members, replica, names};
+  coterie::engine::link_checks link_checks{ctx, links, members, replica};
+  coterie::engine::gate gate{ctx, links, members, replica, names, link_checks};
   coterie::engine::member_waits member_waits{ctx, members, replica};
   zone_watch zones{ctx, members, replica, names, events};
-  coterie::engine::link_checks link_checks{ctx, links, members, replica};
-  health_watch health{ctx, {members, replica, disk, clones, link_checks}};
+  health_watch health{ctx, {members, replica, clones, link_checks}};
 
   // Requests.
   coterie::engine::submissions submissions{ctx, outbox, replica};
@@ -121,8 +121,8 @@ struct kernel {
 };
 COTERIE_COMPONENTS(kernel, opt, initial, ctx, links, members, genesis, distances, disk, crossing, other_clusters,
                    replica, healer, outbox, relay, relay_up, tree, reads, quorum, forwards, pace, names, levels, events,
-                   placement, electorate, leadership, clones, hellos, joining, session, handovers, gate, member_waits,
-                   zones, link_checks, health, submissions, early)
+                   placement, electorate, leadership, clones, hellos, joining, session, handovers, link_checks, gate,
+                   member_waits, zones, health, submissions, early)
 
 /// Returns the command with the header of the caller's client session, if it has one.
 inline machine::command_body for_caller(const admitted_call& c, machine::command_body body) {

@@ -91,6 +91,9 @@ struct disk_failed {
   std::string reason;
 };
 
+/// Files of the store were deleted or moved while it was open. Reads still work, but no further write is confirmed.
+struct data_deleted {};
+
 /// What a look at the shared home found: the mark that the first node left there, or what is wrong with it.
 struct shared_home_seen {
   home_mark mark;  ///< zero = none
@@ -126,12 +129,10 @@ struct zones_in {
   std::shared_ptr<const calendar::zone_set> zones;
 };
 
-/// The problems that only the driver can see, such as an expiring certificate. It replaces the previous list, and is
-/// sent whenever the list changes. Each text is one sentence that names the file or limit and the remedy. Other nodes
-/// show it too, so it does not name this node, and it contains no figure that changes often.
-struct local_warnings {
-  static constexpr std::size_t max_text_bytes = 300;
-  std::vector<std::string> texts;
+/// The conditions that only the driver can see, such as an expiring certificate, without their subject. They replace
+/// the previous ones. Other nodes show them too, so they contain no figure that changes often.
+struct local_conditions {
+  wire::conditions all;
 };
 
 /// Without a timeout the node's default counts.
@@ -150,9 +151,10 @@ struct cancel_call {
   bool unanswered = false;
 };
 
-using event = std::variant<datagram_in, stream_up, stream_down, seed_resolved, frame_in, unreachable_in,
-                           datagrams_dropped, wake, written, read_done, disk_failed, disk_space, disk_pace,
-                           shared_home_seen, keys_in, key_file_changed, zones_in, local_warnings, call, cancel_call>;
+using event =
+    std::variant<datagram_in, stream_up, stream_down, seed_resolved, frame_in, unreachable_in, datagrams_dropped, wake,
+                 written, read_done, disk_failed, data_deleted, disk_space, disk_pace, shared_home_seen, keys_in,
+                 key_file_changed, zones_in, local_conditions, call, cancel_call>;
 
 // ---- actions -------------------------------------------------------------------------------------------------------
 struct send_datagram {

@@ -21,6 +21,7 @@
 #include <asio/post.hpp>
 #include <asio/steady_timer.hpp>
 
+#include "base/name_refresh.hpp"
 #include "net/datagram_port.hpp"
 #include "net/endpoint.hpp"
 #include "net/frame_stream.hpp"
@@ -39,7 +40,7 @@ using asio::ip::udp;
 
 namespace {
 constexpr int port_attempts = 64;  // to find one that is free for both
-constexpr auto sweep_period = std::chrono::seconds(1);
+constexpr auto sweep_period = seed_poll_period;
 constexpr auto drain_timeout = std::chrono::seconds(2);
 constexpr auto accept_pause = std::chrono::milliseconds(100);  // when descriptors have run out
 constexpr std::size_t max_draining = 256;

@@ -212,8 +212,8 @@ std::optional<failure> activity::refusal() {
   const auto other = plugins_.beside_active(replica_->machine()).other;
   if (other.empty()) return std::nullopt;
   return failure{errc::unavailable,
-                 fmt::format("this node stays passive because its plugins differ from those of an active node: {}. "
-                             "Install the same plugins on all nodes, or passivate the active nodes",
+                 fmt::format("the node stays passive because its plugins differ from those of an active node ({}): "
+                             "install the same plugins on all nodes, or passivate the active nodes",
                              other)};
 }
 

@@ -160,6 +160,7 @@ void node::tend_session() {
     outbox.on_session_over(w.old);
     outbox.deliver_answers();
   }
+  if (ctx.is_data_deleted) return;  // The node would not learn of the work that its session is given.
   if (w.open) {
     w.open->active = activity.opens_active();
     leadership.submit(*w.open);

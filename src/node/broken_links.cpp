@@ -14,7 +14,7 @@
 namespace coterie::engine {
 
 namespace {
-constexpr std::size_t max_link_warnings = 6;
+constexpr std::size_t max_link_conditions = 6;
 
 using link_ends = std::pair<const swim::member*, const swim::member*>;
 using link_faults = std::map<std::pair<node_id, node_id>, std::set<link_fault>>;
@@ -90,6 +90,15 @@ std::string remedy(const std::vector<faulty_link>& group) {
   const char* const protocols = l.carries_udp() ? "TCP" : l.carries_tcp() ? "UDP" : "TCP and UDP";
   return fmt::format("check that firewalls and routes pass {} to {}", protocols, fmt::join(targets, ", "));
 }
+
+wire::condition condition_of_links(const std::vector<faulty_link>& group, std::string summary, std::string remedy) {
+  // The order is that of link_fault.
+  constexpr wire::condition_code codes[] = {"link_blocked", "link_mtu", "link_tcp", "link_udp", "link_packet_loss"};
+  std::set<std::string> ends;
+  for (const auto& l : group) ends.insert({l.from->info.name, l.to->info.name});
+  return wire::make_condition(codes[static_cast<std::size_t>(group.front().fault)], std::move(summary),
+                              std::move(remedy), {ends.begin(), ends.end()});
+}
 }  // namespace
 
 std::vector<faulty_link> faulty_links(const swim::membership& members) {
@@ -114,9 +123,9 @@ wire::broken_link described(const faulty_link& l) {
   return {to, l.carries_tcp(), l.carries_udp(), l.is_one_way, fault_phrase(l, swaps ? to : from, swaps ? from : to)};
 }
 
-std::vector<std::string> link_warnings(std::vector<faulty_link> rest) {
-  std::vector<std::string> out;
-  while (!rest.empty() && out.size() < max_link_warnings) {
+wire::conditions link_conditions(std::vector<faulty_link> rest) {
+  wire::conditions out;
+  while (!rest.empty() && out.size() < max_link_conditions) {
     // The member that most links have in common is the likely cause.
     std::vector<faulty_link> group;
     bool shares_source = false;
@@ -130,10 +139,10 @@ std::vector<std::string> link_warnings(std::vector<faulty_link> rest) {
     for (const auto& l : group) names.emplace_back((shares_source ? l.to : l.from)->info.name);
     const auto& first = group.front();
     const auto others = fmt::format("{}", fmt::join(names, ", "));
-    out.push_back(fmt::format("{}: {}",
-                              shares_source ? fault_phrase(first, first.from->info.name, others)
-                                            : fault_phrase(first, others, first.to->info.name),
-                              remedy(group)));
+    out.push_back(condition_of_links(group,
+                                     shares_source ? fault_phrase(first, first.from->info.name, others)
+                                                   : fault_phrase(first, others, first.to->info.name),
+                                     remedy(group)));
     std::erase_if(rest, [&](const faulty_link& l) {
       return std::ranges::any_of(group, [&](const faulty_link& g) {
         return g.fault == l.fault &&
@@ -141,7 +150,9 @@ std::vector<std::string> link_warnings(std::vector<faulty_link> rest) {
       });
     });
   }
-  if (!rest.empty()) out.push_back(fmt::format("{} more links are broken: see coterie members", rest.size()));
+  if (!rest.empty())
+    out.push_back(
+        condition_of_links(rest, fmt::format("{} more links are broken", rest.size()), "see coterie members"));
   return out;
 }
 

@@ -26,7 +26,7 @@ struct faulty_link {
 /// Returns the faults between living members, ordered by name.
 std::vector<faulty_link> faulty_links(const swim::membership&);
 wire::broken_link described(const faulty_link&);
-/// Returns a few warnings, each for all links that have one fault and one end in common.
-std::vector<std::string> link_warnings(std::vector<faulty_link>);
+/// Returns a few conditions, each for all links that have one fault and one end in common.
+wire::conditions link_conditions(std::vector<faulty_link>);
 
 }  // namespace coterie::engine

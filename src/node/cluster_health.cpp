@@ -1,76 +1,265 @@
 #include "node/cluster_health.hpp"
 
 #include <algorithm>
-#include <span>
+#include <set>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "kernel/leader/lead_placement.hpp"
-#include "kernel/leader/vote_report.hpp"
-#include "kernel/requests/outbox.hpp"
+#include "kernel/members/key_names.hpp"
+#include "kernel/members/non_voters.hpp"
 #include "node/broken_links.hpp"
+#include "node/quotas.hpp"
+#include "services/jobs/job_conditions.hpp"
+#include "services/queues/queue_conditions.hpp"
 
 namespace coterie::engine {
 
 namespace {
-constexpr std::size_t max_named_members = 5, max_machine_warnings = 5;
-constexpr duration time_to_meet_members = 5s;  // after this node's start
+constexpr duration settling_time = 5s;  // An election, or a starting node's first contacts, take less.
+constexpr duration restart_time = 20s;
+constexpr std::size_t max_texts_per_code = 5;
 
-std::string some_names(std::vector<std::string> all) {
-  std::ranges::sort(all);
-  const auto shown = std::span(all).first(std::min(all.size(), max_named_members));
-  const auto rest = all.size() - shown.size();
-  return fmt::format("{}{}", fmt::join(shown, ", "), rest > 0 ? fmt::format(" and {} more", rest) : "");
+using name_list = std::vector<std::string>;
+
+/// Adds a condition whose summary has the names in place of "{}", unless there are none.
+void add_for(name_list names, wire::conditions& all, wire::condition_code code, std::string_view summary,
+             std::string remedy) {
+  if (names.empty()) return;
+  std::ranges::sort(names);
+  auto text = fmt::format(fmt::runtime(summary), wire::some_names(names));
+  all.push_back(wire::make_condition(code, std::move(text), std::move(remedy), std::move(names)));
+}
+
+std::string staleness_text(std::optional<duration> age) {
+  return age ? fmt::format("{} s old", std::chrono::ceil<std::chrono::seconds>(*age).count()) : "arbitrarily stale";
 }
 }  // namespace
 
+cluster_health::cluster_health(kernel& k, const own_conditions& own, const plugins& p) : k_(k), own_(own), plugins_(p) {
+  k.gate.find_risks = [this] { return risks(of_members()); };
+}
+
 void cluster_health::on_member(const swim::event& e) {
   if (e.who.state == swim::member_state::stopping)
-    stopped_.insert(e.who.info.id);
+    stopped_.try_emplace(e.who.info.id, k_.ctx.now.steady);
   else if (e.who.state != swim::member_state::unreachable)
     stopped_.erase(e.who.info.id);
 }
 
+void cluster_health::watch_quorum() {
+  if (has_quorum()) had_quorum_ = k_.ctx.now.steady;
+}
+
+bool cluster_health::has_quorum() const {
+  return k_.replica && outbox::quorum_contact(&*k_.replica, k_.ctx.now.steady);
+}
+
+bool cluster_health::has_met_members() const { return k_.ctx.now.steady - started_ >= settling_time; }
+
+// ---- the views -----------------------------------------------------------------------------------------------------
+
 void cluster_health::add_to(wire::status_info& s) const {
-  const auto links = faulty_links(all_.members);
-  for (auto& w : link_warnings(links)) s.warnings.push_back(std::move(w));
-  warn_of_missing_members(s.warnings);
-  warn_of_lag(s.warnings);
-  warn_of_machines(s.warnings);
-  warn_of_outdated_nodes(s.warnings);
-  if (!s.may_fail) return;
-  // A connection that only one side can open still carries both directions.
-  voter_pairs broken;
-  for (const auto& l : links)
-    if (!l.carries_tcp() && (l.fault != link_fault::tcp || l.is_mutual)) broken.emplace(l.from->info.id, l.to->info.id);
-  const auto lives = [&](node_id id) { return all_.members.lives(id); };
-  if (!broken.empty()) s.may_fail = std::min(*s.may_fail, may_fail(all_.replica->core().conf(), lives, broken));
+  auto all = of_members();
+  if (s.may_fail) {
+    const auto found = risks(all);
+    const auto counts = [&](node_id id) { return k_.members.lives(id) && !found.impaired.contains(id); };
+    if (!found.reason.empty())
+      s.may_fail = std::min(*s.may_fail, may_fail(k_.replica->core().conf(), counts, found.broken));
+  }
+  for (const auto& text : k_.clones.warnings()) all.push_back(wire::condition_from("cloned_node", text));
+  if (k_.opt.encryption == encryption::none && !k_.opt.advertise.is_loopback())
+    all.push_back(wire::make_condition("unencrypted",
+                                       "this node communicates without encryption (--insecure), so anyone who can "
+                                       "reach its port can join the cluster and read its data",
+                                       "give all nodes a cluster key, and remove that option"));
+  if (k_.replica) {
+    if (!has_quorum()) s.without_quorum_ms = static_cast<std::uint64_t>((k_.ctx.now.steady - had_quorum_) / 1ms);
+    if (const auto& text = k_.zones.warning(); !text.empty())
+      all.push_back(wire::condition_from("time_zones_differ", text));
+    add_quota_conditions(k_.replica->machine(), all);
+    add_queue_conditions(*k_.replica, all);
+    add_job_conditions(k_.replica->machine(), all);
+  }
+  auto& other_plugins = s.counters["setup.other_components"];
+  auto& other_homes = s.counters["setup.other_shared_home"];
+  for (auto& c : all) {
+    if (c.is("plugins_differ")) other_plugins = c.count;
+    if (c.is("shared_home_differs")) other_homes = c.count;
+    wire::add_condition(s, std::move(c));
+  }
 }
 
 void cluster_health::add_to(wire::member_list& list) const {
   std::map<node_id, std::vector<wire::broken_link>> links;
-  for (const auto& l : faulty_links(all_.members)) links[l.from->info.id].push_back(described(l));
+  for (const auto& l : faulty_links(k_.members)) links[l.from->info.id].push_back(described(l));
+  std::map<std::string, std::set<std::string>> codes;
+  for (const auto& c : of_members())
+    for (const auto& name : c.subjects)
+      if (c.level != wire::severity::notice) codes[name].insert(c.code);
   const auto behind = laggards();
-  // Without a leader, this node does not know how far the log goes.
-  const bool knows_commit = all_.replica && outbox::quorum_contact(&*all_.replica, ctx_.now.steady);
   for (auto& m : list.members) {
     if (const auto own = links.find(m.id); own != links.end()) m.broken_links = std::move(own->second);
-    if (!knows_commit || m.role == wire::member_role::none) continue;
-    const auto commit = all_.replica->core().commit();
+    if (const auto own = codes.find(m.name); own != codes.end() && m.state != wire::member_standing::left)
+      m.conditions.assign(own->second.begin(), own->second.end());
+    // Without a leader, this node does not know how far the log goes.
+    if (!has_quorum() || m.role == wire::member_role::none) continue;
+    const auto commit = k_.replica->core().commit();
     if (const auto seen = behind.find(m.id); seen != behind.end())
       m.lag = commit.value - std::min(commit, seen->second.position).value;
-    else if (all_.members.lives(m.id) && all_.members.find(m.id)->info.protocol_max >= level_with::link_checks)
+    else if (k_.members.lives(m.id) && k_.members.find(m.id)->info.protocol_max >= level_with::link_checks)
       m.lag = 0;
+  }
+}
+
+quorum_risks cluster_health::risks(const wire::conditions& all) const {
+  quorum_risks found;
+  const auto& conf = k_.replica->core().conf();
+  // Consensus does not need UDP.
+  for (const auto& l : faulty_links(k_.members))
+    if (l.fault != link_fault::udp && conf.is_voter(l.from->info.id) && conf.is_voter(l.to->info.id)) {
+      found.broken.emplace(l.from->info.id, l.to->info.id);
+      if (found.reason.empty()) found.reason = described(l).text;
+    }
+  for (const auto& c : all) {
+    const auto rank = wire::rank_of_condition(c.code);
+    const bool is_known = rank < wire::condition_kinds.size();
+    if (is_known ? !wire::condition_kinds[rank].impairs_voter : c.level != wire::severity::critical) continue;
+    for (const auto id : conf.members())
+      if (conf.is_voter(id) && std::ranges::count(c.subjects, k_.names.of(id)) != 0) {
+        found.impaired.insert(id);
+        if (found.reason.empty()) found.reason = c.summary;
+      }
+  }
+  return found;
+}
+
+// ---- the conditions of members -------------------------------------------------------------------------------------
+
+wire::conditions cluster_health::of_members() const {
+  auto all = link_conditions(faulty_links(k_.members));
+  if (k_.genesis && !k_.replica && !k_.healer)
+    all.push_back(wire::make_condition("forming", k_.genesis->situation(),
+                                       "if this lasts, run coterie doctor on each seed", {k_.opt.name}));
+  if (k_.replica) {
+    add_quorum(all);
+    add_findings_of_leader(all);
+  }
+  add_missing_members(all);
+  add_reported(all);
+  add_gossiped_state(all);
+  plugins_.add_conditions(all);
+  add_missing_keys(k_.members, all);
+  return all;
+}
+
+/// Returns the voters that are gone, and whose names belong to live nodes with new ids.
+name_list cluster_health::replaced_voters() const {
+  name_list names;
+  for (const auto id : k_.replica->core().conf().voters) {
+    const auto name = k_.names.of(id);
+    const auto is_successor = [&](const swim::member& m) { return m.info.name == name && is_living(m.state); };
+    if (!k_.members.lives(id) && id != k_.ctx.self && std::ranges::any_of(k_.members.everybody(), is_successor))
+      names.push_back(name);
+  }
+  return names;
+}
+
+void cluster_health::add_quorum(wire::conditions& all) const {
+  if (has_quorum() || k_.ctx.is_data_deleted) return;
+  const auto& voters = k_.replica->core().conf().voters;
+  const auto lives = [&](node_id id) { return id == k_.ctx.self || k_.members.lives(id); };
+  const bool has_live_majority = 2 * std::ranges::count_if(voters, lives) > std::ssize(voters);
+  if (k_.ctx.now.steady - had_quorum_ < settling_time && (has_live_majority || !has_met_members()))
+    return all.push_back(wire::make_condition("awaiting_leader", "no leader is known at the moment, so writes wait",
+                                              "wait a few seconds", {k_.opt.name}));
+  const char* remedy = has_live_majority
+                           ? "enough voters are alive, so check this node's links to them, and their disks"
+                           : "if other nodes have a quorum, repair this node's network; otherwise, start "
+                             "or reconnect the other voters";
+  if (const auto replaced = replaced_voters(); !replaced.empty() && 2 * replaced.size() >= voters.size()) {
+    const bool is_survivor = k_.replica->core().conf().is_voter(k_.ctx.self);
+    remedy = "see majority_lost";
+    add_for(replaced, all, "majority_lost",
+            "{} came back with empty data directories, so the remaining voters can never form a majority",
+            "unless the old directories still exist, stop all nodes, and run " +
+                (is_survivor ? fmt::format("coterie cluster recover --from {} --data NEW_DIR --name {} --bind {}",
+                                           k_.opt.data_directory, k_.opt.name, k_.opt.advertise.str())
+                             : "coterie cluster recover on a voter that has its data"));
+  }
+  all.push_back(wire::make_condition(
+      "no_quorum",
+      "no contact with a majority of the voters: locks, writes and cluster jobs are blocked, and this node's data may "
+      "be " +
+          staleness_text(k_.reads.age()),
+      remedy, {k_.opt.name}));
+}
+
+// A member without a vote that was stopped on purpose is no problem.
+void cluster_health::add_missing_members(wire::conditions& all) const {
+  name_list missing, stopped, restarting;
+  const auto add = [&](node_id id, const std::string& name, bool was_stopped) {
+    const auto announced = stopped_.find(id);
+    if (!was_stopped && announced == stopped_.end()) return missing.push_back(name);
+    if (!k_.replica || !k_.replica->core().conf().is_voter(id)) return;
+    const auto since = announced != stopped_.end() ? announced->second : started_;
+    (k_.ctx.now.steady - since < restart_time ? restarting : stopped).push_back(name);
+  };
+  if (k_.replica) {
+    const auto replaced = has_quorum() ? name_list() : replaced_voters();
+    for (const auto& [id, m] : k_.replica->machine().members()) {
+      const auto* seen = k_.members.find(id);
+      const bool is_gone = seen != nullptr ? seen->state == swim::member_state::unreachable : has_met_members();
+      if (!m.removed && is_gone && std::ranges::count(replaced, m.name) == 0) add(id, m.name, m.stopped);
+    }
+  } else if (k_.opt.gossip_only) {
+    // A restart without a data directory changes a node's id but not its name.
+    for (const auto& m : k_.members.everybody())
+      if (m.state == swim::member_state::unreachable && !k_.members.find_name(m.info.name))
+        add(m.info.id, m.info.name, false);
+  }
+  // A removal needs a quorum. Without one, the members that seem to be missing may be the healthy ones.
+  add_for(std::move(missing), all, "member_unreachable", "{} cannot be reached",
+          fmt::format("check the process, the machine and the network{}",
+                      has_quorum() ? "; use coterie remove for a member that is gone for good" : ""));
+  constexpr std::string_view still_votes = "{} stopped but can still vote, so the cluster tolerates fewer failures";
+  add_for(std::move(stopped), all, "voter_stopped", still_votes, "restart or replace it");
+  add_for(std::move(restarting), all, "voter_restarting", still_votes, "stop no other voter until it is back");
+}
+
+/// Groups the equal conditions that members report about themselves.
+void cluster_health::add_reported(wire::conditions& all) const {
+  using text = std::pair<std::string, std::string>;
+  std::map<std::pair<std::string, wire::severity>, std::map<text, std::set<std::string>>> groups;
+  for (const auto& m : k_.members.everybody())
+    for (const auto& c : m.info.id == k_.ctx.self ? own_.list() : conditions_reported_by(m, k_.members))
+      // Without a quorum, that nobody can commit is no news, and the advice would be wrong.
+      if (has_quorum() || !c.is("cannot_commit")) groups[{c.code, c.level}][{c.summary, c.remedy}].insert(m.info.name);
+  for (const auto& [kind, texts] : groups) {
+    const auto add = [&, &kind = kind](const std::set<std::string>& who, const text& what) {
+      const name_list names(who.begin(), who.end());
+      all.push_back({kind.first, kind.second, "node", names, names.size(),
+                     fmt::format("on {}, {}", wire::some_names(names), what.first), what.second});
+    };
+    std::set<std::string> without_text;
+    std::size_t shown = 0;
+    for (const auto& [what, who] : texts)
+      if (!what.first.empty() && (who.contains(k_.opt.name) || ++shown <= max_texts_per_code))
+        add(who, what);
+      else
+        without_text.insert(who.begin(), who.end());
+    if (!without_text.empty())
+      add(without_text, {fmt::format("the condition {} holds", kind.first), "run coterie status there for details"});
   }
 }
 
 std::map<node_id, observation> cluster_health::laggards() const {
   std::map<node_id, observation> all;
-  for (const auto& m : all_.members.everybody())
-    for (const auto& [id, seen] : health_reported_by(m, all_.members)) {
-      const bool knows = id == m.info.id || (all_.replica && all_.replica->leader() == m.info.id);
+  for (const auto& m : k_.members.everybody())
+    for (const auto& [id, seen] : health_reported_by(m, k_.members)) {
+      const bool knows = id == m.info.id || (k_.replica && k_.replica->leader() == m.info.id);
       if (!knows || !seen.has(symptom::lags)) continue;
       auto& merged = all.try_emplace(id, seen).first->second;
       merged.symptoms |= seen.symptoms;
@@ -79,77 +268,57 @@ std::map<node_id, observation> cluster_health::laggards() const {
   return all;
 }
 
-// A member without a vote that was stopped on purpose is no problem.
-void cluster_health::warn_of_missing_members(std::vector<std::string>& out) const {
-  std::vector<std::string> missing, stopped_voters;
-  const auto add = [&](node_id id, const std::string& name, bool was_stopped) {
-    if (!was_stopped && !stopped_.contains(id))
-      missing.push_back(name);
-    else if (all_.replica && all_.replica->core().conf().is_voter(id))
-      stopped_voters.push_back(name);
+/// Adds the conditions that follow from gossip which also serves other purposes, or which older versions send too.
+void cluster_health::add_gossiped_state(wire::conditions& all) const {
+  name_list full, suspect, lagging;
+  std::map<std::string, name_list> outdated_by_obstacle;
+  const auto behind = k_.replica ? laggards() : std::map<node_id, observation>();
+  for (const auto& m : k_.members.everybody()) {
+    if (!is_living(m.state)) continue;
+    if (m.info.id == k_.ctx.self ? k_.ctx.low_disk : !has_room(m.info.id, k_.members)) full.push_back(m.info.name);
+    if (m.state == swim::member_state::suspect) suspect.push_back(m.info.name);
+    if (const auto tag = m.info.tags.find(wire::outdated_tag); tag != m.info.tags.end())
+      outdated_by_obstacle[tag->second].push_back(m.info.name);
+    // A member that has just returned needs a moment to catch up.
+    const auto seen = behind.find(m.info.id);
+    if (seen != behind.end() && seen->second.has(symptom::lags_for_long) &&
+        std::chrono::abs(k_.ctx.now.wall - m.since) >= settling_time)
+      lagging.push_back(m.info.name);
+  }
+  add_for(std::move(full), all, "disk_full", "on {}, the disk is nearly full, so new data is refused",
+          "free space, or enlarge the disk");
+  add_for(std::move(suspect), all, "member_suspect", "{} missed a probe and may be down",
+          "wait while other members check it");
+  add_for(std::move(lagging), all, "replication_lag", "replication to {} is more than 10 s behind",
+          "check its links, disk and CPU; coterie members shows the lag");
+  for (auto& [obstacle, names] : outdated_by_obstacle) {
+    std::ranges::sort(names);
+    const auto* verbs = names.size() == 1 ? "is outdated, and waits" : "are outdated, and wait";
+    all.push_back(wire::make_condition("node_outdated",
+                                       fmt::format("{} {} for {}", wire::some_names(names), verbs, obstacle),
+                                       "let the deploy finish", names));
+  }
+}
+
+// The leader gossips these as sentences, in which every released version names members in the same way.
+void cluster_health::add_findings_of_leader(wire::conditions& all) const {
+  const auto add = [&](wire::condition_code code, const std::string& message, std::string_view phrase) {
+    if (message.empty()) return;
+    name_list names;
+    for (const auto& m : k_.members.members())
+      if ((" " + message).find(fmt::format(fmt::runtime(phrase), m.info.name)) != std::string::npos)
+        names.push_back(m.info.name);
+    all.push_back(wire::condition_from(code, message, std::move(names)));
   };
-  if (all_.replica) {
-    const bool has_met_all = ctx_.now.steady - started_ >= time_to_meet_members;
-    for (const auto& [id, m] : all_.replica->machine().members()) {
-      const auto* seen = all_.members.find(id);
-      if (!m.removed && (seen != nullptr ? seen->state == swim::member_state::unreachable : has_met_all))
-        add(id, m.name, m.stopped);
-    }
-  } else if (ctx_.opt->gossip_only) {
-    // A restart without a data directory changes a node's id but not its name.
-    for (const auto& m : all_.members.everybody())
-      if (m.state == swim::member_state::unreachable && !all_.members.find_name(m.info.name))
-        add(m.info.id, m.info.name, false);
-  }
-  if (!missing.empty())
-    out.push_back(fmt::format("{} cannot be reached: check the process, the machine and the network{}",
-                              some_names(std::move(missing)),
-                              all_.replica ? "; use coterie remove for a member that is gone for good" : ""));
-  if (!stopped_voters.empty())
-    out.push_back(
-        fmt::format("{} stopped but can still vote, so the cluster tolerates fewer failures: restart or replace it",
-                    some_names(std::move(stopped_voters))));
-}
-
-void cluster_health::warn_of_lag(std::vector<std::string>& out) const {
-  if (!all_.replica) return;
-  std::vector<std::string> lagging;
-  for (const auto& [id, seen] : laggards())
-    if (seen.has(symptom::lags_for_long) && all_.members.lives(id)) lagging.push_back(all_.names.of(id));
-  if (!lagging.empty())
-    out.push_back(fmt::format(
-        "replication to {} is more than 10 s behind: check its links, disk and CPU; coterie members shows the lag",
-        some_names(std::move(lagging))));
-}
-
-void cluster_health::warn_of_machines(std::vector<std::string>& out) const {
-  const std::string full_disk = "the disk is nearly full: new data is refused until space is freed";
-  if (ctx_.low_disk) out.push_back(full_disk);
-  for (auto& w : all_.own.machine_warnings()) out.push_back(std::move(w));
-  std::map<std::string, std::vector<std::string>> members_by_text;
-  for (const auto& m : all_.members.everybody()) {
-    if (m.info.id == ctx_.self || !is_living(m.state)) continue;
-    if (!has_room(m.info.id, all_.members)) members_by_text[full_disk].push_back(m.info.name);
-    if (auto text = warning_reported_by(m, all_.members); !text.empty()) members_by_text[text].push_back(m.info.name);
-  }
-  std::vector<std::string> others;
-  std::size_t shown = 0;
-  for (auto& [text, names] : members_by_text)
-    if (++shown <= max_machine_warnings)
-      out.push_back(fmt::format("on {}, {}", some_names(std::move(names)), text));
-    else
-      others.insert(others.end(), names.begin(), names.end());
-  if (!others.empty()) out.push_back(fmt::format("run coterie status on {} for more warnings", some_names(others)));
-}
-
-void cluster_health::warn_of_outdated_nodes(std::vector<std::string>& out) const {
-  std::map<std::string, std::set<std::string>> names_by_obstacle;
-  for (const auto& m : all_.members.everybody())
-    if (const auto tag = m.info.tags.find(wire::outdated_tag); tag != m.info.tags.end() && is_living(m.state))
-      names_by_obstacle[tag->second].insert(m.info.name);
-  for (const auto& [obstacle, names] : names_by_obstacle)
-    out.push_back(fmt::format("{} {} for {}", fmt::join(names, ", "),
-                              names.size() == 1 ? "is outdated, and waits" : "are outdated, and wait", obstacle));
+  const auto& core = k_.replica->core();
+  add("clock_skew", k_.members.text_of(core.leader(), clocks_key), " clock of {} is ");
+  if (const auto votes = told_by(core.leader(), k_.members))
+    add("address_unreachable", votes->warning, " {} advertises ");
+  name_list unwilling;
+  for (const auto id : core.conf().voters)
+    if (is_non_voter(id, k_.members)) unwilling.push_back(k_.names.of(id));
+  add_for(std::move(unwilling), all, "non_voter_votes", "{} is a non-voter but still has a vote",
+          "start a member that may vote, and upgrade any node that is older than 0.4.0");
 }
 
 }  // namespace coterie::engine

@@ -1,53 +1,55 @@
-// Describes the health of the whole cluster from what its members gossip: who is down, who lags, which links are broken
-// and which machines have problems. It asks no other node, so it also works without a quorum.
+// Builds the one list of health conditions that every view shows, from this node's state and from gossip. It asks no
+// other node, so it also works without a quorum.
 #pragma once
 
 #include <map>
-#include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
-#include "kernel/context.hpp"
-#include "kernel/log/replica.hpp"
-#include "kernel/members/health_report.hpp"
-#include "kernel/members/health_watch.hpp"
-#include "kernel/members/names.hpp"
-#include "swim/membership.hpp"
+#include "kernel/kernel.hpp"
+#include "kernel/members/plugins.hpp"
+#include "node/own_conditions.hpp"
 #include "wire/cluster_requests.hpp"
 
 namespace coterie::engine {
 
 class cluster_health {
  public:
-  struct parts {
-    const swim::membership& members;
-    const std::optional<coterie::engine::replica>& replica;
-    const coterie::engine::names& names;
-    const health_watch& own;
-  };
-  cluster_health(const context& c, const parts& p) : ctx_(c), all_(p), started_(c.now.steady) {}
+  cluster_health(kernel&, const own_conditions&, const plugins&);
+  cluster_health(const cluster_health&) = delete;
 
   void on_member(const swim::event&);
   void on_forgotten(node_id id) { stopped_.erase(id); }
   bool has_announced_stop(node_id id) const { return stopped_.contains(id); }
+  /// It must be called after every turn.
+  void watch_quorum();
 
-  /// Adds warnings, and lowers `may_fail` if voters cannot reach each other.
+  /// Adds the conditions and the time without a quorum, and lowers `may_fail` by the risks to the quorum.
   void add_to(wire::status_info&) const;
-  /// Adds each member's lag and broken links.
+  /// Adds each member's lag, broken links and conditions.
   void add_to(wire::member_list&) const;
 
  private:
+  bool has_quorum() const;
+  bool has_met_members() const;
+  quorum_risks risks(const wire::conditions&) const;
   std::map<node_id, observation> laggards() const;
-  void warn_of_missing_members(std::vector<std::string>&) const;
-  void warn_of_lag(std::vector<std::string>&) const;
-  void warn_of_machines(std::vector<std::string>&) const;
-  void warn_of_outdated_nodes(std::vector<std::string>&) const;
+  std::vector<std::string> replaced_voters() const;
 
-  const context& ctx_;
-  parts all_;
-  instant started_;
-  std::set<node_id> stopped_;  // members that announced their shutdown
+  /// Returns the conditions that concern members, in no particular order.
+  wire::conditions of_members() const;
+  void add_quorum(wire::conditions&) const;
+  void add_missing_members(wire::conditions&) const;
+  void add_reported(wire::conditions&) const;
+  void add_gossiped_state(wire::conditions&) const;
+  void add_findings_of_leader(wire::conditions&) const;
+
+  kernel& k_;
+  const own_conditions& own_;
+  const plugins& plugins_;
+  const instant started_ = k_.ctx.now.steady;
+  instant had_quorum_ = started_;
+  std::map<node_id, instant> stopped_;  // The members that have announced their shutdown, and when.
 };
 
 }  // namespace coterie::engine

@@ -15,6 +15,7 @@ sources = files(
   'member_feed.cpp',
   'new_cluster.cpp',
   'overview.cpp',
+  'own_conditions.cpp',
   'peers.cpp',
   'quotas.cpp',
   'report.cpp',

@@ -42,16 +42,17 @@ struct node_parts {
                                  {base.members, base.replica, base.session, base.outbox, base.leadership, base.joining,
                                   base.handovers, base.member_waits, services.locks.calls, services.jobs.calls,
                                   services.queues.work, services.journals.calls, activity}};
-  coterie::engine::cluster_health cluster_health{base.ctx, {base.members, base.replica, base.names, base.health}};
-  reporter report{base.ctx,
-                  base.events,
-                  {base.members, base.genesis, base.replica, base.healer, base.session, base.joining, base.relay,
-                   base.tree, base.levels, base.names, plugins, activity, activities, base.zones, base.other_clusters,
-                   base.clones, base.reads, services.journals.sharing, cluster_health}};
+  coterie::engine::own_conditions own_conditions{base, plugins, activity, services.journals.sharing};
+  coterie::engine::cluster_health cluster_health{base, own_conditions, plugins};
+  reporter report{
+      base.ctx,
+      base.events,
+      {base.members, base.genesis, base.replica, base.healer, base.session, base.joining, base.relay, base.tree,
+       base.levels, base.names, activity, activities, base.other_clusters, base.reads, cluster_health}};
   coterie::engine::member_feed member_feed{base.ctx, {base.replica, activities, report}};
 };
 COTERIE_COMPONENTS(node_parts, base, services, overview, key_changes, plugins, activity, activities, ending,
-                   cluster_health, report, member_feed)
+                   own_conditions, cluster_health, report, member_feed)
 
 struct node : kernel, service_list, node_parts {
   node(const options&, recovered_state, const times& now, std::uint64_t seed);
@@ -68,6 +69,7 @@ struct node : kernel, service_list, node_parts {
   void on_read(const read_done&);
   void on_written(std::uint64_t sequence);
   void on_disk_failed(const disk_failed&);
+  void on_data_deleted();
 
   // ---- peers.cpp: what other nodes say, and the cluster that comes of it ----
   void on_stream_down(const stream_down&);

@@ -83,7 +83,7 @@ void node::on_peer(node_id from, wire::peer_message what) {
 }
 
 void node::on_kernel_message(node_id from, wire::peer_message& what) {
-  auto* log = replica ? &*replica : nullptr;
+  auto* log = replica && !ctx.is_data_deleted ? &*replica : nullptr;
   visit_in(wire::kernel_messages(), what,
            overloaded{
                [](const swim::hello&) {},       // on_frame

@@ -16,14 +16,16 @@
 
 namespace coterie::engine {
 
-void add_quota_warnings(const machine::machine& m, std::vector<std::string>& warnings) {
+void add_quota_conditions(const machine::machine& m, wire::conditions& all) {
   const auto check = [&](std::string_view who, std::uint64_t used, std::uint64_t limit, std::string_view unit,
                          std::string_view remedy) {
     if (used * 5 <= limit * 4) return;
-    warnings.push_back(
-        used >= limit ? fmt::format("{} has reached its limit of {} {}, and refuses more: {}", who, limit, unit, remedy)
-                      : fmt::format("{} has used {}% of its limit of {} {}, and will refuse more at the limit: {}", who,
-                                    used * 100 / limit, limit, unit, remedy));
+    all.push_back(wire::make_condition(
+        "quota_usage",
+        used >= limit ? fmt::format("{} has reached its limit of {} {}, and refuses more", who, limit, unit)
+                      : fmt::format("{} has used {}% of its limit of {} {}, and will refuse more at the limit", who,
+                                    used * 100 / limit, limit, unit),
+        std::string(remedy)));
   };
   const auto& max = m.max();
   const auto level = m.globals().level;

@@ -13,31 +13,11 @@
 #include "kernel/members/key_names.hpp"
 #include "kernel/members/non_voters.hpp"
 #include "kernel/requests/outbox.hpp"
-#include "node/quotas.hpp"
-#include "services/jobs/jobs.hpp"
-#include "services/queues/queue_rows.hpp"
 
 namespace coterie::engine {
 
 namespace {
 constexpr duration tolerated_lag = 1s;
-constexpr std::size_t named_jobs = 3;  // in a warning
-
-std::string how_old(std::optional<duration> age) {
-  return age ? fmt::format("{} s old", std::chrono::ceil<std::chrono::seconds>(*age).count()) : "arbitrarily stale";
-}
-
-/// Jobs whose last time did not end well; empty = there are none.
-std::string about_jobs(const machine::machine& m) {
-  const auto [count, first] = troubled_jobs(m, named_jobs);
-  std::string names;
-  for (const auto* j : first)
-    names += fmt::format("{}{} ({})", names.empty() ? "" : ", ", j->id, machine::to_string(*j->last_outcome));
-  if (count == 0) return {};
-  if (count == 1) return fmt::format("the last run of a job did not succeed: {}; see coterie job history", names);
-  return fmt::format("the last runs of {} jobs did not succeed: {}{}; see coterie job list", count, names,
-                     count > first.size() ? ", ..." : "");
-}
 
 wire::member_standing standing_of(swim::member_state s) {
   using enum wire::member_standing;
@@ -78,14 +58,7 @@ wire::status_info reporter::status() const {
   s.state = phase();
   s.level = all_.levels.report();
   s.passive = all_.activities.passive();
-  if (all_.healer) s.warnings.push_back(all_.healer->situation());
   s.other_clusters = all_.others.list();
-  for (auto& w : all_.others.warnings()) s.warnings.push_back(std::move(w));
-  for (auto& w : all_.clones.warnings()) s.warnings.push_back(std::move(w));
-  for (auto& w : all_.shared_cursors.warnings()) s.warnings.push_back(std::move(w));
-  if (!ctx_.held_back.empty()) s.warnings.push_back(ctx_.held_back);
-  if (all_.genesis && ((!all_.replica && !all_.healer) || !all_.genesis->waiting_for().empty()))
-    s.warnings.push_back(all_.genesis->situation());
   if (all_.replica) {
     const auto& c = all_.replica->core();
     s.leader = c.leader() ? all_.names.of(c.leader()) : "";
@@ -96,20 +69,12 @@ wire::status_info reporter::status() const {
     s.commit = c.commit().value;
     s.applied = c.applied().value;
     s.quorum = outbox::quorum_contact(&*all_.replica, ctx_.now.steady);
-    if (!s.quorum) s.without_quorum_ms = static_cast<std::uint64_t>((ctx_.now.steady - had_quorum_) / 1ms);
     s.read_lease_ms = static_cast<std::uint32_t>(c.conf().read_lease.count());
     s.quorum_size = static_cast<std::uint32_t>(c.conf().voters.size());
     const auto lives = [&](node_id id) { return id == ctx_.self || all_.members.lives(id); };
     s.quorum_alive = static_cast<std::uint32_t>(std::ranges::count_if(c.conf().voters, lives));
     const auto votes = c.leader() ? told_by(c.leader(), all_.members) : std::nullopt;
     if (c.leader()) s.may_fail = votes ? votes->may_fail : may_fail(c.conf(), lives);
-    if (votes && !votes->warning.empty()) s.warnings.push_back(votes->warning);
-    for (const auto id : c.conf().voters)
-      if (is_non_voter(id, all_.members))
-        s.warnings.push_back(
-            fmt::format("{} is a non-voter but still has a vote: start a member that may vote, and upgrade any node "
-                        "that is older than 0.4.0",
-                        all_.names.of(id)));
     s.place.role = all_.names.role_of(ctx_.self);
     if (const auto parent = all_.relay.parent()) {
       s.place.parent = all_.names.of(parent);
@@ -118,53 +83,10 @@ wire::status_info reporter::status() const {
     s.place.children = static_cast<std::uint32_t>(all_.relay.children());
     s.ready = s.state == wire::node_phase::active && shown_ == s.state && s.quorum && keeps_up();
     s.has_recovered = has_had_session_ || all_.reads.age().has_value();
-    if (!s.quorum)
-      s.warnings.push_back(
-          fmt::format("no contact with a majority of the voters: locks, writes and cluster jobs are blocked, and this "
-                      "node's data may be {}; {}",
-                      how_old(all_.reads.age()),
-                      2 * s.quorum_alive > s.quorum_size
-                          ? "enough voters are alive, so wait for an election, and then check the links and disks"
-                          : "start or reconnect the other voters"));
-    if (auto clocks = all_.members.text_of(c.leader(), clocks_key); !clocks.empty())
-      s.warnings.push_back(std::move(clocks));
-    if (!all_.zones.warning().empty()) s.warnings.push_back(all_.zones.warning());
-    if (auto far = all_.session.warning(); !far.empty()) s.warnings.push_back(std::move(far));
-    const auto is_self = [&](const address& a) { return a == ctx_.opt->advertise; };
-    const auto is_other = [&](const auto& m) { return m.first != ctx_.self && !m.second.removed; };
-    // A name with several addresses may later resolve to this node alone.
-    const bool one_name = ctx_.opt->seeds.size() == 1 && ctx_.seeds.all().size() > 1;
-    if (ctx_.opt->bootstrap_expect != 0)
-      s.warnings.push_back(fmt::format(
-          "this node still has --bootstrap-expect {0} although its cluster has formed, so {0} empty nodes that see "
-          "only "
-          "each other could create a second cluster: remove that setting{1} from all nodes, and keep the seeds",
-          ctx_.opt->bootstrap_expect, ctx_.opt->bootstrap_single ? " and --bootstrap single" : ""));
-    else if (ctx_.opt->bootstrap_single && (one_name || std::ranges::all_of(ctx_.opt->seeds, is_self)) &&
-             std::ranges::any_of(all_.replica->machine().members(), is_other))
-      s.warnings.push_back(
-          "this node still has --bootstrap single although its cluster has other members, so it could create a second "
-          "cluster if it loses its data: remove that setting, and list the members as seeds");
-    add_quota_warnings(all_.replica->machine(), s.warnings);
-    if (auto jobs = about_jobs(all_.replica->machine()); !jobs.empty()) s.warnings.push_back(std::move(jobs));
-    if (auto queues = about_queues(*all_.replica); !queues.empty()) s.warnings.push_back(std::move(queues));
   } else {
     s.ready = ctx_.opt->gossip_only;
   }
-  all_.plugins.add_to(s);
-  if (const auto& why = all_.activity.waits_for(); !why.empty()) s.warnings.push_back(why);
   all_.health.add_to(s);
-  if (ctx_.opt->encryption == encryption::none && !ctx_.opt->advertise.is_loopback())
-    s.warnings.push_back(
-        "this node communicates without encryption (--insecure): anyone who can reach its port can join the cluster "
-        "and read its data");
-  if (ctx_.opt->encryption == encryption::of_some)
-    s.warnings.push_back(
-        "this node also accepts unencrypted traffic (--accept-unencrypted): restart it without that option once all "
-        "nodes have the key");
-  for (auto& missing : missing_keys(all_.members)) s.warnings.push_back(std::move(missing));
-  if (const auto& last = all_.members.last_forgery(); !last.empty())
-    s.warnings.push_back(fmt::format("{}: the message was dropped; check whether the cluster key has leaked", last));
   for (const counters* c : std::initializer_list<const counters*>{&ctx_.stats, &all_.members.stats()})
     for (const auto& [k, v] : c->all()) s.counters[std::string(k)] += v;
   if (all_.genesis)
@@ -339,7 +261,6 @@ void reporter::watch_log() {
 
 void reporter::watch_phase() {
   if (all_.replica) watch_log();
-  if (all_.replica && outbox::quorum_contact(&*all_.replica, ctx_.now.steady)) had_quorum_ = ctx_.now.steady;
   has_had_session_ = has_had_session_ || all_.session.valid();
   const auto now = phase(), before = std::exchange(shown_, now);
   const bool open = all_.activity.wanted(), was_open = std::exchange(shown_open_, open);

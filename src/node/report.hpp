@@ -9,21 +9,17 @@
 #include "kernel/leader/joining.hpp"
 #include "kernel/log/healer.hpp"
 #include "kernel/log/replica.hpp"
-#include "kernel/members/clones.hpp"
 #include "kernel/members/levels.hpp"
 #include "kernel/members/member_history.hpp"
 #include "kernel/members/names.hpp"
 #include "kernel/members/other_clusters.hpp"
-#include "kernel/members/plugins.hpp"
 #include "kernel/members/session.hpp"
-#include "kernel/members/zone_watch.hpp"
 #include "kernel/requests/reads.hpp"
 #include "kernel/tree/relay.hpp"
 #include "kernel/tree/tree_keeper.hpp"
 #include "node/activities.hpp"
 #include "node/activity.hpp"
 #include "node/cluster_health.hpp"
-#include "services/journals/shared_cursors.hpp"
 #include "swim/genesis.hpp"
 #include "swim/membership.hpp"
 
@@ -42,14 +38,10 @@ class reporter {
     const tree_keeper& tree;
     const coterie::engine::levels& levels;
     const coterie::engine::names& names;
-    const coterie::engine::plugins& plugins;
     const coterie::engine::activity& activity;
     const coterie::engine::activities& activities;
-    const zone_watch& zones;
     const coterie::engine::other_clusters& others;
-    const coterie::engine::clones& clones;
     coterie::engine::reads& reads;
-    const coterie::engine::shared_cursors& shared_cursors;
     const cluster_health& health;
   };
   reporter(context& c, event_feed& e, const parts& p) : ctx_(c), events_(e), all_(p) {}
@@ -78,7 +70,6 @@ class reporter {
   wire::node_phase shown_ = wire::node_phase::unknown;
   bool shown_open_ = false;
   bool has_had_session_ = false;  // since this start
-  instant had_quorum_ = ctx_.now.steady;
   struct mark {
     log_index committed;
     instant at = instant::min();

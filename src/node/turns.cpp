@@ -60,11 +60,12 @@ void node::handle(event& e) {
                  [&](const written& x) { on_written(x.sequence); },
                  [&](const read_done& x) { on_read(x); },
                  [&](const disk_failed& x) { on_disk_failed(x); },
+                 [&](const data_deleted&) { on_data_deleted(); },
                  [&](const disk_space& x) { handovers.on_disk_space(x.low); },
                  [&](const disk_pace& x) { kv.pace.on_pace(x); },
                  [&](const shared_home_seen& x) { plugins.on_home(x); },
                  [&](const zones_in& x) { zones.on_read(x); },
-                 [&](const local_warnings& x) { ctx.local_warnings = x.texts; },
+                 [&](local_conditions& x) { ctx.local_conditions = std::move(x.all); },
                  [&](const keys_in& x) { tell_keys(members, x.names, ctx.now); },
                  [&](const key_file_changed& x) { key_changes.on_changed(x); },
                  [&](call& x) { on_call(x); },
@@ -77,6 +78,13 @@ void node::on_disk_failed(const disk_failed& f) {
   ctx.failed = true;
   ctx.log(log_level::error, "the disk failed: " + f.reason);
   ctx.halt(node_end::failed, "the disk failed: " + f.reason);
+}
+
+// From now on, the other nodes see a member that gossips but is partitioned from the log.
+void node::on_data_deleted() {
+  ctx.is_data_deleted = true;
+  ctx.log(log_level::error, message_of(own_conditions.list().front()));
+  next_chores = ctx.now.steady;
 }
 
 void node::on_read(const read_done& r) {
@@ -150,6 +158,7 @@ void node::retry() {
 void node::chores() {
   dial_members();
   if (replica) {
+    if (ctx.is_data_deleted) replica->core().stand_back(ctx.now.steady + 1min, ctx.now.steady);
     other_clusters.look(replica->machine().members().size() <= 1);
     pace.look(*replica, members, disk.recent_syncs().slow(ctx.now.steady));
     pace.look_at_leader(*replica, members, distances);
@@ -184,6 +193,7 @@ void node::settle() {
     if (!settle_once()) break;
   quorum.respond();
   each_service(*this, [](auto& service) { service.end_turn(); });
+  cluster_health.watch_quorum();
   report.watch_phase();
   activity.on_told();
   member_feed.publish();

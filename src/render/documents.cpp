@@ -126,7 +126,8 @@ json to_json(const wire::member_info& m) {
           {"parent", or_null(m.parent)},
           {"depth", m.depth},
           {"lag", m.lag ? json(*m.lag) : json(nullptr)},
-          {"broken_links", links}};
+          {"broken_links", links},
+          {"conditions", m.conditions}};
 }
 
 json to_json(const wire::member_list& l) {
@@ -177,6 +178,15 @@ json to_json(const wire::status_info& s) {
            {"passive", s.passive},
            {"counters", counters}};
   all.update(to_json(s.level));
+  auto& conditions = all["conditions"] = json::array();
+  for (const auto& c : conditions_of(s))
+    conditions.push_back({{"code", c.code},
+                          {"severity", std::string(to_string(c.level))},
+                          {"subject_type", c.subject_type},
+                          {"subjects", c.subjects},
+                          {"count", c.count},
+                          {"summary", c.summary},
+                          {"remedy", c.remedy}});
   auto& others = all["other_clusters"] = json::array();
   for (const auto& o : s.other_clusters)
     others.push_back({{"id", o.id.str()}, {"node", o.node}, {"address", o.at.str()}, {"since", rfc3339(o.since)}});
@@ -248,6 +258,7 @@ json to_json(const wire::queue_info& q) {
           {"cancelled", t.cancelled},
           {"timed_out", t.timed_out},
           {"finished", q.finished},
+          {"failure_streak", q.failure_streak},
           {"warning", or_null(q.warning)},
           {"options", to_json(q.options)},
           {"controls", object_of(queue_control_fields, q.controls)}};

@@ -94,6 +94,7 @@ void add_queue(families& f, const wire::queue_info& q) {
           std::chrono::duration<double>(q.oldest).count(), l);
   f.gauge("queue_warning", "1 if the queue has a warning, such as for its length or age, otherwise 0",
           q.warning.empty() ? 0 : 1, l);
+  f.gauge("queue_failure_streak", "Failed attempts since the queue's last successful one", number(q.failure_streak), l);
   f.gauge("queue_paused", "1 if the queue is paused, otherwise 0", q.controls.paused ? 1 : 0, l);
   f.gauge("queue_finished", "Completed, cancelled and expired entries that are kept for the result TTL",
           number(q.finished), l);
@@ -124,6 +125,15 @@ void add_latencies(families& f, const wire::latencies& all) {
     f.durations("queue_handler_duration", "Time from a delivery until its outcome, recorded by the leader", q.handler,
                 l);
   }
+}
+
+void add_conditions(families& f, const wire::conditions& all) {
+  std::map<std::pair<std::string_view, wire::severity>, std::uint64_t> counts;
+  for (const auto& kind : wire::condition_kinds) counts[{kind.code, kind.level}] = 0;
+  for (const auto& c : all) counts[{c.code, c.level}] += std::max<std::uint64_t>(c.count, 1);
+  for (const auto& [kind, count] : counts)
+    f.gauge("conditions", "Nodes, queues or jobs of the whole cluster that have this health condition", number(count),
+            {{"code", std::string(kind.first)}, {"severity", std::string(to_string(kind.second))}});
 }
 
 // Prometheus has a label `job` of its own.
@@ -171,7 +181,8 @@ std::string metrics(const wire::status_info& s, const wire::member_list& all,
   f.gauge("feature_level", "Feature level of the cluster", number(s.level.now));
   f.gauge("other_clusters", "Other clusters with the same name that this node has detected; coterie status lists them",
           number(s.other_clusters.size()));
-  f.gauge("warnings", "Current warnings of this node; coterie status lists them", number(s.warnings.size()));
+  f.gauge("warnings", "Current conditions with the severity warning or critical", number(s.warnings.size()));
+  add_conditions(f, s.conditions);
   const auto present = [&](const char* name) {
     const auto n = s.counters.find(name);
     return n == s.counters.end() ? 0 : number(n->second);

@@ -59,21 +59,28 @@ std::string why_kept(const secure::certified& present, const secure::certified& 
                      over ? utc_day(v.ends) : utc_minute(v.begins));
 }
 
-std::vector<std::string> warnings_of(const std::vector<secure::validity>& all, wall_time now) {
-  std::vector<std::string> out;
+wire::conditions warnings_of(const std::vector<secure::validity>& all, wall_time now) {
+  wire::conditions out;
   for (const auto& v : all)
-    if (const auto p = problem_of(v, now)) out.push_back(fmt::format("{}: {}", p->what, p->remedy));
+    if (const auto p = problem_of(v, now))
+      out.push_back(wire::make_condition("certificate_expiry", p->what, p->remedy));
   return out;
 }
 
-std::vector<std::string> warnings_of(const secure::certified& c, wall_time now) {
+wire::conditions warnings_of(const secure::certified& c, wall_time now) {
   if (!c.own) return {};
   auto out = warnings_of(c.own->validities(), now);
   if (c.keys_too)
-    out.emplace_back(
-        "nodes without a certificate can still connect with the cluster key alone: once all nodes have certificates, "
-        "restart without --accept-uncertified");
+    out.push_back(wire::make_condition("credentials_optional",
+                                       "nodes without a certificate can still connect with the cluster key alone",
+                                       "once all nodes have certificates, restart without --accept-uncertified"));
   return out;
+}
+
+wire::conditions reload_warnings(std::string_view kept, const std::string& error) {
+  if (error.empty()) return {};
+  return {wire::make_condition("credentials_not_loaded", fmt::format("{}: {}", kept, error),
+                               "correct the file before the next restart")};
 }
 
 }  // namespace coterie::runtime

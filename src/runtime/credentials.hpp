@@ -35,8 +35,10 @@ std::string in_words(const credentials&);
 /// `now`. Returns an empty string if it takes the new one.
 std::string why_kept(const secure::certified& present, const secure::certified& found, wall_time now);
 /// Returns a warning for each certificate that is not valid or expires soon.
-std::vector<std::string> warnings_of(const std::vector<secure::validity>&, wall_time now);
+wire::conditions warnings_of(const std::vector<secure::validity>&, wall_time now);
 /// Returns those of the node's certificates, and a reminder while nodes can still connect without one.
-std::vector<std::string> warnings_of(const secure::certified&, wall_time now);
+wire::conditions warnings_of(const secure::certified&, wall_time now);
+/// Returns a condition if reloading a file has failed. `kept` says what stays in use, and `error` may be empty.
+wire::conditions reload_warnings(std::string_view kept, const std::string& error);
 
 }  // namespace coterie::runtime

@@ -83,7 +83,7 @@ struct driver::impl {
   void mend_doors();
   void check_files();
   void check_address();
-  void warn(warning_list::source, std::vector<std::string> texts);
+  void warn(warning_list::source, wire::conditions);
   void tell_missing();
   credential_thread::sinks credential_sinks();
   void take_keys(result<std::shared_ptr<const secure::keyring>>);
@@ -299,7 +299,8 @@ void driver::impl::check_files() {
   throttling.add_sample(cgroup::cpu_quotas("self"));
   asio::post(io, [this, of_api = api->check_certificate(), of_cpu = throttling.warning()] {
     warn(warning_list::source::api_certificate, of_api);
-    warn(warning_list::source::cpu, {of_cpu});
+    warn(warning_list::source::cpu,
+         of_cpu.empty() ? wire::conditions() : wire::conditions{wire::condition_from("cpu_throttled", of_cpu)});
     warn(warning_list::source::certificates, warnings_of(proof.certificates, read_clocks().wall));
     check_address();
   });
@@ -313,14 +314,16 @@ void driver::impl::check_address() {
     return all;
   };
   const auto found = net::find_loopback({opt.bind, opt.engine.advertise, bound.host}, opt.engine.seeds, known);
-  warn(warning_list::source::address, {found ? fmt::format("{}: {}", found->what, found->remedy) : ""});
+  warn(warning_list::source::address,
+       found ? wire::conditions{wire::make_condition("loopback_address", found->what, found->remedy)}
+             : wire::conditions());
 }
 
-void driver::impl::warn(warning_list::source of, std::vector<std::string> texts) {
-  auto change = warnings.set(of, std::move(texts));
+void driver::impl::warn(warning_list::source of, wire::conditions found) {
+  auto change = warnings.set(of, std::move(found));
   if (!change) return;
   for (auto& text : change->added) log(log_level::warn, std::move(text));
-  events.push_back(std::move(change->all));
+  events.push_back(std::move(change->now));
 }
 
 /// With `rejoin` a node may ask for some seconds whether it goes over to another cluster.
@@ -351,14 +354,15 @@ void driver::impl::take_certificates(result<secure::certified> now) {
     if (auto why = why_kept(proof.certificates, *now, read_clocks().wall); !why.empty())
       now = fail(errc::unavailable, std::move(why));
   warn(warning_list::source::certificate_files,
-       {now ? "" : "the node keeps using its previous certificate: " + now.error().message});
+       reload_warnings("the node keeps using its previous certificate", now ? "" : now.error().message));
   if (now) proof.certificates = std::move(*now);
   warn(warning_list::source::certificates, warnings_of(proof.certificates, read_clocks().wall));
 }
 
 void driver::impl::take_keys(result<std::shared_ptr<const secure::keyring>> now) {
   if (over) return;
-  warn(warning_list::source::key_file, {now ? "" : "the node keeps using its previous keys: " + now.error().message});
+  warn(warning_list::source::key_file,
+       reload_warnings("the node keeps using its previous keys", now ? "" : now.error().message));
   if (now) proof.keys = std::move(*now);
   network->use(proof.keys, proof.certificates);
   new_keys = proof.keys;
@@ -637,7 +641,10 @@ void driver::impl::answer(engine::answer& a) {
     s->counters["budget.refused"] = budget->refused;
     if (busy_waits > 0) s->counters["loop.busy_waits"] = busy_waits;
     if (const auto n = calls.refused_messages(); n > 0) s->counters["message.refused"] = n;
-    for (auto& who : network->strangers()) s->warnings.push_back(std::move(who));
+    for (auto& who : network->strangers())
+      add_condition(*s,
+                    wire::make_condition("peer_refused", std::move(who),
+                                         "correct the settings of that node, or block the host if it is not yours"));
     for (const auto& c : {network->stats(), control->stats()})
       for (const auto& [name, n] : c.all()) s->counters[std::string(name)] += n;
   }

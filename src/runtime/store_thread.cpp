@@ -124,7 +124,7 @@ std::size_t store_thread::write_some(std::vector<task>& todo, std::size_t first)
     const std::scoped_lock lock(mutex_);
     sync_latency_.observe(took);
   }
-  if (awaited) {
+  if (!is_data_deleted() && awaited) {
     sink_({engine::written{last}});
     std::this_thread::yield();  // the loop was woken, perhaps on this processor
   }
@@ -138,7 +138,7 @@ void store_thread::on_grown(std::size_t bytes) {
 }
 
 void store_thread::do_one(const engine::install_chunk& c) {
-  if (!check(store_->install_chunk(c.items))) return;
+  if (is_data_deleted() || !check(store_->install_chunk(c.items))) return;
   std::size_t size = 0;
   for (const auto& [key, value] : c.items) size += key.size() + value.size();
   on_grown(size);  // known before the next one comes
@@ -146,12 +146,14 @@ void store_thread::do_one(const engine::install_chunk& c) {
 }
 
 void store_thread::do_one(const engine::install_begin&) {
+  if (is_data_deleted()) return;
   reads_.drain();
   check(store_->install_begin());
 }
 
 void store_thread::do_one(const engine::install_commit& c) {
-  if (check(store_->install_commit(c.what))) sink_({engine::written{c.sequence}});
+  if (!is_data_deleted() && check(store_->install_commit(c.what)) && !is_data_deleted())
+    sink_({engine::written{c.sequence}});
 }
 
 // ---- reading ------------------------------------------------------------------------------------------------------
@@ -187,7 +189,8 @@ void store_thread::do_one(const engine::close_view& v) { check(store_->close_vie
 void store_thread::watch() {
   if (failed_) return;
   if (const auto why = store_->failed()) return fail_disk(why->message);
-  if (!check(store_->mark_synced())) return;
+  store_->look_for_deleted_files();
+  if (is_data_deleted() || !check(store_->mark_synced())) return;
   if (std::exchange(steps_, 0) < idle_steps && !check(store_->prepare())) return;
   watch_space();
   check(store_->free_erased());
@@ -205,6 +208,12 @@ void store_thread::watch_space() {
 bool store_thread::check(const result<void>& r) {
   if (!r) fail_disk(r.error().message);
   return r.has_value();
+}
+
+bool store_thread::is_data_deleted() {
+  if (!store_->has_deleted_files()) return false;
+  if (!std::exchange(has_reported_deletion_, true)) sink_({engine::data_deleted{}});
+  return true;
 }
 
 void store_thread::fail_disk(const std::string& reason) {

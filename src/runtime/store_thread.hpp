@@ -62,6 +62,7 @@ class store_thread {
   void watch_space();
   void on_grown(std::size_t bytes);
   bool check(const result<void>&);
+  bool is_data_deleted();
   void fail_disk(const std::string& reason);
 
   const std::unique_ptr<store> store_;
@@ -73,7 +74,7 @@ class store_thread {
   // Only the store's thread uses these.
   std::uint64_t steps_ = 0;  // since the last look around
   std::size_t written_ = 0;  // bytes since the last look at free space
-  bool low_ = false;
+  bool low_ = false, has_reported_deletion_ = false;
   std::size_t pace_ = 0;  // as the engine was told
 
   std::mutex mutex_;

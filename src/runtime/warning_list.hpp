@@ -1,4 +1,4 @@
-// Collects the driver's warnings by their source, and turns changes into events for the engine and lines for the log.
+// Collects the driver's conditions by their source, and turns changes into events for the engine and lines for the log.
 #pragma once
 
 #include <cstdint>
@@ -16,14 +16,14 @@ class warning_list {
   enum class source : std::uint8_t { address, key_file, certificate_files, certificates, api_certificate, cpu };
 
   struct change {
-    engine::local_warnings all;      ///< A text that is too long loses its middle, which is usually part of a path.
-    std::vector<std::string> added;  ///< The complete texts.
+    engine::local_conditions now;
+    std::vector<std::string> added;  ///< The messages of the new conditions.
   };
-  /// Replaces the warnings of one source, ignoring empty texts. Returns nothing if they are the same as before.
-  std::optional<change> set(source, std::vector<std::string> texts);
+  /// Replaces the conditions of one source. Returns nothing if they are the same as before.
+  std::optional<change> set(source, wire::conditions);
 
  private:
-  std::map<source, std::vector<std::string>> texts_;
+  std::map<source, wire::conditions> by_source_;
 };
 
 }  // namespace coterie::runtime

@@ -58,6 +58,18 @@ bool sync_directory(const fs::path& path) {
   return ::fsync(fd.get()) == 0 || errno == EINVAL;  // some file systems have no such thing
 }
 
+bool is_missing(const fs::path& path) {
+  return ::access(path.c_str(), F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR);
+}
+
+// Asking for the times of a file, as stat() does, can make the next write update its inode.
+bool is_replaced(const fs::path& path, const file_descriptor& file) {
+  struct statx named {
+  }, opened{};
+  if (::statx(AT_FDCWD, path.c_str(), 0, STATX_INO, &named) != 0) return is_missing(path);
+  return ::statx(file.get(), "", AT_EMPTY_PATH, STATX_INO, &opened) == 0 && opened.stx_ino != named.stx_ino;
+}
+
 result<data_directory> data_directory::open(const fs::path& given) {
   std::error_code ignored;
   auto path = fs::absolute(given, ignored).lexically_normal();

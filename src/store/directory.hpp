@@ -30,6 +30,11 @@ class file_descriptor {
 /// Makes the names in a directory durable; false with errno set when that fails.
 bool sync_directory(const std::filesystem::path&);
 
+/// Returns true if nothing has this path. Other errors prove nothing, and return false.
+bool is_missing(const std::filesystem::path&);
+/// Returns true if the path no longer leads to this open file.
+bool is_replaced(const std::filesystem::path&, const file_descriptor&);
+
 /// A directory held exclusively by this object: no other one, in this process or another, can open it.
 class data_directory {
  public:

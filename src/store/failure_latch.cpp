@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "store/directory.hpp"
+
 namespace coterie {
 
 void failure_latch::close(const rocksdb::Status& s) {
@@ -18,6 +20,11 @@ void failure_latch::close(const std::string& reason) {
   if (closed()) return;
   reason_ = reason;
   closed_.store(true, std::memory_order_release);
+}
+
+bool failure_latch::look_for_deletion() {
+  if (is_missing(std::filesystem::path(directory_) / "db" / "CURRENT")) note_deletion();
+  return has_deletion();
 }
 
 failure failure_latch::why() const {

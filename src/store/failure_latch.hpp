@@ -26,12 +26,17 @@ class failure_latch {
   /// Something was flushed since it was asked last.
   bool take_flushed() { return flushed_.exchange(false, std::memory_order_acq_rel); }
   void flushed() { flushed_.store(true, std::memory_order_release); }
+  /// A deletion leaves the latch open, because the open files may be the last copy of the data.
+  void note_deletion() { has_deletion_.store(true, std::memory_order_release); }
+  bool has_deletion() const { return has_deletion_.load(std::memory_order_acquire); }
+  /// Notes a deletion if the database is no longer in the directory, and returns has_deletion().
+  bool look_for_deletion();
   /// The first error, with what to do; only when closed.
   failure why() const;
 
  private:
   const std::string directory_;
-  std::atomic<bool> closed_{false}, flushed_{false};
+  std::atomic<bool> closed_{false}, flushed_{false}, has_deletion_{false};
   mutable std::mutex mutex_;
   std::string reason_;
 };

@@ -28,8 +28,8 @@ class error_listener final : public rocksdb::EventListener {
  public:
   explicit error_listener(std::shared_ptr<failure_latch> latch) : latch_(std::move(latch)) {}
   void OnBackgroundError(rocksdb::BackgroundErrorReason why, rocksdb::Status* s) override {
-    // What was to be merged is still there. It is tried again.
-    if (why == rocksdb::BackgroundErrorReason::kCompaction && s->IsNoSpace())
+    // What was to be merged or flushed is still there. It is tried again.
+    if ((why == rocksdb::BackgroundErrorReason::kCompaction && s->IsNoSpace()) || latch_->look_for_deletion())
       *s = rocksdb::Status::OK();
     else
       latch_->close(*s);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <set>
 
 #include "store/impl.hpp"
 
@@ -56,7 +57,9 @@ result<void> store::impl::commit(bool sync) {
   if (pending.Count() > 0 || !rows.empty()) {
     const auto number = log->next();
     const auto rest = pending.Count() > 0 ? std::string_view(pending.Data()) : std::string_view();
-    if (auto r = log->append(rows.text(), rest, !rest.empty()); !r) latch->close(r.error().message);
+    if (!latch->has_deletion())
+      if (auto r = log->append(rows.text(), rest, !rest.empty()); !r && !latch->look_for_deletion())
+        latch->close(r.error().message);
     if (!rows.empty()) found.reset();
     rows.written(number);
     logged = pending.Count() > 0;
@@ -66,9 +69,10 @@ result<void> store::impl::commit(bool sync) {
 }
 
 result<void> store::impl::sync() {
-  if (latch->closed()) return ready();
+  if (latch->closed() || latch->has_deletion()) return ready();
   ++syncs;
   if (auto r = log->sync(); !r) latch->close(r.error().message);
+  if (log->lacks_last_segment()) latch->note_deletion();
   unsynced = false;
   return ready();
 }
@@ -87,6 +91,7 @@ result<void> store::impl::settle() {
       if (auto r = sync(); !r) return r;
     if (auto r = fill_tables(log->next() - 1); !r) return r;
   }
+  if (latch->has_deletion()) return {};
   if (latch->take_flushed()) return drop_log();
   // Only a completed flush shortens the log, so the writer waits for one that has fallen this far behind.
   if (flushing && log->size() >= repeat_at + o.max_log) {
@@ -451,6 +456,23 @@ result<void> store::install_commit(const disk::batch& what) {
 std::optional<failure> store::failed() const {
   if (!impl_->latch->closed()) return std::nullopt;
   return impl_->latch->why();
+}
+
+bool store::has_deleted_files() const { return impl_->latch->has_deletion(); }
+
+void store::look_for_deleted_files() {
+  auto& i = *impl_;
+  if (i.latch->closed() || i.latch->look_for_deletion()) return;
+  const auto live_tables = [&] {
+    std::vector<rocksdb::LiveFileMetaData> files;
+    i.database.db->GetLiveFilesMetaData(&files);
+    std::set<std::string> paths;
+    for (const auto& f : files) paths.insert(f.db_path + f.name);
+    return paths;
+  };
+  // A compaction may remove a table between the listing and the check, so a missing one must still be live afterwards.
+  const auto is_deleted = [&](const std::string& path) { return is_missing(path) && live_tables().contains(path); };
+  if (i.log->lacks_any_segment() || std::ranges::any_of(live_tables(), is_deleted)) i.latch->note_deletion();
 }
 
 result<void> store::mark_synced() {

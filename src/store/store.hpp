@@ -115,6 +115,12 @@ class store {
   /// The first error of the disk, when there was one. Also noticed by RocksDB's own threads. Thread-safe.
   std::optional<failure> failed() const;
 
+  /// Returns whether files of the open store were found deleted or moved. From then on, writes change only what is in
+  /// memory and are not durable, not even the one that found it out. Reads continue, so that the data can be saved.
+  bool has_deleted_files() const;
+  /// Checks the tables and all log segments; each sync checks only the current segment. Call it about once a second.
+  void look_for_deleted_files();
+
   /// Notes, durably and outside of the write-ahead log, how much of that is durable. A start that finds less tells it
   /// by damage(). One O_DSYNC write if there is news; call it once a second.
   result<void> mark_synced();

@@ -392,6 +392,10 @@ result<void> write_ahead_log::drop(std::uint64_t number) {
   return {};
 }
 
+bool write_ahead_log::lacks_any_segment() const {
+  return lacks_last_segment() || std::ranges::any_of(segments_, [](const segment& s) { return is_missing(s.file); });
+}
+
 std::uint64_t write_ahead_log::size() const {
   std::uint64_t n = 0;
   for (const auto& s : segments_) n += s.used;

@@ -61,6 +61,9 @@ class write_ahead_log {
   /// Makes a spare segment if there is none, which takes as long as filling a file. Without a spare, the next segment
   /// is a file that grows.
   result<void> prepare();
+  /// Return whether the segment that is being written, or any segment, is no longer at its path.
+  bool lacks_last_segment() const { return file_ && is_replaced(segments_.back().file, file_); }
+  bool lacks_any_segment() const;
   /// Bytes of the records that were not dropped, by whole segments.
   std::uint64_t size() const;
 

@@ -11,6 +11,7 @@
 #include "base/address.hpp"
 #include "base/secret_text.hpp"
 #include "swim/types.hpp"
+#include "wire/conditions.hpp"
 #include "wire/reading.hpp"
 #include "wire/request.hpp"
 #include "wire/states.hpp"
@@ -21,6 +22,8 @@ namespace coterie::wire {
 inline constexpr const char* outdated_tag = "coterie.outdated";
 /// If this tag is "true", a member that has stopped gracefully and has no vote is removed soon.
 inline constexpr const char* transient_tag = "coterie.transient";
+/// If this tag is "true", the member must not vote.
+inline constexpr const char* non_voter_tag = "coterie.non-voter";
 
 enum class key_change : std::uint8_t { install, use, remove };
 
@@ -68,7 +71,7 @@ struct status_info {
   std::uint32_t quorum_alive = 0, quorum_size = 0;  ///< voters in contact, voters in all
   std::uint32_t read_lease_ms = 0;                  ///< 0 = none
   place_info place;
-  std::vector<std::string> warnings;
+  std::vector<std::string> warnings;  ///< The messages of the conditions, except for notices.
   std::map<std::string, std::uint64_t> counters;
   level_info level;
   std::optional<std::uint32_t> may_fail{};  ///< voters that may go now; nullopt = without a leader nobody knows
@@ -81,6 +84,7 @@ struct status_info {
   bool has_recovered = false;
   /// How long the node has been without a quorum. Versions up to 0.5.0 report 0.
   std::uint64_t without_quorum_ms = 0;
+  wire::conditions conditions{};  ///< The most severe come first. Read them with conditions_of().
 
   static constexpr std::size_t payload_size() { return 0; }
 };
@@ -118,6 +122,7 @@ struct member_info {
   member_activity activity = member_activity::unknown;
   std::optional<std::uint64_t> lag{};  ///< committed entries that it lacks, or 0 if it is less than 2 s behind
   std::vector<broken_link> broken_links{};
+  std::vector<std::string> conditions{};  ///< The codes of those that name this member, except for notices.
 };
 
 struct member_list {
@@ -214,7 +219,7 @@ struct response_list<T> : cluster_responses {};
 
 // ---- requests ------------------------------------------------------------------------------------------------------
 
-/// Returns the node's state, warnings and counters.
+/// Returns the node's state, the health conditions and the counters.
 struct get_status {
   using response_type = status_info;
   static constexpr operation traits() {

@@ -4,6 +4,7 @@ sources = files(
   'codec_raft.cpp',
   'codec_record.cpp',
   'coding.cpp',
+  'conditions.cpp',
   'frame.cpp',
   'log_entry.cpp',
 )

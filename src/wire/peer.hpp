@@ -171,8 +171,9 @@ struct gate_report {
   replaceable_info what;
 };
 
-/// Tests the link between two voters for a gate_question. Each node removes the first id of the route and sends the
-/// probe there. The route ends at the leader.
+/// Tests the link from one voter to another for a gate_question. Each node removes the first id of the route and sends
+/// the probe there. The route ends at the leader. From version 0.6.0 on, `one` passes the probe to `other` only after a
+/// large frame has reached it.
 struct gate_probe {
   std::uint64_t round = 0;  ///< the question's round of raft::core::ask_voters()
   node_id one, other;

@@ -1,211 +1,235 @@
 #!/usr/bin/env python3
-"""Checks that `status` on a healthy node names each lasting fault within 30 s, and that a healthy cluster has no warnings.
+"""Checks that all views name each lasting fault within 30 s, that the printed remedies work, that `status --replaceable` approves only
+safe stops, and that a healthy cluster has no warnings.
 
-Each fault gets its own cluster of three nodes in network namespaces, and all clusters run at the same time.
+Each check gets its own cluster, and all run at the same time. With --members, the faults hit one cluster of that size in turn.
 
-usage: COTERIE=path/to/coterie CHAOS_SHIM=path diagnosis.py [FAULT...]
+usage: COTERIE=path/to/coterie CHAOS_SHIM=path diagnosis.py [--members N] [--seed N] [--rounds N] [CHECK...]
 """
 
-import os
+import argparse
+import functools
+import json
 import pathlib
+import random
 import re
 import shutil
-import signal
 import subprocess
-import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
-
-import network  # noqa: E402
-import shim  # noqa: E402
-from nodes import COTERIE, check, cluster, eventually, finish, results  # noqa: E402
+import lasting_faults as faults
+import network
+from nodes import COTERIE, check, eventually, finish, results, same
 
 # The nodes' own timers decide whether the limit is met. Only the time of the test's commands depends on the machine.
 LIMIT = 30
+# With three members, the cluster tolerates no further failure after any other fault.
+HARMLESS = {faults.blocked_udp, faults.slow_disk, faults.wrong_clock}
 
 
-class Trio:
-    """One cluster. `victim` and `other` are its followers, and `leader` is asked for the status."""
-
-    def __init__(self, rack, number):
-        self.rack, self.names = rack, [f"{letter}{number}" for letter in "abc"]
-        self.leader = self.victim = self.other = None
-
-    def address(self, name):
-        return self.rack.network.addresses[name]
-
-    def start(self, name, *more):
-        rack = self.rack
-        seeds = ",".join(self.address(n) for n in self.names)
-        preload = [f"{k}={v}" for k, v in rack.shims[name].environment(os.environ["CHAOS_SHIM"], rack.folder / name).items()]
-        words = [COTERIE, "run", "--name", name, "--bind", self.address(name), "--seeds", seeds, "--key", rack.folder / "cluster.key",
-                 "--data", rack.folder / name, *more]
-        with open(rack.folder / f"{name}.log", "ab") as log:
-            rack.nodes[name] = subprocess.Popen([*network.inside(name), "env", *preload, *words], stdin=subprocess.DEVNULL,
-                                                stdout=log, stderr=log)
-
-    def form(self):
-        if not self.rack.all_ready(self.names, 120) or not eventually(self.is_quiet, 60):
-            return False
-        self.leader = self.rack.json(self.names[0], "status")["leader"]
-        self.victim, self.other = [n for n in self.names if n != self.leader]
-        return True
-
-    def warnings(self, name):
-        return (self.rack.json(name, "status") or {"warnings": ["no status"]})["warnings"]
-
-    def is_quiet(self):
-        return not any(self.warnings(n) for n in self.names)
-
-    def drop(self, name, match):
-        self.rack.network.drop(name, match)
-
-    def write(self, name, count):
-        for i in range(count):
-            self.rack.run(name, "kv", "put", f"key{i}", "value")
-
-    def heal(self):
-        for name in self.names:
-            self.drop(name, None)
-            self.rack.shims[name].clear()
-            if self.rack.nodes[name].poll() is None:
-                self.rack.signal(name, signal.SIGCONT)
-            else:
-                self.start(name)
+def condition(g, name, code):
+    return next((c for c in g.status(name)["conditions"] if c["code"] == code), None)
 
 
-# Each fault returns a pattern for the warning.
-
-def crash(t):
-    t.rack.kill(t.victim)
-    return f"^{t.victim} cannot be reached"
-
-
-def hang(t):
-    t.rack.signal(t.victim, signal.SIGSTOP)
-    return f"^{t.victim} cannot be reached"
-
-
-def isolation(t):
-    t.drop(t.victim, "-i eth0")
-    return f"^{t.victim} cannot be reached"
+def views_without(g, name, code):
+    """Returns the views of one node that do not show the condition."""
+    shown = {
+        "status": f"[{code}]" in g.rack.run(name, "status")[1],
+        "members": any(m["name"] == g.victim and code in m["conditions"] for m in g.rack.json(name, "members")),
+        "metrics": re.search(rf'^coterie_conditions{{code="{code}",.*}} [1-9]', g.page(name, "/metrics"), re.M),
+        "dashboard": any(c["code"] == code for c in json.loads(g.page(name, "/cluster"))["conditions"]),
+        "doctor": any(f"[{code}]" in finding["value"] for finding in g.doctor(name)),
+    }
+    return [view for view, is_shown in shown.items() if not is_shown]
 
 
-def broken_link(t):
-    t.drop(t.victim, f"-s {t.address(t.other)}")
-    t.drop(t.other, f"-s {t.address(t.victim)}")
-    status, out, _ = t.rack.run(t.leader, "status", "--replaceable")
-    check("broken_link: status --replaceable fails at once", status == 1 and t.victim in out and t.other in out, out)
-    return f"^TCP and UDP between {t.victim} and {t.other} are blocked"
+def is_named(g, fault):
+    what, began = fault.__name__, time.monotonic()
+    code, pattern = fault(g)
+    if fault in (faults.broken_link, faults.mtu_black_hole) and len(g.names) == 3:
+        status, out, _ = g.rack.run(g.leader, "status", "--replaceable")
+        check(f"{what}: status --replaceable fails at once", status == 1 and g.victim in out, out)
+    asked, last_miss = [g.leader, g.other, *([g.names[-2]] if len(g.names) > 3 else [])], began
 
-
-def one_way(t):
-    t.drop(t.victim, f"-s {t.address(t.other)}")
-    return f"^TCP and UDP from {t.other} to {t.victim} are blocked: .* to {t.address(t.victim)}:7400$"
-
-
-def blocked_udp(t):
-    t.drop(t.victim, "-p udp")
-    return f"^UDP from .+, .+ to {t.victim} is blocked: .* UDP to {t.address(t.victim)}:7400$"
-
-
-def blocked_tcp(t):
-    t.drop(t.victim, "-p tcp --dport 7400")
-    return f"^TCP connections from .+, .+ to {t.victim} fail: .* TCP to {t.address(t.victim)}:7400$"
-
-
-def mtu_black_hole(t):
-    t.drop(t.victim, "-m length --length 1400:65535")
-    return f"^large packets from .+, .+ to {t.victim} are lost"
-
-
-def packet_loss(t):
-    t.drop(t.victim, "-m statistic --mode random --probability 0.35")
-    return f"^many packets between .*{t.victim}.* are lost"
-
-
-def full_disk(t):
-    t.rack.shims[t.victim].set(low_space=1)
-    return f"^on {t.victim}, the disk is nearly full"
-
-
-def slow_disk(t):
-    t.rack.shims[t.victim].set(sync_stall_ms=400)
-    for _ in range(30):
-        t.write(t.leader, 1)
-        time.sleep(0.4)  # Writes that come faster would share a sync.
-    return f"^on {t.victim}, the disk is slow"
-
-
-def wrong_clock(t):
-    t.rack.shims[t.victim].set_clock(90)
-    return f"^the clock of {t.victim} is 90 s ahead"
-
-
-FAULTS = [crash, hang, isolation, broken_link, one_way, blocked_udp, blocked_tcp, mtu_black_hole, packet_loss, full_disk, slow_disk,
-          wrong_clock]
-
-
-def named(t, fault):
-    began = time.monotonic()
-    pattern = fault(t)
-    last_miss = began
-
-    def is_named():
+    def is_in_status():
         nonlocal last_miss
-        asked = time.monotonic()
-        if any(re.search(pattern, w) for w in t.warnings(t.leader)):
+        now = time.monotonic()
+        if all(any(re.search(pattern, w) for w in g.status(n)["warnings"]) for n in asked if n != g.victim):
             return True
-        last_miss = asked
+        last_miss = now
         time.sleep(0.7)
 
-    found = eventually(is_named, 2 * LIMIT)
+    found = eventually(is_in_status, 2 * LIMIT)
     took = last_miss - began
-    check(f"{fault.__name__}: status names it within {LIMIT} s ({took:.0f} s)", found and took < LIMIT, t.warnings(t.leader))
-    t.heal()
-    check(f"{fault.__name__}: the warnings end after the repair", eventually(lambda: time.sleep(1) or t.is_quiet(), 90),
-          [t.warnings(n) for n in t.names])
+    check(f"{what}: the other nodes name it within {LIMIT} s ({took:.0f} s)", found and took < LIMIT, [g.status(n)["warnings"] for n in asked])
+    same(f"{what}: every view shows {code}", views_without(g, g.other, code), [])
+    spare = len(g.names) > 3 or fault in HARMLESS
+    verdict = g.rack.run(g.other, "status", "--replaceable", "--wait", f"{30 * spare}s")
+    same(f"{what}: --replaceable agrees with status", (verdict[0] == 0, bool(g.status(g.other)["may_fail"])), (spare, spare))
+    repair(g, what, code)
 
 
-def stays_quiet(t, others):
-    seen = []
-    while True:
-        t.write(t.victim, 2)
-        seen += [w for n in t.names for w in t.warnings(n)]
-        if all(other.done() for other in others):
-            break
+def repair(g, what, code):
+    if code == "data_deleted":
+        check(f"{what}: the node stays up, and refuses writes", "deleted" in g.rack.run(g.victim, "kv", "put", "k", "v")[2])
+        check(f"{what}: the cluster still commits", g.rack.run(g.leader, "kv", "put", "k", "v")[0] == 0)
+        check(f"{what}: the remedy is a restart", "restart it with an empty data directory" in condition(g, g.leader, code)["remedy"])
+        g.rack.stop(g.victim, 60)
+        shutil.rmtree(g.rack.folder / g.victim)
+    g.heal()
+    check(f"{what}: the warnings end after the repair", g.settle(), [g.status(n)["warnings"] for n in g.names])
+
+
+def command_in(remedy, verb):
+    """Returns the words of the command that a remedy names, with its options and their values."""
+    return re.search(rf"coterie ({verb}(?: --[a-z]+(?: [^-\s,][^\s,]*)?)*)", remedy)[1].split()
+
+
+def removal(g):
+    faults.crash(g)
+    found = eventually(lambda: condition(g, g.leader, "member_unreachable"), LIMIT)
+    same("removal: the remedy's command works", g.rack.run(g.leader, *command_in(found["remedy"], "remove"), *found["subjects"])[0], 0)
+    check("removal: the condition clears", eventually(lambda: not g.status(g.leader)["warnings"], 60), g.status(g.leader))
+
+
+def isolated_advice(g):
+    faults.isolation(g)
+    check("isolated_advice: the node blames the others", eventually(lambda: condition(g, g.victim, "member_unreachable"), 60))
+    warnings = " ".join(g.status(g.victim)["warnings"])
+    check("isolated_advice: it advises neither removing them nor a recovery",
+          "repair this node's network" in warnings and "coterie remove" not in warnings and "recover" not in warnings, warnings)
+
+
+def start_again_from(g, survivor, directory):
+    """Follows the manual's steps after a restore or a recovery."""
+    for name in g.names:
+        shutil.rmtree(g.rack.folder / name, ignore_errors=True)
+    directory.rename(g.rack.folder / survivor)
+    for name in g.names:
+        g.start(name, [survivor])
+    return g.settle() and g.rack.run(g.names[0], "kv", "get", "key0")[1].strip() == "value"
+
+
+def lost_majority(g):
+    g.write(g.leader, 1)
+    survivor, new = g.leader, g.rack.folder / "recovered"
+    for name in (g.victim, g.other):
+        g.rack.kill(name)
+        shutil.rmtree(g.rack.folder / name)
+    g.heal()
+    found = eventually(lambda: condition(g, survivor, "majority_lost"), LIMIT)
+    if not check("lost_majority: status names it", found, g.status(survivor)["warnings"]):
+        return
+    check("lost_majority: it gives no advice that cannot work",
+          not re.search("coterie remove|start or reconnect", str(g.status(survivor)["warnings"])), g.status(survivor)["warnings"])
+    for name in g.names:
+        g.rack.stop(name, 60)
+    done = subprocess.run([COTERIE, *(new if w == "NEW_DIR" else w for w in command_in(found["remedy"], "cluster recover"))], capture_output=True)
+    check("lost_majority: the remedy restores the cluster and its data", done.returncode == 0 and start_again_from(g, survivor, new), done)
+
+
+def last_copy(g):
+    g.write(g.leader, 1)
+    survivor, file, new = g.leader, g.rack.folder / "last.snapshot", g.rack.folder / "restored"
+    for name in g.names:
+        shutil.rmtree(g.rack.folder / name / "db")
+    check("last_copy: the next write is not acknowledged", g.rack.run(survivor, "kv", "put", "lost", "1", "--timeout", "5s")[0] != 0)
+    found = eventually(lambda: condition(g, survivor, "data_deleted"), LIMIT)
+    saved = g.rack.run(survivor, *(file if w == "FILE" else w for w in command_in(found["remedy"], "cluster snapshot")))
+    for name in g.names:
+        g.rack.stop(name, 60)
+    done = subprocess.run([COTERIE, "cluster", "restore", file, "--data", new, "--name", survivor, "--bind", g.address(survivor)], capture_output=True)
+    check("last_copy: the remedy saves the data", done.returncode == 0 and start_again_from(g, survivor, new), (saved, done))
+
+
+def approved_stops(g, seed, rounds):
+    """Injects a few faults, and stops a node if the check approves. No time passes that would let gossip tell the leader."""
+    draw, outcomes = random.Random(f"{seed}/{len(g.names)}"), []
+    mix = [faults.crash, faults.hang, faults.isolation, faults.broken_link, faults.one_way, faults.blocked_udp, faults.blocked_tcp,
+           faults.mtu_black_hole, faults.wrong_clock]
+    for number in range(rounds):
+        chosen = draw.sample(mix, draw.randint(1, len(g.names) // 2)) if number > 0 else [faults.blocked_udp]
+        untouched = draw.sample(g.names, len(g.names))
+        for fault in chosen:
+            g.victim, g.other = untouched.pop(), draw.choice(untouched)
+            fault(g)
+        stopped, *others = untouched
+        is_approved = g.rack.run(stopped, "status", "--replaceable")[0] == 0
+        outcomes.append(is_approved)
+        if is_approved:
+            g.rack.stop(stopped, 60)
+            check(f"{len(g.names)} members, seed {seed}: after {' and '.join(f.__name__ for f in chosen)} and an approved stop, a large write commits",
+                  eventually(lambda: any(g.rack.run(n, "kv", "put", "large", "x" * 50_000, "--timeout", "5s")[0] == 0 for n in others), 60),
+                  [g.status(n)["warnings"] for n in others])
+        g.heal()
+        if not check(f"{len(g.names)} members: the cluster heals after round {number}", g.settle(), [g.status(n)["warnings"] for n in g.names]):
+            return
+    check(f"{len(g.names)} members: {sum(outcomes)} of {rounds} stops were approved", any(outcomes))
+
+
+def warnings_under_load(g):
+    g.write(next(n for n in g.names if g.rack.nodes[n].poll() is None), 1)
+    return {w for n in g.names for w in (g.rack.json(n, "status") or {}).get("warnings", [])}
+
+
+def rolling_restart(g):
+    seen = set()
+
+    def watch_until(is_done):
+        return eventually(lambda: seen.update(warnings_under_load(g)) or is_done(), 60)
+
+    for name in g.names:
+        g.rack.nodes[name].terminate()
+        watch_until(lambda: g.rack.nodes[name].poll() is not None)
+        g.start(name)
+        check(f"rolling_restart: {name} is back", watch_until(lambda: g.rack.run(name, "status", "--replaceable")[0] == 0))
+    check("a healthy cluster has no warnings through a rolling restart", not seen, seen)
+
+
+def stays_quiet(g, others):
+    seen = warnings_under_load(g)
+    while not all(other.done() for other in others):
         time.sleep(1)
+        seen |= warnings_under_load(g)
     check("a healthy cluster has no warnings in all that time", not seen, seen)
 
 
-class Rack(cluster):
-    def __init__(self, folder, count):
-        self.trios = [Trio(self, number) for number in range(count)]
-        names = [name for t in self.trios for name in t.names]
-        super().__init__(folder, "")
-        self.network = network.network(names)
-        self.shims = {name: shim.control(self.folder / f"{name}.shim") for name in names}
-        subprocess.run([COTERIE, "key", "generate", self.folder / "cluster.key"], check=True, capture_output=True)
+def in_turn(g, chosen):
+    for fault in chosen:
+        is_named(g, fault)
 
-    def end(self):
-        super().end()
-        self.network.close()
+
+def plan(options):
+    """Returns the size of each cluster, and the check that it gets."""
+    def is_wanted(function):
+        return not options.checks or function.__name__ in options.checks
+
+    if options.members:
+        return [(options.members, functools.partial(in_turn, chosen=filter(is_wanted, faults.FAULTS_OF_OBSERVERS + faults.FAULTS)))]
+    stops = functools.partial(approved_stops, seed=options.seed, rounds=options.rounds)
+    return [*((3, functools.partial(is_named, fault=f)) for f in faults.FAULTS if is_wanted(f)),
+            *((3, c) for c in (removal, isolated_advice, lost_majority, last_copy) if is_wanted(c)),
+            *((size, stops) for size in (3, 5) if is_wanted(approved_stops))]
 
 
 def main():
-    faults = [f for f in FAULTS if f.__name__ in sys.argv[1:]] or FAULTS
+    parser = argparse.ArgumentParser()
+    for name, default in (("--members", 0), ("--seed", 1), ("--rounds", 5)):
+        parser.add_argument(name, type=int, default=default)
+    parser.add_argument("checks", nargs="*")
+    sizes, checks = zip(*plan(parser.parse_args()))
     folder = pathlib.Path(tempfile.mkdtemp(prefix="coterie-rack-"))
     # A node ends with the thread that started it, so the pool outlives the checks.
-    with network.ended_in_any_case(lambda: Rack(folder, len(faults) + 1), folder) as rack, ThreadPoolExecutor(len(faults) + 1) as pool:
-        for t in rack.trios:
-            for name in t.names:
-                t.start(name)
-        if check("the clusters form without warnings", all(t.form() for t in rack.trios)):
-            tests = [pool.submit(named, t, fault) for t, fault in zip(rack.trios, faults)]
-            stays_quiet(rack.trios[-1], tests)
+    with network.ended_in_any_case(lambda: faults.Rack(folder, [*sizes, 3]), folder) as rack, ThreadPoolExecutor(len(sizes)) as pool:
+        for g in rack.groups:
+            for name in g.names:
+                g.start(name)
+        if check("the clusters form without warnings", all(pool.map(faults.Group.settle, rack.groups))):
+            rolling_restart(rack.groups[-1])
+            tests = [pool.submit(run, g) for g, run in zip(rack.groups, checks)]
+            stays_quiet(rack.groups[-1], tests)
             for test in tests:
                 test.result()
     if results["failed"]:

@@ -30,7 +30,11 @@ if is_variable('coterie_command')
   test('chaos_read_errors', files('read_errors.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 300)
   test('chaos_first_packet', files('first_packet.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 180)
   test('chaos_diagnosis', files('diagnosis.py'), suite: ['chaos', 'slow'], env: chaos_env, depends: [coterie_command, chaos_shim],
-    is_parallel: false, priority: -1, timeout: 300)
+    is_parallel: false, priority: -1, timeout: 400)
+  test('long_diagnosis', files('diagnosis.py'), args: ['--members', '20'], suite: 'long', env: chaos_env, depends: [coterie_command, chaos_shim],
+    is_parallel: false, timeout: 1800)
+  test('long_approved_stops', files('diagnosis.py'), args: ['--seed', '2', '--rounds', '40', 'approved_stops'], suite: 'long', env: chaos_env,
+    depends: [coterie_command, chaos_shim], is_parallel: false, timeout: 1800)
   chaos_wire = executable('chaos_wire', 'sites/wire.cpp', override_options: quickly_compiled)
   test('chaos_sites', files('sites/run.py'), suite: 'long', env: chaos_env + {'CHAOS_WIRE': chaos_wire.full_path()}, args: ['--short', 'placement', 'far_leader', 'cut_off'],
     depends: chaos_needs + chaos_wire, is_parallel: false, priority: -1, timeout: 400)

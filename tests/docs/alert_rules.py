@@ -12,10 +12,9 @@ import tempfile
 
 RULES = pathlib.Path(__file__).resolve().parents[2] / "docs/monitoring/alerts.yml"
 MINUTES = 10  # A scenario's change happens after two minutes.
-HEALTHY = {
-    "up": 1, "coterie_quorum": 1, "coterie_ready": 1, "coterie_voters": 3, "coterie_may_fail": 1, "coterie_other_clusters": 0,
-    "coterie_warnings": 0, "coterie_raft_elections_won_total": 1, 'coterie_queue_warning{queue="mail"}': 0, 'coterie_queue_aside{queue="mail"}': 0,
-}
+NO_QUORUM, DEAD_LETTERS, PAUSED = (f'coterie_conditions{{code="{code}",severity="{severity}"}}' for code, severity in (
+    ("no_quorum", "critical"), ("dead_letters", "warning"), ("queue_paused", "notice")))
+HEALTHY = {"up": 1, "coterie_voters": 3, "coterie_may_fail": 1, "coterie_raft_elections_won_total": 1, NO_QUORUM: 0, DEAD_LETTERS: 0, PAUSED: 0}
 STALE = "stale"
 
 
@@ -38,23 +37,16 @@ SCENARIOS = [
     Scenario("a healthy cluster", []),
     Scenario("one node is down", [*node_down("a"), "CoterieNoneMayFail warning cluster=shop"],
              {node: {"coterie_may_fail": 0} for node in "bc"}, down="a"),
-    Scenario("two nodes are down",
-             [*node_down("ab"), "CoterieNoQuorum critical cluster=shop", "CoterieNodeNotReady warning instance=c job=coterie"],
-             {"c": {"coterie_quorum": 0, "coterie_ready": 0, "coterie_may_fail": STALE}}, down="ab"),
-    Scenario("one node is partitioned", ["CoterieNodeNotReady warning instance=c job=coterie"], {"c": {"coterie_quorum": 0, "coterie_ready": 0}}),
+    Scenario("two nodes are down", [*node_down("ab"), "CoterieCriticalCondition critical cluster=shop code=no_quorum"],
+             {"c": {NO_QUORUM: 1, "coterie_may_fail": STALE}}, down="ab"),
     Scenario("all nodes are down", [*node_down("abc"), "CoterieAllNodesDown critical cluster=shop"], down="abc"),
     Scenario("all targets have disappeared", ["CoterieAllNodesDown critical"], removed="abc"),
     Scenario("one of two clusters is down", [*node_down("xyz"), "CoterieAllNodesDown critical cluster=bank"], down="xyz", clusters=TWO_CLUSTERS),
     Scenario("one of two clusters is decommissioned", [], removed="xyz", clusters=TWO_CLUSTERS),
-    Scenario("a node is passive", [], {"a": {"coterie_ready": 0, 'coterie_node_state{state="passive"}': 1}}),
-    Scenario("a second cluster", ["CoterieSeveralClusters critical instance=a job=coterie"], {"a": {"coterie_other_clusters": 1}}),
-    Scenario("a warning", ["CoterieWarnings warning instance=b job=coterie"], {"b": {"coterie_warnings": 2}}),
+    Scenario("a notice", [], {node: {PAUSED: 1} for node in "abc"}),
+    Scenario("a warning on every node", ["CoterieCondition warning cluster=shop code=dead_letters"], {node: {DEAD_LETTERS: 2} for node in "abc"}),
     Scenario("one election", [], {"a": {"coterie_raft_elections_won_total": 2}}),
     Scenario("many elections", ["CoterieLeaderChanges warning cluster=shop"], {node: {"coterie_raft_elections_won_total": 3} for node in "ab"}),
-    Scenario("a backlog", ["CoterieQueueBehind warning cluster=shop queue=mail"],
-             {node: {'coterie_queue_warning{queue="mail"}': 1} for node in "abc"}),
-    Scenario("dead letters", ["CoterieEntriesAside warning cluster=shop queue=mail"],
-             {node: {'coterie_queue_aside{queue="mail"}': 4} for node in "abc"}),
 ]
 
 

@@ -65,7 +65,7 @@ def any_byte(folder, draw, old, written):
             flip(folder / "x" / file, byte)
             c.start("x")
             said = lambda: (folder / "x.log").read_text()
-            seen = eventually(lambda: (c.nodes["x"].poll() is not None and "refused") or ("this node's data is damaged" in said() and "damaged")
+            seen = eventually(lambda: (c.nodes["x"].poll() is not None and "refused") or ("the node's data is damaged" in said() and "damaged")
                               or (messages(c, "x") == before and "as before"), 30)
             if seen == "refused" and not any(remedy in said() for remedy in ("start the node again", "start again", "--rejoin")):
                 seen = False
@@ -115,7 +115,7 @@ def main():
             c.start("d")
             check("the next start is healed", eventually(lambda: messages(c, "d") == written, 40), len(messages(c, "d")))
             log = (pathlib.Path(folder) / "d.log").read_text()
-            check("and says so", "this node's data is damaged (Corruption" in log and "healed: received a snapshot" in log, log[-2_000:])
+            check("and says so", "the node's data is damaged (Corruption" in log and "healed: received a snapshot" in log, log[-2_000:])
             check("it is who it was", was and identity(c, "d") == was, identity(c, "d"))
             check("the note is gone", not (home / "suspect").exists())
             check("it writes", eventually(lambda: c.run("d", "journal", "append", "orders", "t", "after")[0] == 0, 20))
@@ -138,7 +138,7 @@ def main():
                 check("it is still the same", was and identity(c, "c") == was, identity(c, "c"))
                 c.stop("c")
             log = (pathlib.Path(folder) / "c.log").read_text()
-            check("and has said so once", log.count("this node's data is damaged (") == log.count("healed: received a snapshot") == 1, log[-2_000:])
+            check("and has said so once", log.count("the node's data is damaged (") == log.count("healed: received a snapshot") == 1, log[-2_000:])
             any_byte(folder, draw, home, written)
         finally:
             c.end()

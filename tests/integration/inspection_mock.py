@@ -85,6 +85,17 @@ def tables(api: mock_api) -> None:
     same("an address may have a path", cli("--node", f"{api.url}/coterie/", "status", "--ready")[0], 0)
 
 
+def partitioned_address(api: mock_api) -> None:
+    for prefix, node, has_quorum in (("/x", "x", False), ("/y", "y", False), ("/z", "z", True)):
+        api.serve(f"{prefix}/v1/status", {**STATUS, "node": node, "node_id": node, "quorum": has_quorum})
+        api.serve(f"{prefix}/v1/members", {"items": [member(node, conditions=["disk_full"])]})
+    for listed, wanted in (("xyz", "z"), ("xy", "x")):
+        addresses = ",".join(f"{api.url}/{node}" for node in listed)
+        same(f"status of {listed} prefers a node with a quorum", json.loads(cli("--node", addresses, "status", "--json")[1])["node"], wanted)
+        _, out, err = cli("--node", addresses, "members")
+        check("so does members, which lists the conditions on standard error", f"\n{wanted} " in out and f"disk_full: {wanted}" in err, (out, err))
+
+
 def terminal(api: mock_api) -> None:
     api.serve("/v1/members", {"items": MEMBERS + [member(f"node-{i}", tags={"note": "x" * 60}) for i in range(40)] + [member("z", state="unreachable")]})
     ours, theirs = pty.openpty()
@@ -205,6 +216,7 @@ def main() -> None:
         os.environ.update(COTERIE_TOKEN=TOKEN, XDG_RUNTIME_DIR=folder)
         api = mock_api()
         tables(api)
+        partitioned_address(api)
         terminal(api)
         waiting_for_votes(api)
         untrusted_responses(api)

@@ -148,7 +148,7 @@ def dead_letters(ui: operator_ui, api: door) -> None:
             api("POST", "results", {"ticket": worker.line()["ticket"], **result})
         eventually(lambda: api("GET", "queues/payments").body["aside"] == 2, 30)
     ui.go("")
-    ui.shows("dead letters need attention", "#warnings li", "2 dead letters: payments (2)")
+    ui.shows("dead letters need attention", "#warnings li", "the queue payments has 2 dead letters")
     ui.click("payments", "#warnings")
     ui.click(str(first), ".entries")
     ui.shows("a failure has its type, message and cause", ".failure p", ["TypeError: fetch failed", f"Caused by Error: {MARKUP}"])
@@ -171,7 +171,7 @@ def dead_letters(ui: operator_ui, api: door) -> None:
     ui.click("Retry dead letters", "#queues")
     ui.click("Retry 2 entries", "dialog")
     ui.shows("a confirmation retries them", "#done", ["2 entries of payments will be retried"])
-    ui.shows("their queue now needs a worker", "#warnings li", "1 queue without workers: payments (2 waiting)")
+    ui.shows("their queue now needs a worker", "#warnings li", "the queue payments has no worker, with 2 waiting")
 
 
 def payloads(ui, api):

@@ -107,19 +107,18 @@ def attention(b: browser.browser, at: str) -> None:
         show(b, f"{at}/troubled/", width, height)
         bottom = b.run("document.querySelector('#warnings').getBoundingClientRect().bottom")
         check(f"the attention list is on the first screen of {width}x{height} pixels", 0 < bottom <= height, bottom)
-    ui.shows("the headline counts the problems", "#verdict:has(.warn)", ["11 problems need attention"])
-    ui.shows("the list has every kind of problem once, and is bounded", "#warnings li", [
-        "153 dead letters: shop.hooks (3), tenant-0.payments (5) Show 29 more", "1 queue without workers: shop.thumbnails (17 waiting)",
-        "1 paused queue: shop.mail (2 waiting)", "1 failing job: shop.report.daily (failed)", "1 job without a runner: shop.mail.hourly",
-        *(f"the certificate of {n} expires in 6 days: renew it" for n in "ab"), "Show 4 more"])
-    ui.click("Show 4 more", "#warnings")
-    same("the problems link to their views", targets(b, "#warnings"), [
-        "#/queue/shop.hooks?state=dead", "#/queue/tenant-0.payments?state=dead", "#/queue/shop.thumbnails", "#/queue/shop.mail",
-        "#/job/shop.report.daily", "#/job/shop.mail.hourly", "#/queue/shop.hooks"])
+    ui.shows("the headline is the first condition", "#verdict:has(.warn)", ["the queue shop.hooks has 3 dead letters"])
+    check("the next line counts them", text(b, "#more").startswith("8 conditions need attention."), text(b, "#more"))
+    ui.shows("the list has the node's conditions, and is bounded", "#warnings li", [
+        "the queue shop.hooks has 3 dead letters; and 30 more: retry them. Open shop.hooks, tenant-0.payments Show 29 more",
+        "the last run of a job did not succeed: see its history. Open shop.report.daily", "Show 6 more"])
+    ui.click("Show 6 more", "#warnings")
+    same("the conditions link to their views", targets(b, "#warnings"), [
+        "#/queue/shop.hooks?state=dead", "#/queue/tenant-0.payments?state=dead", "#/job/shop.report.daily", "#/queue/shop.mail"])
     b.look(1400)
     queues = rows(b, "queues")
     check("queues have their length, age, workers and what is aside",
-          any(row[1:] == ["1 240", "1 200", "3 min", "8 of 8", "42", "3"] for name, row in queues.items() if name.startswith("shop.hooks"))
+          any(row[1:] == ["1 240", "1 200", "3 min", "8 of 8", "42", "7", "3"] for name, row in queues.items() if name.startswith("shop.hooks"))
           and any(row[4] == "no worker" for name, row in queues.items() if name.startswith("shop.thumbnails")), queues)
     press(b, "Show the last")
     for what, where in (("lock", "#locks"), ("job", "#jobs .lanes"), ("run", "#jobs table:not(.lanes)")):
@@ -129,24 +128,24 @@ def attention(b: browser.browser, at: str) -> None:
 def killed(b, server):
     server.start = time.time()
     show(b, f"{server.address}/killed/")
-    check("after a kill the first line says who is gone and who leads", text(b, "#verdict") == "b is unreachable; d is the leader", text(b, "#verdict"))
-    check("so does the title", "b is unreachable; d is the leader" in b.run("document.title"), b.run("document.title"))
-    check("and the next one since when", "d was elected at " in text(b, "#more"), text(b, "#more"))
+    check("after a kill the first line says who is gone", text(b, "#verdict") == "b cannot be reached", text(b, "#verdict"))
+    check("so does the title", "b cannot be reached" in b.run("document.title"), b.run("document.title"))
+    check("and the next one who leads since when", "d was elected at " in text(b, "#more"), text(b, "#more"))
     check("its row says so", "unreachable" in rows(b, "members")["b"], rows(b, "members"))
     events = text(b, "#events")
     check("events tell how it went, the last one first", 0 < events.find("Session of b expired") < events.find("b is unreachable")
           < events.find("d is the leader in term 5") < events.find("No leader"), events)
     check("what the dead node said of its journals has an age", " s ago" in text(b, "#journals thead"), text(b, "#journals thead"))
     show(b, f"{server.address}/no_quorum/")
-    check("without a majority the first line says that", text(b, "#verdict") == "No quorum: 2 of 5 voters in contact", text(b, "#verdict"))
-    check("warnings are shown with their remedy", "start b, c and d, or mend the network" in text(b, "#warnings"), text(b, "#warnings"))
+    check("without a majority the first line says that", text(b, "#verdict") == "no contact with a majority of the voters", text(b, "#verdict"))
+    check("warnings are shown with their remedy", "reconnect the other voters" in text(b, "#warnings"), text(b, "#warnings"))
 
 
 def broken_links(b: browser.browser, at: str) -> None:
     show(b, f"{at}/calm/")
     check("a healthy cluster has no list of broken links", "Broken links" not in text(b, "#members"), text(b, "#members"))
     show(b, f"{at}/broken_links/")
-    check("the headline counts each broken link once", text(b, "#verdict") == "All 5 members are alive, but 7 links are broken", text(b, "#verdict"))
+    check("the headline names the broken links", text(b, "#verdict") == "UDP from a, b, c, d to e is blocked", text(b, "#verdict"))
     check("each member's lag is shown", [r[5] for r in rows(b, "members").values()] == ["0", "0", "0", "0", "12 840"], rows(b, "members"))
     links = text(b, ".links")
     check("the first links are listed", links.startswith("Broken links UDP between a and b is blocked UDP from a to e") and "e to d" not in links, links)
@@ -183,7 +182,7 @@ def much_and_nothing(b, at):
     press(b, "Show 188 more")
     check("and all that it has when asked", len(rows(b, "jobs")) == 200, len(rows(b, "jobs")))
     show(b, f"{at}/empty/")
-    check("a node without a cluster says so", text(b, "#verdict") == "a is forming a cluster", text(b, "#verdict"))
+    check("a node without a cluster says so", text(b, "#verdict") == "1 of 3 seeds are responding", text(b, "#verdict"))
     check("empty sections say how to begin", "coterie job add" in text(b, "#jobs") and "coterie lock exec" in text(b, "#locks"), text(b, "main"))
 
 
@@ -194,7 +193,7 @@ def hostile(b, at):
         check(f"markup as a name is text in {section}", evil in rows(b, section), list(rows(b, section)))
     check("markup is text in instances", rows(b, "instances")["store/web-1"][4] == evil, rows(b, "instances"))
     check("as a tag, too", any(evil in r[8] for r in rows(b, "members").values()), rows(b, "members"))
-    check("markup is text in the attention list", f"{evil} (1)" in text(b, "#warnings"), text(b, "#warnings"))
+    check("markup is text in the attention list", f"{evil}: {evil}. Open {evil}" in text(b, "#warnings"), text(b, "#warnings"))
     check("markup is text in broken links", evil in text(b, ".links"), text(b, "#members"))
     check("and as the kind of an event", (press(b, "All"), evil in text(b, "#events"))[1], text(b, "#events"))
     made = b.run("[...document.querySelectorAll('img, iframe, script:not(body > script), [onerror]')].length")
@@ -304,10 +303,10 @@ def a_real_one(b):
             check("it is well", eventually(lambda: text(b, "#verdict") == "All 5 members are alive", 20), text(b, "#verdict"))
             check("another node's lag is shown", eventually(lambda: "4" in rows(b, "journals").get("shop.orders", []), 20), rows(b, "journals"))
             c.kill(leader)
-            check("a kill is seen on the page", eventually(lambda: text(b, "#verdict").startswith((f"{leader} is unreachable; ", f"{leader} is down; ")), 20),
+            check("a kill is seen on the page", eventually(lambda: text(b, "#verdict") == f"{leader} cannot be reached", 20),
                   text(b, "#verdict"))
             new = c.leader()
-            check("with the new leader", eventually(lambda: f"{new} is the leader" in text(b, "#verdict"), 20), (new, text(b, "#verdict")))
+            check("with the new leader", eventually(lambda: text(b, "#more").split("attention. ")[-1].startswith(f"{new} "), 20), (new, text(b, "#more")))
         finally:
             c.end()
 

@@ -47,7 +47,8 @@ class member_lines final : public activity {
       return x.say({{"type", "members"}, {"items", render::to_json(wire::member_list{e.members})}});
     if (x.is_slow()) return x.cancel(std::exchange(call_, 0));
     auto member = render::to_json(e.members.front());
-    for (const auto* measurement : {"lag", "broken_links"}) member.erase(measurement);  // Only a list has them.
+    for (const auto* measurement : {"lag", "broken_links", "conditions"})  // Only a list has them.
+      member.erase(measurement);
     x.say({{"type", "member"}, {"change", std::string(to_string(e.change))}, {"member", std::move(member)}});
   }
 
@@ -60,7 +61,7 @@ class member_lines final : public activity {
 
 void show_status(exchange& x) {
   x.ask(wire::get_status{}, [&x](wire::status_info s) {
-    if (!x.who.names.empty()) s.warnings.clear();  // they name jobs and queues
+    if (!x.who.names.empty()) s.warnings.clear(), s.conditions.clear();  // They name jobs and queues.
     x.reply(render::to_json(s));
   });
 }

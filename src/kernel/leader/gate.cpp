@@ -13,7 +13,7 @@
 namespace coterie::engine {
 
 namespace {
-constexpr std::size_t most_waits = 1'000, most_questions = 1'000;
+constexpr std::size_t most_waits = 1'000, most_questions = 1'000, max_held_probes = 10'000;
 constexpr std::size_t probe_hops = 3;  // after the first voter
 constexpr duration gate_repeats = 500ms, probe_repeats = 300ms;
 constexpr duration gate_patience = 3s;  // without a majority
@@ -38,6 +38,13 @@ void gate::cancel(call_id call) {
 }
 
 void gate::settle() {
+  for (auto& h : std::exchange(held_, {})) {
+    if (ctx_.now.steady - h.arrived >= max_voter_timeout) continue;
+    if (const auto has_passed = link_checks_.test_large_frame(h.probe.other, h.arrived); !has_passed)
+      held_.push_back(std::move(h));
+    else if (*has_passed)
+      pass_on(std::move(h.probe));
+  }
   for (auto& q : std::exchange(questions_, {}))
     if (!settle(q)) questions_.push_back(std::move(q));
   // An answer of this node to itself may end one of them meanwhile.
@@ -113,33 +120,46 @@ void gate::on_question(node_id from, const wire::gate_question& q) {
   const auto same = [&](const question& x) { return x.from == from && x.id == q.id; };
   if (std::ranges::any_of(questions_, same)) return;
   auto& core = replica_->core();
-  const auto until = ctx_.now.steady + time_of_voters();
-  auto& added = questions_.emplace_back(question{from, q.id, core.ask_voters(ctx_.now.steady), until});
+  const auto now = ctx_.now.steady;
+  auto& added = questions_.emplace_back(question{from, q.id, core.ask_voters(now), core.last_index(), now});
   // Older versions do not forward probes, so their links to other followers remain untested.
   const auto is_tested = [&](node_id id) {
     const auto* m = members_.find(id);
-    return id != ctx_.self && m != nullptr && m->info.protocol_max >= level_with::link_checks;
+    return m != nullptr && m->info.protocol_max >= level_with::link_checks;
   };
   for (const auto one : core.conf().voters)
     for (const auto other : core.conf().voters)
-      if (one < other && is_tested(one) && is_tested(other)) added.unproven.emplace(one, other);
+      if (one != other && is_tested(one) && is_tested(other)) added.unproven.emplace(one, other);
 }
 
 void gate::send_probes(question& q) {
   q.next_probes = ctx_.now.steady + probe_repeats;
-  for (const auto& [one, other] : q.unproven)
-    links_.send(one, wire::gate_probe{q.round, one, other, {other, one, ctx_.self}});
+  for (const auto& [one, other] : q.unproven) {
+    wire::gate_probe probe{q.round, one, other, {other}};
+    if (other != ctx_.self) probe.route.push_back(ctx_.self);
+    if (one == ctx_.self)
+      on_probe(std::move(probe));
+    else
+      links_.send(one, std::move(probe));
+  }
 }
 
 void gate::on_probe(wire::gate_probe p) {
-  if (!p.route.empty()) {
-    const auto next = p.route.front();
-    p.route.erase(p.route.begin());
-    if (next != ctx_.self && p.route.size() < probe_hops) links_.send(next, std::move(p));
-    return;
+  if (p.route.empty()) {
+    for (auto& q : questions_)
+      if (q.round <= p.round) q.unproven.erase({p.one, p.other});
+  } else if (p.one != ctx_.self || p.route.front() != p.other) {
+    pass_on(std::move(p));
+  } else if (p.other != ctx_.self && held_.size() < max_held_probes) {
+    link_checks_.test_large_frame(p.other, ctx_.now.steady);
+    held_.push_back({std::move(p), ctx_.now.steady});
   }
-  for (auto& q : questions_)
-    if (q.round <= p.round) q.unproven.erase({p.one, p.other});
+}
+
+void gate::pass_on(wire::gate_probe p) {
+  const auto next = p.route.front();
+  p.route.erase(p.route.begin());
+  if (next != ctx_.self && p.route.size() < probe_hops) links_.send(next, std::move(p));
 }
 
 /// True when it is over. What a majority does not hear is not answered: another leader may know better.
@@ -152,9 +172,17 @@ bool gate::settle(question& q) {
     const auto p = std::ranges::find(progress, id, &raft::progress_view::id);
     return id == ctx_.self || (p != progress.end() && p->round >= q.round);
   };
-  const auto voters = core.conf().members();
-  const bool all = std::ranges::all_of(voters, [&](node_id id) { return !core.conf().is_voter(id) || heard(id); });
-  if (!(all && q.unproven.empty()) && ctx_.now.steady < q.until) return false;
+  // The tests of voters that do respond get more time, because they need several round trips and a sync.
+  const auto is_storing = [&](const raft::progress_view& p) {
+    return p.id != ctx_.self && core.conf().is_voter(p.id) && heard(p.id) && p.match < q.last_entry;
+  };
+  const auto is_testing = [&](const auto& link) { return heard(link.first) && heard(link.second); };
+  const auto is_silent = [&](node_id id) { return core.conf().is_voter(id) && !heard(id); };
+  const auto waited = ctx_.now.steady - q.begun;
+  if (waited < time_of_voters() && std::ranges::any_of(core.conf().members(), is_silent)) return false;
+  if (waited < max_voter_timeout &&
+      (std::ranges::any_of(progress, is_storing) || std::ranges::any_of(q.unproven, is_testing)))
+    return false;
   if (raft::is_quorum(core.conf(), heard)) reply(q, judge(q));
   return true;
 }
@@ -162,34 +190,38 @@ bool gate::settle(question& q) {
 wire::replaceable_info gate::judge(const question& q) const {
   const auto& core = replica_->core();
   const auto progress = core.progress();
+  auto risks = find_risks();
+  risks.broken.insert(q.unproven.begin(), q.unproven.end());
   std::vector<std::string> missing;
-  const auto responds = [&](node_id id) {
-    if (id == ctx_.self) return true;
+  const auto counts = [&](node_id id) {
     const auto p = std::ranges::find(progress, id, &raft::progress_view::id);
-    const bool there = p != progress.end() && p->round >= q.round && keeps_up(*p, core.last_index());
-    if (!there) missing.push_back(names_.of(id));
-    return there;
+    const bool responds = id == ctx_.self || (p != progress.end() && p->round >= q.round && p->match >= q.last_entry &&
+                                              keeps_up(*p, core.last_index()));
+    if (!responds) missing.push_back(names_.of(id));
+    return responds && !risks.impaired.contains(id);
   };
-  const auto spare = may_fail(core.conf(), responds, q.unproven);
+  const auto spare = may_fail(core.conf(), counts, risks.broken);
   wire::replaceable_info r{false, spare, obstacle()};
   r.is = r.why.empty() && spare > 0;
   if (r.is || !r.why.empty()) return r;
   const auto votes = core.conf().voters.size();
-  if (missing.empty() && !q.unproven.empty()) {
+  if (!missing.empty()) {
+    r.why = fmt::format(
+        "none of the {} voters can be stopped safely: {} is not responding or has not caught up with the log", votes,
+        fmt::join(missing, ", "));
+  } else if (!risks.reason.empty()) {
+    r.why = fmt::format("none of the {} voters can be stopped safely: {}; see coterie status", votes, risks.reason);
+  } else if (!q.unproven.empty()) {
     const auto& [one, other] = *q.unproven.begin();
-    r.why = fmt::format("the voters {} and {} cannot reach each other over TCP: repair that link; see coterie members",
-                        names_.of(one), names_.of(other));
-    return r;
+    r.why = fmt::format(
+        "the voters {} and {} cannot reach each other over TCP, or large packets are lost: repair that link",
+        names_.of(one), names_.of(other));
+  } else {
+    r.why = fmt::format(
+        "the cluster cannot tolerate a failure with {} of its members eligible to vote: three machines or more are "
+        "needed",
+        votes);
   }
-  r.why =
-      missing.empty()
-          ? fmt::format(
-                "the cluster cannot tolerate a failure with {} of its members eligible to vote: three machines or more "
-                "are needed",
-                votes)
-          : fmt::format(
-                "none of the {} voters can be stopped safely: {} is not responding or has not caught up with the log",
-                votes, fmt::join(missing, ", "));
   return r;
 }
 

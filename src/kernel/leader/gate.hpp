@@ -3,6 +3,8 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -10,16 +12,27 @@
 #include "kernel/leader/vote_report.hpp"
 #include "kernel/links.hpp"
 #include "kernel/log/replica.hpp"
+#include "kernel/members/link_checks.hpp"
 #include "kernel/members/names.hpp"
 #include "swim/membership.hpp"
 #include "wire/peer.hpp"
 
 namespace coterie::engine {
 
+/// The voters and links that health conditions take out of the fault tolerance.
+struct quorum_risks {
+  std::set<node_id> impaired;
+  voter_pairs broken;
+  std::string reason;  ///< It describes the first of them, and is empty if there are none.
+};
+
 class gate {
  public:
-  gate(context& c, links& l, const swim::membership& m, std::optional<replica>& r, const names& n)
-      : ctx_(c), links_(l), members_(m), replica_(r), names_(n) {}
+  gate(context& c, links& l, const swim::membership& m, std::optional<replica>& r, const names& n, link_checks& checks)
+      : ctx_(c), links_(l), members_(m), replica_(r), names_(n), link_checks_(checks) {}
+
+  /// The node sets this before its first turn.
+  std::function<quorum_risks()> find_risks;
 
   /// Answered by replaceable_info, or refused with no_quorum.
   void ask(call_id, instant deadline);
@@ -28,7 +41,7 @@ class gate {
   void on_report(const wire::gate_report&);
   void on_probe(wire::gate_probe);
   void settle();
-  bool waits() const { return !waits_.empty() || !questions_.empty(); }
+  bool waits() const { return !waits_.empty() || !questions_.empty() || !held_.empty(); }
 
  private:
   struct wait {
@@ -42,13 +55,20 @@ class gate {
   struct question {
     node_id from;
     std::uint64_t id = 0, round = 0;
-    instant until;
+    log_index last_entry;  // Each voter must have stored the log up to here.
+    instant begun;
     voter_pairs unproven{};  // whose probe has not returned yet
     instant next_probes = instant::min();
+  };
+  /// A probe that waits for this node's test with a large frame.
+  struct held_probe {
+    wire::gate_probe probe;
+    instant arrived;
   };
   bool pursue(wait&);
   bool settle(question&);
   void send_probes(question&);
+  void pass_on(wire::gate_probe);
   wire::replaceable_info judge(const question&) const;
   /// So long a leader waits for their answers.
   duration time_of_voters() const;
@@ -61,8 +81,10 @@ class gate {
   const swim::membership& members_;
   std::optional<replica>& replica_;
   const names& names_;
+  link_checks& link_checks_;
   std::vector<wait> waits_;
   std::vector<question> questions_;
+  std::vector<held_probe> held_;
 };
 
 }  // namespace coterie::engine

@@ -25,7 +25,7 @@ healer::healer(context& c, links& l, disk_queue& d, recovered_state r)
 
 std::string healer::situation() const {
   return fmt::format(
-      "this node's data is damaged ({}): requesting a snapshot at entry {} or later from a peer; if no peer has one, "
+      "the node's data is damaged ({}): requesting a snapshot at entry {} or later from a peer; if no peer has one, "
       "use coterie cluster recover to save the remaining data, or --rejoin to discard it and join as a new node",
       state_.damaged->what, state_.damaged->needed);
 }

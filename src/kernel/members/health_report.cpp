@@ -1,5 +1,6 @@
 #include "kernel/members/health_report.hpp"
 
+#include <algorithm>
 #include <string>
 #include <tuple>
 
@@ -9,9 +10,10 @@
 namespace coterie::engine {
 
 namespace {
-constexpr std::string_view health_key = "health", health_warning_key = "warning";
-constexpr std::size_t max_health_bytes = 390;  // A datum has at most 400 bytes, including its key.
-constexpr std::size_t observation_bytes = 25;  // id (16), position (8), symptoms (1)
+constexpr std::string_view health_key = "health", conditions_key = "conditions";
+constexpr std::string_view health_warning_key = "warning";  // Version 0.5.0 has this instead of conditions.
+constexpr std::size_t max_health_bytes = 390;               // A datum has at most 400 bytes, including its key.
+constexpr std::size_t observation_bytes = 25;               // id (16), position (8), symptoms (1)
 
 void publish_if_changed(std::string_view key, bytes value, swim::membership& members, const times& now) {
   if (members.text_of(members.self().id, key) == to_text(value)) return;
@@ -21,6 +23,26 @@ void publish_if_changed(std::string_view key, bytes value, swim::membership& mem
 byte_view current_datum(const swim::member& m, std::string_view key, const swim::membership& members) {
   const auto* datum = is_living(m.state) ? members.datum(m.info.id, key) : nullptr;
   return datum != nullptr && datum->epoch == m.inc.epoch ? datum->value.view() : byte_view();
+}
+
+// A condition is its severity (1 byte), and then its code, summary and remedy, each after its length (2 bytes).
+constexpr std::size_t condition_overhead = 7;
+
+void put_condition(bytes& out, const wire::condition& c, bool has_text) {
+  out.push_back(static_cast<std::byte>(c.level));
+  for (const auto& text : {c.code, has_text ? c.summary : "", has_text ? c.remedy : ""}) {
+    out.insert(out.end(), {static_cast<std::byte>(text.size() >> 8), static_cast<std::byte>(text.size())});
+    for (const char byte : text) out.push_back(static_cast<std::byte>(byte));
+  }
+}
+
+bool take_condition_text(byte_view& rest, std::string& text) {
+  if (rest.size() < 2) return false;
+  const auto size = std::to_integer<std::size_t>(rest[0]) << 8 | std::to_integer<std::size_t>(rest[1]);
+  if (size > rest.size() - 2) return false;
+  text = to_text(rest.subspan(2, size));
+  rest = rest.subspan(2 + size);
+  return true;
 }
 }  // namespace
 
@@ -44,12 +66,51 @@ health_report health_reported_by(const swim::member& m, const swim::membership& 
   return report;
 }
 
-void publish_warning(std::string_view text, swim::membership& members, const times& now) {
-  publish_if_changed(health_warning_key, to_bytes(abridged(std::string(text), max_health_bytes)), members, now);
+bytes encode_conditions(const wire::conditions& all) {
+  // The room for the codes is reserved first.
+  std::vector<const wire::condition*> sent;
+  auto room = max_health_bytes;
+  for (const auto& c : all)
+    if (const auto size = condition_overhead + c.code.size();
+        size <= room && (sent.empty() || sent.back()->code != c.code)) {
+      sent.push_back(&c);
+      room -= size;
+    }
+  bytes value;
+  for (const auto* c : sent) {
+    const auto size = c->summary.size() + c->remedy.size();
+    put_condition(value, *c, size <= room);
+    if (size <= room) room -= size;
+  }
+  return value;
 }
 
-std::string warning_reported_by(const swim::member& m, const swim::membership& members) {
-  return to_text(current_datum(m, health_warning_key, members));
+wire::conditions decode_conditions(byte_view rest) {
+  wire::conditions all;
+  while (!rest.empty()) {
+    wire::condition c;
+    c.level = std::min(static_cast<wire::severity>(rest.front()), wire::severity::critical);
+    rest = rest.subspan(1);
+    if (!take_condition_text(rest, c.code) || !take_condition_text(rest, c.summary) ||
+        !take_condition_text(rest, c.remedy))
+      break;
+    all.push_back(std::move(c));
+  }
+  return all;
+}
+
+void publish_conditions(const wire::conditions& all, swim::membership& members, const times& now) {
+  publish_if_changed(conditions_key, encode_conditions(all), members, now);
+  const auto first = all.empty() ? "" : abridged(message_of(all.front()), max_health_bytes);
+  publish_if_changed(health_warning_key, to_bytes(first), members, now);
+}
+
+wire::conditions conditions_reported_by(const swim::member& m, const swim::membership& members) {
+  if (const auto* datum = members.datum(m.info.id, conditions_key); datum != nullptr && datum->epoch == m.inc.epoch)
+    return decode_conditions(current_datum(m, conditions_key, members));
+  const auto text = current_datum(m, health_warning_key, members);
+  if (text.empty()) return {};
+  return {wire::make_condition("unclassified", to_text(text), "")};
 }
 
 }  // namespace coterie::engine

@@ -1,5 +1,5 @@
-// What a node gossips about its links and about members that lag behind the log. A node that sees no problem gossips
-// nothing. This file knows neither how problems are detected nor how they are described.
+// What a node gossips about its own conditions, its links and members that lag behind the log. A node that sees no
+// problem gossips nothing. This file knows neither how problems are detected nor how they are described.
 #pragma once
 
 #include <cstdint>
@@ -8,6 +8,7 @@
 
 #include "base/ids.hpp"
 #include "swim/membership.hpp"
+#include "wire/conditions.hpp"
 
 namespace coterie::engine {
 
@@ -38,9 +39,15 @@ void publish_health(const health_report&, swim::membership&, const times& now);
 /// Returns the member's report. It is empty if the member is not alive, or has restarted since.
 health_report health_reported_by(const swim::member&, const swim::membership&);
 
-/// Gossips a warning about this node's own machine. An empty text withdraws it.
-void publish_warning(std::string_view text, swim::membership&, const times& now);
-/// Returns the member's warning, under the same conditions as its report.
-std::string warning_reported_by(const swim::member&, const swim::membership&);
+/// Encodes the first condition of each code into one datum. The input must be sorted. Texts that do not fit are
+/// omitted.
+bytes encode_conditions(const wire::conditions&);
+/// Returns the conditions up to the first one that is incomplete.
+wire::conditions decode_conditions(byte_view);
+
+/// Gossips this node's own conditions. An empty list withdraws them.
+void publish_conditions(const wire::conditions&, swim::membership&, const times& now);
+/// Returns the member's conditions, under the same rule as its report. They have no subject, and may have no text.
+wire::conditions conditions_reported_by(const swim::member&, const swim::membership&);
 
 }  // namespace coterie::engine

@@ -1,15 +1,11 @@
 #include "kernel/members/health_watch.hpp"
 
-#include <fmt/format.h>
-
 namespace coterie::engine {
 
 namespace {
 // Under load, every follower is some entries behind. It lags only if it lacks what was committed this long ago.
 constexpr std::size_t lag_seconds = 1, long_lag_seconds = 10;
 constexpr unsigned max_seconds_without_leader = 5;  // An election is shorter.
-constexpr auto slow_sync_time = 250ms;
-constexpr unsigned probes_for_blocked_udp = 8;
 }  // namespace
 
 void health_watch::chore() {
@@ -19,11 +15,6 @@ void health_watch::chore() {
   all_.link_checks.run(report);
   if (all_.replica) add_lag(report);
   publish_health(report, all_.members, ctx_.now);
-
-  const auto all = machine_warnings();
-  auto text = all.empty() ? std::string() : all.front();
-  if (all.size() > 1) text += fmt::format(" (its own status has {} more)", all.size() - 1);
-  publish_warning(text, all_.members, ctx_.now);
 }
 
 // The leader reports on the members that it replicates to, because they may be down. Each node reports on itself,
@@ -46,20 +37,6 @@ void health_watch::add_lag(health_report& report) {
   // A new leader has no match index for a member that has not answered it yet.
   for (const auto& p : core.progress())
     if (p.id != ctx_.self && p.match) add(p.id, p.match, !p.recently_active);
-}
-
-std::vector<std::string> health_watch::machine_warnings() const {
-  auto all = ctx_.local_warnings;
-  if (all_.disk.recent_syncs().median(ctx_.now.steady) > slow_sync_time)
-    all.push_back(fmt::format(
-        "the disk is slow: most syncs in {} take more than {} ms, which delays writes; use a faster or less busy disk",
-        ctx_.opt->data_directory.empty() ? "the data directory" : ctx_.opt->data_directory, slow_sync_time.count()));
-  // Smaller clusters get a more exact warning from the link checks.
-  if (all_.members.alive_count() > link_checks::max_fully_checked &&
-      all_.members.stream_only_probes() >= probes_for_blocked_udp)
-    all.push_back(fmt::format("other members respond over TCP but not over UDP: allow {}/udp in both directions",
-                              ctx_.opt->advertise.str()));
-  return all;
 }
 
 }  // namespace coterie::engine

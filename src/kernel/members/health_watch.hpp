@@ -1,13 +1,10 @@
-// Collects the problems that this node can see, and gossips them, so that every node can describe the whole cluster.
+// Gossips what this node observes of its links and of members that lag, so that every node can report them.
 #pragma once
 
 #include <deque>
 #include <optional>
-#include <string>
-#include <vector>
 
 #include "kernel/context.hpp"
-#include "kernel/log/disk_queue.hpp"
 #include "kernel/log/replica.hpp"
 #include "kernel/members/clones.hpp"
 #include "kernel/members/health_report.hpp"
@@ -20,15 +17,12 @@ class health_watch {
   struct parts {
     swim::membership& members;
     const std::optional<coterie::engine::replica>& replica;
-    const disk_queue& disk;
     const coterie::engine::clones& clones;
     coterie::engine::link_checks& link_checks;
   };
   health_watch(context& c, const parts& p) : ctx_(c), all_(p) {}
 
   void chore();
-  /// Returns the warnings about this node's own machine. They do not name the node.
-  std::vector<std::string> machine_warnings() const;
 
  private:
   void add_lag(health_report&);

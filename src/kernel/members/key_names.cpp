@@ -20,7 +20,7 @@ void tell_keys(swim::membership& m, const std::vector<std::string>& names, const
 
 std::string keys_of(const swim::membership& m, node_id id) { return m.text_of(id, keys_datum); }
 
-std::vector<std::string> missing_keys(const swim::membership& m) {
+void add_missing_keys(const swim::membership& m, wire::conditions& all) {
   std::map<std::string, std::string> known;   // names of keys by member
   std::map<std::string, std::string> in_use;  // a member that encrypts with it, by key
   for (const auto& x : m.members()) {
@@ -29,13 +29,13 @@ std::vector<std::string> missing_keys(const swim::membership& m) {
     in_use.emplace(keys.substr(0, keys.find(' ')), x.info.name);
     known.emplace(x.info.name, std::move(keys));
   }
-  std::vector<std::string> out;
+  std::size_t count = 0;
   for (const auto& [node, keys] : known)
     for (const auto& [key, user] : in_use)
-      if (keys.find(key) == keys.npos && out.size() < most_told)
-        out.push_back(
-            fmt::format("{} lacks the key {}, which {} encrypts with: add the key to its key file", node, key, user));
-  return out;
+      if (keys.find(key) == keys.npos && ++count <= most_told)
+        all.push_back(wire::make_condition("key_missing",
+                                           fmt::format("{} lacks the key {}, which {} encrypts with", node, key, user),
+                                           "add the key to its key file", {node}));
 }
 
 }  // namespace coterie::engine

@@ -8,6 +8,7 @@
 #include "base/ids.hpp"
 #include "base/time.hpp"
 #include "swim/membership.hpp"
+#include "wire/conditions.hpp"
 
 namespace coterie::engine {
 
@@ -15,7 +16,7 @@ namespace coterie::engine {
 void tell_keys(swim::membership&, const std::vector<std::string>& names, const times& now);
 /// The names of a member's keys, separated by blanks; empty = none.
 std::string keys_of(const swim::membership&, node_id);
-/// A sentence for each living member that lacks a key which others encrypt with; at most some.
-std::vector<std::string> missing_keys(const swim::membership&);
+/// Adds a condition for each of the first few live members that lack a key which others encrypt with.
+void add_missing_keys(const swim::membership&, wire::conditions&);
 
 }  // namespace coterie::engine

@@ -25,6 +25,7 @@ void link_checks::run(health_report& report) {
   choose_peers();
   for (auto it = open_.begin(); it != open_.end();)
     if (const auto c = it++; ctx_.now.steady >= c->second.deadline) finish(c, false);
+  std::erase_if(requested_, [&](const auto& t) { return ctx_.now.steady - t.second.began > connection_period; });
   for (auto& [id, p] : peers_) {
     observation seen;
     test_udp(id, p, seen);
@@ -85,8 +86,23 @@ void link_checks::test_tcp(const swim::member& m, peer& p, observation& seen) {
   if (p.failures >= failures_for_fault) seen.add(p.was_greeted ? symptom::no_large_frames : symptom::no_connection);
   if (m.info.protocol_max < level_with::link_checks || ctx_.now.steady < p.next_connection) return;
   p.next_connection = never;
+  connect(m, false);
+}
+
+std::optional<bool> link_checks::test_large_frame(node_id id, instant since) {
+  const auto last = requested_.find(id);
+  if (last != requested_.end() && (!last->second.has_passed || last->second.began >= since))
+    return last->second.has_passed;
+  const auto* m = members_.find(id);
+  if (m == nullptr) return false;
+  requested_[id] = {ctx_.now.steady};
+  connect(*m, true);
+  return std::nullopt;
+}
+
+void link_checks::connect(const swim::member& m, bool is_requested) {
   const auto id = links_.fresh_id();
-  open_[id] = {m.info.id, ctx_.now.steady + connection_timeout};
+  open_[id] = {m.info.id, ctx_.now.steady + connection_timeout, is_requested};
   ctx_.emit(dial{id, m.info.at});
 }
 
@@ -113,7 +129,9 @@ bool link_checks::take(const stream_down& e) {
 }
 
 void link_checks::finish(connections::iterator c, bool has_passed) {
-  if (const auto it = peers_.find(c->second.to); it != peers_.end()) {
+  if (c->second.is_requested) {
+    if (const auto test = requested_.find(c->second.to); test != requested_.end()) test->second.has_passed = has_passed;
+  } else if (const auto it = peers_.find(c->second.to); it != peers_.end()) {
     auto& p = it->second;
     p.failures = has_passed ? 0 : std::min(p.failures + 1, failures_for_fault);
     p.was_greeted = c->second.was_greeted;

@@ -1,5 +1,6 @@
 // Tests this node's links to other members, for each protocol separately. The failure detector cannot do this, because
-// it counts a member as alive if any path reaches it. The results only inform people: no decision depends on them.
+// it counts a member as alive if any path reaches it. The results inform people and the check whether a
+// voter can be stopped. No protocol depends on them.
 //
 // UDP is tested with a ping each second. TCP is tested with a short-lived connection that carries one large frame, so
 // that a path that drops large packets stalls only that connection.
@@ -29,6 +30,10 @@ class link_checks {
   /// Continues the tests, and adds their results to the report. It must be called once per second.
   void run(health_report&);
 
+  /// Returns whether a large frame reached the member in a test that began at `since` or later. Until there is such a
+  /// result, it starts that test and returns nothing.
+  std::optional<bool> test_large_frame(node_id, instant since);
+
   // Each of these returns false if its argument does not belong to a test.
   bool take(const swim::echo&);
   bool take(const stream_up&);
@@ -52,13 +57,19 @@ class link_checks {
   struct connection {
     node_id to;
     instant deadline;
+    bool is_requested = false;  // by test_large_frame()
     bool was_greeted = false;
+  };
+  struct requested_test {
+    instant began;
+    std::optional<bool> has_passed{};
   };
   using connections = std::map<stream_id, connection>;
 
   void choose_peers();
   void test_udp(node_id, peer&, observation&);
   void test_tcp(const swim::member&, peer&, observation&);
+  void connect(const swim::member&, bool is_requested);
   void finish(connections::iterator, bool has_passed);
 
   context& ctx_;
@@ -67,6 +78,7 @@ class link_checks {
   const std::optional<replica>& replica_;
   std::map<node_id, peer> peers_;
   connections open_;
+  std::map<node_id, requested_test> requested_;
 };
 
 }  // namespace coterie::engine

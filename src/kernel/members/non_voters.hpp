@@ -3,10 +3,11 @@
 #pragma once
 
 #include "swim/membership.hpp"
+#include "wire/cluster_requests.hpp"
 
 namespace coterie::engine {
 
-inline constexpr const char* non_voter_tag = "coterie.non-voter";
+using wire::non_voter_tag;
 
 /// Returns whether the member's tag is "true", or false for a member that gossip does not know.
 inline bool has_flag(node_id id, const char* name, const swim::membership& members) {

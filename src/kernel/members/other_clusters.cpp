@@ -69,7 +69,7 @@ void other_clusters::on_other(const swim::hello& h, const address& at) {
   auto& s = it == all_.end() ? all_.emplace_back() : *it;
   const bool same = s.what.id == h.cluster_known;
   s = {{h.cluster_known, h.name, at, same ? s.what.since : now}, now, !h.unused, same && s.accepted};
-  if (!known) ctx_.log(log_level::warn, describe(s.what));
+  if (!known) ctx_.log(log_level::warn, message_of(describe(s.what)));
   keep();
 }
 
@@ -92,8 +92,8 @@ void other_clusters::stand_back(bool lone) {
       it == all_.end()
           ? ""
           : fmt::format(
-                "this node accepts no locks or job runs because it is alone in its cluster and its seed {} belongs to "
-                "another cluster: join that cluster with --rejoin, or run coterie activate to use this node on its own",
+                "the node accepts no locks or job runs because it is alone in its cluster and its seed {} belongs to "
+                "another cluster: join that cluster with --rejoin, or run coterie activate to use it on its own",
                 it->what.at.str());
 }
 
@@ -110,21 +110,22 @@ std::vector<wire::other_cluster> other_clusters::list() const {
   return r;
 }
 
-std::string other_clusters::describe(const wire::other_cluster& o) const {
-  return fmt::format(
-      "there are several clusters named '{}', which share no data: this node is in {}, but {} at {} is in {}. Choose "
-      "one to keep, and restart each node of the other with seeds from the kept cluster and --rejoin=ID, where ID is "
-      "the cluster to abandon ({} or {}); the old data is moved to `given-up` in the data directory",
-      ctx_.opt->cluster, ctx_.cluster.short_str(), o.node, o.at.str(), o.id.short_str(), ctx_.cluster.short_str(),
-      o.id.short_str());
+wire::condition other_clusters::describe(const wire::other_cluster& o) const {
+  return wire::make_condition(
+      "several_clusters",
+      fmt::format(
+          "there are several clusters named '{}', which share no data: the node is in {}, but {} at {} is in {}",
+          ctx_.opt->cluster, ctx_.cluster.short_str(), o.node, o.at.str(), o.id.short_str()),
+      fmt::format("choose one to keep, and restart each node of the other with seeds from the kept cluster and "
+                  "--rejoin=ID, where ID is the cluster to abandon ({} or {}); the old data is moved to `given-up` in "
+                  "the data directory",
+                  ctx_.cluster.short_str(), o.id.short_str()));
 }
 
-std::vector<std::string> other_clusters::warnings() const {
-  std::vector<std::string> r;
+void other_clusters::add_conditions(wire::conditions& out) const {
   std::set<cluster_id> told;
   for (const auto& s : all_)
-    if (told.insert(s.what.id).second) r.push_back(describe(s.what));
-  return r;
+    if (told.insert(s.what.id).second) out.push_back(describe(s.what));
 }
 
 }  // namespace coterie::engine

@@ -27,8 +27,7 @@ class other_clusters {
   void put_up_with_them();
 
   std::vector<wire::other_cluster> list() const;
-  /// For people, with the remedy.
-  std::vector<std::string> warnings() const;
+  void add_conditions(wire::conditions&) const;
 
  private:
   struct seen {
@@ -36,7 +35,7 @@ class other_clusters {
     wall_time heard;
     bool used = true, accepted = false;
   };
-  std::string describe(const wire::other_cluster&) const;
+  wire::condition describe(const wire::other_cluster&) const;
   void keep();
   void stand_back(bool lone);
 

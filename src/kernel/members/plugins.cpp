@@ -225,12 +225,9 @@ std::string plugins::words_of(const told& t) const {
              : fmt::format("{} plugins (here {}), names not received yet", t.count, ctx_.opt->plugins.size());
 }
 
-void plugins::add_to(wire::status_info& s) const {
-  if (const auto trouble = home_trouble(); !trouble.empty())
-    s.warnings.push_back(fmt::format("the shared home {}: {}", ctx_.opt->shared_home, trouble));
-  std::vector<std::string> elsewhere;
+void plugins::add_conditions(wire::conditions& out) const {
+  std::vector<std::string> elsewhere, differ;
   std::map<hash128_value, std::pair<const told*, std::vector<std::string>>> sets;
-  std::size_t differ = 0;
   for (const auto& [id, o] : others_) {
     if (!counts(id, o.says)) continue;
     if (home_ && o.says.home && o.says.home != home_) elsewhere.push_back(all_.names.of(id));
@@ -238,18 +235,18 @@ void plugins::add_to(wire::status_info& s) const {
     auto& [says, nodes] = sets[o.says.plugins];
     says = &o.says;
     nodes.push_back(all_.names.of(id));
-    ++differ;
+    differ.push_back(all_.names.of(id));
   }
   if (!elsewhere.empty())
-    s.warnings.push_back(fmt::format(
-        "the shared home {} is a different directory on {}: mount the same shared file system on every node",
-        ctx_.opt->shared_home, listed(elsewhere)));
+    out.push_back(wire::make_condition(
+        "shared_home_differs",
+        fmt::format("the shared home {} is a different directory on {}", ctx_.opt->shared_home, listed(elsewhere)),
+        "mount the same shared file system on every node", elsewhere));
   std::vector<std::string> all;
   for (const auto& [digest, set] : sets) all.push_back(fmt::format("{}: {}", listed(set.second), words_of(*set.first)));
   if (!all.empty())
-    s.warnings.push_back(fmt::format("plugins differ on {}; see coterie plugin list", fmt::join(all, "; ")));
-  s.counters["setup.other_components"] = differ;
-  s.counters["setup.other_shared_home"] = elsewhere.size();
+    out.push_back(wire::make_condition("plugins_differ", fmt::format("plugins differ on {}", fmt::join(all, "; ")),
+                                       "see coterie plugin list", std::move(differ)));
 }
 
 wire::plugins_info plugins::report() const {

@@ -42,8 +42,10 @@ class plugins {
   void on_report(wire::plugins_report);
   void chore();
 
-  /// Warnings, and how many living nodes differ.
-  void add_to(wire::status_info&) const;
+  /// Adds the conditions of live nodes whose plugins or shared directory differ from this node's.
+  void add_conditions(wire::conditions&) const;
+  /// Returns why this node cannot use its shared directory, or an empty string.
+  std::string home_trouble() const;
   wire::plugins_info report() const;
 
   /// Whether this node may be active beside those that are, by the log.
@@ -81,7 +83,6 @@ class plugins {
   bool counts(node_id, const told&) const;
   const wire::plugin_map* content_of(hash128_value) const;
   std::string words_of(const told&) const;
-  std::string home_trouble() const;
 
   context& ctx_;
   parts all_;

@@ -160,15 +160,11 @@ bool session::on_ack(session_epoch e, std::uint64_t id, bool ended) {
 }
 
 // The quickest counts: the others may have met a pause or an election.
-std::string session::warning() const {
+std::optional<std::chrono::seconds> session::needed_ttl() const {
   if (took_.size() < timed_renewals) return {};
   const auto takes = std::ranges::min(took_);
   if (renewals_in_a_ttl * takes <= ttl()) return {};
-  return fmt::format(
-      "latency to the leader is high: renewing this node's session takes {} ms, so the session may expire and lose its "
-      "locks; start the node with --session-ttl {}s or more",
-      std::chrono::duration_cast<std::chrono::milliseconds>(takes).count(),
-      std::chrono::ceil<std::chrono::seconds>(renewals_in_a_ttl * takes).count());
+  return std::chrono::ceil<std::chrono::seconds>(renewals_in_a_ttl * takes);
 }
 
 // ---- the leader's side ---------------------------------------------------------------------------------------------

@@ -52,8 +52,8 @@ class session {
   duration left() const;                          ///< conservative; zero when not valid
   lease validity() const { return {epoch_, until_steady_, until_boot_}; }
   duration ttl() const { return ctx_.opt->session_ttl; }
-  /// For people, while renewals take more than a tenth of the TTL; empty = they don't.
-  std::string warning() const;
+  /// Returns the TTL that this node should have, if renewals take more than a tenth of its present one.
+  std::optional<std::chrono::seconds> needed_ttl() const;
 
  private:
   void lapse();

@@ -447,6 +447,17 @@ struct Member {
     some @20 :UInt64;
   }
   brokenLinks @21 :List(BrokenLink) $C.omitEmpty;
+  conditions @22 :List(Text) $C.omitEmpty;
+}
+
+struct HealthCondition {
+  code @0 :Text;
+  level @1 :UInt8 $C.last("critical");
+  subjectType @2 :Text;
+  subjects @3 :List(Text);
+  count @4 :UInt64;
+  summary @5 :Text;
+  remedy @6 :Text;
 }
 
 struct Status {
@@ -494,6 +505,7 @@ struct Status {
   otherClusters @33 :List(OtherCluster);
   hasRecovered @36 :Bool;
   withoutQuorumMs @37 :UInt64;
+  conditions @38 :List(HealthCondition) $C.omitEmpty;
 }
 
 struct OtherCluster {

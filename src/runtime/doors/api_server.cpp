@@ -82,7 +82,7 @@ class api_server::impl final : gateway::surroundings {
   void on_passive(bool is) {
     asio::post(io_, [this, is] { hub_->on_passive(is); });
   }
-  std::vector<std::string> check_certificate();
+  wire::conditions check_certificate();
   void on_answer(api_mail::sender& from, const wire::response& what, bool last) {
     if (mail_.add(from, what, last)) read_mail_soon();
   }
@@ -244,11 +244,11 @@ api_server::impl::~impl() {
   if (!group_socket_.empty()) ::unlink(group_socket_.c_str());
 }
 
-std::vector<std::string> api_server::impl::check_certificate() {
+wire::conditions api_server::impl::check_certificate() {
   if (opt_.certificate.empty()) return {};
   if (const auto now = marks(); std::exchange(marks_, now) != now) {
     const auto loaded = secure::server_certificate::load(opt_.certificate, opt_.key);
-    reload_failure_ = loaded ? "" : "the API keeps using its previous certificate: " + loaded.error().message;
+    reload_failure_ = loaded ? "" : loaded.error().message;
     if (loaded) {
       validities_ = (*loaded)->validities();
       asio::post(io_, [this, c = *loaded] { certificate_ = c; });
@@ -256,7 +256,8 @@ std::vector<std::string> api_server::impl::check_certificate() {
     }
   }
   auto warnings = warnings_of(validities_, read_clocks().wall);
-  if (!reload_failure_.empty()) warnings.push_back(reload_failure_);
+  for (auto& c : reload_warnings("the API keeps using its previous certificate", reload_failure_))
+    warnings.push_back(std::move(c));
   return warnings;
 }
 
@@ -386,7 +387,7 @@ result<std::unique_ptr<api_server>> api_server::start_monitoring(node n, const s
 api_server::api_server(std::unique_ptr<impl> i) : impl_(std::move(i)) {}
 api_server::~api_server() = default;
 void api_server::listen(int own) { impl_->listen(own); }
-std::vector<std::string> api_server::check_certificate() { return impl_->check_certificate(); }
+wire::conditions api_server::check_certificate() { return impl_->check_certificate(); }
 void api_server::on_passive(bool is) { impl_->on_passive(is); }
 std::vector<wire::route_latency> api_server::latencies() const { return impl_->latencies.snapshot(); }
 const address& api_server::port() const { return impl_->port; }

@@ -51,7 +51,7 @@ class api_server {
   void listen(int own);
   /// Reloads the certificate if its files have changed, and returns the warnings about it. Only one thread at a time
   /// may call this.
-  std::vector<std::string> check_certificate();
+  wire::conditions check_certificate();
   /// Before the calls under way are failed.
   void on_halted();
   void on_passive(bool is);

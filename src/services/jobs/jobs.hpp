@@ -208,8 +208,6 @@ class job_table final : public service_state {
 };
 
 inline const job_table& jobs_in(const machine& m) { return m.state<job_table>(); }
-/// Returns how many jobs did not end well the last time, and the first `max` of them by id.
-std::pair<std::size_t, std::vector<const job_record*>> troubled_jobs(const machine&, std::size_t max);
 /// Returns the session that runs the job, or would if it were due now. That is zero for an idle job that requires tags.
 session_epoch runs_at(const machine&, const job_record&);
 /// Returns true if the job is due, and no node has a free slot for it.

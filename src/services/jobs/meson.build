@@ -4,6 +4,7 @@ sources += files(
   'due.cpp',
   'duties.cpp',
   'job_calls.cpp',
+  'job_conditions.cpp',
   'job_intake.cpp',
   'job_lists.cpp',
   'job_outcomes.cpp',

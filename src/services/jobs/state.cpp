@@ -71,13 +71,6 @@ std::vector<std::string_view> job_table::subjects_of(const command_body& duty) c
   return ids;
 }
 
-std::pair<std::size_t, std::vector<const job_record*>> troubled_jobs(const machine& m, std::size_t max) {
-  const auto& all = jobs_in(m).troubled();
-  std::vector<const job_record*> first;
-  for (auto id = all.begin(); id != all.end() && first.size() < max; ++id) first.push_back(jobs_in(m).find(*id));
-  return {all.size(), std::move(first)};
-}
-
 session_epoch runs_at(const machine& m, const job_record& job) {
   if (m.globals().level < level_with::job_places) return job.owner;
   if (!job.running.empty()) return job.running.back().session;

@@ -22,21 +22,21 @@ void shared_cursors::on_watch(call_id id, const wire::watch_journal& w) {
   if (h.clients.size() > remembered_clients) h.clients.pop_front();
 }
 
-std::vector<std::string> shared_cursors::warnings() const {
-  constexpr std::size_t max_warnings = 5;
+void shared_cursors::add_conditions(wire::conditions& all) const {
+  constexpr std::size_t max_conditions = 5;
   std::set<cursor> shared;
   std::map<cursor, std::string> first_client;
   for (const auto& [id, use] : open_)
     if (first_client.insert(use).first->second != use.second) shared.insert(use.first);
   for (const auto& [name, h] : histories_)
     if (ctx_.now.steady < h.warn_until) shared.insert(name);
-  std::vector<std::string> out;
-  for (auto it = shared.begin(); it != shared.end() && out.size() < max_warnings; ++it)
-    out.push_back(
-        fmt::format("several clients share the cursor '{}' of the journal '{}', so each gets only some entries: if "
-                    "every instance needs all of them, give each its own name with COTERIE_INSTANCE",
-                    it->second, it->first));
-  return out;
+  while (shared.size() > max_conditions) shared.erase(std::prev(shared.end()));
+  for (const auto& [journal, consumer] : shared)
+    all.push_back(wire::make_condition(
+        "shared_cursor",
+        fmt::format("several clients share the cursor '{}' of the journal '{}', so each gets only some entries",
+                    consumer, journal),
+        "if every instance needs all of them, give each its own name with COTERIE_INSTANCE"));
 }
 
 }  // namespace coterie::engine

@@ -19,7 +19,7 @@ class shared_cursors {
 
   void on_watch(call_id, const wire::watch_journal&);
   void cancel(call_id id) { open_.erase(id); }
-  std::vector<std::string> warnings() const;
+  void add_conditions(wire::conditions&) const;
 
  private:
   using cursor = std::pair<std::string, std::string>;  // the journal and the consumer

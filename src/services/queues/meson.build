@@ -4,6 +4,7 @@ sources += files(
   'entry_scan.cpp',
   'entry_texts.cpp',
   'queue.cpp',
+  'queue_conditions.cpp',
   'queue_control.cpp',
   'queue_deliveries.cpp',
   'queue_dispatch.cpp',

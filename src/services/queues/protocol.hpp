@@ -64,11 +64,12 @@ struct queue_info {
   std::chrono::milliseconds oldest{0};  ///< The longest time for which an entry has been ready or blocked.
   double rate = 0;                      ///< done in a second, lately
   machine::queue_totals totals{};
-  std::string warning{};              ///< it is longer or older than its options allow; for people
+  std::string warning{};              ///< See warning_of() in queue_conditions.hpp.
   std::vector<running_entry> here{};  ///< on the answering node; only when the queue was asked for by name
   machine::queue_controls controls{};
   std::uint64_t finished = 0;          ///< Entries that are kept for the result TTL.
   std::vector<worker_info> workers{};  ///< The first 100; only when the queue was asked for by name.
+  std::uint64_t failure_streak = 0;    ///< The failed attempts since the last success.
 
   std::uint64_t length() const { return due + behind + later; }
 };

@@ -189,6 +189,7 @@ void queue::fail(turn& t, entry_card c, entry_end&& e) {
                  std::move(e.failure));
   c.details.fate = entry_fate::none;
   ++lanes_.record.totals.failed;
+  ++lanes_.record.failure_streak;
   const auto attempts = c.details.attempts != 0 ? c.details.attempts : record().options.attempts;
   if (is_rejected || c.attempt >= attempts) return put_aside(t, std::move(c));
   const auto backoff = e.pause.value_or(pause_after(record().options, c.id, c.attempt));
@@ -286,6 +287,7 @@ void queue::count_done(wall_time lived) {
   }
   ++r.done_now;
   ++r.totals.done;
+  r.failure_streak = 0;
 }
 
 double queue::rate(wall_time lived) const {

@@ -15,9 +15,9 @@ wire::queue_entry entry_of(const machine::entry_card&, machine::entry_text);
 wire::entry_status status_of(machine::entry_card, machine::entry_text, machine::milliseconds leapt);
 std::vector<wire::worker_info> workers_of(const machine::queue&);
 
-/// Leaves out the workers, and what runs here.
+/// Returns the queue's options and counts.
+wire::queue_info statistics_of(const machine::queue&, const replica&);
+/// Adds the queue's warning to them.
 wire::queue_info described(const machine::queue&, const replica&);
-/// Queues that are longer or older than they should be, for people; empty = there are none.
-std::string about_queues(const replica&);
 
 }  // namespace coterie::engine

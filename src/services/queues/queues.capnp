@@ -263,6 +263,7 @@ struct QueueRecord {  # u, queue
   forgottenRemoval @27 :UInt64;
   forgottenKey @28 :UInt64;
   keptAttempts @29 :UInt64;
+  failureStreak @30 :UInt64;
 }
 
 struct QueueRemoval {  # r, queue, clock
@@ -410,6 +411,7 @@ struct QueueInfo {
   controls @14 :QueueControls;
   finished @15 :UInt64;
   workers @16 :List(WorkerInfo) $C.omitEmpty;
+  failureStreak @17 :UInt64;
 }
 
 struct EntryRange {

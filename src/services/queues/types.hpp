@@ -468,6 +468,9 @@ struct queue_record {
   std::uint64_t forgotten_removal = 0;  ///< The clock of the newest queue_removal that is no longer stored.
   log_index forgotten_key{};            ///< See journal_record::forgotten_key.
   std::uint64_t kept_attempts = 0;      ///< The number of entry_attempt records.
+  /// The failed attempts since the last success. Only health reports use it. Version 0.5.0 neither counts nor keeps it,
+  /// so it is not part of the digest.
+  std::uint64_t failure_streak = 0;
 
   static constexpr std::string_view key_classes = "u";
   coterie::bytes storage_key() const { return name_key('u', name); }

@@ -125,7 +125,7 @@ class world:
             "time": text(now), "cluster": "shop", "cluster_id": "5f3a9c10", "node": "a", "version": "0.2.0", "state": "active", "ready": True,
             "quorum": True, "voters": voters, "voters_in_contact": voters - bool(dead), "leader": leader, "term": 5 if leader == "d" else 4,
             "view_id": 8 if dead else 7, "commit_index": index, "applied_index": index, "level": 2,
-            "warnings": [f"{dead} is unreachable: look at that machine; nothing else is needed when it returns"] if dead else [],
+            "conditions": [condition("member_unreachable", f"{dead} cannot be reached", "check the process")] if dead else [],
             "members": members, "jobs": {"total": len(jobs), "shown": jobs},
             "runs": sorted(runs, key=lambda r: r["scheduled"], reverse=True)[:300], "locks": {"total": len(locks), "shown": locks},
             "instances": {"total": 2, "shown": [
@@ -151,6 +151,11 @@ class world:
             "events": self.events(now)}
 
 
+def condition(code, summary, remedy, severity="warning", subject_type="node", subjects=()):
+    return {"code": code, "severity": severity, "subject_type": subject_type, "subjects": list(subjects), "count": len(subjects),
+            "summary": summary, "remedy": remedy}
+
+
 def calm(now, start):
     return world(start).document(now)
 
@@ -169,8 +174,9 @@ def no_quorum(now, start):
             d["events"].append({"index": 900 + ord(m["name"]), "time": text(start - 22), "kind": "member.unreachable", "node": m["name"],
                                 "evidence": "no answer to 3 probes"})
     d["events"].append({"index": 1001, "time": text(start - 21.5), "kind": "leader.changed", "leader": "", "term": "6"})
-    d.update(quorum=False, ready=False, leader=None, term=6, voters_in_contact=2, warnings=[
-        "no contact with a majority of the voters: start b, c and d, or mend the network; calls fail with no_quorum meanwhile"])
+    d.update(quorum=False, ready=False, leader=None, term=6, voters_in_contact=2, conditions=[
+        condition("no_quorum", "no contact with a majority of the voters: writes are blocked", "reconnect the other voters", "critical"),
+        condition("member_unreachable", "b, c, d cannot be reached", "check the process")])
     return d
 
 
@@ -187,6 +193,7 @@ def broken_links(now: float, start: float) -> dict[str, object]:
     a["broken_links"].append(broken_link("a", "b", "UDP between a and b is blocked"))
     b["broken_links"].append(broken_link("b", "a", "UDP between a and b is blocked"))
     e.update(lag=12840, broken_links=[broken_link("e", n) for n in "cd"])
+    d["conditions"] = [condition("link_udp", "UDP from a, b, c, d to e is blocked", "check the firewalls")]
     return d
 
 
@@ -194,7 +201,7 @@ def troubled(now: float, start: float) -> dict[str, object]:
     """The members are healthy, but there are many warnings, and every kind of problem with queues and jobs. An instance does some work."""
     d = world(start).document(now)
     hooks, thumbnails, mail = queues = d["queues"]["shown"]
-    hooks.update(aside=3, warning="the queue shop.hooks has an entry that has been ready for 190 s: its workers may be too few, or too slow")
+    hooks.update(aside=3, failure_streak=7, warning="the queue shop.hooks has an entry that has been ready for 190 s: its workers may be too few, or too slow")
     thumbnails.update(length=17, due=17, oldest_ms=400_000, warning="the queue shop.thumbnails has an entry that has been ready for 400 s: it has no worker")
     queues += [{**mail, "name": f"tenant-{i}.payments", "aside": 5} for i in range(30)]
     mail.update(controls={"paused": True})
@@ -204,9 +211,12 @@ def troubled(now: float, start: float) -> dict[str, object]:
     jobs["shop.mail.hourly"].update(runnable=False)
     for record in (d["locks"]["shown"][0]["holders"][0], jobs["shop.feed.import"], d["runs"][0]):
         record["instance"] = "store/web-1"
-    d["warnings"] = ["the last run of a job did not succeed: shop.report.daily (failed); see coterie job history",
-                     f"{hooks['warning']}; {thumbnails['warning']}; see coterie queue list",
-                     *(f"the certificate of {n} expires in 6 days: renew it" for n in "abcde")]
+    dead = [q["name"] for q in queues if q["aside"]]
+    d["conditions"] = [
+        condition("dead_letters", "the queue shop.hooks has 3 dead letters; and 30 more", "retry them", "warning", "queue", dead),
+        condition("job_failed", "the last run of a job did not succeed", "see its history", "warning", "job", ["shop.report.daily"]),
+        *(condition("certificate_expiry", f"on {n}, the certificate expires in 6 days", "renew it") for n in "abcde"),
+        condition("queue_paused", "the queue shop.mail is paused", "resume it", "notice", "queue", ["shop.mail"])]
     return d
 
 
@@ -214,7 +224,7 @@ def empty(now, start):
     """A node that has just begun to look for others."""
     return {"time": text(now), "cluster": "default", "cluster_id": None, "node": "a", "version": "0.2.0", "state": "forming", "ready": False,
             "quorum": False, "voters_in_contact": 0, "voters": 0, "leader": None, "term": 0, "view_id": 0, "commit_index": 0, "applied_index": 0,
-            "level": 1, "warnings": ["seeds 1 of 3 answer, waiting for 10.0.0.2:7400 and 10.0.0.3:7400: start those, or coterie cluster init --without SEED"],
+            "level": 1, "conditions": [condition("forming", "1 of 3 seeds are responding", "start the others")],
             "members": [{"name": "a", "id": "00", "address": "10.0.0.1:7400", "state": "alive", "role": None, "leader": False, "self": True,
                          "since": None, "rtt_ms": None, "tags": {}, "version": "0.2.0", "log": 0}],
             "jobs": {"total": 0, "shown": []}, "runs": [], "locks": {"total": 0, "shown": []}, "journals": {"total": 0, "shown": []},
@@ -255,7 +265,7 @@ def hostile(now, start):
     for letter, name in zip("abcde", names):
         text_of = text_of.replace(f'"{letter}"', json.dumps(name))
     d = json.loads(text_of)
-    d["warnings"] = [EVIL, long_name]
+    d["conditions"] = [condition(EVIL, EVIL, EVIL, EVIL, "queue", [EVIL, long_name]), condition(long_name, long_name, long_name)]
     d["members"][0]["broken_links"] = [broken_link(EVIL, long_name)]
     d["queues"]["shown"][0]["aside"] = 1
     d["queues"]["shown"][1].update(warning=EVIL, aside=1)

@@ -155,8 +155,8 @@ TEST_CASE("status names every outdated node, and how long a node has lacked a qu
   for (const auto& [i, obstacle] : {std::pair(0, "x"), {1, "y"}, {2, "x"}})
     REQUIRE(is<wire::done>(w.ask(i, wire::set_tags{{{wire::outdated_tag, obstacle}}, {}})));
   w.run(1s);
-  CHECK(w.warnings(1) ==
-        std::vector<std::string>{"a, c are outdated, and wait for x", "b is outdated, and waits for y"});
+  CHECK(w.warnings(1) == std::vector<std::string>{"a, c are outdated, and wait for x: let the deploy finish",
+                                                  "b is outdated, and waits for y: let the deploy finish"});
   CHECK(w.status(1).without_quorum_ms == 0);
   w.cut(1);
   w.run(20s);

@@ -119,8 +119,8 @@ TEST_CASE("a founder with a new disk comes back to the cluster that it began") {
     w.restart(i);
   }
   REQUIRE(w.run_until([&] { return w.together(); }, 60s));
-  CHECK(w.warns(0, "this node still has --bootstrap single"));
-  CHECK_FALSE(w.warns(1, "this node still has --bootstrap single"));
+  w.run(3s);
+  for (const auto asked : {0, 1}) CHECK(w.warns(asked, "on a, the node still has --bootstrap single"));
   const auto before = w.cluster(1);
   REQUIRE(w.run_until([&] { return w[0].look().raft->conf().voters.size() == 3; }, 120s));
   w.run(1s);

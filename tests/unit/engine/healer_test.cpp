@@ -83,7 +83,7 @@ TEST_CASE("a damaged entry is healed by a peer's state, and the end of the log s
     w.disk(w.hurt).write({disk::erase(disk::space::log, before[before.size() / 2].first)}, true);
   }
   w.restart(w.hurt);
-  REQUIRE(w.logged(w.hurt, "this node's data is damaged (log entry") >= 1);
+  REQUIRE(w.logged(w.hurt, "the node's data is damaged (log entry") >= 1);
   REQUIRE(w.run_until([&] { return w.healed() && w.same(); }));
   CHECK(!w.spoke);
   CHECK(w.hard().current >= vote.current);
@@ -99,7 +99,7 @@ TEST_CASE("a damaged state comes anew from a peer") {
   w.kill(w.hurt);
   w.rot_state();
   w.restart(w.hurt);
-  REQUIRE(w.logged(w.hurt, "this node's data is damaged (a block of the state") == 1);
+  REQUIRE(w.logged(w.hurt, "the node's data is damaged (a block of the state") == 1);
   REQUIRE(w.run_until([&] { return w.healed() && w.same(); }));
   CHECK(!w.spoke);
   w.append(w.hurt, 1);

@@ -1,9 +1,11 @@
-// Broken links, lag and the problems of other machines, as any node reports them.
+// Health conditions, as any node reports them.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "catch.hpp"
+#include "kernel/members/health_report.hpp"
 #include "services/journals/protocol.hpp"
+#include "services/queues/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -23,6 +25,14 @@ struct health_world : active_nodes {
     auto all = status(i).warnings;
     std::erase_if(all, [](const std::string& w) { return w.find("--insecure") != std::string::npos; });
     return fmt::format("{}", fmt::join(all, "\n"));
+  }
+  std::optional<wire::condition> condition(std::size_t i, wire::condition_code code) {
+    for (auto& c : status(i).conditions)
+      if (c.is(code)) return c;
+    return std::nullopt;
+  }
+  wire::replaceable_info replaceable(std::size_t i) {
+    return expect<wire::replaceable_info>(ask(i, wire::get_replaceable{}));
   }
   wire::member_info member(std::size_t asked, std::size_t i) {
     return expect<wire::member_list>(ask(asked, wire::get_members{})).members.at(i);
@@ -51,6 +61,7 @@ TEST_CASE("a healthy cluster has no warnings, broken links or lag, even across a
   for (std::size_t i = 0; i < 3; ++i) {
     CHECK(w.member(w.other, i).lag == 0u);
     CHECK(w.member(w.other, i).broken_links.empty());
+    CHECK(w[w.other].look().members->datum(w.id(i), "conditions") == nullptr);
   }
 }
 
@@ -85,7 +96,11 @@ TEST_CASE("a path that drops large packets is named, and its test does not distu
   w.lose = [&](auto, auto to, const wire::peer_message& m) {
     return to == w.one && wire::encode(wire::peer_frame{{}, m}).size() > 9'000;
   };
+  const auto at_once = w.replaceable(w.other);
+  CHECK(!at_once.is);
+  CHECK_THAT(at_once.why, ContainsSubstring("large packets") && ContainsSubstring(" " + w.name(w.one) + " "));
   w.run(25s);
+  CHECK(w.status(w.other).may_fail == 0u);
   CHECK_THAT(w.warnings(w.other), ContainsSubstring(fmt::format(" to {} are lost (an MTU black hole)", w.name(w.one))));
   CHECK(w.status(w.lead).term == term);
   w.repair();
@@ -147,13 +162,158 @@ TEST_CASE("a follower shows the lag of another member, whether that is slow or d
 
 TEST_CASE("other nodes repeat a machine's warnings with its name") {
   health_world w(3);
-  for (const auto i : {0u, 1u}) w.tell(i, engine::local_warnings{{"x.pem expires soon"}});
+  for (const auto i : {0u, 1u})
+    w.tell(i, engine::local_conditions{{wire::make_condition("certificate_expiry", "x.pem expires soon", "renew it")}});
   w.tell(w.one, engine::disk_space{true});
   w.run(3s);
-  CHECK_THAT(w.warnings(2), ContainsSubstring("on a, b, x.pem expires soon"));
+  CHECK_THAT(w.warnings(2), ContainsSubstring("on a, b, x.pem expires soon: renew it"));
+  for (const auto i : {0u, 1u}) CHECK(w.status(i).conditions == w.status(2).conditions);
+  CHECK(std::ranges::count(w.member(w.other, w.one).conditions, "disk_full") == 1);
   CHECK_THAT(w.warnings(w.lead), ContainsSubstring("on " + w.name(w.one) + ", the disk is nearly full"));
-  w.tell(1, engine::local_warnings{});
+  w.tell(1, engine::local_conditions{});
   w.tell(w.one, engine::disk_space{false});
   w.restart(0);
   w.repair();
+}
+
+TEST_CASE("a condition whose text does not fit into gossip still has its code and severity everywhere") {
+  health_world w(3);
+  w.tell(0, engine::local_conditions{{wire::make_condition("cpu_throttled", std::string(1'000, 'x'), "raise it"),
+                                      wire::make_condition("certificate_expiry", "x.pem expires", "renew it")}});
+  w.run(3s);
+  CHECK(w.condition(0, "cpu_throttled").value().remedy == "raise it");
+  CHECK(w.condition(1, "cpu_throttled").value().remedy == "run coterie status there for details");
+  CHECK(w.condition(1, "cpu_throttled").value().subjects == std::vector<std::string>{"a"});
+  CHECK(w.condition(1, "certificate_expiry").value().remedy == "renew it");
+}
+
+TEST_CASE("gossiped conditions are bounded, and any bytes decode safely") {
+  wire::conditions all;
+  for (const auto& kind : wire::condition_kinds)
+    all.push_back({std::string(kind.code), kind.level, "", {}, 0, "s", "r"});
+  const auto encoded = engine::encode_conditions(all);
+  CHECK(encoded.size() <= 390);
+  CHECK(engine::decode_conditions(encoded).at(0).code == "data_deleted");
+  rng random(1);
+  for (int round = 0; round < 20'000; ++round) {
+    auto damaged = encoded;
+    damaged.resize(random.below(encoded.size()) + 1);
+    for (int i = 0; i < 3; ++i) damaged[random.below(damaged.size())] = static_cast<std::byte>(random.below(256));
+    std::size_t size = 0;
+    for (const auto& c : engine::decode_conditions(damaged)) size += c.code.size() + c.summary.size() + c.remedy.size();
+    REQUIRE(size < damaged.size());
+  }
+}
+
+TEST_CASE("a voter that cannot store the log does not count for the fault tolerance") {
+  const auto voters = GENERATE(3u, 5u);
+  health_world w(voters);
+  SECTION("its disk is full") {
+    w.tell(w.one, engine::disk_space{true});
+    w.run(2s);
+    CHECK(w.status(w.other).may_fail == voters / 2 - 1);
+    if (voters == 3) CHECK_THAT(w.replaceable(w.other).why, ContainsSubstring("the disk is nearly full"));
+  }
+  SECTION("its disk hangs") {
+    w.hold_disk(w.one);
+    REQUIRE(is<wire::appended>(w.ask(w.lead, wire::append_journal{"j", "", {{"t", "x"}}})));
+  }
+  CHECK(w.replaceable(w.other).may_fail == voters / 2 - 1);
+  CHECK(w.replaceable(w.other).is == (voters == 5));
+}
+
+TEST_CASE("above 16 members, every node reports an observer that cannot commit") {
+  active_nodes w(3);
+  while (w.size() < 18) w.add(w.name(w.size()));
+  REQUIRE(w.run_until_active());
+  w.run(30s);
+  std::size_t observer = w.size() - 1;
+  while (w[*w.leader()].look().raft->conf().contains(w.id(observer))) --observer;
+  const auto is_named = [&](std::size_t asked) {
+    const auto all = expect<wire::status_info>(w.ask(asked, wire::get_status{})).conditions;
+    return std::ranges::any_of(
+        all, [&](const auto& c) { return c.is("cannot_commit") && c.subjects.at(0) == w.name(observer); });
+  };
+  CHECK(!is_named(0));
+  w.lose = [&](auto from, auto to, const auto&) { return from == observer || to == observer; };
+  w.run(15s);
+  for (std::size_t i = 0; i < w.size(); ++i) CHECK(is_named(i) == (i != observer));
+  w.lose = nullptr;
+  CHECK(w.run_until([&] { return !is_named(0); }));
+}
+
+TEST_CASE("a node whose data was deleted stays up, but acknowledges nothing and leaves its work to others") {
+  health_world w(3);
+  const auto victim = GENERATE(false, true) ? w.lead : w.one;
+  w.tell(victim, engine::data_deleted{});
+  const wire::append_journal write{"j", "", {{"t", "x"}}};
+  CHECK(refusal(w.ask(victim, write)) == errc::unavailable);
+  CHECK(is<wire::appended>(w.ask(w.other, write)));
+  w.run(30s);
+  CHECK(!w.end_of(victim));
+  CHECK(!w[w.other].look().machine->has_session(w.id(victim)));
+  for (std::size_t i = 0; i < 3; ++i) CHECK(w.status(i).conditions.at(0).is("data_deleted"));
+  CHECK(!w.replaceable(w.other).is);
+  w.kill(3 - victim - w.other);
+  CHECK(!is<wire::appended>(w.ask(w.other, write)));
+}
+
+TEST_CASE("a queue is reported while its attempts fail, or while all its handlers hang") {
+  health_world w(3);
+  const auto worker = w.call(0, wire::work_queue{"q", 6});
+  const auto end_attempt = [&](std::size_t number, machine::work_outcome what) {
+    std::vector<std::uint64_t> fences;
+    REQUIRE(w.run_until([&] {
+      fences.clear();
+      for (const auto& a : w.answers(worker).list)
+        if (const auto* given = get_if<wire::entry_given>(&a)) fences.push_back(given->entry.fence);
+      return fences.size() > number;
+    }));
+    REQUIRE(is<wire::done>(w.ask(0, wire::end_entry{"q", {.fence = fences[number], .what = what}})));
+    w.run(1s);
+  };
+  REQUIRE(is<wire::appended>(w.ask(0, wire::add_entries{"q", std::vector(6, machine::queue_item{"t", "m"})})));
+  SECTION("attempts fail") {
+    for (std::size_t i = 0; i < 5; ++i) {
+      CHECK(!w.condition(1, "queue_failing"));
+      end_attempt(i, machine::work_outcome::failed);
+    }
+    w.run(2s);
+    w.disk(2).flush();
+    w.restart(2);
+    REQUIRE(w.run_until_active());
+    for (const auto i : {1, 2})
+      CHECK(w.condition(i, "queue_failing").value().subjects == std::vector<std::string>{"q"});
+    const auto row = expect<wire::queue_list>(w.ask(1, wire::list_queues{})).queues.at(0);
+    CHECK((row.failure_streak == 5 && row.warning == "the queue q has failed its last 5 attempts"));
+    end_attempt(5, machine::work_outcome::done);
+    CHECK(!w.condition(1, "queue_failing"));
+  }
+  SECTION("handlers hang") {
+    w.run(290s);
+    CHECK(!w.condition(1, "queue_stalled"));
+    w.run(20s);
+    CHECK_THAT(w.condition(1, "queue_stalled").value().remedy, ContainsSubstring("queue set q --handler-timeout"));
+    for (std::size_t i = 0; i < 6; ++i) end_attempt(i, machine::work_outcome::done);
+    CHECK(w.warnings(1).empty());
+  }
+}
+
+TEST_CASE("a stopped voter is a notice during a restart, and a warning after that") {
+  health_world w(3);
+  REQUIRE(is<wire::done>(w.ask(w.one, wire::stop_node{})));
+  w.run(15s);
+  CHECK(w.condition(w.other, "voter_restarting"));
+  CHECK(w.warnings(w.other).empty());
+  w.run(10s);
+  CHECK(w.condition(w.other, "voter_stopped"));
+}
+
+TEST_CASE("a restarted founder does not wait for a founder that has left") {
+  health_world w(3);
+  REQUIRE(is<wire::done>(w.ask(w.one, wire::leave_cluster{})));
+  w.run(2s);
+  w.restart(w.other);
+  w.run(20s);
+  CHECK(w.warnings(w.other).empty());
 }

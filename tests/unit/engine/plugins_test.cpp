@@ -328,7 +328,8 @@ TEST_CASE("nodes that see different shared homes are named, until they see the s
   w.tell(1, engine::shared_home_seen{{}, "it can't be read"});
   w.run(1s);
   CHECK_THAT(w.warnings(1), ContainsSubstring("the shared home /mnt/shop: it can't be read"));
-  CHECK(w.warnings(0).empty());
+  w.run(2s);
+  CHECK_THAT(w.warnings(0), ContainsSubstring("on b, the shared home /mnt/shop: it can't be read"));
   w.run(30s);
   CHECK_THAT(w.warnings(0), ContainsSubstring("it is not responding"));
   CHECK(w.is_active(0));

@@ -97,7 +97,7 @@ TEST_CASE("a member that another one slanders stays, and status tells of it") {
   const auto status = expect<wire::status_info>(w.ask(0, wire::get_status{}));
   CHECK(std::ranges::any_of(status.warnings, [](const auto& text) {
     return text ==
-           "c sent gossip in the name of b without a valid signature: the message was dropped; "
+           "on a, c sent gossip in the name of b without a valid signature: the message was dropped; "
            "check whether the cluster key has leaked";
   }));
 }

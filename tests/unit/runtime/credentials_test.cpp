@@ -36,7 +36,11 @@ TEST_CASE("a node keeps a certificate that is valid until the next one is") {
 }
 
 TEST_CASE("people hear of a certificate that others refuse") {
-  const auto warnings = [&](const secure::certified& c) { return warnings_of(c, now); };
+  const auto warnings = [&](const secure::certified& c) {
+    std::vector<std::string> messages;
+    for (const auto& found : warnings_of(c, now)) messages.push_back(message_of(found));
+    return messages;
+  };
   REQUIRE(warnings(valid(hours(1), hours(24 * 99))).size() == 1);
   CHECK_THAT(warnings(valid(hours(1), hours(24 * 99))).front(), ContainsSubstring("is not valid before 20"));
   CHECK_THAT(warnings(valid(-hours(9), hours(24 * 9))).front(),

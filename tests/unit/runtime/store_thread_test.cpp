@@ -203,3 +203,25 @@ TEST_CASE("what was written in one turn is one write with one sync") {
   REQUIRE(done[0].sequence == 3);
   REQUIRE(f.disk->syncs() == before + 1);
 }
+
+TEST_CASE("after a deletion of its files, the store confirms no write but can still be read") {
+  namespace fs = std::filesystem;
+  test::temporary_directory place;
+  said heard;
+  store_thread t(*coterie::store::open(place / "data"), heard.sink(), {});
+  t.submit({put(1, "a", true)});
+  heard.wait<engine::written>(1);
+  SECTION("the directory is deleted") { fs::remove_all(place / "data"); }
+  SECTION("the log is replaced by a copy") {
+    fs::rename(place / "data/db/wal", place / "old");
+    fs::copy(place / "old", place / "data/db/wal");
+  }
+  SECTION("a file of the database is deleted while nothing is written") {
+    fs::remove(place / "data/db/CURRENT");
+    heard.wait<engine::data_deleted>(1);
+  }
+  t.submit({put(2, "b", true), all(1)});
+  CHECK(heard.wait<engine::read_done>(1)[0].items.size() == 2);
+  CHECK(heard.wait<engine::data_deleted>(1).size() == 1);
+  CHECK(heard.wait<engine::written>(1).size() == 1);
+}

@@ -1,5 +1,6 @@
 // `coterie members` and `coterie cluster voters`. It must not depend on how the node is reached.
 #include <algorithm>
+#include <cstdio>
 #include <iterator>
 #include <map>
 #include <set>
@@ -93,9 +94,23 @@ std::string broken_links_text(const json& all, const json& selected) {
   return text;
 }
 
+/// Lists the selected members by the codes of their conditions.
+std::string conditions_text(const json& selected) {
+  std::map<std::string, std::vector<std::string>> names;
+  for (const auto& m : selected)
+    for (const auto& code : texts_at(m, "conditions")) names[code].push_back(text_at(m, "name"));
+  if (names.empty()) return {};
+  std::string text = "\nConditions, which coterie status explains:\n";
+  for (const auto& [code, who] : names) text += fmt::format("  {}: {}\n", code, wire::some_names(who));
+  return text;
+}
+
+// Scripts search the standard output for a member's row, so the conditions go to standard error.
 void print_members(const common& c, const json& all, const member_filter& filter) {
   const auto selected = select_members(all, filter);
-  c.as_json ? print(selected) : print_text(members_table(selected) + broken_links_text(all, selected));
+  if (c.as_json) return print(selected);
+  print_text(members_table(selected) + broken_links_text(all, selected));
+  std::fputs(conditions_text(selected).c_str(), stderr);
 }
 
 // ---- --wait --------------------------------------------------------------------------------------------------------
@@ -151,7 +166,10 @@ json await_members(const common& c, std::uint32_t count, const member_filter& fi
       if (all.is_null()) all = view.members(c.timeout);
       notices.recovered();
       const auto selected = select_members(all, filter);
-      c.as_json ? print_line(selected) : print_text(members_table(selected) + broken_links_text(all, selected) + "\n");
+      if (c.as_json)
+        print_line(selected);
+      else
+        print_text(members_table(selected) + broken_links_text(all, selected) + conditions_text(selected) + "\n");
       all = nullptr;
     } catch (const command_error& e) {
       if (!is_outage(e)) throw;
@@ -169,7 +187,8 @@ std::string members_overview(const json& selected) {
   std::vector<json> sorted(selected.begin(), selected.end());
   std::ranges::stable_sort(sorted, {}, [](const json& m) {
     const auto state = text_at(m, "state");
-    return std::tuple(state == "left", state == "alive", value_at(m, "broken_links").empty());
+    return std::tuple(state == "left", state == "alive", value_at(m, "conditions").empty(),
+                      value_at(m, "broken_links").empty());
   });
   return fmt::format("Members: {}\n\n{}", text.empty() ? "none" : text, members_table(sorted));
 }
@@ -184,7 +203,8 @@ std::string members_overview(const json& selected) {
                              ? fmt::format("Reported by {} at {} UTC. Press Ctrl-C to exit.", source, updated)
                              : paint(colour::red, fmt::format("No response since {} UTC: {}", updated, outage));
     const auto selected = select_members(all, filter);
-    redraw_screen(heading + "\n" + members_overview(selected), broken_links_text(all, selected));
+    redraw_screen(heading + "\n" + members_overview(selected),
+                  conditions_text(selected) + broken_links_text(all, selected));
     std::this_thread::sleep_for(ms(1'000));
     try {
       all = view.members(c.timeout);
@@ -203,6 +223,7 @@ int members(const common& c, const members_options& o) {
   if (o.wait) print_members(c, await_members(c, *o.wait, o.filter), o.filter);
   if (o.wait && !o.watch) return ok;
   const auto view = open_view(c);
+  view->prefer_quorum(c.timeout);
   auto all = view->members(c.timeout);
   if (o.watch && !c.as_json && stdout_is_terminal()) redraw_members(c, *view, std::move(all), o.filter);
   if (o.watch) stream_members(c, *view, std::move(all), o.filter);
@@ -212,7 +233,9 @@ int members(const common& c, const members_options& o) {
 
 int cluster_voters(const common& c) {
   std::vector<json> listed;
-  for (auto& m : open_view(c)->members(c.timeout)) {
+  const auto view = open_view(c);
+  view->prefer_quorum(c.timeout);
+  for (auto& m : view->members(c.timeout)) {
     const auto role = text_at(m, "role");
     if (!role.empty() && (role != "observer" || text_at(m, "state") != "left")) listed.push_back(std::move(m));
   }

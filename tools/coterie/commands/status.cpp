@@ -57,6 +57,20 @@ std::string role_line(const json& s) {
   return text + "\n";
 }
 
+std::string condition_lines(const json& s) {
+  std::string text;
+  for (const auto& c : value_at(s, "conditions")) {
+    const auto level = text_at(c, "severity");
+    const auto tone = level == "critical" ? colour::red : level == "notice" ? colour::none : colour::yellow;
+    text += fmt::format("{} {} [{}]\n", paint(tone, level + ":"),
+                        wire::message_of(text_at(c, "summary"), text_at(c, "remedy")), text_at(c, "code"));
+  }
+  if (s.contains("conditions")) return text;
+  // This is the HTTP API of a node before version 0.6.0.
+  for (const auto& w : texts_at(s, "warnings")) text += fmt::format("{} {}\n", paint(colour::yellow, "warning:"), w);
+  return text;
+}
+
 std::string status_text(const json& s, const std::string& key_in_use) {
   auto text = identity_line(s) + consensus_lines(s) + role_line(s);
   if (!key_in_use.empty()) text += fmt::format("encrypts with {}\n", visible(key_in_use));
@@ -68,8 +82,7 @@ std::string status_text(const json& s, const std::string& key_in_use) {
   if (const auto slow = number_at(counters, "loop.slow_turns"); slow > 0)
     text += fmt::format("slow turns {}  longest {} ms: see the log\n", slow,
                         number_at(counters, "loop.longest_turn_us") / 1'000);
-  for (const auto& w : texts_at(s, "warnings")) text += fmt::format("{} {}\n", paint(colour::yellow, "warning:"), w);
-  return text;
+  return text + condition_lines(s);
 }
 
 /// For a check, a node that does not respond in time counts as absent.
@@ -80,10 +93,11 @@ std::string status_text(const json& s, const std::string& key_in_use) {
 /// Waiting cannot help if fewer than three members may vote. A new member gets its vote only after a while.
 bool has_too_few_voters(node_view& view, ms timeout) {
   const auto may_vote = [](const json& m) {
-    return text_at(m, "state") != "left" && text_at(value_at(m, "tags"), "coterie.non-voter") != "true";
+    return text_at(m, "state") != "left" && text_at(value_at(m, "tags"), wire::non_voter_tag) != "true";
   };
+  if (number_at(view.status(timeout), "voters") >= 3) return false;
   const auto all = view.members(timeout);
-  return number_at(view.status(timeout), "voters") < 3 && std::count_if(all.begin(), all.end(), may_vote) < 3;
+  return std::count_if(all.begin(), all.end(), may_vote) < 3;
 }
 
 json await_replaceable(const common& c, ms wait) {
@@ -105,6 +119,7 @@ json await_replaceable(const common& c, ms wait) {
 
 int show_status(const common& c) {
   const auto view = open_view(c);
+  view->prefer_quorum(c.timeout);
   const auto s = view->status(c.timeout);
   c.as_json ? print(s) : print_text(status_text(s, view->key_in_use(c.timeout)));
   return ok;

@@ -28,6 +28,10 @@ class api_client {
   /// Returns the next line of a stream. Throws command_error(no_node) if the stream ends or misses its heartbeats.
   static json next_document(http_response&);
 
+  std::size_t address_count() const { return urls_.size(); }
+  /// Makes the next request start with the address after the last one that worked.
+  void skip_address() { preferred_ = (preferred_ + 1) % urls_.size(); }
+
  private:
   /// Tries the addresses in turn, starting with the last one that worked, until `read` has accepted a response.
   void request(const std::string& target, ms timeout, const std::function<void(http_response&, deadline)>& read);

@@ -93,6 +93,21 @@ class api_view final : public node_view {
   json members(ms timeout) override { return get("/v1/members", "items", timeout).at("items"); }
   json replaceable(ms timeout) override { return get("/v1/replaceable", "replaceable", timeout); }
 
+  void prefer_quorum(ms timeout) override {
+    if (api_.address_count() < 2) return;
+    const auto first = status(timeout);
+    if (flag_at(first, "quorum")) return;
+    // Addresses that fail are skipped, so the search ends when it is back at the first node.
+    for (std::size_t tried = 1; tried <= api_.address_count(); ++tried) {
+      api_.skip_address();
+      const auto next = status(timeout);
+      if (value_at(next, "node_id") == value_at(first, "node_id")) return;
+      if (flag_at(next, "quorum"))
+        return complain(
+            fmt::format("{} has no quorum; using {} instead", text_at(first, "node"), text_at(next, "node")));
+    }
+  }
+
   int follow_events(std::uint64_t since, const std::function<void(const json&)>& show) override {
     status(timeout_);  // Only a node that has responded once is waited for.
     outage_notices notices;

@@ -27,6 +27,8 @@ class node_view {
   /// Waits until every member sees `count` live members. Returns what is still missing after `timeout`, or an empty
   /// string. The HTTP API does not report other members' views, so it returns an empty string at once.
   virtual std::string await_agreement(std::uint32_t /*count*/, ms /*timeout*/) { return {}; }
+  /// Moves to a node that has a quorum if there are several addresses, because a partitioned node blames the others.
+  virtual void prefer_quorum(ms /*timeout*/) {}
   /// Returns the short name of the cluster key that the node encrypts with. The HTTP API does not report it.
   virtual std::string key_in_use(ms /*timeout*/) { return {}; }
 };

@@ -45,25 +45,19 @@ std::future<findings> begin(std::function<findings()> checks) {
   return r;
 }
 
-finding about(const wire::status_info& s, const wire::other_cluster& o) {
-  return {"clusters", verdict::wrong,
-          fmt::format("{} is in cluster {}, {} at {} in {}, and both are called '{}'", s.node, s.id.short_str(), o.node,
-                      o.at.str(), o.id.short_str(), s.cluster),
-          fmt::format("keep one cluster: restart each node of the other with the seeds of the one you keep and "
-                      "--rejoin=ID, where ID is the cluster to abandon ({} or {})",
-                      s.id.short_str(), o.id.short_str())};
+verdict verdict_of(wire::severity s) {
+  return s == wire::severity::critical ? verdict::wrong : s == wire::severity::warning ? verdict::warning : verdict::ok;
 }
 
 void check_node(const looked_at& l, ms patience, findings& all) {
   try {
     const auto s = client(l.socket).ask(wire::get_status{}, patience);
-    for (const auto& o : s.other_clusters) all.push_back(about(s, o));
     const auto value =
         fmt::format("{} is {}{}", s.node, wire::to_string(s.state), s.ready ? " and ready" : ", not ready");
-    for (const auto& w : s.warnings)
-      all.push_back({"node", verdict::warning, fmt::format("{}: {}", value, w), "see coterie status"});
-    if (s.warnings.empty())
-      all.push_back({"node", s.ready ? verdict::ok : verdict::warning, value, s.ready ? "" : "see coterie status"});
+    all.push_back({"node", s.ready ? verdict::ok : verdict::warning, value, s.ready ? "" : "see coterie status"});
+    for (const auto& c : conditions_of(s))
+      all.push_back({c.is("several_clusters") ? "clusters" : "node", verdict_of(c.level),
+                     fmt::format("{} [{}]", c.summary, c.code), c.remedy.empty() ? "see coterie status" : c.remedy});
   } catch (const command_error& e) {
     all.push_back({"node", verdict::wrong, fmt::format("{} (pid {}) hangs: {}", l.node, l.pid, e.what()),
                    "collect diagnostics with coterie debug, then restart the node"});

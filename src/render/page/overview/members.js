@@ -12,12 +12,12 @@ function linkList(links) {
 }
 
 export function drawMembers(d, members) {
-  const rank = m => (gone(m) ? 0 : m.state !== 'alive' ? 1 : m.leader ? 2 : m.role === 'voter' ? 3 : 4);
+  const rank = m => (gone(m) ? 0 : m.state !== 'alive' || m.conditions?.length ? 1 : m.leader ? 2 : m.role === 'voter' ? 3 : 4);
   const shown = choose('members', members.toSorted((a, b) => rank(a) - rank(b)), m => `${m.name} ${m.id}`);
-  const tone = m => (gone(m) ? 'bad' : m.state === 'left' || m.passive ? 'dim' : m.state === 'alive' ? 'good' : 'warn');
+  const tone = m => (gone(m) ? 'bad' : m.state === 'left' || m.passive ? 'dim' : m.state === 'alive' && !m.conditions?.length ? 'good' : 'warn');
   const row = m => h(gone(m) ? 'tr.gone' : 'tr', null,
     first(cut(m.name), m.self && acts(m.name, m.passive ? 'Activate' : 'Passivate')),
-    h('td.word.main', null, h(`span.dot.${tone(m)}${gone(m) ? '' : '.full'}`, {'aria-hidden': 'true'}),
+    h('td.word.main', {title: m.conditions?.join?.(', ')}, h(`span.dot.${tone(m)}${gone(m) ? '' : '.full'}`, {'aria-hidden': 'true'}),
       h(`span.${tone(m) === 'good' ? 'plain' : tone(m)}`, null, m.passive ? 'passive' : m.state ?? '?')),
     h('td.word.dim', {title: full(m.since), 'data-lead': 'for'}, m.since ? lasts(time(d.time) - time(m.since)) : ''),
     h('td.word', null, m.leader ? h('b', null, 'leader') : m.role ?? '–'),

@@ -21,10 +21,11 @@ export function drawQueues(d) {
       h('td.number', {'data-unit': busy && 'active'},
         busy ? `${number(q.taken)} of ${number(q.places)}` : h(q.due ? 'span.warn' : 'span.dim', null, 'no worker')),
       h('td.number', {'data-unit': 'per second'}, h(rate ? 'span' : 'span.dim', null, rounded(rate))),
+      h('td.number', {'data-unit': 'failing'}, count(q.failure_streak ?? 0, tone)),
       h('td.number', {'data-unit': 'dead letters'}, q.aside ? h('a', {href: href('queue', q.name, {state: 'dead'})}, count(q.aside, 'bad')) : count(q.aside)));
   };
   put('queues', head('Queues', many(total(d.queues), 'queue')),
-    table('rows.fixed.queues', ['Queue', '#Waiting', '#Ready', '#Oldest', '#Active', '#Completed/s', '#Dead letters'],
+    table('rows.fixed.queues', ['Queue', '#Waiting', '#Ready', '#Oldest', '#Active', '#Completed/s', '#Failing', '#Dead letters'],
       choose('queues', queues, q => String(q.name)).map(row)),
     more('queues', queues.length), left_out(d.queues, 'the queues with warnings or dead letters, then the longest', 'coterie queue list'));
 }

@@ -3,7 +3,7 @@ import {$, cut, h, name, names, put} from '../core/dom.js';
 import {at, lasts, list, many, number, time} from '../core/format.js';
 import {route} from '../core/routes.js';
 import {heardAt, memory, trouble} from '../core/state.js';
-import {findProblems} from './attention.js';
+import {conditionRows, toneOf} from './attention.js';
 
 export const gone = m => m.state === 'unreachable' || m.state === 'failed';
 export const present = m => m.state !== 'left';
@@ -26,37 +26,19 @@ function lostRuns(d, nodes) {
   return [` ${many(lost.length, 'run')} ${lost.length === 1 ? 'was' : 'were'} lost`, lost.length <= 3 && [': ', names(lost.map(r => r.job))], '.'];
 }
 
-/// How the cluster is: a colour, a sentence, and what it means.
-function verdict(d, members, events) {
-  const lost = members.filter(gone).map(m => m.name), unsure = members.filter(m => m.state === 'suspect').map(m => m.name);
-  const formed = d.leader || d.term > 0 || d.commit_index > 0;
-  const how = members.some(m => m.state === 'unreachable') ? 'unreachable' : 'down';
-  const who = lost.length <= 3 ? names(lost) : `${number(lost.length)} of ${many(members.length, 'member')}`;
-  const away = lost.length > 0 && [who, lost.length === 1 ? ' is ' : ' are ', how];
-  if (d.quorum === false && formed)
-    return ['bad', ['No quorum: ', `${d.voters_in_contact ?? 0} of ${many(d.voters ?? 0, 'voter')} in contact`],
-      [away && [away, '. '], 'Stale reads still work. Writes are unavailable until a majority of the voters is reachable.']];
-  if (!formed) {
-    const doing = ['forming', 'joining'].includes(d.state) ? `${d.state} a cluster` : d.state ?? 'starting';
-    return ['busy', [name(d.node), ` is ${doing}`], 'This node is not a member of a cluster yet.'];
-  }
-  if (!d.leader) return ['warn', 'No leader at the moment', [away && [away, '. '], 'An election is in progress. Writes wait until a leader is elected.']];
-  if (away)
-    return ['bad', [away, '; ', name(d.leader), ' is the leader'],
-      [takeover(d, events), 'The remaining members have a quorum, so the cluster is available.', lostRuns(d, lost)]];
-  if (unsure.length) return ['warn', [names(unsure.slice(0, 3)), ' may be down'], 'A health probe failed. Other members are checking the connection.'];
-  const broken = brokenLinks(members).length;
-  if (broken)
-    return ['warn', `All ${number(members.length)} members are alive, but ${many(broken, 'link is', 'links are')} broken`,
-      'The links are listed below the members. Check the firewalls and routes between those machines.'];
-  if (members.length === 1) return ['good', [name(members[0].name), ' is alive (single-node cluster)'], ''];
-  return ['good', `All ${number(members.length)} members are alive`, ''];
+/// Returns a colour, a headline and a line of facts. The headline is the beginning of the most important condition.
+function verdict(d, conditions, members, events) {
+  const [top] = conditions, lost = members.filter(gone).map(m => m.name);
+  const alive = members.length === 1 ? [name(members[0].name), ' is alive (single-node cluster)'] : `All ${number(members.length)} members are alive`;
+  if (!top) return ['good', members.every(m => m.state === 'alive') ? alive : 'The cluster is healthy', ''];
+  return [toneOf(top), name(String(top.summary).split(/[:;] |, so /)[0]), [
+    conditions.length > 1 && `${number(conditions.length)} conditions need attention. `,
+    d.leader && (takeover(d, events) ?? [name(d.leader), ' is the leader. ']),
+    d.quorum && lost.length > 0 && 'The remaining members have a quorum, so the cluster is available.', lostRuns(d, lost)]];
 }
 
 export function drawTop(d, members, events) {
-  const health = verdict(d, members, events), problems = findProblems(d), isHealthy = health[0] === 'good';
-  const [tone, sentence, meaning] = isHealthy && problems.count > 0
-    ? ['warn', `${many(problems.count, 'problem needs', 'problems need')} attention`, [health[1], '.']] : health;
+  const conditions = list(d.conditions), [tone, sentence, meaning] = verdict(d, conditions, members, events);
   put('cluster', h('bdi.cut', {title: d.cluster_id}, d.cluster ?? 'coterie'));
   put('clock', at(d.time), ' UTC');
   if (trouble) {
@@ -68,14 +50,14 @@ export function drawTop(d, members, events) {
     put('more', meaning);
   }
   const subject = route.kind ? route.name || route.kind : $('verdict').textContent;
-  document.body.classList.toggle('healthy', isHealthy && !trouble);
+  document.body.classList.toggle('healthy', conditions.every(c => c.subject_type === 'queue' || c.subject_type === 'job') && !trouble);
   document.title = `${trouble ? '✕ ' : tone === 'good' ? '' : '● '}${subject} – ${d.cluster ?? 'coterie'}`;
   const colour = trouble ? '%23888' : {good: '%2323875a', warn: '%23e0a146', bad: '%23c0262f', busy: '%232a6bd0'}[tone];
   const icon = `data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'><circle cx='8' cy='8' r='7' fill='${colour}'/></svg>`;
   if ($('icon').getAttribute('href') !== icon) $('icon').setAttribute('href', icon);
 
-  $('warnings').hidden = !problems.count;
-  put('warnings', problems.rows);
+  $('warnings').hidden = !conditions.length;
+  put('warnings', conditionRows(conditions));
 }
 
 export function drawFacts(d, members, events) {

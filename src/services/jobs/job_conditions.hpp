@@ -1,0 +1,11 @@
+// The health conditions of jobs. Every node finds the same ones in its own copy of the state.
+#pragma once
+
+#include "machine/machine.hpp"
+#include "wire/conditions.hpp"
+
+namespace coterie::engine {
+
+void add_job_conditions(const machine::machine&, wire::conditions&);
+
+}  // namespace coterie::engine
