@@ -355,7 +355,7 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"instance_patch", "A request to passivate or activate an instance.", "passive:boolean"},
 
     // The cluster
-    {"condition",
+    {"health_condition",
      "A health condition. `subjects` has the first 50 of the `count` affected nodes, queues or jobs. The `code` is "
      "stable, and later versions may add codes.",
      "code:string severity:(notice|warning|critical) subject_type:string subjects:[string] count:integer "
@@ -366,7 +366,7 @@ constexpr auto all_shapes = std::to_array<shape>({
      "warnings:[string] voters:integer voters_in_contact:integer may_fail:integer? role:string parent:string? "
      "depth:integer children:integer boot:integer version:string passive:[string] counters:object level:integer "
      "level_supported:integer level_waits_for:[string] other_clusters:[object] leader_reason:string? "
-     "lead_zone:string? conditions?:[condition]"},
+     "lead_zone:string? conditions?:[health_condition]"},
     {"replaceable", "Whether one node can be stopped safely, how many voters may fail, and the reason if none can.",
      "replaceable:boolean may_fail:integer why:string?"},
     {"directories", "Absolute paths on the node's machine. A directory that is not configured is null.",

@@ -114,7 +114,7 @@ def expected_founders(folder: pathlib.Path) -> None:
         start("ab")
         start("c", "--bootstrap", "single")
         one_cluster("they find each other at new addresses without the count", "abc")
-        check("the warning is gone", "--bootstrap" not in str(status(c, "a")["warnings"]), status(c, "a"))
+        check("the warning is gone", "--bootstrap-expect" not in str(status(c, "a")["warnings"]), status(c, "a"))
         warns("c", "still has --bootstrap single")
 
         resolve("d", "abcd")

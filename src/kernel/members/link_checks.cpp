@@ -106,7 +106,12 @@ void link_checks::connect(const swim::member& m, bool is_requested) {
   ctx_.emit(dial{id, m.info.at});
 }
 
-bool link_checks::take(const stream_up& e) { return open_.contains(e.id); }
+// A peer that also accepts unencrypted connections sends its hello only after the first bytes have arrived.
+bool link_checks::take(const stream_up& e) {
+  if (!open_.contains(e.id)) return false;
+  links_.send_on(e.id, wire::link_check{});
+  return true;
+}
 
 // This node sends no hello, so the peer never uses the connection for anything else.
 bool link_checks::take(const frame_in& f) {
@@ -114,10 +119,13 @@ bool link_checks::take(const frame_in& f) {
   if (c == open_.end()) return false;
   const auto frame = wire::decode_peer(f.body);
   const auto* hello = frame ? get_if<swim::hello>(&frame->body) : nullptr;
-  if (hello == nullptr || hello->id != c->second.to)
-    finish(c, frame && c->second.was_greeted && holds_alternative<wire::link_check>(frame->body));
-  else if (!std::exchange(c->second.was_greeted, true))
+  if (frame && c->second.was_greeted && holds_alternative<wire::link_check>(frame->body)) {
+    if (++c->second.answers == 2) finish(c, true);
+  } else if (hello == nullptr || hello->id != c->second.to) {
+    finish(c, false);
+  } else if (!std::exchange(c->second.was_greeted, true)) {
     links_.send_on(f.id, wire::link_check{std::string(large_frame_bytes, ' ')});
+  }
   return true;
 }
 

@@ -59,6 +59,7 @@ class link_checks {
     instant deadline;
     bool is_requested = false;  // by test_large_frame()
     bool was_greeted = false;
+    unsigned answers = 0;  // The second one is for the large frame.
   };
   struct requested_test {
     instant began;

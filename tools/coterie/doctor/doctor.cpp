@@ -54,10 +54,12 @@ void check_node(const looked_at& l, ms patience, findings& all) {
     const auto s = client(l.socket).ask(wire::get_status{}, patience);
     const auto value =
         fmt::format("{} is {}{}", s.node, wire::to_string(s.state), s.ready ? " and ready" : ", not ready");
-    all.push_back({"node", s.ready ? verdict::ok : verdict::warning, value, s.ready ? "" : "see coterie status"});
+    if (s.warnings.empty())
+      all.push_back({"node", s.ready ? verdict::ok : verdict::warning, value, s.ready ? "" : "see coterie status"});
     for (const auto& c : conditions_of(s))
       all.push_back({c.is("several_clusters") ? "clusters" : "node", verdict_of(c.level),
-                     fmt::format("{} [{}]", c.summary, c.code), c.remedy.empty() ? "see coterie status" : c.remedy});
+                     fmt::format("{}: {} [{}]", value, c.summary, c.code),
+                     c.remedy.empty() ? "see coterie status" : c.remedy});
   } catch (const command_error& e) {
     all.push_back({"node", verdict::wrong, fmt::format("{} (pid {}) hangs: {}", l.node, l.pid, e.what()),
                    "collect diagnostics with coterie debug, then restart the node"});
