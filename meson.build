@@ -54,16 +54,14 @@ needed = {
   'openssl': 'libssl-dev',
   'prometheus-cpp-core': 'prometheus-cpp-dev',
   'nlohmann_json': 'nlohmann-json3-dev',
+  'tomlplusplus': 'libtomlplusplus-dev',
   'beast': 'libboost1.81-dev (elsewhere libboost-dev)',
 }
 if build_tests
   needed += {'catch2': 'catch2'}
 endif
 if build_tools
-  needed += {
-    'CLI11': 'libcli11-dev',
-    'tomlplusplus': 'libtomlplusplus-dev',
-  }
+  needed += {'CLI11': 'libcli11-dev'}
 endif
 headers = {'tl-expected': 'tl/expected.hpp', 'asio': 'asio.hpp', 'beast': 'boost/beast/http/basic_parser.hpp'}
 

@@ -31,9 +31,12 @@ using setting_value =
 ///     settings.set("data", "/var/lib/shop").set("seeds", {"10.0.0.1", "10.0.0.2"}).set("session-ttl", 10s);
 ///     auto node = coterie::node::start(settings.read_environment());
 ///
-/// Every setting of `coterie run` is available except `log`, `log-format` and `job-concurrency`. The layout of this
-/// class never changes, so a program can use the settings of a newer library without being recompiled. Copies are
-/// independent. An object must be modified by one thread at a time.
+/// A later call replaces the values of earlier ones. `log`, `log-format`, `job-concurrency` and runners apply only to
+/// `coterie run`: set() refuses them, whereas read_file() and read_environment() validate and then ignore them, and the
+/// node logs a warning when it starts.
+///
+/// The layout of this class never changes, so a program can use the settings of a newer library without being
+/// recompiled. Copies are independent. An object must be modified by one thread at a time.
 class [[gnu::visibility("default")]] node_settings {
  public:
   /// Creates the default settings.
@@ -72,6 +75,10 @@ class [[gnu::visibility("default")]] node_settings {
     return assign(name, table);
   }
 
+  /// Applies a configuration file, as `coterie run --config` does. Settings that the file omits keep their values. Call
+  /// read_environment() afterwards to get the CLI's precedence. Fails with errc::bad_argument, and changes nothing, if
+  /// the file cannot be read or is invalid. The message names the file and the line.
+  node_settings& read_file(const std::filesystem::path& file);
   /// Applies the process's COTERIE_NODE_... environment variables, as `coterie run` does. They replace the values that
   /// were set before this call. Fails with errc::bad_argument, and changes nothing, if a value is invalid or a name is
   /// misspelled. The variables stay in the environment, so the application's child processes inherit them.

@@ -8,6 +8,7 @@
 #include "api/edge.hpp"
 #include "base/version.hpp"
 #include "settings/assign.hpp"
+#include "settings/config_file.hpp"
 #include "settings/environment.hpp"
 
 namespace coterie {
@@ -28,6 +29,11 @@ node_settings::~node_settings() = default;
 
 node_settings& node_settings::assign(std::string_view name, const detail::setting_value& value) {
   runtime::or_throw(settings::assign(state_->all, name, value));
+  return *this;
+}
+
+node_settings& node_settings::read_file(const std::filesystem::path& file) {
+  runtime::or_throw(settings::read_application_config(state_->all, file.string()));
   return *this;
 }
 

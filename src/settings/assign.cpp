@@ -121,6 +121,13 @@ result<const setting*> find_for_application(std::string_view name) {
                           meant ? "did you mean " + *meant + "?" : "coterie config --sample lists all settings"));
 }
 
+void ignore_cli_settings(values& all, std::string_view called) {
+  const values defaults{};
+  for (const auto& s : table())
+    if (is_for_cli_only(s)) std::visit([&](auto where) { all.*where = defaults.*where; }, s.where);
+  all.warnings.push_back(fmt::format("an embedded node ignores the settings that apply only to the CLI: {}", called));
+}
+
 result<void> assign(values& to, const setting& s, const given_value& given, std::string_view called) {
   auto changed = to;
   const converter convert{s, given, changed};

@@ -21,6 +21,10 @@ texts split_at_commas(std::string_view);
 /// Returns the setting that an application calls `name`. Fails if there is none, or if only the CLI has it.
 result<const setting*> find_for_application(std::string_view name);
 
+/// Resets the settings that only the CLI has, and adds a warning that names them as `called`. The CLI and embedded
+/// nodes can share a file and an environment, so these settings are no error there.
+void ignore_cli_settings(values&, std::string_view called);
+
 /// Converts, checks and stores a value. An error calls the setting `called`, and leaves `to` unchanged.
 result<void> assign(values& to, const setting&, const given_value&, std::string_view called);
 /// Does the same for the setting that an application calls `name`, which may be key_data_name.

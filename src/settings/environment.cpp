@@ -64,13 +64,10 @@ std::string_view ambiguity_of(const setting& s, std::string_view value) {
   return {};
 }
 
-result<void> apply_variable(values& to, const std::string& name, const std::string& untrimmed, used_by user) {
+result<void> apply_variable(values& to, const std::string& name, const std::string& untrimmed) {
   if (name == key_data_name) return assign(to, name, untrimmed);
   const std::string value(trimmed(untrimmed));
   const auto& s = *find(name);
-  if (user == used_by::application && is_for_cli_only(s))
-    return fail(errc::bad_argument,
-                fmt::format("{} applies only to the CLI, not to an embedded node: unset it", variable_of(name)));
   if (const auto why = ambiguity_of(s, value); !why.empty())
     return fail(errc::bad_argument, fmt::format("the value of {} has {}", variable_of(name), why));
   // Versions before 0.6.0 did not trim, so a node may have its data there.
@@ -111,8 +108,11 @@ result<texts> read_environment(values& to, const char* const* environment, used_
     }
     auto name = setting_name_of(variable);
     if (contains(fixed, name == key_data_name ? "key" : name)) continue;
-    if (const auto ok = apply_variable(changed, name, std::string(value), user); !ok) return tl::unexpected(ok.error());
-    applied.push_back(std::move(name));
+    if (const auto ok = apply_variable(changed, name, std::string(value)); !ok) return tl::unexpected(ok.error());
+    if (const auto* s = find(name); user == used_by::application && s != nullptr && is_for_cli_only(*s))
+      ignore_cli_settings(changed, variable);
+    else
+      applied.push_back(std::move(name));
   }
   if (contains(applied, "key") && contains(applied, key_data_name))
     return fail(errc::bad_argument, fmt::format("{} and {} both set the cluster key: unset one of them",

@@ -21,7 +21,8 @@ enum class used_by : std::uint8_t { cli, application };
 /// set. It skips empty variables and the settings in `fixed`.
 ///
 /// Fails, and leaves `to` unchanged, if a value is invalid or a name resembles that of a setting. Any other unknown
-/// name with the prefix may belong to the user's own scripts, so it only adds to values::warnings.
+/// name with the prefix may belong to the user's own scripts, so it only adds to values::warnings. So does, for an
+/// application, a valid setting that only the CLI has.
 result<texts> read_environment(values& to, const char* const* environment, used_by, const texts& fixed = {});
 
 }  // namespace coterie::settings

@@ -81,3 +81,57 @@ TEST_CASE("node_settings refuses what coterie run refuses") {
   const auto none = node::start(s, ec);
   CHECK(ec == errc::bad_argument);
 }
+
+TEST_CASE("a file, the environment and set() apply in the order of their calls") {
+  const temporary_directory home;
+  const auto file = home.path() / "coterie.toml";
+  const std::string text =
+      "name = 'file'\r\nbind = '127.0.0.1:0'\r\ngossip_only = true\r\ntag = {from = 'file'}\r\n"
+      "log = 'debug'\r\n[runner.backup]\r\ncommand = ['true']\r\nuser = 'not-on-this-machine'\r\n";
+  std::string utf16 = "\xff\xfe";
+  for (const char c : text) utf16 += {c, '\0'};
+  std::ofstream(file) << (GENERATE(false, true) ? utf16 : "\xef\xbb\xbf" + text);
+
+  mailbox<std::string> warnings;
+  node_settings settings;
+  settings.on_log([&](const std::string& line) {
+    if (line.find("only to the CLI") != line.npos) warnings.put(line);
+  });
+  settings.set("tag", "from=default").set("shared-home", home.path()).read_file(file);
+  ::setenv("COTERIE_NODE_NAME", "environment", 1);
+  ::setenv("COTERIE_NODE_LOG", "debug", 1);
+  CHECK_NOTHROW(settings.read_environment());
+  ::unsetenv("COTERIE_NODE_NAME");
+  ::unsetenv("COTERIE_NODE_LOG");
+  const auto n = node::start(settings);
+  CHECK(n.name() == "environment");
+  CHECK(n.members().at(0).tags.at("from") == "file");
+  CHECK(n.shared_home() == home.path());
+  CHECK(warnings.take().find("log, runner.backup in " + file.string()) != std::string::npos);
+  CHECK(warnings.take().find("COTERIE_NODE_LOG") != std::string::npos);
+}
+
+TEST_CASE("an invalid file is reported with its line, and changes nothing") {
+  const temporary_directory home;
+  const auto file = home.path() / "coterie.toml";
+  node_settings s;
+  CHECK(thrown([&] { s.read_file(file); }).says("cannot read " + file.string()));
+  for (const auto& [line, message] :
+       std::map<std::string, std::string>{{"seds = []", "seds is not a known setting: did you mean seeds?"},
+                                          {"max-voters = 4", "max-voters must be 1, 3, 5 or 7, not 4"},
+                                          {"log = 'loud'", "log must be debug, info, warn or error"},
+                                          {"key-data = 'x'", "key-data cannot be set"},
+                                          {"[runner.backup]", "runner.backup needs a command"},
+                                          {"name = ", "Error while parsing"}}) {
+    std::ofstream(file) << "gossip-only = true\n" << line << '\n';
+    const thrown failure([&] { s.read_file(file); });
+    CAPTURE(failure.text);
+    CHECK(failure.code == errc::bad_argument);
+    CHECK(failure.says(file.string() + ": line 2: " + message));
+  }
+  CHECK(thrown([&] { node::check(s); }).says("a node needs a data directory"));
+
+  std::ofstream(file) << "gossip-only = true\nkey = '~/no-such-coterie.key'\n";
+  const thrown failure([&] { node::check(s.set("key-data", std::string(64, 'a')).read_file(file)); });
+  CHECK((failure.says("/no-such-coterie.key") && !failure.says("~/")));
+}

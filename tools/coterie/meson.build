@@ -85,7 +85,6 @@ sources = files(
   'run/runner.cpp',
   'run/sample.cpp',
   'run/settings.cpp',
-  'run/toml.cpp',
   'shell/account.cpp',
   'shell/line_writer.cpp',
   'shell/errors.cpp',

@@ -64,7 +64,7 @@ TEST_CASE("an invalid variable is named, and changes nothing") {
   CHECK(error_of_variable("COTERIE_NODE_SEED=a").ends_with("did you mean COTERIE_NODE_SEEDS?"));
   CHECK(error_of_variable("COTERIE_NODE_AUTHORITY=a").ends_with("did you mean COTERIE_NODE_CA?"));
   values v;
-  CHECK_FALSE(apply_all(v, {"COTERIE_NODE_NAME=a", "COTERIE_NODE_LOG=debug"}, used_by::application).empty());
+  CHECK_FALSE(apply_all(v, {"COTERIE_NODE_NAME=a", "COTERIE_NODE_LOG=loud"}, used_by::application).empty());
   CHECK(v.name.empty());
 }
 

@@ -1,9 +1,9 @@
-#include "run/toml.hpp"
+#include "settings/toml.hpp"
 
 #include <algorithm>
 #include <cstddef>
 
-namespace coterie::command {
+namespace coterie::settings {
 
 namespace {
 
@@ -46,4 +46,4 @@ toml::table parse_toml(std::string_view text) {
   return toml::parse(text);
 }
 
-}  // namespace coterie::command
+}  // namespace coterie::settings
