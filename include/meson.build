@@ -13,6 +13,7 @@ public_headers = files(
   'coterie/election.hpp',
   'coterie/error.hpp',
   'coterie/files.hpp',
+  'coterie/health.hpp',
   'coterie/index_feed.hpp',
   'coterie/instances.hpp',
   'coterie/jobs.hpp',

@@ -61,6 +61,13 @@ namespace detail {
 struct subscription_state;
 /// Gives the library access to the private constructors of public classes.
 struct maker;
+
+/// The base of results that later versions can extend with further functions. Their layout never changes. They are
+/// immutable, thread-safe and cheap to copy, and may outlive their node. A default-constructed one is empty.
+class opaque_result {
+  friend struct maker;
+  std::shared_ptr<const void> contents_;
+};
 }  // namespace detail
 
 /// Keeps a callback registered until this object is destroyed. The calls of one subscription run one at a time and in

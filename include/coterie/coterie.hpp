@@ -9,6 +9,7 @@
 #include "coterie/election.hpp"       // IWYU pragma: export
 #include "coterie/error.hpp"          // IWYU pragma: export
 #include "coterie/files.hpp"          // IWYU pragma: export
+#include "coterie/health.hpp"         // IWYU pragma: export
 #include "coterie/index_feed.hpp"     // IWYU pragma: export
 #include "coterie/instances.hpp"      // IWYU pragma: export
 #include "coterie/jobs.hpp"           // IWYU pragma: export

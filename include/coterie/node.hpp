@@ -14,6 +14,7 @@
 #include "coterie/caches.hpp"
 #include "coterie/common.hpp"
 #include "coterie/election.hpp"
+#include "coterie/health.hpp"
 #include "coterie/instances.hpp"
 #include "coterie/jobs.hpp"
 #include "coterie/journal.hpp"
@@ -344,6 +345,10 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// Returns all members that this node knows, sorted by name. Needs no quorum.
   std::vector<member> members() const;
   std::vector<member> members(std::error_code&) const;
+  /// Returns the cluster's health conditions, and each member's lag and broken links. Needs no quorum, and works at
+  /// every feature level. Fails with errc::closed or errc::in_callback.
+  health_status health() const;
+  health_status health(std::error_code&) const;
   /// Calls the function with a snapshot of the members and then with every change, in order and without a gap. If the
   /// function falls 1,024 events behind, a new snapshot replaces them. Needs no quorum, and may be called from a
   /// callback. Fails with errc::closed or errc::limit. See docs/services/membership.md.
@@ -395,6 +400,7 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// callback, and it may complete before the on_state() callbacks have been notified of the new state.
   async_call<void> async_passivate(ms drain, passive_until end = passive_until::restart);
   async_call<std::vector<member>> async_members() const;
+  async_call<health_status> async_health() const;
   async_call<void> async_set_tags(const std::map<std::string, std::string>& set,
                                   const std::vector<std::string>& remove = {});
   /// Waits asynchronously, for up to `timeout`, until the node is ready, and delivers the result to an Asio completion
@@ -408,6 +414,7 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
     return async_passivate(drain, end)(std::move(token));
   }
   auto async_members(auto token) const { return async_members()(std::move(token)); }
+  auto async_health(auto token) const { return async_health()(std::move(token)); }
   auto async_set_tags(const std::map<std::string, std::string>& set,
                       detail::token_but<std::vector<std::string>> auto token) {
     return async_set_tags(set)(std::move(token));

@@ -22,7 +22,8 @@ namespace coterie {
 
 namespace detail {
 class node_core;
-}
+struct add_options_state;
+}  // namespace detail
 
 /// The cluster-wide settings of a queue, passed to node::open_queue(). If nodes pass different settings, the most
 /// recent call wins. Each duration can be up to 10 years.
@@ -70,6 +71,7 @@ struct queue_controls_update {
 /// Returns a value for queue_item::delay that makes the entry ready at `time`, however long the cluster is down
 /// meanwhile. A time in the past means now, and the time must be before the year 2200. The value only encodes the time,
 /// so do not calculate with it. Adding such an item fails with errc::not_found below feature level 6.
+/// Prefer add_options::not_before(), except in kv_transaction::enqueue().
 constexpr ms not_before(wall_time time) {
   return ms::min() + std::clamp(time.time_since_epoch(), ms(1), ms::max() / 4);
 }
@@ -88,8 +90,8 @@ struct queue_item {
   /// The priority, from 0 to 9. Higher priorities are delivered first, but to prevent starvation every tenth delivery
   /// takes the entry that has been ready the longest.
   std::uint8_t priority = 4;
-  /// The entry is not delivered until the cluster has been running for this long. For an absolute time, assign the
-  /// result of not_before(), and read it back from entry_status::due.
+  /// The entry is not delivered until the cluster has been running for this long. For an absolute time, use
+  /// add_options::not_before(), and read it back from entry_status::due.
   ms delay{0};
   /// The entry's TTL, measured from when it was added. An expired entry is dropped instead of delivered. 0 means no
   /// expiry.
@@ -114,6 +116,31 @@ struct enqueue_options {
   /// An optional W3C trace context, which is passed on to the handler. It is dropped below feature level 5.
   std::string traceparent{};
   bool binary = false;  ///< If true, queue_item::message may contain arbitrary bytes instead of UTF-8.
+};
+
+/// All settings for the entries that one call of queue::add() creates, including those of enqueue_options:
+///
+///     mail.add({.type = "welcome"}, coterie::add_options().attempts(3).handler_timeout(30s));
+///
+/// queue::add() validates the values. The layout of this class never changes. Copies are independent. An object must be
+/// modified by one thread at a time.
+class [[gnu::visibility("default")]] add_options {
+ public:
+  /// Overrides queue_options::attempts with 1 to 1,000,000, or with 0 uses the queue's. It needs feature level 6.
+  add_options& attempts(std::uint32_t);
+  /// Makes the entries ready at this time, however long the cluster is down meanwhile. A time in the past means now,
+  /// and the time must be before the year 2200. The items must have no `delay`. It needs feature level 6.
+  add_options& not_before(wall_time);
+  /// See enqueue_options::handler_timeout.
+  add_options& handler_timeout(ms);
+  /// See enqueue_options::traceparent.
+  add_options& traceparent(std::string);
+  /// See enqueue_options::binary.
+  add_options& binary(bool = true);
+
+ private:
+  friend struct detail::add_options_state;
+  std::shared_ptr<const detail::add_options_state> state_;
 };
 
 /// A queue entry with its queue's name and its enqueue_options. A handler that takes this type can pass it to
@@ -150,6 +177,52 @@ struct entry_status : queue_delivery {
   std::string result{};                 ///< The result of a completed entry.
 };
 
+/// An exception that a handler threw, in any language.
+class [[gnu::visibility("default")]] exception_info : public detail::opaque_result {
+ public:
+  /// Returns the name of the exception's type, such as "std::runtime_error".
+  std::string type() const;
+  std::string message() const;
+  /// Returns the stack trace as text. It is empty for C++ exceptions.
+  std::string stack() const;
+};
+
+/// How an unsuccessful delivery ended. Later versions may add outcomes; treat an unknown one like `failed`.
+enum class delivery_outcome : std::uint8_t {
+  failed,     ///< The handler threw or returned work_result::retry().
+  rejected,   ///< The handler returned work_result::reject().
+  timed_out,  ///< The handler timeout passed.
+  lost,       ///< The worker crashed or lost its session.
+};
+
+/// An unsuccessful delivery of a queue entry.
+class [[gnu::visibility("default")]] failed_delivery : public detail::opaque_result {
+ public:
+  /// Returns the delivery's queue_entry::attempt.
+  std::uint64_t attempt() const;
+  delivery_outcome outcome() const;
+  wall_time started() const;
+  wall_time finished() const;
+  /// Returns the name of the worker.
+  std::string worker() const;
+  /// Returns the error message.
+  std::string error() const;
+  /// Returns the exception that the handler threw, followed by its causes, or nothing if it did not throw. The causes
+  /// of a C++ exception are those that std::throw_with_nested() has attached.
+  std::vector<exception_info> failure() const;
+};
+
+/// What has happened to a queue entry so far, as returned by queue::history().
+class [[gnu::visibility("default")]] delivery_history : public detail::opaque_result {
+ public:
+  /// Returns the last ten unsuccessful deliveries, with the oldest first.
+  std::vector<failed_delivery> deliveries() const;
+  /// Returns the entry's own limit from add_options::attempts(), or nullopt if the queue's applies.
+  std::optional<std::uint32_t> attempts() const;
+  /// Returns how many times the entry was postponed since it was added or retried as a dead letter.
+  std::uint32_t postponements() const;
+};
+
 /// Selects the queue entries that meet all given conditions. A string that is set but empty causes
 /// errc::bad_argument, so that a missing value cannot select the whole queue.
 struct entry_filter {
@@ -161,12 +234,12 @@ struct entry_filter {
   bool newest_first = false;  ///< If true, queue::entries() returns the highest ids first.
 };
 
-/// The outcome that a queue handler returns. Create it with done(), done_with(), retry() or reject(). The outcome is
-/// ignored if the entry was cancelled, has timed out, or was completed by kv_transaction::complete().
+/// The outcome that a queue handler returns. Create it with done(), done_with(), retry(), postpone() or reject(). The
+/// outcome is ignored if the entry was cancelled, has timed out, or was completed by kv_transaction::complete().
 struct [[nodiscard("return this result from the handler")]] work_result {
-  /// What happens to the queue entry: `done` acknowledges it, `failed` retries it (see retry()), and `refused`
-  /// dead-letters it (see reject()).
-  enum class kind { done, failed, refused };
+  /// What happens to the queue entry: `done` acknowledges it, `failed` retries it (see retry()), `refused`
+  /// dead-letters it (see reject()), and `postponed` delays it (see postpone()).
+  enum class kind { done, failed, refused, postponed };
   kind how = kind::done;
   std::string why{};          ///< The result, or the error message, of which the first 1,000 bytes are stored.
   std::optional<ms> pause{};  ///< Overrides the backoff before the next attempt. Negative values count as 0.
@@ -182,6 +255,9 @@ struct [[nodiscard("return this result from the handler")]] work_result {
   static work_result retry(std::string why, std::optional<ms> backoff = {}) {
     return {kind::failed, std::move(why), backoff};
   }
+  /// Delivers the entry again after `delay` without using an attempt, for example when an external service is busy. A
+  /// `reason` that is not empty replaces queue_entry::error. Below feature level 6, this acts like retry().
+  [[gnu::visibility("default")]] static work_result postpone(ms delay, std::string reason = {});
   /// Dead-letters the entry immediately, with the error message `why`. Use it for permanent failures that a retry
   /// cannot fix.
   static work_result reject(std::string why) { return {kind::refused, std::move(why), {}}; }
@@ -197,8 +273,8 @@ struct [[nodiscard("return this result from the handler")]] work_result {
 using progress = std::function<void(std::string_view)>;
 
 /// A callback that processes one queue entry. If it throws, the result is work_result::retry() with the exception's
-/// message. It may make blocking calls, except that stop(), leave(), activate() and passivate() on its own node fail
-/// with errc::in_callback.
+/// message, and queue::history() records the exception. It may make blocking calls, except that stop(), leave(),
+/// activate() and passivate() on its own node fail with errc::in_callback.
 ///
 /// The stop token is triggered when the entry is cancelled or times out, when the node stops or is passivated, when the
 /// subscription returned by queue::work() is destroyed, or when the node's lease expires. On lease expiry, the token is
@@ -286,6 +362,21 @@ class [[gnu::visibility("default")]] queue {
   std::uint64_t add(const queue_item&, const enqueue_options&, std::error_code&);
   std::vector<std::uint64_t> add(std::span<const queue_item>, const enqueue_options&);
   std::vector<std::uint64_t> add(std::span<const queue_item>, const enqueue_options&, std::error_code&);
+  /// Adds one or several items with add_options. Fails with errc::not_found if the cluster is below the feature level
+  /// that an option needs.
+  std::uint64_t add(const queue_item& item, const std::same_as<add_options> auto& options) {
+    return add_with(item, options, nullptr);
+  }
+  std::uint64_t add(const queue_item& item, const std::same_as<add_options> auto& options, std::error_code& ec) {
+    return add_with(item, options, &ec);
+  }
+  std::vector<std::uint64_t> add(std::span<const queue_item> items, const std::same_as<add_options> auto& options) {
+    return add_with(items, options, nullptr);
+  }
+  std::vector<std::uint64_t> add(std::span<const queue_item> items, const std::same_as<add_options> auto& options,
+                                 std::error_code& ec) {
+    return add_with(items, options, &ec);
+  }
 
   /// Starts a worker that calls the handler for up to `concurrency` entries in parallel. Handlers run on the executor
   /// if one is given, and otherwise on threads that the node creates on demand. Starting a worker needs no quorum.
@@ -314,6 +405,9 @@ class [[gnu::visibility("default")]] queue {
   /// Like info(), but also returns the queue's controls and workers.
   queue_details details() const;
   queue_details details(std::error_code&) const;
+  /// Returns the number of failed attempts since the queue last completed an entry. The read is linearizable.
+  std::uint64_t failure_streak() const;
+  std::uint64_t failure_streak(std::error_code&) const;
   /// Returns up to `max` dead-lettered entries with ids greater than `after`, sorted by id. If fewer than `max` entries
   /// are returned, this is the last page.
   std::vector<queue_entry> dead_letters(std::uint64_t after = 0, std::size_t max = 100) const {
@@ -360,6 +454,9 @@ class [[gnu::visibility("default")]] queue {
   /// only for queue_controls::result_ttl.
   std::optional<entry_status> entry(std::uint64_t id) const;
   std::optional<entry_status> entry(std::uint64_t id, std::error_code&) const;
+  /// Returns an entry's history, or nullopt if the entry does not exist. Nothing is recorded below feature level 6.
+  std::optional<delivery_history> history(std::uint64_t id) const;
+  std::optional<delivery_history> history(std::uint64_t id, std::error_code&) const;
   /// Blocks until the entry is completed, dead-lettered, cancelled or expired, and returns its status. Fails with
   /// errc::timeout if that takes longer than `timeout`, errc::not_found if the entry does not exist or is deleted, and
   /// errc::bad_argument if the queue has no queue_controls::result_ttl. Time spent waiting for a quorum can extend the
@@ -401,8 +498,16 @@ class [[gnu::visibility("default")]] queue {
   async_call<std::vector<std::uint64_t>> async_add(std::span<const queue_item> items);
   async_call<std::uint64_t> async_add(const queue_item& item, const enqueue_options& options);
   async_call<std::vector<std::uint64_t>> async_add(std::span<const queue_item> items, const enqueue_options& options);
+  async_call<std::uint64_t> async_add(const queue_item& item, const std::same_as<add_options> auto& options) {
+    return async_add_with(item, options);
+  }
+  async_call<std::vector<std::uint64_t>> async_add(std::span<const queue_item> items,
+                                                   const std::same_as<add_options> auto& options) {
+    return async_add_with(items, options);
+  }
   async_call<queue_info> async_info() const;
   async_call<queue_details> async_details() const;
+  async_call<std::uint64_t> async_failure_streak() const;
   async_call<std::vector<queue_entry>> async_dead_letters(std::uint64_t after, std::size_t max) const {
     return async_aside(after, max);
   }
@@ -415,6 +520,7 @@ class [[gnu::visibility("default")]] queue {
   async_call<std::vector<entry_status>> async_entries(const entry_filter& filter, std::uint64_t after, std::size_t max)
       const;
   async_call<std::optional<entry_status>> async_entry(std::uint64_t id) const;
+  async_call<std::optional<delivery_history>> async_history(std::uint64_t id) const;
   async_call<entry_status> async_wait(std::uint64_t id, ms timeout) const;
   async_call<bool> async_retry_now(std::uint64_t id);
   async_call<bool> async_cancel(std::uint64_t id);
@@ -426,16 +532,27 @@ class [[gnu::visibility("default")]] queue {
   async_call<void> async_declare(const queue_options& options);
   /// Adds an item asynchronously and delivers its id to an Asio completion token. Include coterie/asio.hpp to use any
   /// overload that takes a token.
-  auto async_add(const queue_item& item, auto token) { return async_add(item)(std::move(token)); }
-  auto async_add(std::span<const queue_item> items, auto token) { return async_add(items)(std::move(token)); }
+  auto async_add(const queue_item& item, detail::token_but<add_options> auto token) {
+    return async_add(item)(std::move(token));
+  }
+  auto async_add(std::span<const queue_item> items, detail::token_but<add_options> auto token) {
+    return async_add(items)(std::move(token));
+  }
   auto async_add(const queue_item& item, const enqueue_options& options, auto token) {
     return async_add(item, options)(std::move(token));
   }
   auto async_add(std::span<const queue_item> items, const enqueue_options& options, auto token) {
     return async_add(items, options)(std::move(token));
   }
+  auto async_add(const queue_item& item, const std::same_as<add_options> auto& options, auto token) {
+    return async_add(item, options)(std::move(token));
+  }
+  auto async_add(std::span<const queue_item> items, const std::same_as<add_options> auto& options, auto token) {
+    return async_add(items, options)(std::move(token));
+  }
   auto async_info(auto token) const { return async_info()(std::move(token)); }
   auto async_details(auto token) const { return async_details()(std::move(token)); }
+  auto async_failure_streak(auto token) const { return async_failure_streak()(std::move(token)); }
   auto async_dead_letters(std::uint64_t after, std::size_t max, auto token) const {
     return async_dead_letters(after, max)(std::move(token));
   }
@@ -451,6 +568,7 @@ class [[gnu::visibility("default")]] queue {
     return async_entries(filter, after, max)(std::move(token));
   }
   auto async_entry(std::uint64_t id, auto token) const { return async_entry(id)(std::move(token)); }
+  auto async_history(std::uint64_t id, auto token) const { return async_history(id)(std::move(token)); }
   auto async_wait(std::uint64_t id, ms timeout, auto token) const { return async_wait(id, timeout)(std::move(token)); }
   auto async_retry_now(std::uint64_t id, auto token) { return async_retry_now(id)(std::move(token)); }
   auto async_cancel(std::uint64_t id, auto token) { return async_cancel(id)(std::move(token)); }
@@ -470,6 +588,12 @@ class [[gnu::visibility("default")]] queue {
  private:
   friend struct detail::maker;
   explicit queue(std::shared_ptr<detail::node_core>, std::string name) noexcept;
+  // The public overloads for add_options are templates, so that a braced list still means enqueue_options. A null
+  // error_code makes these functions throw.
+  std::uint64_t add_with(const queue_item&, const add_options&, std::error_code*);
+  std::vector<std::uint64_t> add_with(std::span<const queue_item>, const add_options&, std::error_code*);
+  async_call<std::uint64_t> async_add_with(const queue_item&, const add_options&);
+  async_call<std::vector<std::uint64_t>> async_add_with(std::span<const queue_item>, const add_options&);
   subscription start_worker(delivery_handler, std::uint32_t concurrency, executor);
   subscription start_worker(delivery_handler, std::uint32_t concurrency, executor, std::error_code&);
   std::shared_ptr<detail::node_core> core_;

@@ -2,9 +2,11 @@
 // constructors hosts don't see.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <system_error>
 #include <utility>
+#include <vector>
 
 #include "base/result.hpp"
 #include "coterie/error.hpp"
@@ -19,6 +21,25 @@ struct maker {
   template <class CallResult>
   static auto failure_of(const CallResult& r) {
     return r.failure_;
+  }
+  /// Returns a class derived from opaque_result. Its functions must call contents_of() with the same `Contents`.
+  template <class Result, class Contents>
+  static Result wrap(Contents contents) {
+    Result r;
+    r.contents_ = std::make_shared<const Contents>(std::move(contents));
+    return r;
+  }
+  template <class Result, class Contents>
+  static std::vector<Result> wrap_each(const std::vector<Contents>& all) {
+    std::vector<Result> wrapped;
+    wrapped.reserve(all.size());
+    for (const auto& contents : all) wrapped.push_back(wrap<Result>(contents));
+    return wrapped;
+  }
+  template <class Contents, class Result>
+  static const Contents& contents_of(const Result& r) {
+    static const Contents empty{};
+    return r.contents_ ? *static_cast<const Contents*>(r.contents_.get()) : empty;
   }
 };
 /// A handle, lease, service or subscription, as the host gets it.

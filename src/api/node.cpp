@@ -4,6 +4,7 @@
 
 #include "api/core/options.hpp"
 #include "api/core/under_way.hpp"
+#include "api/health.hpp"
 #include "api/membership.hpp"
 #include "api/queue_types.hpp"
 #include "base/assert.hpp"
@@ -211,6 +212,10 @@ std::vector<member> node::members() const { return or_throw(impl_->core->calls.w
 std::vector<member> node::members(std::error_code& ec) const {
   return or_code(impl_->core->calls.wait_for(all_members()), ec);
 }
+health_status node::health() const { return or_throw(impl_->core->calls.wait_for(detail::read_health())); }
+health_status node::health(std::error_code& ec) const {
+  return or_code(impl_->core->calls.wait_for(detail::read_health()), ec);
+}
 subscription node::watch_members(std::function<void(const member_event&)> f, executor e) const {
   return detail::watch_members(impl_->core, std::move(f), std::move(e));
 }
@@ -250,6 +255,7 @@ async_call<void> node::async_passivate(ms drain, passive_until end) {
                        [drain, end](detail::life& l) { return l.until_passive(drain, end); });
 }
 async_call<std::vector<member>> node::async_members() const { return not_waiting(impl_->core, all_members()); }
+async_call<health_status> node::async_health() const { return not_waiting(impl_->core, detail::read_health()); }
 async_call<void> node::async_set_tags(const std::map<std::string, std::string>& set,
                                       const std::vector<std::string>& remove) {
   return not_waiting(impl_->core, change_tags(set, remove));

@@ -7,22 +7,44 @@
 
 namespace coterie::detail {
 
+/// The contents of an add_options object. Copies of that object share it, so a change replaces it.
+struct add_options_state : enqueue_options {
+  std::uint32_t attempts = 0;
+  std::optional<wall_time> not_before{};
+
+  static add_options_state of(const add_options& o) { return o.state_ ? *o.state_ : add_options_state(); }
+  static add_options& set(add_options& o, auto member, auto value) {
+    auto changed = of(o);
+    changed.*member = std::move(value);
+    o.state_ = std::make_shared<const add_options_state>(std::move(changed));
+    return o;
+  }
+};
+
 namespace {
 
+machine::queue_item item_with(const queue_item& i, const add_options_state& options) {
+  auto item = to_machine(i, options);
+  item.attempts = options.attempts;
+  // The engine takes the time 0 for none.
+  if (options.not_before) item.not_before = std::max(*options.not_before, wall_time(ms(1)));
+  return item;
+}
+
 errand<std::vector<std::uint64_t>> add_items(const node_core& n, const std::string& name,
-                                             std::span<const queue_item> items, const enqueue_options& options) {
+                                             std::span<const queue_item> items, const add_options_state& options) {
   using ids = std::vector<std::uint64_t>;
   if (items.empty() && n.life.over()) return tl::unexpected(node_closed(n.calls.here()));
   if (items.empty()) return errand<ids>(ids());
   wire::add_entries what{name};
   what.items.reserve(items.size());
-  for (const auto& i : items) what.items.push_back(to_machine(i, options));
+  for (const auto& i : items) what.items.push_back(item_with(i, options));
   return asking<ids>(std::move(what), [](wire::appended a) { return std::move(a.ids); });
 }
 
-errand<std::uint64_t> add_item(const std::string& name, const queue_item& item, const enqueue_options& options) {
+errand<std::uint64_t> add_item(const std::string& name, const queue_item& item, const add_options_state& options) {
   wire::add_entries what{name};
-  what.items.push_back(to_machine(item, options));
+  what.items.push_back(item_with(item, options));
   return asking<std::uint64_t>(std::move(what), [](const wire::appended& a) { return a.ids.at(0); });
 }
 
@@ -70,6 +92,12 @@ errand<queue_details> read_queue_details(const std::string& name) {
   return asking<queue_details>(wire::list_queues{name}, details_of_queue);
 }
 
+errand<std::uint64_t> read_failure_streak(const std::string& name) {
+  return asking<std::uint64_t>(wire::list_queues{name}, [](const wire::queue_list& list) {
+    return list.queues.empty() ? 0 : list.queues.front().failure_streak;
+  });
+}
+
 errand<std::vector<queue_entry>> entries_aside(const std::string& name, std::uint64_t after, std::size_t max) {
   using entries = std::vector<queue_entry>;
   const auto page_of_aside = [name](std::uint64_t behind, std::size_t wanted) {
@@ -99,27 +127,52 @@ namespace coterie {
 using runtime::or_code;
 using runtime::or_throw;
 
+add_options& add_options::attempts(std::uint32_t count) {
+  return detail::add_options_state::set(*this, &detail::add_options_state::attempts, count);
+}
+add_options& add_options::not_before(wall_time time) {
+  return detail::add_options_state::set(*this, &detail::add_options_state::not_before, time);
+}
+add_options& add_options::handler_timeout(ms timeout) {
+  return detail::add_options_state::set(*this, &detail::add_options_state::handler_timeout, timeout);
+}
+add_options& add_options::traceparent(std::string text) {
+  return detail::add_options_state::set(*this, &detail::add_options_state::traceparent, std::move(text));
+}
+add_options& add_options::binary(bool is_binary) {
+  return detail::add_options_state::set(*this, &detail::add_options_state::binary, is_binary);
+}
+
 queue::queue(std::shared_ptr<detail::node_core> c, std::string name) noexcept
     : core_(std::move(c)), name_(std::move(name)) {}
 
 std::uint64_t queue::add(const queue_item& item) { return add(item, enqueue_options()); }
 std::uint64_t queue::add(const queue_item& item, const enqueue_options& options) {
-  return or_throw(core_->calls.wait_for(detail::add_item(name_, item, options)));
+  return or_throw(core_->calls.wait_for(detail::add_item(name_, item, {options})));
 }
 std::uint64_t queue::add(const queue_item& item, std::error_code& ec) { return add(item, enqueue_options(), ec); }
 std::uint64_t queue::add(const queue_item& item, const enqueue_options& options, std::error_code& ec) {
-  return or_code(core_->calls.wait_for(detail::add_item(name_, item, options)), ec);
+  return or_code(core_->calls.wait_for(detail::add_item(name_, item, {options})), ec);
 }
 std::vector<std::uint64_t> queue::add(std::span<const queue_item> items) { return add(items, enqueue_options()); }
 std::vector<std::uint64_t> queue::add(std::span<const queue_item> items, const enqueue_options& options) {
-  return or_throw(core_->calls.wait_for(detail::add_items(*core_, name_, items, options)));
+  return or_throw(core_->calls.wait_for(detail::add_items(*core_, name_, items, {options})));
 }
 std::vector<std::uint64_t> queue::add(std::span<const queue_item> items, std::error_code& ec) {
   return add(items, enqueue_options(), ec);
 }
 std::vector<std::uint64_t> queue::add(std::span<const queue_item> items, const enqueue_options& options,
                                       std::error_code& ec) {
-  return or_code(core_->calls.wait_for(detail::add_items(*core_, name_, items, options)), ec);
+  return or_code(core_->calls.wait_for(detail::add_items(*core_, name_, items, {options})), ec);
+}
+std::uint64_t queue::add_with(const queue_item& item, const add_options& options, std::error_code* ec) {
+  auto id = core_->calls.wait_for(detail::add_item(name_, item, detail::add_options_state::of(options)));
+  return ec == nullptr ? or_throw(std::move(id)) : or_code(std::move(id), *ec);
+}
+std::vector<std::uint64_t> queue::add_with(std::span<const queue_item> items, const add_options& options,
+                                           std::error_code* ec) {
+  auto ids = core_->calls.wait_for(detail::add_items(*core_, name_, items, detail::add_options_state::of(options)));
+  return ec == nullptr ? or_throw(std::move(ids)) : or_code(std::move(ids), *ec);
 }
 
 subscription queue::work(work_handler f, std::uint32_t at_a_time, executor e) {
@@ -142,6 +195,12 @@ queue_info queue::info(std::error_code& ec) const {
 queue_details queue::details() const { return or_throw(core_->calls.wait_for(detail::read_queue_details(name_))); }
 queue_details queue::details(std::error_code& ec) const {
   return or_code(core_->calls.wait_for(detail::read_queue_details(name_)), ec);
+}
+std::uint64_t queue::failure_streak() const {
+  return or_throw(core_->calls.wait_for(detail::read_failure_streak(name_)));
+}
+std::uint64_t queue::failure_streak(std::error_code& ec) const {
+  return or_code(core_->calls.wait_for(detail::read_failure_streak(name_)), ec);
 }
 std::vector<queue_entry> queue::aside(std::uint64_t after, std::size_t max) const {
   return or_throw(core_->calls.wait_for(detail::entries_aside(name_, after, max)));
@@ -175,14 +234,24 @@ bool queue::drop(std::error_code& ec) {
 
 async_call<std::uint64_t> queue::async_add(const queue_item& item) { return async_add(item, enqueue_options()); }
 async_call<std::uint64_t> queue::async_add(const queue_item& item, const enqueue_options& options) {
-  return not_waiting(core_, detail::add_item(name_, item, options));
+  return not_waiting(core_, detail::add_item(name_, item, {options}));
 }
 async_call<std::vector<std::uint64_t>> queue::async_add(std::span<const queue_item> items) {
   return async_add(items, enqueue_options());
 }
 async_call<std::vector<std::uint64_t>> queue::async_add(std::span<const queue_item> items,
                                                         const enqueue_options& options) {
-  return not_waiting(core_, detail::add_items(*core_, name_, items, options));
+  return not_waiting(core_, detail::add_items(*core_, name_, items, {options}));
+}
+async_call<std::uint64_t> queue::async_add_with(const queue_item& item, const add_options& options) {
+  return not_waiting(core_, detail::add_item(name_, item, detail::add_options_state::of(options)));
+}
+async_call<std::vector<std::uint64_t>> queue::async_add_with(std::span<const queue_item> items,
+                                                             const add_options& options) {
+  return not_waiting(core_, detail::add_items(*core_, name_, items, detail::add_options_state::of(options)));
+}
+async_call<std::uint64_t> queue::async_failure_streak() const {
+  return not_waiting(core_, detail::read_failure_streak(name_));
 }
 async_call<queue_info> queue::async_info() const { return not_waiting(core_, detail::look_at_queue(name_)); }
 async_call<queue_details> queue::async_details() const { return not_waiting(core_, detail::read_queue_details(name_)); }

@@ -64,10 +64,6 @@ errand<std::vector<entry_status>> find_entries(const std::string& name, const en
                           });
 }
 
-wire::list_entries entry_lookup(const std::string& name, std::uint64_t id) {
-  return {name, {wire::entry_range::of(id)}, 1};
-}
-
 errand<std::optional<entry_status>> find_entry(const std::string& name, std::uint64_t id) {
   return asking<std::optional<entry_status>>(entry_lookup(name, id), [name](wire::entry_page page) {
     return page.entries.empty() ? std::nullopt : std::optional(entry_status_of(name, std::move(page.entries.front())));

@@ -44,6 +44,10 @@ inline queue_delivery delivery_of(const std::string& queue_name, wire::queue_ent
   return {entry_of(std::move(e)), queue_name, o.handler_timeout, std::move(o.traceparent), o.binary};
 }
 
+inline wire::list_entries entry_lookup(const std::string& name, std::uint64_t id) {
+  return {name, {wire::entry_range::of(id)}, 1};
+}
+
 inline std::uint32_t entry_page_size(std::size_t wanted) {
   return static_cast<std::uint32_t>(std::min<std::size_t>(wanted, 1'000));
 }

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <condition_variable>
+#include <cstdlib>
 #include <deque>
 #include <exception>
 #include <map>
+#include <typeinfo>
 
+#include <cxxabi.h>
 #include <fmt/format.h>
 
 #include "api/queue_types.hpp"
@@ -15,16 +18,50 @@ namespace coterie::detail {
 
 namespace {
 
+constexpr const char* unknown_exception = "threw an object that is not a std::exception";
+
+/// A handler's result, with the exception and its causes if it threw.
+struct handler_outcome : work_result {
+  std::vector<machine::failure_part> failure{};
+};
+
+/// Returns the name of a type, without the wrapper that std::throw_with_nested() adds.
+std::string exception_name(const std::type_info& type) {
+  const std::unique_ptr<char, decltype(&std::free)> demangled(
+      abi::__cxa_demangle(type.name(), nullptr, nullptr, nullptr), &std::free);
+  std::string name = demangled ? demangled.get() : type.name();
+  constexpr std::string_view wrapper = "std::_Nested_exception<";
+  if (!name.starts_with(wrapper)) return name;
+  name = name.substr(wrapper.size(), name.size() - wrapper.size() - 1);
+  return name.substr(0, name.find_last_not_of(' ') + 1);
+}
+
+/// Describes an exception and the chain of exceptions that are nested in it.
+std::vector<machine::failure_part> describe_exception(std::exception_ptr next) {
+  std::vector<machine::failure_part> parts;
+  while (next && parts.size() < machine::limits{}.failure_parts) {
+    try {
+      std::rethrow_exception(std::exchange(next, nullptr));
+    } catch (const std::exception& e) {
+      parts.push_back({exception_name(typeid(e)), e.what()});
+      if (const auto* nested = dynamic_cast<const std::nested_exception*>(&e)) next = nested->nested_ptr();
+    } catch (...) {
+      parts.push_back({exception_name(*abi::__cxa_current_exception_type()), unknown_exception});
+    }
+  }
+  return parts;
+}
+
 /// What `f` throws, as a failure.
 template <class F>
-work_result or_failed(const F& f) {
+handler_outcome or_failed(const F& f) {
   try {
-    return f();
+    return {f()};
   } catch (const std::exception& e) {
-    return work_result::failed(e.what());
+    return {work_result::failed(e.what()), describe_exception(std::current_exception())};
   } catch (...) {
     runtime::rethrow_thread_exit();
-    return work_result::failed("threw an object that is not a std::exception");
+    return {work_result::failed(unknown_exception), describe_exception(std::current_exception())};
   }
 }
 
@@ -148,7 +185,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
   void on_refused_turn(const std::string& why) {
     --posted_;
     if (waiting_.empty()) return;
-    end(waiting_.back().entry, work_result::failed("the handler could not be started: " + why), !node_->life.gate());
+    end(waiting_.back().entry, {work_result::failed("the handler could not be started: " + why)}, !node_->life.gate());
     waiting_.pop_back();
   }
 
@@ -177,7 +214,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
     lock.unlock();
     // The watch is there before the lease is looked at, so no end of it passes unseen.
     const bool begins = is_wanted && node_->valid(next.epoch) && !r.stop.stop_requested();
-    const auto outcome = begins ? call(next.entry, r.stop.get_token()) : work_result::failed({});
+    const auto outcome = begins ? call(next.entry, r.stop.get_token()) : handler_outcome{work_result::failed({})};
     node_->watch().remove(r.watch);
     // The engine knows by itself of the stops that it asked for.
     end(next.entry, outcome, !begins || r.stop.stop_requested());
@@ -185,7 +222,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
     running_.erase(at);
   }
 
-  work_result call(const queue_delivery& e, std::stop_token token) try {
+  handler_outcome call(const queue_delivery& e, std::stop_token token) try {
     const runtime::callback_scope scope(node_->host.get(), true);
     return or_failed([&] {
       const progress show = [weak = weak_from_this(), fence = e.fence](std::string_view text) {
@@ -227,7 +264,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
                         [self = shared_from_this(), fence](const auto&, bool) { self->on_progress(fence, {}); });
   }
 
-  void end(const queue_entry& e, const work_result& r, bool was_cut_off) {
+  void end(const queue_entry& e, const handler_outcome& r, bool was_cut_off) {
     using machine::work_outcome;
     machine::entry_end how{e.id, e.fence};
     if (r.how == work_result::kind::failed && was_cut_off) {
@@ -235,13 +272,16 @@ class queue_worker final : public subscription_state, public std::enable_shared_
     } else if (r.how == work_result::kind::done) {
       how.message = r.why;
     } else {
-      how.what = r.how == work_result::kind::failed ? work_outcome::failed : work_outcome::refused;
+      how.what = r.how == work_result::kind::failed      ? work_outcome::failed
+                 : r.how == work_result::kind::postponed ? work_outcome::postponed
+                                                         : work_outcome::refused;
+      how.failure = r.failure;
       how.message = r.why;
       how.pause = r.pause;
     }
     tell(wire::end_entry{name_, std::move(how)});
   }
-  void hand_back(const queue_entry& e) { end(e, work_result::failed({}), true); }
+  void hand_back(const queue_entry& e) { end(e, {work_result::failed({})}, true); }
   void hand_back_waiting() {
     for (const auto& g : std::exchange(waiting_, {})) hand_back(g.entry);
   }
@@ -279,3 +319,10 @@ result<subscription> start_worker(std::shared_ptr<node_core> n, std::string queu
 }
 
 }  // namespace coterie::detail
+
+namespace coterie {
+
+// This is not inline, so that a program which uses it does not link with a library that would reject the entry.
+work_result work_result::postpone(ms delay, std::string reason) { return {kind::postponed, std::move(reason), delay}; }
+
+}  // namespace coterie

@@ -171,3 +171,15 @@ TEST_CASE("the node or the context may end first") {
   io.run();
   CHECK(end == errc::closed);
 }
+
+TEST_CASE("add_options are not mistaken for a token, and histories and health take tokens") {
+  one_node w;
+  auto q = w.n.open_queue("q");
+  const auto options = add_options().attempts(3);
+  const auto id = q.async_add(queue_item(), options, asio::use_future).get();
+  CHECK(q.async_add(std::vector<queue_item>(2), options, asio::use_future).get().size() == 2);
+  CHECK(q.async_add(queue_item(), asio::use_future).get() > id);
+  CHECK(q.async_history(id, asio::use_future).get().value().attempts() == 3U);
+  CHECK(q.async_failure_streak(asio::use_future).get() == 0);
+  CHECK(w.n.async_health(asio::use_future).get().members().size() == 1);
+}
