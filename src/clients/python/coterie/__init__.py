@@ -23,11 +23,11 @@ from .errors import (
 from .records import (
     Add, Answer, Append, Asked, BrokenLink, CacheStats, Change, Committed, Complete, Consumer,
     DueRun, Duration, Enqueue, Entries, Entry, EntryFilter, EntryState, EntryStatus, Event, Gap,
-    Guard, Holder, IfCurrent, InstanceInfo, InstanceState, Invalidated, Invalidation, Job, Leader,
-    Listed, LockInfo, Member, MemberChange, MemberEvent, MemberRole, MemberSnapshot, MemberState,
-    Message, Missed, NewEntry, NewTask, Page, PastRun, Put, QueueControls, QueueEntry, QueueInfo,
-    QueueOptions, Remove, RemovePrefix, Removed, Reset, RunOutput, Scheduled, Status, Step, Token,
-    Touch, Value, Verified, WorkerInfo)
+    Guard, HealthCondition, Holder, IfCurrent, InstanceInfo, InstanceState, Invalidated,
+    Invalidation, Job, Leader, Listed, LockInfo, Member, MemberChange, MemberEvent, MemberRole,
+    MemberSnapshot, MemberState, Message, Missed, NewEntry, NewTask, Page, PastRun, Put,
+    QueueControls, QueueEntry, QueueInfo, QueueOptions, Remove, RemovePrefix, Removed, Reset,
+    RunOutput, Scheduled, Status, Step, Token, Touch, Value, Verified, WorkerInfo)
 
 __version__ = "0.6.0"
 __all__ = [
@@ -35,13 +35,14 @@ __all__ = [
     "Cache", "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster", "Codec",
     "Committed", "Complete", "Config", "Consumer", "DueRun", "Duration", "Enqueue", "Entries",
     "Entry", "EntryFilter", "EntryState", "EntryStatus", "Error", "Event", "Exists", "Failure",
-    "FailureCause", "Gap", "Guard", "Handled", "Hold", "Holder", "IfCurrent", "Indeterminate",
-    "Instance", "InstanceInfo", "InstanceState", "Invalidated", "Invalidation", "Job", "Jobs",
-    "Journal", "Leader", "Limit", "Listed", "LoadingCache", "LocalJob", "LockInfo", "LockLost",
-    "Member", "MemberChange", "MemberEvent", "MemberRole", "MemberSnapshot", "MemberState",
-    "Message", "Missed", "NewEntry", "NewTask", "NotAllowed", "NotFound", "OtherRevision", "Page",
-    "PastAttempt", "PastRun", "PluginSet", "Plugins", "Put", "Question", "Queue", "QueueControls",
-    "QueueEntry", "QueueInfo", "QueueOptions", "Remove", "RemovePrefix", "Removed", "Reset", "Run",
-    "RunOutput", "Scheduled", "StartFailed", "Status", "Step", "Subscription", "Task", "Timeout",
-    "Token", "Touch", "Unavailable", "Value", "Values", "Verified", "Watch", "Work", "Worker",
-    "WorkerInfo", "aio", "atomic_read", "atomic_write", "connect", "start"]
+    "FailureCause", "Gap", "Guard", "Handled", "HealthCondition", "Hold", "Holder", "IfCurrent",
+    "Indeterminate", "Instance", "InstanceInfo", "InstanceState", "Invalidated", "Invalidation",
+    "Job", "Jobs", "Journal", "Leader", "Limit", "Listed", "LoadingCache", "LocalJob", "LockInfo",
+    "LockLost", "Member", "MemberChange", "MemberEvent", "MemberRole", "MemberSnapshot",
+    "MemberState", "Message", "Missed", "NewEntry", "NewTask", "NotAllowed", "NotFound",
+    "OtherRevision", "Page", "PastAttempt", "PastRun", "PluginSet", "Plugins", "Put", "Question",
+    "Queue", "QueueControls", "QueueEntry", "QueueInfo", "QueueOptions", "Remove", "RemovePrefix",
+    "Removed", "Reset", "Run", "RunOutput", "Scheduled", "StartFailed", "Status", "Step",
+    "Subscription", "Task", "Timeout", "Token", "Touch", "Unavailable", "Value", "Values",
+    "Verified", "Watch", "Work", "Worker", "WorkerInfo", "aio", "atomic_read", "atomic_write",
+    "connect", "start"]

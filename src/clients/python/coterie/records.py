@@ -726,12 +726,30 @@ class InstanceInfo:
 
 
 @dataclass(frozen=True)
+class HealthCondition:
+    """A problem of the cluster, or of some of its nodes, queues or jobs.
+
+    Match on the stable `code`, because `summary` and `remedy` are texts for people. `subject_type`
+    is "cluster", "node", "queue" or "job". `subjects` has the first 50 of `count` names.
+    """
+
+    code: str
+    severity: Literal["notice", "warning", "critical"]
+    subject_type: str
+    subjects: list[str]
+    count: int
+    summary: str
+    remedy: str
+
+
+@dataclass(frozen=True)
 class Status:
     """The status of one node, and the state of the cluster as that node sees it.
 
     `may_fail` is the number of additional voting nodes that can fail without the cluster losing its
     quorum. `level` is the cluster's feature level, which identifies the features that all members
-    support.
+    support. `conditions` has the most severe first, and is None with nodes before 0.6.0, which
+    report only `warnings`.
     """
 
     cluster: str
@@ -752,6 +770,7 @@ class Status:
     version: str
     level: int
     counters: dict[str, Any]
+    conditions: Optional[list[HealthCondition]] = None
 
 
 class MemberState(str, Enum):
@@ -797,6 +816,8 @@ class Member:
     `address` is its address for node-to-node traffic, not the HTTP API address that clients use.
     `lag` is the number of committed log entries that it lacks, if known, and `broken_links` lists
     the faulty links from it. Both are None in a MemberChange, and with nodes before 0.5.0.
+    `conditions` has the codes of the health conditions that name it, except for notices. It is None
+    in a MemberChange, and with nodes before 0.6.0.
     """
 
     name: str
@@ -812,6 +833,7 @@ class Member:
     passive: bool
     lag: Optional[int] = None
     broken_links: Optional[list[BrokenLink]] = None
+    conditions: Optional[list[str]] = None
 
     @property
     def typed_state(self) -> MemberState:

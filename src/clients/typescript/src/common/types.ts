@@ -63,6 +63,23 @@ export interface FeedOptions {
 /** The lifecycle states of an instance, which it passes through in this order. */
 export type InstanceState = "activating" | "active" | "passivating" | "passive";
 
+/** A problem of the cluster, or of some of its nodes, queues or jobs. */
+export interface HealthCondition {
+  /** The stable code, such as "disk_full". Later versions may add codes. */
+  code: string;
+  severity: "notice" | "warning" | "critical";
+  /** One of "cluster", "node", "queue" and "job". */
+  subjectType: string;
+  /** The names of the first 50 affected nodes, queues or jobs. */
+  subjects: string[];
+  /** The number of all subjects. */
+  count: number;
+  /** A description of the problem for people. */
+  summary: string;
+  /** What an operator can do. */
+  remedy: string;
+}
+
 /** The status of one node, and the state of the cluster as that node sees it. */
 export interface Status {
   cluster: string;
@@ -79,6 +96,8 @@ export interface Status {
   quorum: boolean;
   readLeaseMs: number;
   warnings: string[];
+  /** The most severe come first. Nodes before 0.6.0 omit this field, and report only `warnings`. */
+  conditions?: HealthCondition[];
   voters: number;
   votersInContact: number;
   /** The number of additional voting nodes that can fail without the cluster losing its quorum. */

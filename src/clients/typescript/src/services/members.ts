@@ -41,6 +41,11 @@ export interface Member {
   lag?: number | null;
   /** The faulty links from this member. */
   brokenLinks?: BrokenLink[];
+  /**
+   * The codes of the health conditions that name this member, except for notices. The changes of a
+   * feed and nodes before 0.6.0 omit this field.
+   */
+  conditions?: string[];
 }
 
 export type MemberState = "alive" | "suspect" | "stopping" | "unreachable" | "failed" | "left";

@@ -64,6 +64,14 @@ public record Member(String name, String id, String address, String state, Strin
         link.flag("tcp"), link.flag("udp"), link.flag("one_way"), link.text("text")));
   }
 
+  /**
+   * Returns the codes of the health conditions that name this member, except for notices. The list
+   * is empty in the changes of a watch, and with nodes before 0.6.0.
+   */
+  public List<String> conditions() {
+    return Extensions.of(this).texts("conditions");
+  }
+
   /** Returns {@code state} as an enum constant. */
   public State typedState() {
     return constant(State.values(), state, State.UNKNOWN);
@@ -78,7 +86,7 @@ public record Member(String name, String id, String address, String state, Strin
     var member = new Member(j.text("name"), j.text("id"), j.text("address"), j.text("state"),
         j.text("role"), j.flag("leader"), j.flag("passive"), j.text("version"),
         j.object("tags").asTexts());
-    return Extensions.attach(member, j, "lag", "broken_links");
+    return Extensions.attach(member, j, "lag", "broken_links", "conditions");
   }
 
   static <E extends Enum<E>> E constant(E[] all, String name, E otherwise) {
