@@ -2,7 +2,7 @@
 foreach name : [
   'ahead', 'cache_leases', 'client_leases', 'client_polls', 'client_writes',
   'deliveries', 'founding', 'founding_by_name', 'genesis', 'grace', 'jobs', 'locks', 'near_caches',
-  'resends', 'restarts', 'sessions', 'shares', 'voters',
+  'pair', 'resends', 'restarts', 'sessions', 'shares', 'voters',
 ]
   model = executable('model_' + name, name + '.cpp', cpp_args: '-w', override_options: ['werror=false', 'optimization=2'])
   test('model_' + name, find_program('python3'), args: [files('verdicts.py'), model, files(name + '.txt')],
