@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "kernel/leader/vote_report.hpp"
 #include "kernel/members/key_names.hpp"
 #include "kernel/members/non_voters.hpp"
 #include "node/broken_links.hpp"
@@ -35,6 +36,20 @@ void add_for(name_list names, wire::conditions& all, wire::condition_code code, 
 
 std::string staleness_text(std::optional<duration> age) {
   return age ? fmt::format("{} s old", std::chrono::ceil<std::chrono::seconds>(*age).count()) : "arbitrarily stale";
+}
+
+/// Quotes a word for a POSIX shell, if it needs that.
+std::string shell_word(std::string_view word) {
+  constexpr std::string_view plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,:/@";
+  if (word.find_first_not_of(plain) == std::string_view::npos) return std::string(word);
+  std::string quoted = "'";
+  for (const char c : word) quoted += c == '\'' ? std::string("'\\''") : std::string(1, c);
+  return quoted + "'";
+}
+
+std::string recover_command(const options& o, std::string_view new_directory) {
+  return fmt::format("coterie cluster recover --from {} --data {} --name {} --bind {}", shell_word(o.data_directory),
+                     shell_word(new_directory), shell_word(o.name), shell_word(o.advertise.str()));
 }
 }  // namespace
 
@@ -145,6 +160,7 @@ wire::conditions cluster_health::of_members() const {
                                        "if this lasts, run coterie doctor on each seed", {k_.opt.name}));
   if (k_.replica) {
     add_quorum(all);
+    add_sole_voter(all);
     add_findings_of_leader(all);
   }
   add_missing_members(all);
@@ -180,14 +196,15 @@ void cluster_health::add_quorum(wire::conditions& all) const {
                            : "if other nodes have a quorum, repair this node's network; otherwise, start "
                              "or reconnect the other voters";
   if (const auto replaced = replaced_voters(); !replaced.empty() && 2 * replaced.size() >= voters.size()) {
-    const bool is_survivor = k_.replica->core().conf().is_voter(k_.ctx.self);
+    const bool is_survivor = k_.replica->core().conf().is_voter(k_.ctx.self) || voters.size() == 1;
     remedy = "see majority_lost";
     add_for(replaced, all, "majority_lost",
             "{} came back with empty data directories, so the remaining voters can never form a majority",
             "unless the old directories still exist, stop all nodes, and run " +
-                (is_survivor ? fmt::format("coterie cluster recover --from {} --data NEW_DIR --name {} --bind {}",
-                                           k_.opt.data_directory, k_.opt.name, k_.opt.advertise.str())
+                (is_survivor ? recover_command(k_.opt, "NEW_DIR")
                              : "coterie cluster recover on a voter that has its data"));
+  } else if (add_sole_voter_down(all)) {
+    remedy = "see sole_voter_down";
   }
   all.push_back(wire::make_condition(
       "no_quorum",
@@ -195,6 +212,47 @@ void cluster_health::add_quorum(wire::conditions& all) const {
       "be " +
           staleness_text(k_.reads.age()),
       remedy, {k_.opt.name}));
+}
+
+// This node's configuration may be stale, so the text says only what the node knows. A joint configuration does not
+// show which node will have the vote (tests/model/pair.cpp).
+bool cluster_health::add_sole_voter_down(wire::conditions& all) const {
+  const auto& conf = k_.replica->core().conf();
+  if (conf.voters.size() != 1 || conf.outgoing.size() > 1) return false;
+  name_list down;
+  for (const auto id : conf.members())
+    if (conf.is_voter(id) && id != k_.ctx.self && !k_.members.lives(id)) down.push_back(k_.names.of(id));
+  if (down.empty()) return false;
+  const auto names = wire::some_names(down);
+  const auto summary = conf.joint() ? "{} is down or cut off, and the only vote was moving when this node last had "
+                                      "contact, so both nodes may be needed"
+                                    : "{} is down or cut off, and was the only voter when this node last had contact";
+  const auto& directory = k_.opt.data_directory;
+  const auto recovered = directory.substr(0, directory.find_last_not_of('/') + 1) + "-recovered";
+  add_for(std::move(down), all, "sole_voter_down", summary,
+          fmt::format("start or reconnect {0}, which loses nothing. If that is impossible, make sure that all other "
+                      "nodes are off, stop this node, and run `{1}`. This loses all writes that {0} acknowledged after "
+                      "entry {2}, the last one that this node received. {0} must then stay off until its data "
+                      "directory has been emptied, or it would run a second cluster",
+                      names, recover_command(k_.opt, recovered), k_.replica->core().last_index()));
+  return true;
+}
+
+// A managed node takes turns with its partner while this notice is present, so an election does not remove it.
+void cluster_health::add_sole_voter(wire::conditions& all) const {
+  const auto& conf = k_.replica->core().conf();
+  if (conf.voters.size() != 1 || std::ranges::any_of(all, [](const auto& c) { return c.is("no_quorum"); })) return;
+  const auto voter = conf.voters.front();
+  const auto may_vote = [&](const auto& m) {
+    return m.first != voter && !m.second.removed && !is_non_voter(m.first, k_.members);
+  };
+  if (!transfers_vote_on_stop(voter, k_.members) || std::ranges::none_of(k_.replica->machine().members(), may_vote))
+    return;
+  if (conf.joint())
+    add_for({k_.names.of(voter)}, all, "sole_voter", "the only vote is moving to {}", "keep both nodes running");
+  else
+    add_for({k_.names.of(voter)}, all, "sole_voter", "{} is the only voter, and transfers its vote when it stops",
+            "if all nodes stop, start the last voter first");
 }
 
 // A member without a vote that was stopped on purpose is no problem.

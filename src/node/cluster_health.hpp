@@ -39,6 +39,9 @@ class cluster_health {
   /// Returns the conditions that concern members, in no particular order.
   wire::conditions of_members() const;
   void add_quorum(wire::conditions&) const;
+  void add_sole_voter(wire::conditions&) const;
+  /// Returns false if the missing quorum has another cause.
+  bool add_sole_voter_down(wire::conditions&) const;
   void add_missing_members(wire::conditions&) const;
   void add_reported(wire::conditions&) const;
   void add_gossiped_state(wire::conditions&) const;

@@ -18,6 +18,7 @@ constexpr duration min_timeout = 1s;
 }  // namespace
 
 void ending::begin(call_id id, end_wanted how, duration timeout) {
+  answer_busy_announcement();
   if (now_) return complete_announced_stop(id, timeout);
   const bool leaving = how == end_wanted::leave;
   if (leaving) {
@@ -42,6 +43,7 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
   ctx_.end = how;
   const auto patience = std::max(timeout, min_timeout);
   now_ = state{.call = id, .deadline = ctx_.now.steady + patience, .drain_until = ctx_.now.steady + patience / 2};
+  all_.electorate.offer_vote_until(leaving ? instant::min() : now_->drain_until);
   if (!leaving) all_.members.say_stopping(ctx_.now);
   if (all_.session.epoch()) all_.outbox.submit_quietly(machine::set_activity{false, true});
   all_.activity.begin_stop();
@@ -58,13 +60,25 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
 void ending::announce(call_id id, duration timeout) {
   const auto is_peer = [this](const swim::member& m) { return m.info.id != ctx_.self && !is_gone(m.state); };
   if (now_ || std::ranges::none_of(all_.members.everybody(), is_peer)) return ctx_.reply(id, wire::done{});
-  // A reload must not take away a lock of the CLI or interrupt a runner, so such a node only gives up the lead.
+  // A reload must not take away a lock of the CLI or interrupt a runner, so such a node only gives up the lead,
+  // or the only vote.
   if (!all_.locks.idle() || !all_.jobs.idle() || all_.queues.any_runs()) {
     all_.handovers.hand_over();
-    return ctx_.reply(id, wire::done{});
+    answer_busy_announcement();
+    const auto patience = std::max(timeout, min_timeout);
+    all_.electorate.offer_vote_until(ctx_.now.steady + patience / 2);
+    busy_ = {id, ctx_.now.steady + patience};
+    if (!awaits_sole_vote()) answer_busy_announcement();
+    return;
   }
   begin(id, end_wanted::stop, timeout);
   now_->is_reversible = true;
+}
+
+void ending::answer_busy_announcement() {
+  if (!busy_) return;
+  ctx_.reply(std::exchange(busy_, std::nullopt)->call, wire::done{});
+  all_.electorate.offer_vote_until(instant::min());
 }
 
 void ending::complete_announced_stop(call_id id, duration timeout) {
@@ -72,10 +86,13 @@ void ending::complete_announced_stop(call_id id, duration timeout) {
   if (!now_->done) ctx_.reply(now_->call, wire::done{});
   now_->call = id;
   now_->is_reversible = now_->done = false;
-  now_->deadline = ctx_.now.steady + std::max(timeout, min_timeout);
+  const auto patience = std::max(timeout, min_timeout);
+  now_->deadline = ctx_.now.steady + patience;
+  all_.electorate.offer_vote_until(ctx_.now.steady + patience / 2);
 }
 
 void ending::resume(call_id id) {
+  answer_busy_announcement();
   if (now_ && !now_->is_reversible) return ctx_.refuse(id, errc::unavailable, "the node is stopping and cannot resume");
   if (now_) {
     if (!now_->done) ctx_.reply(now_->call, wire::done{});
@@ -87,6 +104,7 @@ void ending::resume(call_id id) {
 
 // Drain, (leave the registry,) close the session, hand over leadership, go.
 bool ending::settle() {
+  if (busy_ && (ctx_.now.steady >= busy_->deadline || !awaits_sole_vote())) answer_busy_announcement();
   // A node that has announced its stop still votes, so it can be elected again.
   if (now_ && now_->done && now_->is_reversible) hands_over();
   if (!now_ || now_->done) return false;
@@ -102,7 +120,8 @@ bool ending::settle() {
   const bool busy = (contact && !all_.jobs.idle()) || !all_.journals.idle();
   // Its work ends meanwhile.
   const bool votes = !leaving && now < e.drain_until && hands_vote_on();
-  if (!late && (held || untold || votes || (now < e.drain_until && busy))) return false;
+  const bool sole_vote = !leaving && awaits_sole_vote();
+  if (!late && (held || untold || votes || sole_vote || (now < e.drain_until && busy))) return false;
   if (leaving && !all_.joining.is_removed()) {
     // A leader hands over first, so that its own removal is somebody else's work.
     if (!late && all_.handovers.hand_over()) return false;
@@ -131,6 +150,8 @@ bool ending::settle() {
   if (!e.closed && contact && !late) return false;
   if (!leaving && !late && contact && hands_over()) return false;
   e.done = true;
+  // A member may become ready while this node lingers.
+  if (e.is_reversible) all_.electorate.offer_vote_until(never);
   ctx_.reply(e.call, wire::done{});
   if (leaving)
     all_.members.say_left(ctx_.now);
@@ -180,6 +201,26 @@ bool ending::votes_can_move() const {
   return voters >= majority ? takers > 0 : voters + takers >= std::min(majority, fewest_voters);
 }
 
+// The rules are those of tests/model/pair.cpp. Both nodes stay until the change is committed, because neither can start
+// alone from the joint configuration. They then wait for the new leader, which closes their sessions.
+bool ending::awaits_sole_vote() {
+  if (!ctx_.opt->transfer_vote_on_stop || !all_.replica) return false;
+  const auto may_become_ready = [this](const auto& m) {
+    return m.first != ctx_.self && !m.second.removed && all_.members.lives(m.first) &&
+           !is_non_voter(m.first, all_.members);
+  };
+  if (all_.electorate.offers_vote() && std::ranges::any_of(all_.replica->machine().members(), may_become_ready))
+    return true;
+  const auto now = ctx_.now.steady;
+  const auto& core = all_.replica->core();
+  const bool contact = outbox::quorum_contact(&*all_.replica, now), has_seen_change = now < next_voter_leads_by_;
+  const bool is_changing = core.conf().voters.size() == 1 && (core.conf().joint() || !core.conf_committed());
+  if (!is_changing) return has_seen_change && !contact;
+  if (!contact && !has_seen_change) return false;
+  next_voter_leads_by_ = now + next_leader_within;
+  return true;
+}
+
 void ending::give_up_leaving() {
   if (now_->next_removal == instant::min())
     ctx_.refuse(now_->call, errc::timeout, "the node could not leave the cluster in time and keeps running: try again");
@@ -192,6 +233,7 @@ void ending::give_up_leaving() {
 
 void ending::keep_running() {
   now_.reset();
+  all_.electorate.offer_vote_until(instant::min());
   ctx_.end = end_wanted::none;
   all_.activity.resume();
 }

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "kernel/context.hpp"
+#include "kernel/leader/electorate.hpp"
 #include "kernel/leader/handovers.hpp"
 #include "kernel/leader/joining.hpp"
 #include "kernel/leader/leadership.hpp"
@@ -30,6 +31,7 @@ class ending {
     coterie::engine::session& session;
     coterie::engine::outbox& outbox;
     coterie::engine::leadership& leadership;
+    coterie::engine::electorate& electorate;
     coterie::engine::joining& joining;
     coterie::engine::handovers& handovers;
     coterie::engine::member_waits& member_waits;
@@ -61,6 +63,12 @@ class ending {
     instant deadline, drain_until, next_removal = instant::min();
     instant led_by_others = instant::min();  // at the latest, while it waits to hand its vote on
   };
+  /// An announcement by a node that keeps serving. It is answered when the node's vote has moved.
+  struct busy_announcement {
+    call_id call;
+    instant deadline;
+  };
+  void answer_busy_announcement();
   void complete_announced_stop(call_id, duration timeout);
   void give_up_leaving();
   void keep_running();
@@ -71,9 +79,13 @@ class ending {
   bool hands_vote_on();
   /// Returns true if the leader can still move votes to the members that keep running.
   bool votes_can_move() const;
+  /// Returns true while the only vote of the cluster is moving, or may still move away from this node.
+  bool awaits_sole_vote();
   context& ctx_;
   parts all_;
   std::optional<state> now_;
+  std::optional<busy_announcement> busy_;
+  instant next_voter_leads_by_ = instant::min();
 };
 
 }  // namespace coterie::engine

@@ -38,10 +38,11 @@ struct node_parts {
                                      base.replica,
                                      base.initial.passive};
   coterie::engine::activities activities{base.ctx, {base.members, base.replica, base.names, activity, base.events}};
-  coterie::engine::ending ending{base.ctx,
-                                 {base.members, base.replica, base.session, base.outbox, base.leadership, base.joining,
-                                  base.handovers, base.member_waits, services.locks.calls, services.jobs.calls,
-                                  services.queues.work, services.journals.calls, activity}};
+  coterie::engine::ending ending{
+      base.ctx,
+      {base.members, base.replica, base.session, base.outbox, base.leadership, base.electorate, base.joining,
+       base.handovers, base.member_waits, services.locks.calls, services.jobs.calls, services.queues.work,
+       services.journals.calls, activity}};
   coterie::engine::own_conditions own_conditions{base, plugins, activity, services.journals.sharing};
   coterie::engine::cluster_health cluster_health{base, own_conditions, plugins};
   reporter report{

@@ -96,8 +96,10 @@ void core::after_commit() {
 void core::leave_office() {
   lead_->heartbeat_due = true;
   flush_peers();
+  // If the only voter changes places with a learner, that node wins alone, even while entries are on their way to it.
+  const bool has_changed_places = log_.conf().voters.size() == 1 && log_.conf().is_learner(self_);
   for (const auto& [id, p] : lead_->followers) {
-    if (log_.conf().is_voter(id) && p.match == log_.last()) {
+    if (log_.conf().is_voter(id) && (p.match == log_.last() || has_changed_places)) {
       send_now(id, timeout_now{unleased()});
       break;
     }

@@ -30,6 +30,7 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"data_deleted", severity::critical, "node", true},
     {"data_damaged", severity::critical, "node", true},
     {"majority_lost", severity::critical, "node"},
+    {"sole_voter_down", severity::critical, "node"},
     {"no_quorum", severity::critical, "node"},
     {"several_clusters", severity::critical, "node"},
 
@@ -79,6 +80,7 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"awaiting_leader", severity::notice, "node"},
     {"member_suspect", severity::notice, "node"},
     {"voter_restarting", severity::notice, "node"},
+    {"sole_voter", severity::notice, "node"},
     {"queue_without_workers", severity::notice, "queue"},
     {"queue_paused", severity::notice, "queue"},
     {"job_without_runner", severity::notice, "job"},

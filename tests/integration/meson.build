@@ -43,6 +43,7 @@ scripts = [
   'observers.py',
   'operating.py',
   'package_scripts.py',
+  'pair.py',
   'questions.py',
   'queue_control.py',
   'queues.py',

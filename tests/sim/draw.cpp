@@ -302,4 +302,67 @@ schedule with_reloads(schedule s) {
   return s;
 }
 
+namespace {
+
+constexpr duration time_to_form = 8s;
+
+/// A pair cannot make up for a lost disk, and has no majority of clocks or seeds to outvote a wrong one.
+bool needs_third_node(const fault& f) {
+  using enum fault_kind;
+  constexpr std::array kinds{wipe, bit_rot, old_disk, clone, replace, bridge, set_wall, other_list, founding};
+  return std::ranges::count(kinds, f.what) != 0;
+}
+
+/// One node or both stop gracefully. Often, another fault strikes at about the time when the vote moves.
+void draw_switchovers(rng& r, schedule& s) {
+  using enum fault_kind;
+  constexpr std::uint64_t gracefully = 2 * outage_how;
+  const auto end = std::chrono::milliseconds(s.set.end_ms) - 1s;
+  for (virtual_time t = time_to_form + draw_time(r, 0s, 3s); t < end; t += draw_time(r, 2s, 7s)) {
+    const auto node = static_cast<std::uint32_t>(r.below(2));
+    s.faults.push_back({t, outage, 0, 0, draw_time(r, 50ms, 1s), gracefully + (1u << node)});
+    fault next{t + draw_time(r, 0ms, 220ms), crash, static_cast<std::uint32_t>(r.below(2)), 0, draw_time(r, 100ms, 3s)};
+    const auto how = r.below(8);
+    if (how < 2) {
+      next.x = r.below(crash_point_names.size()) + (r.chance(0.5) ? power_goes : 0);
+    } else if (how == 2) {
+      next.what = outage;
+      next.x = gracefully + (2u >> node);
+    } else if (how == 3) {
+      next.what = r.chance(0.5) ? isolate : disk_stall;
+    } else {
+      continue;
+    }
+    s.faults.push_back(next);
+  }
+}
+
+}  // namespace
+
+schedule as_pair(schedule s) {
+  rng r = rng(s.seed ^ 21ull << 56).fork();
+  s.set.nodes = 2;
+  s.set.joiners = 0;
+  s.set.transfer_vote = 1;
+  s.set.standbys = std::max<std::uint64_t>(s.set.standbys, 1);
+  s.set.old_nodes &= 3;
+  std::erase_if(s.faults, needs_third_node);
+  // Frequent stops would otherwise keep many pairs from ever forming.
+  s.set.end_ms += static_cast<std::uint64_t>(time_to_form / 1ms);
+  for (auto& f : s.faults) {
+    f.at += time_to_form;
+    if (f.node < whoever_leads) f.node %= 2;
+    f.other %= 2;
+    if (f.what == fault_kind::partition || f.what == fault_kind::partition_out) f.x = 1 + f.x % 2;
+    if (f.what == fault_kind::outage) f.x = f.x / outage_how * outage_how + std::max<std::uint64_t>(f.x & 3, 1);
+  }
+  for (auto& o : s.operations) {
+    o.at += time_to_form;
+    o.node %= 2;
+  }
+  draw_switchovers(r, s);
+  std::ranges::stable_sort(s.faults, {}, &fault::at);
+  return s;
+}
+
 }  // namespace coterie::sim

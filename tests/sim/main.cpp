@@ -28,11 +28,14 @@ struct arguments {
   run_options run;
   std::string schedule, seed_file, marks_file;
   bool shrink = false, print = false, progress = false, list_marks = false, matrix = false, founding = false,
-       queues = false, values = false, clients = false, reloads = false;
+       queues = false, values = false, clients = false, reloads = false, pairs = false;
 
   /// In the matrix four of each cell.
   std::uint64_t count() const { return seeds.value_or(matrix ? 4 * matrix_cells : 200); }
-  sim::schedule draw(std::uint64_t seed) const { return reloads ? with_reloads(draw_kind(seed)) : draw_kind(seed); }
+  sim::schedule draw(std::uint64_t seed) const {
+    auto s = pairs ? as_pair(draw_kind(seed)) : draw_kind(seed);
+    return reloads ? with_reloads(std::move(s)) : s;
+  }
   sim::schedule draw_kind(std::uint64_t seed) const {
     if (clients) return generate_clients(seed);
     if (queues) return generate_queues(seed);
@@ -55,6 +58,7 @@ int usage() {
              "  --values           the same faults, with steps of the kv store and values that end\n"
              "  --clients          the same faults, with applications that have client sessions\n"
              "  --reloads          in addition, nodes announce stops, and usually reverse them\n"
+             "  --pairs            on two nodes, which transfer their vote when they stop\n"
              "  --seeds N          that many seeds (200; in the matrix 360, four of each cell)\n"
              "  --first S          beginning with this one (1)\n"
              "  --seed S           this one alone\n"
@@ -108,6 +112,8 @@ std::optional<arguments> parse(int argc, char** argv) {
       a.clients = true;
     } else if (o == "--reloads") {
       a.reloads = true;
+    } else if (o == "--pairs") {
+      a.pairs = true;
     } else if (o == "--trace") {
       a.run.trace = true;
     } else if (o == "--once") {
@@ -197,7 +203,8 @@ struct session {
     if (args.progress) std::fflush(stdout);
     if (r.violations.empty()) return true;
     ++failed;
-    const auto again = fmt::format("sim {}{}--seed {}", args.kind(), args.reloads ? "--reloads " : "", s.seed);
+    const auto again = fmt::format("sim {}{}{}--seed {}", args.kind(), args.reloads ? "--reloads " : "",
+                                   args.pairs ? "--pairs " : "", s.seed);
     fmt::print("seed {} failed (again: {} --trace; its needed faults: {} --shrink)\n", s.seed, again, again);
     for (const auto& v : r.violations) fmt::print("  {}\n", v);
     if (args.shrink || args.run.bug != planted_bug::none) {

@@ -94,6 +94,9 @@ foreach bug : ['repeated_client_write', 'stale_renewal', 'silent_isolation', 'mi
 endforeach
 # Managed nodes announce stops, and reverse them.
 test('sim_reloads', sim, args: ['--clients', '--reloads', '--seeds', '20', '--repeat-every', '10'], suite: 'sim', timeout: 300)
+# Two nodes transfer their vote when they stop.
+test('sim_pairs', sim, args: ['--pairs', '--reloads', '--seeds', '10', '--repeat-every', '10', '--marks', files('pair_marks.txt')],
+  suite: 'sim', timeout: 300)
 # Seeds above 1,000 add queue controls and a pipeline of transactions.
 test('sim_controls', sim, args: ['--queues', '--first', '1001', '--seeds', '7', '--repeat-every', '7', '--marks', files('control_marks.txt')],
   suite: 'sim', timeout: 300)

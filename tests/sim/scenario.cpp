@@ -666,6 +666,8 @@ class scenario {
       for (const auto& [name, count] : c->all()) out_.marks[std::string(name)] += count;
     };
     if (v.raft) take(&v.raft->stats());
+    if (v.raft && v.raft->conf().is_learner(v.raft->self()) && v.raft->stats().get("raft_left_office") > 0)
+      ++out_.marks["world.vote_transferred"];
     take(&v.members->stats());
     take(v.stats);
     if (v.genesis) take(&v.genesis->stats());

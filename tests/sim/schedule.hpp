@@ -42,6 +42,7 @@ struct settings {
   std::uint64_t pipeline = 0;           ///< 1: transactions move money through three more queues
   std::uint64_t work_per_turn = 1'000;  ///< as in engine::options
   std::uint64_t value_bytes = 0;        ///< of long values in memory, and of the log; 0: no steps, and no ends
+  std::uint64_t transfer_vote = 0;      ///< 1: nodes of the newest version have the setting transfer-vote-on-stop
   std::uint64_t end_ms = 40'000;        ///< of faults and operations
   bool operator==(const settings&) const = default;
 };
@@ -191,6 +192,8 @@ schedule generate_values(std::uint64_t seed);
 schedule generate_clients(std::uint64_t seed);
 /// Adds reloads of applications to any schedule.
 schedule with_reloads(schedule);
+/// Moves any schedule to two nodes that transfer their vote, and adds graceful stops, some of which a fault interrupts.
+schedule as_pair(schedule);
 /// Adds troubles of a whole cluster, each kind from a stream of its own, so that none moves another's draws. What is
 /// there keeps its order, and may come later.
 void draw_troubles(schedule&);

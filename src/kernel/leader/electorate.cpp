@@ -30,6 +30,12 @@ bool keeps_up(const raft::progress_view& p, log_index last) {
   return p.recently_active && p.match && !p.snapshotting && distance(p.match, last) <= caught_up;
 }
 
+bool may_take_sole_vote(const raft::progress_view& p, std::uint64_t round, log_index last_entry, const replica& log,
+                        const swim::membership& members) {
+  return p.round >= round && p.match >= last_entry && keeps_up(p, log.core().last_index()) && members.lives(p.id) &&
+         log.machine().has_session(p.id) && !is_non_voter(p.id, members);
+}
+
 // ---- what is seen of members --------------------------------------------------------------------------------------
 
 void electorate::on_member(const swim::event& e) {
@@ -53,6 +59,27 @@ void electorate::on_lead() {
   led_since_ = ctx_.now.steady;
   kept_up_.clear();
   tried_.clear();
+  readiness_.reset();
+}
+
+void electorate::offer_vote_until(instant until) {
+  offers_vote_until_ = until;
+  readiness_.reset();
+}
+
+bool electorate::offers_vote() const {
+  if (!ctx_.opt->transfer_vote_on_stop || !replica_ || ctx_.now.steady >= offers_vote_until_) return false;
+  const auto& conf = replica_->core().conf();
+  return !conf.joint() && conf.voters == std::vector{ctx_.self};
+}
+
+// The joint configuration needs both nodes, so it must not begin with a member that failed just before the stop.
+void electorate::renew_readiness_check() {
+  if (!offers_vote()) return readiness_.reset();
+  auto& core = replica_->core();
+  const auto now = ctx_.now.steady;
+  if (!readiness_ || now >= readiness_->expires)
+    readiness_ = {core.ask_voters(now), core.last_index(), now + 2 * core.longest_election_timeout()};
 }
 
 std::vector<voter_candidate> electorate::candidates() {
@@ -88,10 +115,12 @@ std::vector<voter_candidate> electorate::candidates() {
     const auto p = std::ranges::find(progress, id, &raft::progress_view::id);
     if (id == ctx_.self) {
       v.living = v.caught_up = true;
+      v.offers_vote = readiness_.has_value();
     } else if (p != progress.end()) {
       v.living |= p->recently_active;
       v.silent_for = now - std::max(p->last_contact, led_since_);
-      v.caught_up = keeps_up(*p, core.last_index());
+      v.caught_up = readiness_ ? may_take_sole_vote(*p, readiness_->round, readiness_->last_entry, *replica_, members_)
+                               : keeps_up(*p, core.last_index());
       auto& kept_up = kept_up_.try_emplace(id, now).first->second;
       if (v.caught_up) kept_up = now;
       v.behind_for = now - kept_up;
@@ -115,6 +144,7 @@ void electorate::reconcile() {
   if (!core.conf_committed() || core.conf().joint()) return;
   const auto now = ctx_.now.steady;
   look_for(core.conf());
+  renew_readiness_check();
   const auto& rules = ctx_.opt->voters;
   const auto next = choose_voters(core.conf(), ctx_.self, candidates(), now >= next_spread_, rules);
   if (!next) return;
@@ -191,6 +221,8 @@ std::vector<machine::command_body> electorate::forgettable(wall_time lived) cons
 
 // Seldom but when fewer may fail than was told.
 void electorate::chore() {
+  if (ctx_.opt->transfer_vote_on_stop && !transfers_vote_on_stop(ctx_.self, members_))
+    std::ignore = members_.set_user(std::string(transfer_key), to_bytes("on"), ctx_.now);
   if (!replica_ || !replica_->leading()) {
     tells_ = false;
     return;

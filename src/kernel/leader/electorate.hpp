@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,6 +30,9 @@ class electorate {
   void on_lead();
   /// Leader only: the next configuration, if another one is due.
   void reconcile();
+  /// Until that time, this node transfers its vote to a fit member whenever it is the only voter.
+  void offer_vote_until(instant);
+  bool offers_vote() const;
   /// Leader only: members that were gone for so long that they lose their place.
   std::vector<machine::command_body> forgettable(wall_time lived) const;
   void chore();
@@ -37,7 +41,15 @@ class electorate {
   duration silent_for(node_id) const;
 
  private:
+  /// A member may take the only vote once it has answered this heartbeat round and stored the log up to this entry.
+  struct readiness_check {
+    std::uint64_t round = 0;
+    log_index last_entry;
+    instant expires;
+  };
+
   std::vector<voter_candidate> candidates();
+  void renew_readiness_check();
   /// Tries the addresses of those that may get a vote.
   void look_for(const raft::configuration&);
   void try_address(const address&, node_id claimant);
@@ -55,11 +67,17 @@ class electorate {
   std::map<node_id, instant> kept_up_;                    // when each voter and standby last kept up
   std::map<node_id, instant> tried_;                      // without an answer at their address, since then
   instant led_since_ = instant::min(), next_spread_ = instant::min(), next_told_ = instant::min();
+  instant offers_vote_until_ = instant::min();
+  std::optional<readiness_check> readiness_;  // It is set while this leader offers its vote.
   vote_report told_;
   bool tells_ = false;
 };
 
 /// A follower that answers and has nearly all of the log, as its leader sees it.
 bool keeps_up(const raft::progress_view&, log_index last);
+/// Returns true if the follower may replace the only voter. It must have answered that heartbeat round, and have stored
+/// the log up to that entry.
+bool may_take_sole_vote(const raft::progress_view&, std::uint64_t round, log_index last_entry, const replica&,
+                        const swim::membership&);
 
 }  // namespace coterie::engine

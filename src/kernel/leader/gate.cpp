@@ -173,11 +173,14 @@ bool gate::settle(question& q) {
     return id == ctx_.self || (p != progress.end() && p->round >= q.round);
   };
   // The tests of voters that do respond get more time, because they need several round trips and a sync.
+  const auto is_needed = [&](node_id id) {
+    return core.conf().is_voter(id) || (needs_successor() && members_.lives(id));
+  };
   const auto is_storing = [&](const raft::progress_view& p) {
-    return p.id != ctx_.self && core.conf().is_voter(p.id) && heard(p.id) && p.match < q.last_entry;
+    return p.id != ctx_.self && is_needed(p.id) && heard(p.id) && p.match < q.last_entry;
   };
   const auto is_testing = [&](const auto& link) { return heard(link.first) && heard(link.second); };
-  const auto is_silent = [&](node_id id) { return core.conf().is_voter(id) && !heard(id); };
+  const auto is_silent = [&](node_id id) { return is_needed(id) && !heard(id); };
   const auto waited = ctx_.now.steady - q.begun;
   if (waited < time_of_voters() && std::ranges::any_of(core.conf().members(), is_silent)) return false;
   if (waited < max_voter_timeout &&
@@ -185,6 +188,10 @@ bool gate::settle(question& q) {
     return false;
   if (raft::is_quorum(core.conf(), heard)) reply(q, judge(q));
   return true;
+}
+
+bool gate::needs_successor() const {
+  return ctx_.opt->transfer_vote_on_stop && replica_->core().conf().voters.size() == 1;
 }
 
 wire::replaceable_info gate::judge(const question& q) const {
@@ -204,6 +211,14 @@ wire::replaceable_info gate::judge(const question& q) const {
   wire::replaceable_info r{false, spare, obstacle()};
   r.is = r.why.empty() && spare > 0;
   if (r.is || !r.why.empty()) return r;
+  if (needs_successor()) {
+    r.is = std::ranges::any_of(progress, [&](const raft::progress_view& p) {
+      return may_take_sole_vote(p, q.round, q.last_entry, *replica_, members_) && links_.reached(p.id);
+    });
+    if (!r.is)
+      r.why = fmt::format("{} is the only voter, and no other member is ready to take its vote", ctx_.opt->name);
+    return r;
+  }
   const auto votes = core.conf().voters.size();
   if (!missing.empty()) {
     r.why = fmt::format(

@@ -69,6 +69,8 @@ class gate {
   bool settle(question&);
   void send_probes(question&);
   void pass_on(wire::gate_probe);
+  /// Returns true if this leader is the only voter, and can stop once a standby is ready to take its vote.
+  bool needs_successor() const;
   wire::replaceable_info judge(const question&) const;
   /// So long a leader waits for their answers.
   duration time_of_voters() const;

@@ -86,7 +86,7 @@ class selection {
     return limits ? std::min(most, 2 * in_lead_zone_ - 1) : most;
   }
 
-  bool declines(node_id id) const { return of(id).non_voter; }
+  bool declines(node_id id) const { return of(id).non_voter || of(id).offers_vote; }
   /// A member that is between two sessions does not count as passive.
   bool passive(node_id id) const { return of(id).follows && !of(id).active; }
   bool silent(node_id id) const { return !of(id).living && of(id).silent_for >= rules_.dead_grace; }
@@ -94,9 +94,11 @@ class selection {
   bool dead(node_id id) const { return silent(id) || (of(id).stopping && !of(id).living); }
   bool behind(node_id id) const { return !of(id).caught_up && of(id).living && of(id).behind_for >= rules_.dead_grace; }
 
+  bool waits_for_successor(node_id id) const { return id == self_ ? of(id).offers_vote : stops_now(id); }
+
   /// A voter that stops waits for its vote to be taken: then who is ready is taken as it is.
   bool in_a_hurry() const {
-    return std::ranges::any_of(voters_, [this](node_id id) { return id != self_ && stops_now(id); });
+    return std::ranges::any_of(voters_, [this](node_id id) { return waits_for_successor(id); });
   }
   bool fit(node_id id, bool hurry) const {
     const auto& m = of(id);

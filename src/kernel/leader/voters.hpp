@@ -28,6 +28,7 @@ struct voter_candidate {
   duration distance{};     ///< from the voter that leads best
   bool lead_zone = false;  ///< an operator wants its zone to lead
   bool non_voter = false;  ///< it has declared that it must not vote
+  bool offers_vote = false;  ///< It leads as the only voter, and wants another member to take its vote.
 };
 
 /// Failures and stops never reduce the voters below this number.
@@ -39,7 +40,8 @@ inline constexpr std::size_t fewest_voters = 3;
 ///
 /// Only a standby gets a vote, and a non-voter never becomes a standby. The first rule that applies decides:
 ///
-/// 1. Standbys replace voters that are stopping, dead, non-voters or far behind.
+/// 1. Standbys replace voters that are stopping, dead, non-voters or far behind. The leader replaces itself only if it
+///    is a non-voter or offers its vote.
 /// 2. The voters grow by two, up to the largest odd number of living members.
 /// 3. Two voters go, of which one or both are dead.
 /// 4. One vote moves if that strictly improves the placement: toward the preferred zone, away from a crowded zone (only

@@ -33,6 +33,7 @@ sources = files(
   'log_time_test.cpp',
   'member_feed_test.cpp',
   'pace_test.cpp',
+  'pair_test.cpp',
   'proofs_test.cpp',
   'queue_work_test.cpp',
   'quorum_test.cpp',

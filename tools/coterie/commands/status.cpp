@@ -90,13 +90,20 @@ std::string status_text(const json& s, const std::string& key_in_use) {
   throw e.exit_status() == timed_out ? command_error(no_node, e.what()) : e;
 }
 
-/// Waiting cannot help if fewer than three members may vote. A new member gets its vote only after a while.
+/// Waiting cannot help if fewer than three members may vote, unless two of them are running and can change places. A
+/// new member gets its vote only after a while.
 bool has_too_few_voters(node_view& view, ms timeout) {
   const auto may_vote = [](const json& m) {
     return text_at(m, "state") != "left" && text_at(value_at(m, "tags"), wire::non_voter_tag) != "true";
   };
-  if (number_at(view.status(timeout), "voters") >= 3) return false;
+  const auto s = view.status(timeout);
+  if (number_at(s, "voters") >= 3) return false;
   const auto all = view.members(timeout);
+  const auto is_sole_voter = [](const json& c) { return text_at(c, "code") == "sole_voter"; };
+  const auto may_vote_now = [&](const json& m) { return may_vote(m) && text_at(m, "state") == "alive"; };
+  const auto& conditions = value_at(s, "conditions");
+  if (std::any_of(conditions.begin(), conditions.end(), is_sole_voter))
+    return std::count_if(all.begin(), all.end(), may_vote_now) < 2;
   return std::count_if(all.begin(), all.end(), may_vote) < 3;
 }
 

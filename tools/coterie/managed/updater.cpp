@@ -1,5 +1,6 @@
 #include "managed/updater.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -25,6 +26,11 @@ constexpr const char* working_release = "a release that can start: ";
 
 bool needs_reservation(const wire::status_info& s) {
   return s.place.role == wire::member_role::voter && s.quorum_size > 1 && ms(s.without_quorum_ms) < long_without_quorum;
+}
+
+/// Returns true if the only voter transfers its vote when it stops, which needs another node that keeps running.
+bool is_in_pair(const wire::status_info& s) {
+  return std::ranges::any_of(s.conditions, [](const wire::condition& c) { return c.is("sole_voter"); });
 }
 
 bool is_back(const wire::status_info& s) {
@@ -69,8 +75,9 @@ void updater::update_when_due() {
     const auto obstacle = waits ? try_to_update(connection, s, *node) : "";
     if (waits && obstacle.empty()) return;
     report(connection, obstacle);
-    if (s.quorum_size > 1 && !is_back(s)) return;
-    if (s.quorum_size > 1) release_restart(connection, s.self);
+    const bool may_have_reservation = s.quorum_size > 1 || all_.request.settings.transfer_vote_on_stop;
+    if (may_have_reservation && !is_back(s)) return;
+    if (may_have_reservation) release_restart(connection, s.self);
     is_finished_ = !waits;
   } catch (const command_error&) {  // The node is not responding, so the next attempt repeats this.
   }
@@ -117,8 +124,8 @@ std::string updater::try_to_update(client& connection, const wire::status_info& 
   }
   entrance.unlock();
   const auto until = in(reservation_validity);
-  if (auto obstacle = needs_reservation(s) ? reserve_restart(connection, s.self) : ""; !obstacle.empty())
-    return obstacle;
+  const bool takes_turns = needs_reservation(s) || (all_.request.settings.transfer_vote_on_stop && is_in_pair(s));
+  if (auto obstacle = takes_turns ? reserve_restart(connection, s.self) : ""; !obstacle.empty()) return obstacle;
   if (!entrance.try_lock(LOCK_EX) || in(ms(0)) > until) return new_processes;
   if (auto obstacle = obstacle_on_machine(node); !obstacle.empty()) return obstacle;
   try {

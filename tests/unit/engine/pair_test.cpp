@@ -1,0 +1,197 @@
+// Two nodes with the setting transfer-vote-on-stop, and what the status says when the only voter is missing.
+#include "catch.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/protocol.hpp"
+#include "unit/engine/expect.hpp"
+#include "unit/engine/nodes.hpp"
+
+namespace {
+
+using namespace coterie;
+using namespace coterie::test;
+using Catch::Matchers::ContainsSubstring;
+
+engine::options pair_options(bool transfers) {
+  engine::options o;
+  o.transfer_vote_on_stop = transfers;
+  o.data_directory = "/srv/my data/";
+  return o;
+}
+
+/// `voter` and `standby` are the roles at the beginning.
+struct node_pair : active_nodes {
+  explicit node_pair(bool transfers = true, duration age = 15s) : active_nodes(2, pair_options(transfers)) { run(age); }
+  const std::size_t voter = *leader(), standby = 1 - voter;
+
+  const raft::configuration& conf(std::size_t i) const { return (*this)[i].look().raft->conf(); }
+  bool votes_alone(std::size_t i) const { return !conf(i).joint() && conf(i).voters == std::vector{id(i)}; }
+  bool writes(std::size_t i) { return is<wire::appended>(ask(i, wire::append_journal{"orders", "", {{"t", "m"}}})); }
+  void stop(std::size_t i) { REQUIRE(is<wire::done>(ask(i, wire::stop_node{}, 5'100ms))); }
+  void announce(std::size_t i, bool is_stopping) { REQUIRE(is<wire::done>(ask(i, wire::announce_stop{is_stopping}))); }
+  wire::replaceable_info replaceable(std::size_t i) {
+    return expect<wire::replaceable_info>(ask(i, wire::get_replaceable{}));
+  }
+  wire::conditions conditions(std::size_t i) {
+    return expect<wire::status_info>(ask(i, wire::get_status{})).conditions;
+  }
+  wire::condition condition(std::size_t i, wire::condition_code code) {
+    for (auto& c : conditions(i))
+      if (c.is(code)) return c;
+    return {};
+  }
+  void run_without_warnings(duration d) {
+    for (const auto end = now().steady + d; now().steady < end; run(50ms))
+      for (const std::size_t i : {0, 1})
+        for (const auto& c : end_of(i) ? wire::conditions() : conditions(i))
+          if (c.level != wire::severity::notice && !c.is("unencrypted")) FAIL(c.code << ": " << c.summary);
+  }
+  /// Loses all Raft messages from the first configuration entry on that is joint, or is not.
+  void interrupt_transfer(bool at_joint, bool& has_begun) {
+    lose = [at_joint, &has_begun](std::size_t, std::size_t, const wire::peer_message& m) {
+      const auto* message = get_if<raft::message>(&m);
+      if (const auto* append = message != nullptr ? std::get_if<raft::append_request>(&message->body) : nullptr)
+        for (const auto& e : append->entries)
+          has_begun |= e.kind == raft::entry_kind::configuration && e.conf.joint() == at_joint;
+      return has_begun && (message != nullptr || holds_alternative<wire::fetched>(m));
+    };
+  }
+};
+
+}  // namespace
+
+TEST_CASE("a pair restarts in turn, and shows nothing worse than a notice") {
+  node_pair w;
+  for (const auto i : {w.voter, w.standby, w.voter}) {
+    REQUIRE(w.condition(1 - i, "sole_voter").subjects == std::vector{w.name(i)});
+    REQUIRE(w.replaceable(1 - i).is);
+    CHECK(w.replaceable(i).may_fail == 0);
+    const auto id = w.id(i);
+    w.call(i, wire::stop_node{});
+    w.run_without_warnings(1s);
+    REQUIRE(w.end_of(i));
+    CHECK(!w[1 - i].look().machine->has_session(id));
+    CHECK(w.writes(1 - i));
+    w.run_without_warnings(25s);
+    CHECK_THAT(w.replaceable(1 - i).why, ContainsSubstring("no other member is ready to take its vote"));
+    w.restart(i);
+    w.run_without_warnings(2s);
+  }
+}
+
+TEST_CASE("without the setting, the only voter keeps its vote") {
+  node_pair w(false);
+  CHECK(w.condition(w.voter, "sole_voter").code.empty());
+  CHECK(!w.replaceable(w.voter).is);
+  w.stop(w.voter);
+  CHECK(!w.writes(w.standby));
+}
+
+TEST_CASE("a member that has only just joined takes the only vote") {
+  node_pair w(true, 0s);
+  w.stop(w.voter);
+  CHECK(w.writes(w.standby));
+}
+
+TEST_CASE("the only voter keeps its vote if its partner is not fit to take it") {
+  node_pair w;
+  SECTION("it has just been cut off") { w.cut(w.standby); }
+  SECTION("it has stopped") { w.stop(w.standby); }
+  SECTION("it has announced its stop") { w.announce(w.standby, true); }
+  SECTION("it is a non-voter") {
+    REQUIRE(is<wire::done>(w.ask(w.standby, wire::set_tags{{{wire::non_voter_tag, "true"}}, {}})));
+    w.run(1s);
+  }
+  SECTION("its disk does not keep up") { w.hold_disk(w.standby); }
+  w.stop(w.voter);
+  if (!w.end_of(w.standby)) w.kill(w.standby);
+  w.restart(w.voter);
+  CHECK(w.writes(w.voter));
+}
+
+TEST_CASE("after both nodes have stopped, one starts alone, and the other one names it") {
+  node_pair w;
+  const auto delay = GENERATE(range(0, 300, 20));
+  CAPTURE(delay);
+  w.call(w.voter, wire::stop_node{});
+  w.run(delay * 1ms);
+  w.call(w.standby, wire::stop_node{});
+  REQUIRE(w.run_until([&] { return w.end_of(0) && w.end_of(1); }, 5s));
+  const std::size_t last = w.votes_alone(0) ? 0 : 1;
+  w.restart(1 - last);
+  w.run(6s);
+  const auto down = w.condition(1 - last, "sole_voter_down");
+  CHECK_THAT(down.summary, ContainsSubstring(w.name(last) + " is down or cut off, and was the only voter when"));
+  w.kill(1 - last);
+  w.restart(last);
+  CHECK(w.writes(last));
+}
+
+TEST_CASE("a pair recovers from an interrupted transfer when both nodes run again") {
+  node_pair w;
+  const bool at_joint = GENERATE(true, false), crashes = GENERATE(true, false), voter_first = GENERATE(true, false);
+  CAPTURE(at_joint, crashes, voter_first);
+  REQUIRE(w.writes(w.voter));
+  bool has_begun = false;
+  w.interrupt_transfer(at_joint, has_begun);
+  w.call(w.voter, wire::stop_node{});
+  REQUIRE(w.run_until([&] { return has_begun; }));
+  if (crashes) w.kill(w.voter);
+  REQUIRE(w.run_until([&] { return w.end_of(w.voter) || crashes; }, 5s));
+  w.kill(w.standby);
+  w.lose = nullptr;
+  const auto first = voter_first ? w.voter : w.standby;
+  w.restart(first);
+  w.run(6s);
+  CHECK_THAT(w.condition(first, "sole_voter_down").summary,
+             ContainsSubstring(w.conf(first).joint() ? "both nodes may be needed" : "was the only voter"));
+  w.restart(1 - first);
+  REQUIRE(w.run_until_active());
+  CHECK((w.writes(0) && w.writes(1)));
+  CHECK((w.votes_alone(0) || w.votes_alone(1)));
+}
+
+TEST_CASE("an announced stop transfers the only vote") {
+  node_pair w;
+  if (GENERATE(false, true)) REQUIRE(is<wire::lock_granted>(w.ask(w.voter, wire::acquire_lock{"l", "", {}})));
+  w.announce(w.voter, true);
+  w.kill(w.voter);
+  CHECK(w.writes(w.standby));
+}
+
+TEST_CASE("if both nodes have announced their stops, the one that resumes gets the vote") {
+  node_pair w;
+  for (const auto i : {w.standby, w.voter}) w.announce(i, true);
+  w.run(5s);
+  REQUIRE(w.votes_alone(w.voter));
+  w.announce(w.standby, false);
+  CHECK(w.run_until([&] { return w.leader() == w.standby; }));
+  w.announce(w.voter, false);
+  w.run(5s);
+  CHECK(w.votes_alone(w.standby));
+  CHECK(w.writes(w.voter));
+}
+
+TEST_CASE("a voter that has resumed keeps its vote") {
+  node_pair w;
+  for (const auto i : {w.standby, w.voter}) w.announce(i, true);
+  for (const auto i : {w.voter, w.standby}) w.announce(i, false);
+  w.run(5s);
+  CHECK(w.votes_alone(w.voter));
+}
+
+TEST_CASE("after a crash of the only voter, the survivor says how to recover and what that costs") {
+  node_pair w(GENERATE(true, false));
+  w.kill(w.voter);
+  w.run(10s);
+  const auto down = w.condition(w.standby, "sole_voter_down");
+  CHECK(down.subjects == std::vector{w.name(w.voter)});
+  CHECK_THAT(
+      down.remedy,
+      ContainsSubstring("`coterie cluster recover --from '/srv/my data/' --data '/srv/my data-recovered' --name " +
+                        w.name(w.standby) + " --bind " + w.address_of(w.standby).str() + "`"));
+  CHECK_THAT(down.remedy, ContainsSubstring("loses all writes") && ContainsSubstring("must then stay off"));
+  CHECK(w.condition(w.standby, "sole_voter").code.empty());
+  w.restart(w.voter);
+  REQUIRE(w.run_until_active());
+  CHECK(w.condition(w.standby, "sole_voter_down").code.empty());
+}
