@@ -47,8 +47,8 @@ void own_conditions::add_storage(wire::conditions& all) const {
   if (k_.ctx.is_data_deleted)
     all.push_back(wire::make_condition(
         "data_deleted", "files of the data directory were deleted, so the node acknowledges no writes",
-        "if other nodes have a quorum, restart it with an empty data directory; otherwise, first save its data with "
-        "coterie cluster snapshot --stale FILE, because stopping it loses them"));
+        "if other nodes have a quorum, restart it with an empty data directory, apart from its key file; otherwise, "
+        "first run coterie --node NAME cluster snapshot --stale FILE there, because stopping it loses its data"));
   if (k_.healer) all.push_back(wire::condition_from("data_damaged", k_.healer->situation()));
   if (k_.disk.recent_syncs().median(k_.ctx.now.steady) > slow_sync_time)
     all.push_back(wire::make_condition(

@@ -83,6 +83,8 @@ result<data_directory> data_directory::open(const fs::path& given) {
                 fmt::format("{} can't be created ({}): create it for this user, or choose another --data", name,
                             reason(error)));
   }
+  // A deploy may change a symbolic link in the path, which must not look like a deletion of the data.
+  if (auto real = fs::canonical(path, ignored); !real.empty()) path = std::move(real);
   file_descriptor lock(
       spare_descriptors::use([&] { return ::open((path / "lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600); }));
   if (!lock) {

@@ -42,7 +42,7 @@ class data_directory {
   /// errc::bad_argument when it can't be used.
   static result<data_directory> open(const std::filesystem::path&);
 
-  /// Absolute.
+  /// It is absolute, and has no symbolic links.
   const std::filesystem::path& path() const { return path_; }
   /// What an unprivileged process may still write on this file system, in bytes; 0 when that can't be found out.
   std::uint64_t free_bytes() const;

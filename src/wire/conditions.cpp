@@ -49,9 +49,11 @@ void add_condition(status_info& s, condition c) {
 }
 
 conditions conditions_of(const status_info& s) {
-  auto all = s.conditions;
-  if (all.empty())
-    for (const auto& w : s.warnings) all.push_back(make_condition("unclassified", w, "", {s.node}));
+  if (!s.conditions.empty()) return s.conditions;
+  conditions all;
+  if (!s.warnings.empty() && !s.other_clusters.empty())
+    all.push_back(make_condition("several_clusters", "another cluster has the same name", "keep only one", {s.node}));
+  for (const auto& w : s.warnings) all.push_back(make_condition("unclassified", w, "", {s.node}));
   return all;
 }
 

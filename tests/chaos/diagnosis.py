@@ -137,7 +137,9 @@ def last_copy(g):
         shutil.rmtree(g.rack.folder / name / "db")
     check("last_copy: the next write is not acknowledged", g.rack.run(survivor, "kv", "put", "lost", "1", "--timeout", "5s")[0] != 0)
     found = eventually(lambda: condition(g, survivor, "data_deleted"), LIMIT)
-    saved = g.rack.run(survivor, *(file if w == "FILE" else w for w in command_in(found["remedy"], "cluster snapshot")))
+    (g.rack.folder / survivor).rename(g.rack.folder / "deleted")  # The control socket is gone too.
+    words = [{"NAME": survivor, "FILE": file}.get(w, w) for w in command_in(found["remedy"], "--node NAME cluster snapshot")]
+    saved = eventually(lambda: subprocess.run([COTERIE, *words], capture_output=True).returncode == 0, LIMIT)
     for name in g.names:
         g.rack.stop(name, 60)
     done = subprocess.run([COTERIE, "cluster", "restore", file, "--data", new, "--name", survivor, "--bind", g.address(survivor)], capture_output=True)

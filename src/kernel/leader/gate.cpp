@@ -148,7 +148,8 @@ void gate::on_probe(wire::gate_probe p) {
   if (p.route.empty()) {
     for (auto& q : questions_)
       if (q.round <= p.round) q.unproven.erase({p.one, p.other});
-  } else if (p.one != ctx_.self || p.route.front() != p.other) {
+  } else if (p.one != ctx_.self || p.route.front() != p.other || p.route.size() == probe_hops) {
+    // Only a leader of version 0.5.0 uses the longest route, and it would not wait for the test.
     pass_on(std::move(p));
   } else if (p.other != ctx_.self && held_.size() < max_held_probes) {
     link_checks_.test_large_frame(p.other, ctx_.now.steady);

@@ -25,7 +25,7 @@ void link_checks::run(health_report& report) {
   choose_peers();
   for (auto it = open_.begin(); it != open_.end();)
     if (const auto c = it++; ctx_.now.steady >= c->second.deadline) finish(c, false);
-  std::erase_if(requested_, [&](const auto& t) { return ctx_.now.steady - t.second.began > connection_period; });
+  std::erase_if(requested_, [&](const auto& t) { return ctx_.now.steady - t.second.changed > connection_period; });
   for (auto& [id, p] : peers_) {
     observation seen;
     test_udp(id, p, seen);
@@ -91,7 +91,7 @@ void link_checks::test_tcp(const swim::member& m, peer& p, observation& seen) {
 
 std::optional<bool> link_checks::test_large_frame(node_id id, instant since) {
   const auto last = requested_.find(id);
-  if (last != requested_.end() && (!last->second.has_passed || last->second.began >= since))
+  if (last != requested_.end() && (!last->second.has_passed || last->second.changed >= since))
     return last->second.has_passed;
   const auto* m = members_.find(id);
   if (m == nullptr) return false;
@@ -138,7 +138,8 @@ bool link_checks::take(const stream_down& e) {
 
 void link_checks::finish(connections::iterator c, bool has_passed) {
   if (c->second.is_requested) {
-    if (const auto test = requested_.find(c->second.to); test != requested_.end()) test->second.has_passed = has_passed;
+    if (const auto test = requested_.find(c->second.to); test != requested_.end())
+      test->second = {ctx_.now.steady, has_passed};
   } else if (const auto it = peers_.find(c->second.to); it != peers_.end()) {
     auto& p = it->second;
     p.failures = has_passed ? 0 : std::min(p.failures + 1, failures_for_fault);

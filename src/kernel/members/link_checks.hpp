@@ -30,7 +30,7 @@ class link_checks {
   /// Continues the tests, and adds their results to the report. It must be called once per second.
   void run(health_report&);
 
-  /// Returns whether a large frame reached the member in a test that began at `since` or later. Until there is such a
+  /// Returns whether a large frame reached the member in a test that ended at `since` or later. Until there is such a
   /// result, it starts that test and returns nothing.
   std::optional<bool> test_large_frame(node_id, instant since);
 
@@ -62,7 +62,7 @@ class link_checks {
     unsigned answers = 0;  // The second one is for the large frame.
   };
   struct requested_test {
-    instant began;
+    instant changed;  // when it began, or else ended
     std::optional<bool> has_passed{};
   };
   using connections = std::map<stream_id, connection>;

@@ -204,6 +204,17 @@ TEST_CASE("what was written in one turn is one write with one sync") {
   REQUIRE(f.disk->syncs() == before + 1);
 }
 
+TEST_CASE("removing a symbolic link to the data directory deletes no data") {
+  test::temporary_directory place;
+  std::filesystem::create_directory(place / "real");
+  std::filesystem::create_directory_symlink(place / "real", place / "current");
+  said heard;
+  store_thread t(*coterie::store::open(place / "current/data"), heard.sink(), {});
+  std::filesystem::remove(place / "current");
+  t.submit({put(1, "a", true)});
+  CHECK(heard.wait<engine::written>(1).size() == 1);
+}
+
 TEST_CASE("after a deletion of its files, the store confirms no write but can still be read") {
   namespace fs = std::filesystem;
   test::temporary_directory place;

@@ -193,14 +193,14 @@ int queue_list(const common& c) {
     print(r);
     return ok;
   }
-  table t({"QUEUE", "LENGTH", "DUE", "LATER", "TAKEN", "PLACES", "ASIDE", "OLDEST", "DONE/S", "FAILING", "STATE",
-           "CONTROLS"});
+  table t({"QUEUE", "LENGTH", "DUE", "LATER", "TAKEN", "PLACES", "ASIDE", "OLDEST", "DONE/S", "STATE", "CONTROLS",
+           "FAILING"});
   std::string warnings;
   for (const auto& q : all) {
     t.add({q.name, std::to_string(q.length()), std::to_string(q.due), std::to_string(q.later), std::to_string(q.taken),
            std::to_string(q.places), std::to_string(q.aside), q.due > 0 ? human(q.oldest) : "-",
-           fmt::format("{:.1f}", q.rate), std::to_string(q.failure_streak), state_of_queue(q),
-           text_of_controls(q.controls)});
+           fmt::format("{:.1f}", q.rate), state_of_queue(q), text_of_controls(q.controls),
+           std::to_string(q.failure_streak)});
     warnings += text_of_warning(q);
   }
   print_text(t.text() + warnings);
