@@ -67,6 +67,7 @@ nav:
       - Client libraries: reference/clients.md
       - Managed nodes: reference/managed-node.md
       - Session protocol: reference/session-protocol.md
+      - What each interface lacks: reference/interfaces.md
       - C++ API: reference/cpp.md
       - C API: reference/c.md
       - Error codes: reference/errors.md

@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "run/toml.hpp"
+#include "settings/toml.hpp"
 #include "shell/text.hpp"
 
 namespace coterie::command {
@@ -207,7 +207,7 @@ std::vector<planned_machine> read_machines(const std::filesystem::path& director
     if (!std::filesystem::exists(file)) continue;
     const auto text = read_text(file);
     try {
-      all.push_back(machine_in(parse_toml(text), child.path().filename().string()));
+      all.push_back(machine_in(settings::parse_toml(text), child.path().filename().string()));
     } catch (const toml::parse_error& e) {
       refuse_machine(fmt::format("{}: line {}: {}", file, e.source().begin.line, e.description()));
     } catch (const command_error& e) {

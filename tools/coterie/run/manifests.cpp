@@ -14,7 +14,7 @@
 
 #include "coterie/error.hpp"
 #include "coterie/files.hpp"
-#include "run/toml.hpp"
+#include "settings/toml.hpp"
 #include "shell/text.hpp"
 
 namespace coterie::command {
@@ -81,7 +81,7 @@ std::pair<std::string, manifest> read_manifest(const fs::path& p) {
   if (fs::file_size(p) > max_size) throw unusable{fmt::format("it has more than {} KiB", max_size >> 10)};
   const auto text = read_text(p.string());
   if (std::ranges::all_of(text, [](unsigned char c) { return std::isspace(c) != 0; })) throw unusable{"it is empty"};
-  const auto t = parse_toml(text);
+  const auto t = settings::parse_toml(text);
   manifest m{p.filename().string(), manifest_version(t, p.parent_path()), false};
   if (const auto* v = t.get("cluster_compatible")) {
     if (!v->is_boolean())

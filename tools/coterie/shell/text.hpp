@@ -9,22 +9,12 @@
 #include <vector>
 
 #include "base/spelling.hpp"
+#include "settings/text_file.hpp"
 
 namespace coterie::command {
 
-/// Makes UTF-8 of what comes in parts: a byte-order mark goes, UTF-16 is converted, with or without such a mark.
-class text_decoder {
- public:
-  void add(std::string_view bytes, std::string& to);
-  /// No more comes.
-  void end(std::string& to);
-
- private:
-  enum class kind : std::uint8_t { unknown, utf8, little, big };
-  void convert(std::string& to);
-  kind kind_ = kind::unknown;
-  std::string rest_;
-};
+using settings::expand_home;
+using settings::text_decoder;
 
 /// A whole file as UTF-8. Throws command_error when it can't be read, is too large, or is no text.
 std::string read_text(const std::string& file, std::size_t max_bytes = 1u << 20);
@@ -56,8 +46,6 @@ class line_source {
 std::string cut(std::string_view, std::size_t size);
 /// Like cut(), but appends "..." if the text was longer.
 std::string beginning_of(const std::string&, std::size_t size);
-/// A leading ~ is the user's directory.
-std::string expand_home(const std::string& path);
 /// Returns the text as one word of a POSIX shell, in quotes if it needs them.
 std::string shell_word(std::string_view);
 
