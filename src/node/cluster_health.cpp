@@ -132,9 +132,11 @@ void cluster_health::add_to(wire::member_list& list) const {
 quorum_risks cluster_health::risks(const wire::conditions& all) const {
   quorum_risks found;
   const auto& conf = k_.replica->core().conf();
+  const bool needs_standby = k_.opt.transfer_vote_on_stop && conf.voters.size() == 1;
+  const auto matters = [&](node_id id) { return needs_standby ? conf.contains(id) : conf.is_voter(id); };
   // Consensus does not need UDP.
   for (const auto& l : faulty_links(k_.members))
-    if (l.fault != link_fault::udp && conf.is_voter(l.from->info.id) && conf.is_voter(l.to->info.id)) {
+    if (l.fault != link_fault::udp && matters(l.from->info.id) && matters(l.to->info.id)) {
       found.broken.emplace(l.from->info.id, l.to->info.id);
       if (found.reason.empty()) found.reason = described(l).text;
     }
@@ -143,7 +145,7 @@ quorum_risks cluster_health::risks(const wire::conditions& all) const {
     const bool is_known = rank < wire::condition_kinds.size();
     if (is_known ? !wire::condition_kinds[rank].impairs_voter : c.level != wire::severity::critical) continue;
     for (const auto id : conf.members())
-      if (conf.is_voter(id) && std::ranges::count(c.subjects, k_.names.of(id)) != 0) {
+      if (matters(id) && std::ranges::count(c.subjects, k_.names.of(id)) != 0) {
         found.impaired.insert(id);
         if (found.reason.empty()) found.reason = c.summary;
       }

@@ -201,7 +201,7 @@ std::span<const route> cluster_routes() {
       {.method = "GET", .path = "status", .needs = role::read, .serve = show_status,
        .help = "Get the status of this node and its cluster.", .answer = "status"},
       {.method = "GET", .path = "replaceable", .needs = role::read, .serve = show_replaceable,
-       .help = "Check whether the cluster can safely lose one node now.", .answer = "replaceable"},
+       .help = "Check whether the cluster can safely stop one node now.", .answer = "replaceable"},
       {.method = "GET", .path = "directories", .needs = role::read, .serve = show_directories,
        .help = "Get the paths of this node's data directory and shared directory.", .answer = "directories"},
       {.method = "GET", .path = "plugins", .needs = role::read, .serve = list_plugins,

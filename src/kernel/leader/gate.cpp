@@ -214,7 +214,9 @@ wire::replaceable_info gate::judge(const question& q) const {
   if (r.is || !r.why.empty()) return r;
   if (needs_successor()) {
     r.is = std::ranges::any_of(progress, [&](const raft::progress_view& p) {
-      return may_take_sole_vote(p, q.round, q.last_entry, *replica_, members_) && links_.reached(p.id);
+      return may_take_sole_vote(p, q.round, q.last_entry, *replica_, members_) && links_.reached(p.id) &&
+             !risks.impaired.contains(p.id) && !risks.broken.contains({ctx_.self, p.id}) &&
+             !risks.broken.contains({p.id, ctx_.self});
     });
     if (!r.is)
       r.why = fmt::format("{} is the only voter, and no other member is ready to take its vote", ctx_.opt->name);

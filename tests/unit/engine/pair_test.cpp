@@ -78,6 +78,13 @@ TEST_CASE("a pair restarts in turn, and shows nothing worse than a notice") {
   }
 }
 
+TEST_CASE("a pair is not replaceable while its standby has a full disk") {
+  node_pair w;
+  w.tell(w.standby, engine::disk_space{true});
+  w.run(2s);
+  CHECK(!w.replaceable(w.voter).is);
+}
+
 TEST_CASE("without the setting, the only voter keeps its vote") {
   node_pair w(false);
   CHECK(w.condition(w.voter, "sole_voter").code.empty());

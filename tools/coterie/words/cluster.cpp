@@ -71,13 +71,13 @@ class cluster_words : word_group {
     status
         ->add_flag(
             "--replaceable", replaceable_,
-            "Check whether the cluster can safely lose one node now, and print the reason if it cannot. Exit with 0 if "
+            "Check whether the cluster can safely stop one node now, and print the reason if it cannot. Exit with 0 if "
             "it can, 1 if it cannot, 3 if the queried node does not respond, or 4 if there is no quorum")
         ->excludes(ready);
     add_duration(
         status, "--wait", [this](ms d) { check_wait_ = d; },
         "Wait up to this long for --ready or --replaceable to pass. If fewer than three nodes can vote, --replaceable "
-        "fails immediately [default: 0s]");
+        "fails immediately, unless two running nodes have --transfer-vote-on-stop [default: 0s]");
     auto* e = add(&app, "events", "Stream cluster events, such as membership changes and job runs",
                   [this] { return events(c, since_); });
     e->add_option("--since", since_, "Start after the event with this index")->capture_default_str();
