@@ -329,9 +329,10 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"delivery", "A queue entry or a job run for a session.",
      "ticket:string entry?:queue_entry run?:due_run runner?:string"},
     {"session_state",
-     "A session's state at a log index. A renewal adds `valid_ms`, and a poll adds `tickets` and `work`.",
+     "A session's state at a log index. A renewal adds `valid_ms`, and a poll adds `tickets`, `work` and "
+     "`ends_overdue_work`.",
      "index:integer active:boolean node_active:boolean locks:[session_lock] stop:[string] valid_ms?:integer "
-     "tickets?:[string] work?:[delivery]"},
+     "tickets?:[string] work?:[delivery] ends_overdue_work?:boolean"},
     {"session_patch", "A change of state. `passive` applies to the whole instance, and `paused` to this session.",
      "passive?:boolean paused?:boolean"},
     {"session_close", "The tickets of the deliveries that have started. Without the list, all count as started.",
@@ -352,6 +353,8 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"instance_list", "A page of at most 1000 client sessions.", "items:[instance] next:integer?"},
     {"instances_line", "All sessions of the application, sent when the watch starts and after changes.",
      "type:(instances) items:[instance]"},
+    {"instance_state", "Whether the instance was passive when this node last knew, and whether the node is active.",
+     "passive:boolean node_active:boolean"},
     {"instance_patch", "A request to passivate or activate an instance.", "passive:boolean"},
 
     // The cluster
@@ -506,6 +509,8 @@ constexpr auto all_options = std::to_array<option>({
      "How long to wait for the lock or leadership. With 0, the request tries once. By default, it waits indefinitely. "
      "For a queue entry, how long to wait for a final state."},
     {"watch", "boolean", "Stream changes instead of returning a single response."},
+    {"Coterie-Handlers-Stopped", "boolean",
+     "Whether the client has ended its drain and asked its handlers to stop: see docs/reference/session-protocol.md."},
     {"Coterie-Require-Quorum", "boolean",
      "Fail with `no_quorum` unless a quorum has recently confirmed that the node is current. A stream or a wait ends "
      "when that is no longer so."},

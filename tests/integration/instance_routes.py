@@ -26,6 +26,7 @@ def reports(a, b, cli):
     same("the history outlives the session", [r.get("instance") for r in b("GET", "runs/i.job").body["items"]], ["shop/web-7"])
     check("the CLI shows it", "shop/web-7" in cli("job", "history", "i.job"))
     same("a cursor can be read without a session", b("GET", "instance-cursors/i.log", instance="shop/web-7").body["position"], last)
+    same("and so can the instance's state", b("GET", "instances/shop/web-7").body, {"passive": False, "node_active": True})
     a("DELETE", "jobs/i.job")
 
     heard = b("GET", "messages/i.news")

@@ -69,6 +69,12 @@ void list_instances(exchange& x) {
   });
 }
 
+void show_instance(exchange& x) {
+  x.ask(wire::get_instance_state{instance_named(x.name)}, [&x](const wire::instance_state& s) {
+    x.reply({{"passive", s.passive}, {"node_active", !x.all.is_passive()}});
+  });
+}
+
 void patch_instance(exchange& x) {
   const auto instance = instance_named(x.name);
   const auto a = x.body("instance_patch");
@@ -107,6 +113,9 @@ std::span<const route> instance_routes() {
       {.method = "GET", .path = "instances", .needs = role::read, .serve = list_instances,
        .help = "List or watch the application instances that have a session.",
        .options = "application after limit watch", .answer = "instance_list", .lines = "instances_line"},
+      {.method = "GET", .path = "instances/", .needs = role::read, .serve = show_instance,
+       .help = "Get the last known state of the instance APPLICATION/INSTANCE from this node, without a quorum.",
+       .answer = "instance_state"},
       {.method = "PATCH", .path = "instances/", .needs = role::operate, .serve = patch_instance,
        .help = "Passivate or activate the instance APPLICATION/INSTANCE.", .required = "body",
        .body = "instance_patch", .status = 204},

@@ -401,6 +401,7 @@ struct Request $C.variant("wire") {
     }
     announceStop @214 :Bool $C.member("is_stopping");
     clientExited @215 :Void;
+    getInstanceState @216 :InstanceId $C.member("instance");
   }
 }
 
@@ -806,5 +807,6 @@ struct Response $C.variant("wire") {
     }
     cacheLeaseList @142 :List(CacheLease) $C.member("leases");
     entryHistory @143 :List(EntryAttempt) $C.member("attempts");
+    instanceState @147 :Bool $C.member("passive");
   }
 }

@@ -68,6 +68,17 @@ void client_lists::get_cursor(call_id id, const wire::get_instance_cursor& c, co
   ctx_.reply(id, wire::cursor_position{position, journal->second.trimmed_for(position)});
 }
 
+// A node opens its session through the log, so a replica that has this entry lacked nothing at that time. Closing the
+// session at a graceful stop leaves the mark `stopped` instead.
+void client_lists::get_state(call_id id, const machine::instance_id& instance, const machine::machine& m) {
+  const auto* self = m.member(ctx_.self);
+  if (self == nullptr || (!self->stopped && m.who().sessions_of(ctx_.self).empty()))
+    return ctx_.refuse(id, errc::unavailable,
+                       "this node has not caught up with the cluster yet, so it does not know the instance's state: "
+                       "wait for a quorum");
+  ctx_.reply(id, wire::instance_state{clients_in(m).is_passive(instance)});
+}
+
 void client_lists::watch(call_id id, const wire::watch_clients& w) {
   if (watchers_.size() >= max_instance_watchers)
     return ctx_.refuse(id, errc::limit, "too many callers watch instances on this node: use another node");

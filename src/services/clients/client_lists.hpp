@@ -21,6 +21,7 @@ class client_lists {
   void list(call_id, const wire::list_clients&, const machine::machine&);
   void get_cursor(call_id, const machine::client_header&, const wire::client_get_cursor&, const replica&);
   void get_cursor(call_id, const wire::get_instance_cursor&, const machine::machine&);
+  void get_state(call_id, const machine::instance_id&, const machine::machine&);
   void watch(call_id, const wire::watch_clients&);
   void on_changed(const machine::client_changed&);
   void on_installed() { all_changed_ = true; }

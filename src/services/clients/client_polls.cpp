@@ -73,12 +73,16 @@ void client_polls::on_applied(const machine::applied& a) {
     if (const auto* x = get_if<machine::entry_stopped>(&h)) wake(x->session);
     if (const auto* x = get_if<machine::run_claimed>(&h)) wake(x->run.session);
     if (const auto* x = get_if<machine::run_cancelled>(&h)) wake(x->run.session);
-    if (const auto* x = get_if<machine::client_changed>(&h)) wake(x->epoch);
+    if (const auto* x = get_if<machine::client_changed>(&h)) {
+      drains_.reset(x->epoch);
+      wake(x->epoch);
+    }
   }
 }
 
 void client_polls::on_installed() {
   changed_.clear();
+  drains_.reset();
   unknown_until_ = replica_->core().applied();
   for (auto& [id, p] : polls_) set_timer(id, p, ctx_.now.steady);
 }
@@ -171,7 +175,8 @@ void client_polls::serve(call_id id, poll& p) {
     return finish(id, failure{errc::unavailable, "this node is behind the rest of the cluster: use another node"});
   }
   auto work = select(p);
-  if (work.size == 0 && !has_news(p)) {
+  if (p.overdue.empty()) p.overdue = drains_.on_poll(p.header.session, p.request, replica_->machine(), now);
+  if (work.size == 0 && p.overdue.empty() && !has_news(p)) {
     if (now < p.until) return set_timer(id, p, p.until);
     if (!outbox::quorum_contact(&*replica_, now))
       return finish(id, failure{errc::no_quorum, "no contact with a majority of the voters: use another node"});
@@ -184,6 +189,8 @@ void client_polls::serve(call_id id, poll& p) {
   for (auto& ends : work.missed) std::ignore = outbox_.submit(nullptr, std::move(ends), now + ctx_.opt->call_timeout);
 
   auto state = state_of(p.header.session, *replica_);
+  drains_.request_stops(p.header.session, state.stop, now);
+  state.overdue = std::move(p.overdue);
   state.deliveries = std::move(work.still_known);
   for (const auto* run : work.runs) {
     const auto& config = jobs_in(replica_->machine()).all().at(run->job).config;

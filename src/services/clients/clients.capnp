@@ -105,6 +105,10 @@ struct ClientPoll {
   known @1 :List(DeliveryId);
   wait @2 :Int64;
   maxBytes @3 :UInt32;
+  handlersStopped :union {
+    none @4 :Void;
+    some @5 :Bool;
+  }
 }
 
 struct ClientAcquire {
@@ -140,6 +144,11 @@ struct DeliveredRun {
   params @2 :List(Param);
 }
 
+struct OverdueNotice {
+  id @0 :DeliveryId;
+  name @1 :Text;
+}
+
 struct ClientState {
   index @0 :UInt64;
   active @1 :Bool;
@@ -149,6 +158,7 @@ struct ClientState {
   deliveries @5 :List(DeliveryId);
   entries @6 :List(DeliveredEntry);
   runs @7 :List(DeliveredRun);
+  overdue @8 :List(OverdueNotice) $C.omitEmpty;
 }
 
 struct ClientInfo {

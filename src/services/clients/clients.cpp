@@ -103,10 +103,14 @@ std::optional<answer> client_table::no_room_for(const open_client& c, const limi
                             is_full ? "the cluster" : "this caller", is_full ? max.clients : max.clients_per_token));
 }
 
+bool client_table::is_passive(const instance_id& id) const {
+  const auto known = instances_.find(id);
+  return known != instances_.end() && known->second.passive;
+}
+
 const client_record& client_table::open(const turn& t, const open_client& c) {
   const session_epoch epoch(t.index.value);
-  const auto known = instances_.find(c.instance);
-  const bool passive = known != instances_.end() && known->second.passive;
+  const bool passive = is_passive(c.instance);
   restore(client_record{epoch, c.credential, c.instance, c.endpoint, t.stamp, c.named, passive, c.paused});
   changed_.added(epoch);
   return clients_.at(epoch);

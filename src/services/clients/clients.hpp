@@ -32,6 +32,8 @@ class client_table final : public service_state, public client_authority {
   std::size_t most_sessions_of_a_token() const;
   /// Returns the number of named instances that could not be dropped to make room for new ones.
   std::size_t instances_in_use(wall_time lived, const limits&) const;
+  /// Returns whether a new session of the instance would start passive.
+  bool is_passive(const instance_id&) const;
   /// Returns the position of an instance's cursor, or nullopt if it has none.
   std::optional<std::uint64_t> position(const instance_id&, std::string_view journal, std::string_view consumer) const;
 

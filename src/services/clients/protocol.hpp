@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -46,6 +47,12 @@ struct delivered_run {
   machine::job_params params;
 };
 
+/// Asks the client to reply with a write, which ends a delivery whose handler has outlasted the drain.
+struct overdue_notice {
+  delivery_id id;
+  std::string name;  ///< The job or the queue.
+};
+
 struct client_state {
   log_index index;
   bool active = true;
@@ -55,9 +62,10 @@ struct client_state {
   std::vector<delivery_id> deliveries{};
   std::vector<delivered_entry> entries{};
   std::vector<delivered_run> runs{};
+  std::vector<overdue_notice> overdue{};
 
   std::size_t payload_size() const {
-    std::size_t n = locks.size() * sizeof(client_lock);
+    std::size_t n = locks.size() * sizeof(client_lock) + overdue.size() * item_overhead;
     for (const auto& e : entries) n += item_overhead + e.entry.item.message.size();
     for (const auto& run : runs) n += response_size(run.params);
     return n;
@@ -66,6 +74,10 @@ struct client_state {
 
 struct cursor_position {
   std::uint64_t position = 0, trimmed = 0;
+};
+
+struct instance_state {
+  bool passive = false;
 };
 
 struct client_info {
@@ -88,7 +100,8 @@ struct client_list {
   std::size_t payload_size() const { return clients.size() * described_item; }
 };
 
-using client_responses = type_list<client_opened, client_lock, client_state, cursor_position, client_list>;
+using client_responses =
+    type_list<client_opened, client_lock, client_state, cursor_position, client_list, instance_state>;
 template <listed_in<client_responses> T>
 struct response_list<T> : client_responses {};
 
@@ -122,6 +135,8 @@ struct client_poll {
   std::vector<delivery_id> known{};
   milliseconds wait{0};
   std::uint32_t max_bytes = 0;  ///< If it is not 0, more work than this fails with limit_kind::response_too_large.
+  /// Whether the client has ended its drain and asked its handlers to stop. Clients before 0.6.0 do not say.
+  std::optional<bool> handlers_stopped{};
 
   using response_type = client_state;
   static constexpr operation traits() { return session_read; }
@@ -193,6 +208,7 @@ struct client_runner {
   static constexpr operation traits() { return session_write; }
 };
 
+/// A run without a start time is timed from its claim.
 struct client_finish {
   machine::finish_run run;
 
@@ -223,6 +239,17 @@ struct get_instance_cursor {
   std::string journal, consumer;
 
   using response_type = cursor_position;
+  static constexpr operation traits() {
+    return {access_mode::read, prerequisite::formed_cluster, first_level, admitted::normally};
+  }
+};
+
+/// Reads an instance's last known state from the node's own replica, without a session or a quorum. Fails with
+/// `unavailable` if that replica has never been current.
+struct get_instance_state {
+  machine::instance_id instance;
+
+  using response_type = instance_state;
   static constexpr operation traits() {
     return {access_mode::read, prerequisite::formed_cluster, first_level, admitted::normally};
   }
@@ -269,11 +296,17 @@ struct revoke_session {
   }
 };
 
-using client_requests =
-    type_list<client_open, client_renew, client_poll, client_close, client_update, client_acquire, client_release,
-              client_work, client_results, client_runner, client_finish, client_use_cursor, client_get_cursor,
-              list_clients, watch_clients, set_instance_state, revoke_session, get_instance_cursor, client_exited>;
+using client_requests = type_list<client_open, client_renew, client_poll, client_close, client_update, client_acquire,
+                                  client_release, client_work, client_results, client_runner, client_finish,
+                                  client_use_cursor, client_get_cursor, list_clients, watch_clients, set_instance_state,
+                                  revoke_session, get_instance_cursor, client_exited, get_instance_state>;
 template <listed_in<client_requests> T>
 struct request_list<T> : client_requests {};
+
+/// Returns the write that a client's reply to the notice stands for.
+inline request write_for(const overdue_notice& n) {
+  if (n.id.entry != 0) return client_results{{n.name, {{n.id.entry, n.id.fence, machine::work_outcome::handed_back}}}};
+  return client_finish{{n.name, n.id.fence, machine::outcome::aborted, "it went on after it was asked to stop", {}}};
+}
 
 }  // namespace coterie::wire

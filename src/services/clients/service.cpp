@@ -16,6 +16,13 @@ wire::response opened_response(session_epoch epoch, const machine::machine& m, c
                              static_cast<std::uint32_t>(o.limits.used_per_client), s->active};
 }
 
+void time_from_claim(machine::finish_run& end, session_epoch epoch, const machine::machine& m, wall_time now) {
+  end.started = now;
+  for (const auto* run : jobs_in(m).running_in(epoch))
+    if (run->fence == end.fence) end.started = std::min(run->claimed, now);
+  end.took = now - end.started;
+}
+
 }  // namespace
 
 client_service::client_service(kernel& base, lock_service& lock_side, const job_service* job_side)
@@ -59,6 +66,8 @@ void client_service::on_call(const admitted_call& c, wire::request& r) {
                },
                [&](wire::client_finish& x) {
                  x.run.message = machine::cut_text(x.run.message, k.opt.limits.message_bytes);
+                 if (x.run.started == wall_time())
+                   time_from_claim(x.run, c.client.session, k.replica->machine(), k.ctx.now.wall);
                  submit(std::move(x.run));
                },
                [&](wire::client_use_cursor& x) {
@@ -69,6 +78,7 @@ void client_service::on_call(const admitted_call& c, wire::request& r) {
                },
                [&](wire::client_get_cursor& x) { lists.get_cursor(c.id, c.client, x, *k.replica); },
                [&](wire::get_instance_cursor& x) { lists.get_cursor(c.id, x, k.replica->machine()); },
+               [&](wire::get_instance_state& x) { lists.get_state(c.id, x.instance, k.replica->machine()); },
                [&](wire::list_clients& x) {
                  k.serve(c, [this, x](const ready_read& read) { lists.list(read.id, x, k.replica->machine()); });
                },

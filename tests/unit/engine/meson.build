@@ -5,6 +5,7 @@ sources = files(
   'cache_leases_test.cpp',
   'calls_test.cpp',
   'clients_test.cpp',
+  'client_drains_test.cpp',
   'client_queries_test.cpp',
   'clock_test.cpp',
   'clones_test.cpp',

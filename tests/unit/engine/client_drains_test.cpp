@@ -1,0 +1,177 @@
+// The work of inactive client sessions whose handlers ignore the stop request, and an instance's last known state.
+#include "services/clients/client_drains.hpp"
+#include "catch.hpp"
+#include "services/queues/queues.hpp"
+#include "unit/engine/client_session.hpp"
+#include "unit/engine/job_world.hpp"
+
+using namespace coterie;
+using namespace coterie::test;
+
+namespace {
+
+constexpr auto grace = engine::client_drains::grace, assumed_drain = engine::client_drains::assumed_drain;
+
+/// A client that polls one node, and never reports the outcome of its deliveries.
+struct stuck_client : client_session {
+  explicit stuck_client(job_world& world) : client_session(world), w(world) {}
+
+  void start_run(bool rerun_if_lost = false) {
+    expect<wire::done>(write(w, node, wire::client_runner{"backup"}));
+    wire::add_job add;
+    add.job.id = "j";
+    add.job.config.runner = "backup";
+    add.job.config.when = calendar::interval_schedule{1s, {}};
+    add.job.config.rerun_if_lost = rerun_if_lost;
+    expect<wire::job_added>(w.ask(node, add));
+    REQUIRE(poll_until(10s, [&] { return !state.deliveries.empty(); }));
+  }
+  void set_passive(bool passive) {
+    expect<wire::done>(w.ask(node, wire::set_instance_state{{opening().open.instance, passive}}));
+  }
+  /// Returns how long it took until the condition held, or nullopt if it did not within the limit.
+  template <class Condition>
+  std::optional<duration> poll_until(duration limit, Condition holds) {
+    for (const auto begin = w.now().steady; w.now().steady < begin + limit;) {
+      w.ask(node, own(wire::client_renew{}));
+      const auto response = w.ask(node, own(wire::client_poll{state.index, state.deliveries, 1s, 0, has_stopped}));
+      if (!is<wire::client_state>(response)) continue;  // The cluster is electing a leader.
+      state = expect<wire::client_state>(response);
+      if (holds()) return w.now().steady - begin;
+    }
+    return std::nullopt;
+  }
+  std::optional<duration> await_notice(duration limit) {
+    return poll_until(limit, [&] { return !state.overdue.empty(); });
+  }
+  wire::response reply() { return write(w, node, wire::write_for(state.overdue.at(0))); }
+  machine::job_run_record first_run() {
+    return expect<wire::run_list>(w.ask(node, wire::job_history{"j", 1'000})).runs.back().run;
+  }
+
+  job_world& w;
+  std::size_t node = 0;
+  std::optional<bool> has_stopped = false;
+  wire::client_state state{};
+};
+
+}  // namespace
+
+TEST_CASE("client drains: a run is aborted two seconds after the client's stop request, and not during its drain") {
+  job_world w(3);
+  stuck_client c(w);
+  c.node = *w.leader();
+  c.start_run();
+  const auto fence = c.state.deliveries.at(0).fence;
+  const auto survivor = (c.node + 1) % 3;
+  const auto other_runner = w.runner(survivor);
+  SECTION("an operator passivates it") { c.set_passive(true); }
+  SECTION("it passivates itself") { expect<wire::done>(c.write(w, c.node, wire::client_update{{.passive = true}})); }
+  CHECK(!c.poll_until(2 * assumed_drain, [&] { return !c.state.overdue.empty() || !c.state.stop.empty(); }));
+
+  c.has_stopped = true;
+  if (GENERATE(false, true)) {
+    CHECK(!c.await_notice(1s));
+    w.kill(std::exchange(c.node, survivor));
+  }
+  const auto waited = c.await_notice(10s);
+  REQUIRE(waited);
+  CHECK(*waited >= grace);
+  CHECK(c.await_notice(2 * grace));  // The first notice was lost.
+  CHECK(w.runs(other_runner).empty());
+  expect<wire::done>(c.reply());
+  w.first_run(other_runner);
+
+  CHECK(refusal(c.write(w, c.node, wire::client_finish{{"j", fence, machine::outcome::success, "", w.now().wall}})) ==
+        errc::not_found);
+  const auto recorded = c.first_run();
+  CHECK(recorded.fence == fence);
+  CHECK(recorded.what == machine::outcome::aborted);
+  CHECK(recorded.took >= 2 * assumed_drain);
+}
+
+TEST_CASE("client drains: the node asks the run of an older client to stop after the assumed drain time") {
+  job_world w(3);
+  stuck_client c(w);
+  c.has_stopped.reset();
+  c.start_run();
+  c.set_passive(true);
+  CHECK(!c.await_notice(assumed_drain / 2));
+  c.set_passive(false);
+  c.set_passive(true);
+  const auto drained = c.poll_until(2 * assumed_drain, [&] { return c.state.stop == c.state.deliveries; });
+  REQUIRE(drained);
+  CHECK(*drained >= assumed_drain);
+  const auto waited = c.await_notice(10s);
+  REQUIRE(waited);
+  CHECK(*waited >= grace);
+  expect<wire::done>(c.reply());
+  CHECK(c.first_run().what == machine::outcome::aborted);
+}
+
+TEST_CASE("client drains: a run stays active if its session is active, or if it would be rerun") {
+  job_world w(3);
+  stuck_client c(w);
+  const bool rerun_if_lost = GENERATE(false, true);
+  c.has_stopped = GENERATE(std::optional<bool>(), std::optional(true));
+  c.start_run(rerun_if_lost);
+  if (rerun_if_lost) c.set_passive(true);
+  CHECK(!c.poll_until(assumed_drain + 10s, [&] { return !c.state.overdue.empty() || !c.state.stop.empty(); }));
+}
+
+TEST_CASE("client drains: a queue entry is requeued one TTL after the stop request, without using an attempt") {
+  job_world w(3);
+  stuck_client c(w);
+  c.has_stopped.reset();
+  expect<wire::appended>(w.ask(0, wire::add_entries{"q", {{"t", "m"}}}));
+  expect<wire::done>(c.write(w, 0, wire::client_work{{"q", 1}}));
+  REQUIRE(c.poll_until(10s, [&] { return !c.state.entries.empty(); }));
+  const auto first = c.state.deliveries.at(0);
+  const auto attempt = c.state.entries.at(0).entry.attempt;
+  c.set_passive(true);
+  CHECK(!c.await_notice(assumed_drain + 10s));
+
+  c.has_stopped = true;
+  const auto waited = c.await_notice(2 * client_session::ttl);
+  REQUIRE(waited);
+  CHECK(*waited >= client_session::ttl);
+  expect<wire::done>(c.reply());
+  c.write(w, 0, wire::client_results{{"q", {{first.entry, first.fence, machine::work_outcome::done}}}});
+  c.set_passive(false);
+  REQUIRE(c.poll_until(10s, [&] { return !c.state.entries.empty(); }));
+  CHECK(c.state.deliveries.at(0).fence > first.fence);
+  CHECK(c.state.entries.at(0).entry.attempt == attempt);
+}
+
+TEST_CASE("an instance's last known state needs no quorum, but a replica that has been current") {
+  active_nodes w(3);
+  const bool passive = GENERATE(false, true);
+  auto opening = client_session::opening();
+  opening.open.named = true;
+  expect<wire::client_opened>(w.ask(0, opening));
+  expect<wire::done>(w.ask(0, wire::set_instance_state{{opening.open.instance, passive}}));
+  const wire::get_instance_state read{opening.open.instance};
+  w.run(3s);
+  SECTION("after a graceful stop") {
+    w.ask(0, wire::stop_node{});
+    w.run(3s);
+  }
+  SECTION("after a crash") { w.disk(0).flush(); }
+  for (std::size_t i = 0; i < w.size(); ++i) w.kill(i);
+  w.restart(0);
+  w.run(10s);
+  CHECK(expect<wire::instance_state>(w.ask(0, read)).passive == passive);
+
+  w.wipe(0);
+  w.restart(0);
+  w.run(10s);
+  CHECK(refusal(w.ask(0, read)) == errc::unavailable);
+}
+
+TEST_CASE("a founder that has never received the log does not know an instance's state") {
+  nodes w(3);
+  w.lose = [](std::size_t, std::size_t, const wire::peer_message& m) { return holds_alternative<raft::message>(m); };
+  REQUIRE(w.run_until([&] { return w[0].look().machine != nullptr; }));
+  w.run(10s);
+  CHECK(refusal(w.ask(0, wire::get_instance_state{{"shop", "web"}})) == errc::unavailable);
+}
