@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """A Python, a Node.js and a Java application form a cluster from their managed nodes, and share a lock and a key.
+One of them then restarts while the others are down.
 
 usage: COTERIE=path/to/coterie managed_cluster.py
 """
@@ -22,7 +23,7 @@ from expect import TIMEOUT  # noqa: E402
 from languages import LANGUAGES  # noqa: E402
 from nodes import COTERIE, check, eventually, finish, same  # noqa: E402
 from ports import free_ports  # noqa: E402
-from remote import Driver  # noqa: E402
+from remote import Driver, Inbox  # noqa: E402
 
 
 def is_free(lock: IO[str]) -> bool:
@@ -33,9 +34,8 @@ def is_free(lock: IO[str]) -> bool:
     return True
 
 
-def share_lock_and_key(top: pathlib.Path, drivers: list[Driver]) -> None:
+def share_lock_and_key(top: pathlib.Path, drivers: list[Driver], seeds: list[str]) -> None:
     names = [driver.language for driver in drivers]
-    seeds = [f"127.0.0.1:{port}" for port in free_ports(len(drivers))]
     starting = [driver.begin("start", name=name, data=str(top / "data" / name), bind=bind, seeds=seeds, plugin={"search": name})
                 for driver, name, bind in zip(drivers, names, seeds)]
     clients = [response.take() for response in starting]
@@ -58,11 +58,37 @@ def share_lock_and_key(top: pathlib.Path, drivers: list[Driver]) -> None:
         same(f"it then gets the lock, and reads what {names[turn]} has written", successor.get(key="writer"), names[turn])
     hold.release()
 
+
+def exit_all(top: pathlib.Path, drivers: list[Driver]) -> None:
     for driver in drivers:
         same(f"the {driver.language} application exits without closing its client", driver.exit(), 0)
-    for name in names:
+    await_nodes(top, drivers)
+
+
+def await_nodes(top: pathlib.Path, drivers: list[Driver]) -> None:
+    for name in [driver.language for driver in drivers]:
         with open(top / "data" / name / "run/node.lock") as lock:
             check(f"the node {name} has stopped", eventually(functools.partial(is_free, lock), TIMEOUT))
+
+
+def start_alone(top: pathlib.Path, drivers: list[Driver], seeds: list[str]) -> None:
+    """Restarts the first application without the others, and then those."""
+    def start(number: int) -> Inbox:
+        name = drivers[number].language
+        return drivers[number].begin("start", name=name, data=str(top / "data" / name), bind=seeds[number], seeds=seeds, start_offline=True)
+
+    client = start(0).take()
+    local_job, runner = client.schedule_local(name="sweep", every=1), client.runner(name="digest")
+    client.work(name="mail", concurrency=1)
+    client.cache(name="pages", max_entries=10)
+    same("an application without a quorum defers its job", client.schedule(name="digest", runner="digest", cron="* * * * * ?"), False)
+    same("it runs its local job and accepts requests, but is not ready",
+         [local_job.take(), client.accepting_requests(), client.ready()], ["sweep", True, False])
+    for starting in [start(1), start(2)]:
+        starting.take()
+    run = runner.take()
+    same("its job runs when the quorum returns", run.job, "digest")
+    check("and it becomes ready", eventually(client.ready, TIMEOUT))
 
 
 def main() -> None:
@@ -77,7 +103,14 @@ def main() -> None:
         cleanup.callback(lambda: print(log.read_text()[-4000:], file=sys.stderr))
         for driver in drivers:
             cleanup.callback(driver.kill)
-        share_lock_and_key(top, drivers)
+        seeds = [f"127.0.0.1:{port}" for port in free_ports(len(drivers))]
+        share_lock_and_key(top, drivers, seeds)
+        exit_all(top, drivers)
+        drivers = [Driver(*driver.arguments) for driver in drivers]
+        cleanup.callback(await_nodes, top, drivers)
+        for driver in drivers:
+            cleanup.callback(driver.kill)
+        start_alone(top, drivers, seeds)
     finish()
 
 

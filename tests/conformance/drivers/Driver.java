@@ -172,7 +172,8 @@ public final class Driver {
       case "start" -> keep(Coterie.node().set("name", name).set("data", r.text("data"))
           .set("bind", r.text("bind")).set("seeds", r.texts("seeds"))
           .set("plugin", r.has("plugin") ? r.object("plugin").asTexts() : null)
-          .set("linger", Duration.ofSeconds(1)).set("wait-for-stop", false).start());
+          .set("linger", Duration.ofSeconds(1)).set("wait-for-stop", false)
+          .client(Coterie.builder().startInBackground(r.flag("start_offline"))).start());
       case "node" -> c.status().node();
       case "members" -> c.members().stream().map(Member::name).toList();
 
@@ -209,9 +210,11 @@ public final class Driver {
       case "peek" -> messages(c.journal(name).peek(r.text("consumer"), 100));
       case "count" -> c.journal(name).count(r.text("consumer"));
 
-      case "schedule" -> c.scheduler().putJob(name, JobConfig.forJobRunnerKey(r.text("runner"))
-          .cron(r.text("cron")).withParameters(r.object("params").asMap())
-          .tags(r.object("tags").asTexts()).rerunIfLost());
+      case "schedule" -> {
+        var job = JobConfig.forJobRunnerKey(r.text("runner")).cron(r.text("cron"))
+            .withParameters(r.object("params").asMap()).tags(r.object("tags").asTexts());
+        yield c.scheduler().putJob(name, r.flag("at_most_once") ? job : job.rerunIfLost());
+      }
       case "history" ->
           c.scheduler().history(name, 100).stream().flatMap(run -> run.outcome().stream()).toList();
       case "runner" -> keep(c.scheduler().registerJobRunner(name, run -> handle(run.stop(), null,
@@ -542,7 +545,8 @@ public final class Driver {
 
   private Result handle(Signal stop, WorkQueue.Work delivery, Map<String, Object> fields)
       throws Exception {
-    var end = announce(r.number("id"), stop, delivery, fields).get();
+    var finished = announce(r.number("id"), stop, delivery, fields);
+    var end = r.flag("ignore_stop") ? finished.join() : finished.get();
     return switch (end.text("outcome")) {
       case "retry" -> Result.retry(end.text("reason"), Duration.ofMillis(1));
       case "reject" -> Result.reject(end.text("reason"));

@@ -175,7 +175,7 @@ const OPERATIONS = {
   })),
   start: async (_, r) => keep(r, await start({
     name: r.name, data: r.data, bind: r.bind, seeds: r.seeds, linger: 1_000, waitForStop: false,
-    plugin: r.plugin,
+    plugin: r.plugin, client: { lazyConnect: r.start_offline },
   })),
   close: (closable) => closable.close?.() ?? closable.return?.().then(() => null),
   together(_, r) {
@@ -281,8 +281,8 @@ const OPERATIONS = {
   reset: (c, r) => c.journal(r.name).reset(r.consumer),
   wait_visible: (c, r) => c.journal(r.name).waitVisible({ timeoutMs: ms(r.timeout) }),
 
-  schedule: async (c, { name, runner, cron, params, tags }) =>
-    (await c.jobs.put(name, { runner, cron, params, tags, rerunIfLost: true })).changed,
+  schedule: async (c, { name, runner, cron, params, tags, at_most_once: isOnce }) =>
+    (await c.jobs.put(name, { runner, cron, params, tags, rerunIfLost: !isOnce })).changed,
   run_job: (c, r) => c.jobs.run(r.name),
   cancel_job: (c, r) => c.jobs.cancel(r.name),
   history: async (c, r) => (await c.jobs.history(r.name)).flatMap((run) => run.outcome ?? []),

@@ -216,7 +216,8 @@ def burst(c, r):
 
 OPERATIONS = {
     "connect": lambda _, r: keep(r, connect(r, coterie)),
-    "start": lambda _, r: keep(r, coterie.start(name=r.name, data=r.data, bind=r.bind, seeds=r.seeds, plugin=r.plugin, linger=1, wait_for_stop=False)),
+    "start": lambda _, r: keep(r, coterie.start(name=r.name, data=r.data, bind=r.bind, seeds=r.seeds, plugin=r.plugin, linger=1, wait_for_stop=False,
+                                                client=pick(r, "start_offline"))),
     "close": lambda closable, r: closable.close(),
     "node": lambda c, r: c.status().node,
     "members": lambda c, r: [member.name for member in c.members()],
@@ -288,7 +289,7 @@ OPERATIONS = {
     "count": lambda c, r: c.journal(r.name).count(r.consumer),
     "reset": lambda c, r: c.journal(r.name).reset(r.consumer),
 
-    "schedule": lambda c, r: c.jobs.put(r.name, runner=r.runner, cron=r.cron, params=r.params, tags=r.tags, rerun_if_lost=True).changed,
+    "schedule": lambda c, r: c.jobs.put(r.name, runner=r.runner, cron=r.cron, params=r.params, tags=r.tags, rerun_if_lost=not r.at_most_once).changed,
     "run_job": lambda c, r: c.jobs.run(r.name),
     "cancel_job": lambda c, r: c.jobs.cancel(r.name),
     "history": lambda c, r: [run.outcome for run in c.jobs.history(r.name) if run.outcome],

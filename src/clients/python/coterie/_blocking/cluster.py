@@ -60,7 +60,10 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
     client is inactive while its first node is passive.
 
     With `start_offline`, watches, workers, local jobs and the instance's registration start even if
-    the cluster is unreachable, and attach when it returns. Calls still raise Unavailable.
+    the cluster is unreachable, and attach when it returns. If the client gets no first session
+    within 10 s, `jobs.put`, `configure` and `set_controls` return, and take effect once there is a
+    quorum. The instance then also runs its local jobs and accepts requests, if its node last knew
+    it as active. Other calls still raise Unavailable.
 
     `middleware` lists objects, outermost first, whose generator methods enclose the adding and the
     handling of each queue entry. `add(queue, entry)` yields the NewTask to send, and receives its

@@ -67,7 +67,7 @@ class Jobs(Facade[aio.Jobs]):
         The job replaces this client's local job with the same id, and registers the instance. Runs
         are skipped while the previous run is in progress or the instance is passive. They have no
         retries, their `fence` is 0, and their exceptions are logged. A named instance runs nothing
-        until it has learned its state from the cluster.
+        until it has learned its state from the cluster, or has started alone with `start_offline`.
 
         The job keeps running while no node is reachable. For `cron`, the client keeps the times of
         the next 24 hours, but at most 3,600, and reports to `on_error` when they run out.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import date, datetime, tzinfo
 from typing import Any, AsyncIterator, Awaitable, Callable, Iterable, Literal, Mapping
 
-from .._core.common.shapes import as_text, encoded, ms, parse
+from .._core.common.shapes import Json, as_text, encoded, ms, parse
 from .._core.services.deliveries import Source
 from .._core.services.job_codec import checked_params, schedule_of
 from .._core.services.local_jobs import LocalJobFeed
@@ -85,7 +85,8 @@ class Jobs(Service):
         A parameter is a string, a boolean, a 64-bit integer, a finite float, or a list of these. A
         tuple arrives as a list, and an enum member as its value.
 
-        Raises BadArgument if the schedule or a parameter is invalid.
+        Raises BadArgument if the schedule or a parameter is invalid. If `start_offline` defers the
+        call, the result has version 0, and errors go to `on_error`.
         """
         schedule = schedule_of(cron=cron, every=every, at=at, zone=zone, begin=begin, end=end,
                                dst_gap=dst_gap, dst_overlap=dst_overlap, except_dates=except_dates)
@@ -97,7 +98,8 @@ class Jobs(Service):
             "on_failure": on_failure})
         headers = {} if replace else {"If-None-Match": "*"}
         request = Request("PUT", "jobs", id, body=body, headers=headers)
-        return parse(Scheduled, await self._client.write(request))
+        scheduled = await self._client.startup.declare(request)
+        return Scheduled(id, 0, False, None) if scheduled is None else parse(Scheduled, scheduled)
 
     async def get(self, id: str, *, stale: bool = False) -> Job | None:
         """Returns the job with its parameters, or None. See `Values.get` for `stale`."""
@@ -117,26 +119,26 @@ class Jobs(Service):
 
         Raises NotFound for an unknown job.
         """
-        await self._client.write(Request("PATCH", "jobs", id, body=encoded({"paused": True})))
+        await self._order(Request("PATCH", "jobs", id, body=encoded({"paused": True})))
 
     async def resume(self, id: str) -> None:
         """Resumes a paused job. Raises NotFound for an unknown job."""
-        await self._client.write(Request("PATCH", "jobs", id, body=encoded({"paused": False})))
+        await self._order(Request("PATCH", "jobs", id, body=encoded({"paused": False})))
 
     async def run(self, id: str) -> None:
         """Triggers one extra run of the job, without waiting for the run to finish.
 
         Raises NotFound for an unknown job.
         """
-        await self._client.write(Request("POST", "runs", id))
+        await self._order(Request("POST", "runs", id))
 
     async def cancel(self, id: str) -> int:
         """Asks the job's current runs to stop, and returns how many runs were affected."""
-        return int((await self._client.write(Request("DELETE", "runs", id)))["count"])
+        return int((await self._order(Request("DELETE", "runs", id)))["count"])
 
     async def remove(self, id: str) -> None:
         """Removes the job and its run history. Raises NotFound for an unknown job."""
-        await self._client.write(Request("DELETE", "jobs", id))
+        await self._order(Request("DELETE", "jobs", id))
 
     async def history(self, id: str, *, limit: int = 100, stale: bool = False) -> list[PastRun]:
         """Returns up to `limit` of the job's runs, newest first."""
@@ -185,3 +187,6 @@ class Jobs(Service):
         worker = await Worker(feed, Run)
         self._client.spawn(serve(), registration_context())
         return LocalJob(feed)
+
+    async def _order(self, request: Request) -> Json:
+        return await self._client.startup.write(request)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from datetime import datetime
-from typing import AsyncIterator, Iterable
+from typing import AsyncIterator, Awaitable, Callable, Iterable
 
 from .._core.common.clock import monotonic
 from .._core.common.middleware import Adding
@@ -124,18 +124,22 @@ class Queue(NamedService):
         return parse(QueueInfo, await self._client.json(Request("GET", "queues", self.name)))
 
     async def configure(self, options: QueueOptions) -> QueueOptions:
-        """Replaces the queue's options cluster-wide, and returns them with defaults filled in."""
+        """Replaces the queue's options cluster-wide, and returns them with defaults filled in.
+
+        If `start_offline` defers the call, it returns the options without the defaults.
+        """
         options = with_longest_pause(options)
         request = Request("PUT", "queues", self.name, body=encoded(json_of(options)))
-        return parse(QueueOptions, await self._client.write(request))
+        stored = await self._client.startup.declare(request)
+        return options if stored is None else parse(QueueOptions, stored)
 
     async def pause(self) -> None:
         """Stops deliveries cluster-wide. Running handlers continue, and entries can be added."""
-        await self._control({"paused": True})
+        await self._control({"paused": True}, self._client.write)
 
     async def resume(self) -> None:
         """Resumes the deliveries of a paused queue."""
-        await self._control({"paused": False})
+        await self._control({"paused": False}, self._client.write)
 
     async def set_controls(self, *, max_concurrency: int | None = None,
                            rate_limit: int | None = None, rate_period: Duration | None = None,
@@ -150,11 +154,11 @@ class Queue(NamedService):
         await self._control({
             "max_concurrency": max_concurrency, "rate_limit": rate_limit,
             "rate_period_ms": ms(rate_period), "handler_timeout_ms": ms(handler_timeout),
-            "result_ttl_ms": ms(result_ttl)})
+            "result_ttl_ms": ms(result_ttl)}, self._client.startup.declare)
 
-    async def _control(self, changes: Json) -> None:
+    async def _control(self, changes: Json, send: Callable[[Request], Awaitable[object]]) -> None:
         with requires("queue controls"):
-            await self._client.write(Request("PATCH", "queues", self.name, body=encoded(changes)))
+            await send(Request("PATCH", "queues", self.name, body=encoded(changes)))
 
     async def entries(self, filter: EntryFilter = EntryFilter()) -> AsyncIterator[EntryStatus]:
         """Iterates over the matching entries in the order of their ids.

@@ -13,7 +13,7 @@ from .. import BadArgument, Closed, Duration, Error, Indeterminate, Task, Timeou
 from .._blocking.thread import start_handler
 from .._core.common.clock import monotonic
 from .._core.common.shapes import in_seconds
-from .._core.transport.retries import passes
+from .._core.transport.retries import Tries, passes
 from .._shared import cluster, middleware
 from .._workarounds import needed_queue_attempts, raise_queue_attempts
 from ._child import serve_tasks
@@ -75,9 +75,9 @@ class TaskWorker:
     def __enter__(self) -> TaskWorker:
         if self._supervisor:
             raise RuntimeError("cannot start a TaskWorker twice: create a new one")
-        steps: list[Callable[[], None]] = [
-            functools.partial(self._start_schedule, function)
-            for function in self._scheduled_tasks(self.queues)]
+        steps: list[Callable[[], None]] = [self._await_session]
+        steps += [functools.partial(self._start_schedule, function)
+                  for function in self._scheduled_tasks(self.queues)]
         steps += [functools.partial(self._start_queue, name) for name in self.queues]
         self._middleware = middleware()
         if self._pool:  # This precedes the first use of the client, which starts threads.
@@ -160,6 +160,12 @@ class TaskWorker:
 
     def _scheduled_tasks(self, queues: list[str]) -> list[TaskFunction[..., Any]]:
         return scheduled_tasks(queues) if self._has_schedules else []
+
+    def _await_session(self) -> None:
+        """Keeps `start_offline` from deferring a declaration, whose error must stop the worker."""
+        client = cluster()._inner._client
+        if client.options.start_offline:
+            cluster()._thread.run(lambda: client.sessions.current(Tries(client.transport)))
 
     def _start_queue(self, name: str) -> None:
         queue = cluster().queue(name)

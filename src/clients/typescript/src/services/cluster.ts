@@ -63,6 +63,10 @@ export interface ConnectOptions extends SessionOptions {
    * If true, the application can start while the cluster is down. `connect` and the calls that
    * start workers then return without waiting for a node, and workers and feeds keep trying in the
    * background. Without addresses, `connect` must still discover a running node.
+   *
+   * If the client gets no first session within 10 s, `jobs.put`, `configure`, `setControls` and
+   * `instance.register` resolve, and take effect once there is a quorum. A named instance then also
+   * runs its local jobs and accepts requests, if its node last knew it as active.
    */
   lazyConnect?: boolean | undefined;
   /**

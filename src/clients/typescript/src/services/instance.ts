@@ -125,7 +125,17 @@ export class Instance {
     const { lifecycle, transport } = this.#sessions;
     options.signal?.throwIfAborted();
     this.keepOpen();
-    if (!lifecycle.isKnown) await this.#sessions.get(options);
+    if (!lifecycle.isKnown) {
+      const waiting = new Scope(options.signal);
+      const { signal } = waiting;
+      await Promise.race([
+        this.#sessions.get({ signal, timeoutMs: options.timeoutMs }),
+        lifecycle.changed.until(() => lifecycle.isKnown, Infinity, signal),
+      ]).finally(() => {
+        waiting.abort();
+        waiting.leave();
+      });
+    }
     transport.closing.throwIfAborted();
     if (lifecycle.isActive) return runBound(this.#sessions, work, options.graceMs);
     const message = `cannot run the function: this instance is ${lifecycle.state}`;
@@ -134,11 +144,14 @@ export class Instance {
 
   /**
    * Opens a session and keeps one open until the client closes, so that `Cluster.instances` lists
-   * this instance. The registration does not keep the process alive.
+   * this instance. The registration does not keep the process alive. With `lazyConnect`, the call
+   * also resolves without a quorum.
    */
   async register(options: CallOptions = {}): Promise<void> {
     rejectUnknown("instance.register", options, CALL);
-    await this.#sessions.require("registering an instance", options, () => Promise.resolve());
+    if (!(this.#sessions.isStarting && await this.#sessions.startup.isAlone(options))) {
+      await this.#sessions.require("registering an instance", options, () => Promise.resolve());
+    }
     this.keepOpen();
   }
 
@@ -192,6 +205,7 @@ export class Instance {
     this.#keepsOpen = true;
     const { detach } = this.#sessions.transport;
     void detach(() => this.#reopen()).catch(ignore).finally(() => (this.#keepsOpen = false));
+    if (this.#sessions.isStarting) detach(() => this.#sessions.startup.startAlone()).catch(ignore);
   }
 
   async #reopen(): Promise<void> {

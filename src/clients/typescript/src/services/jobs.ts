@@ -47,7 +47,8 @@ export class Jobs {
   /**
    * Creates or replaces a job, and returns the version number of its definition and its next run
    * time. With `replace: false`, an existing job is left unchanged. Throws a `CoterieError` with
-   * the code `bad_cron` for an invalid cron expression.
+   * the code `bad_cron` for an invalid cron expression. If `lazyConnect` defers the call, the
+   * result has version 0, and errors go to `onError`.
    */
   async put(
     id: string,
@@ -58,7 +59,9 @@ export class Jobs {
     checkParams(order.params);
     const headers: Request["headers"] = options.replace === false ? { "If-None-Match": "*" } : {};
     const request = { path: "jobs", name: id, headers, body: toJson(order) };
-    return this.#sessions.json({ ...request, method: "PUT", returns: ["version"] }, options);
+    const answer = await this.#sessions.startup
+      .declare({ ...request, method: "PUT", returns: ["version"] }, options);
+    return answer ? answer.json as JobAdded : { id, version: 0, changed: false, next: null };
   }
 
   /** Returns the job with its parameters, or `undefined` if it does not exist. */
@@ -171,7 +174,8 @@ export class Jobs {
    * Calls `handler` on a schedule, in this process only. The job replaces this client's local job
    * with the same id, and registers the instance. Runs are skipped while the previous run is in
    * progress or the instance is passive. They have no retries, and their `fence` is "0". A named
-   * instance runs nothing until its first session has reported its state.
+   * instance runs nothing until its first session has reported its state, or it has started alone
+   * with `lazyConnect`.
    *
    * Only a cron schedule needs a node, of version 0.4.0 or later. The job fetches the times of the
    * next day in advance (at least 100, at most 10,000). If an outage outlasts them, `onError`
@@ -203,6 +207,6 @@ export class Jobs {
   }
 
   async #order(request: Request, options: CallOptions): Promise<void> {
-    await this.#sessions.write(request, options);
+    await this.#sessions.startup.write(request, options);
   }
 }

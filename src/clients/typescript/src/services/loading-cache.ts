@@ -1,9 +1,11 @@
 // Caches that load their own values and apply the cluster's invalidations.
 import { jsonCodec, type Codec } from "../common/codec.js";
-import { CoterieError, ignore } from "../common/errors.js";
+import { CoterieError, hasCode, ignore } from "../common/errors.js";
 import { CALL, checkInteger, rejectUnknown } from "../common/options.js";
+import { Silence, within } from "../common/waiting.js";
 import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
+import { ATTEMPT_MS } from "../session/startup.js";
 import type { Invalidation } from "./cache-lease.js";
 import { CacheStore, type Entry } from "./cache-store.js";
 import type { CacheTrusts, Trust } from "./cache-trust.js";
@@ -106,7 +108,18 @@ export class LoadingCache<K, V> implements AsyncDisposable {
     checkInteger("schemaVersion", options.schemaVersion, 0, 2 ** 32 - 1);
     checkInteger("maxStalenessMs", options.maxStalenessMs, 500);
     const cache = new LoadingCache(sessions, trusts, name, loader, options);
-    await cache.#trust.ready;
+    const { ready } = cache.#trust;
+    const { isLazy, errors, closed } = sessions.transport;
+    if (!isLazy) await ready;
+    else {
+      await within(ready, ATTEMPT_MS).catch((error: unknown) => {
+        if (!(error instanceof Silence)) throw error;
+        // The cache is bypassed until a node responds.
+        ready.catch((later: unknown) => {
+          if (!closed.aborted && !hasCode(later, "closed")) errors.report(later);
+        });
+      });
+    }
     return cache;
   }
 

@@ -165,7 +165,8 @@ export class Queue {
 
   /**
    * Replaces the queue's settings cluster-wide and returns them. Omitted settings are reset to
-   * their defaults. The queue's controls do not change.
+   * their defaults. The queue's controls do not change. If `lazyConnect` defers the call, the
+   * result has only the settings that you passed.
    */
   async configure(
     settings: Partial<QueueSettings>,
@@ -175,7 +176,9 @@ export class Queue {
     const longestPauseMs = settings.longestPauseMs ?? maxBackoffFor(settings.pauseMs);
     const body = toJson({ ...settings, longestPauseMs });
     const request = { method: "PUT", path: "queues", name: this.name, body } as const;
-    return this.#sessions.json({ ...request, returns: ["attempts"] }, options);
+    const answer = await this.#sessions.startup
+      .declare({ ...request, returns: ["attempts"] }, options);
+    return (answer ? answer.json : settings) as QueueSettings;
   }
 
   /** Stops deliveries cluster-wide. Running handlers continue, and entries can still be added. */
@@ -191,7 +194,8 @@ export class Queue {
   /** Changes the given controls cluster-wide. Omitted controls keep their values. */
   async setControls(controls: Partial<QueueControls>, options: CallOptions = {}): Promise<void> {
     rejectUnknown("queue.setControls", controls, CONTROLS);
-    await this.#control("queue.setControls", controls, options);
+    const request = this.#controlRequest("queue.setControls", controls, options);
+    await this.#sessions.startup.declare(request, options);
   }
 
   /**
@@ -336,9 +340,12 @@ export class Queue {
   }
 
   async #control(feature: string, controls: object, options: CallOptions): Promise<void> {
+    await this.#sessions.write(this.#controlRequest(feature, controls, options), options);
+  }
+
+  #controlRequest(feature: string, controls: object, options: CallOptions): Request {
     rejectUnknown(feature, options, CALL);
-    const [name, body] = [this.name, toJson(controls)];
-    await this.#sessions.write({ method: "PATCH", path: "queues", name, body, feature }, options);
+    return { method: "PATCH", path: "queues", name: this.name, body: toJson(controls), feature };
   }
 
   /** Returns an entry's status once it is final, or after one long poll. */

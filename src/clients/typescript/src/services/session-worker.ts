@@ -47,6 +47,8 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   readonly #report: Report;
   /** The deliveries whose handlers have not returned. */
   readonly #tasks = new Set<Task>();
+  /** Those of them that the cluster has requeued. It no longer counts their slots as occupied. */
+  readonly #overdue = new Set<Task>();
   readonly #changed = new Condition();
   /** The number of deliveries whose results are not committed. */
   #unsettled = 0;
@@ -74,11 +76,11 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   }
 
   get concurrency(): number {
-    return Math.max(this.#concurrency - (this.#predecessor?.load ?? 0), 0);
+    return Math.max(this.#concurrency - (this.#predecessor?.load ?? 0) - this.#overdue.size, 0);
   }
 
   get load(): number {
-    return this.#tasks.size;
+    return this.#tasks.size - this.#overdue.size;
   }
 
   /**
@@ -88,7 +90,7 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   async register({ signal, timeoutMs = Infinity }: CallLimits): Promise<void> {
     this.#registration.receivers.add(this);
     this.#predecessor?.changed.subscribe(() => {
-      if (!this.#isOver) this.#registration.update().catch(ignore);
+      this.#updateConcurrency();
       this.#changed.notify();
     });
     const registered = new Promise((resolve, reject) => {
@@ -149,7 +151,8 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   async surrender(why: Error): Promise<void> {
     this.stopAll(why);
     await this.drain(why, STOP_MS);
-    // A queue entry stays with its handler, because another worker would otherwise overlap with it.
+    if (this.#session.endsOverdueWork) return;
+    // A node before 0.6.0 leaves it to the client to free the jobs of the remaining runs.
     const runs = [...this.#tasks]
       .filter(({ delivery }) => delivery.run && this.#session.started.has(delivery.ticket));
     const outcome = { what: "reject", stopped: true, message: why.message } as const;
@@ -160,12 +163,23 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     return this.#leaving !== undefined || this.#session.ended.aborted;
   }
 
+  #updateConcurrency(): void {
+    if (!this.#isOver) this.#registration.update().catch(ignore);
+  }
+
   #applyState(): void {
     const { ended, state } = this.#session;
     if (ended.aborted) this.stopAll(lostWork(this.#session));
     for (const { delivery, stop } of state.stop.size > 0 ? this.#tasks : []) {
       if (!state.stop.has(delivery.ticket)) continue;
       stop.abort(new CoterieError("closed", "the cluster asked this handler to stop"));
+    }
+    for (const task of this.#session.endsOverdueWork ? this.#tasks : []) {
+      const { delivery, stop } = task;
+      if (!delivery.entry || !stop.aborted || this.#overdue.has(task)) continue;
+      if (this.#session.awaitsResult(delivery)) continue;
+      this.#overdue.add(task);
+      this.#updateConcurrency();
     }
     this.#changed.notify();
   }
@@ -193,6 +207,7 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     this.#tasks.add(task);
     const outcome = await this.#execute(task);
     this.#tasks.delete(task);
+    if (this.#overdue.delete(task)) this.#updateConcurrency();
     await this.#settle(task, outcome);
     --this.#unsettled;
     this.#changed.notify();
@@ -234,7 +249,8 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     try {
       await this.#registration.report(task.delivery, { tookMs, ...outcome });
     } catch (error) {
-      if (!hasCode(error, "session_ended", "indeterminate")) this.#report(error);
+      const isLate = task.stop.aborted && hasCode(error, "not_found");
+      if (!isLate && !hasCode(error, "session_ended", "indeterminate")) this.#report(error);
     }
   }
 }

@@ -5,7 +5,8 @@ import {
   now, Silence, within, type CallLimits, type Priority, type Signal,
 } from "../common/waiting.js";
 import { toJson } from "../common/wire.js";
-import type { Transport } from "../transport/transport.js";
+import { isFinal, type Transport } from "../transport/transport.js";
+import { ATTEMPT_MS } from "../session/startup.js";
 import type { JobOrder } from "./job-types.js";
 
 const DAY_MS = 86_400_000;
@@ -110,8 +111,15 @@ class CronTimetable implements Timetable {
 
   /** Fetches the first page, with which the node also validates the schedule. */
   async load(limits: CallLimits): Promise<this> {
-    this.#times = await this.#page(this.start, limits);
-    this.#isComplete = this.#times.length < PAGE;
+    const { isLazy, closed } = this.#transport;
+    const timeoutMs = Math.min(this.#transport.timeoutOf(limits), isLazy ? ATTEMPT_MS : Infinity);
+    try {
+      this.#times = await this.#page(this.start, { signal: limits.signal, timeoutMs });
+      this.#isComplete = this.#times.length < PAGE;
+    } catch (error) {
+      // A client that starts while its nodes are down fetches the times later.
+      if (!isLazy || isFinal(error) || closed.aborted) throw error;
+    }
     return this;
   }
 

@@ -32,6 +32,7 @@ export class Lifecycle {
   drainDelayMs = 0;
   readonly #listeners = new Set<Listener>();
   #wantsActive = true;
+  #hasStoppedHandlers = false;
   /** The number of calls of `leave` in progress, and the end of the drain delay that they share. */
   #leaving = 0;
   #delayEnd = 0;
@@ -82,6 +83,7 @@ export class Lifecycle {
       this.#wantsActive = session.state.active;
       if (!this.isChanging && !this.#isSettled()) void this.#transition();
     };
+    session.hasStoppedHandlers = () => this.#hasStoppedHandlers;
     session.changed.subscribe(update);
     update();
     this.markKnown();
@@ -106,6 +108,7 @@ export class Lifecycle {
   }
 
   async #activate(): Promise<void> {
+    this.#hasStoppedHandlers = false;
     await this.#enter("activating");
     for (const one of this.participants) one.activate?.();
     await this.#enter("active");
@@ -118,6 +121,7 @@ export class Lifecycle {
     const { drainMs, participants } = this;
     await this.#enter("passivating");
     await Promise.allSettled([...participants].map(async (one) => one.drain?.(why, drainMs)));
+    this.#hasStoppedHandlers = true;
     await Promise.allSettled([...participants].map(async (one) => one.surrender?.(why)));
     await this.#enter("passive");
   }

@@ -50,6 +50,12 @@ interface State {
   nodeActive: boolean;
 }
 
+interface Polled extends State {
+  work: Delivery[];
+  tickets: string[];
+  endsOverdueWork?: boolean;
+}
+
 export interface WriteOptions extends CallLimits {
   /** Called with the write's sequence number before the first attempt. */
   onNumber?: (number: number) => void;
@@ -75,6 +81,8 @@ export class Session {
   /** Resolves when the client has closed the session, or has given up on that. */
   readonly closed: Promise<void>;
   onDelivery: (delivery: Delivery) => void = ignore;
+  /** Returns whether a passivation has ended its drain, and asked all handlers to stop. */
+  hasStoppedHandlers = (): boolean => false;
 
   /** The newest state. `locks` maps each lock request to its fencing token. */
   state: { index: number; locks: Map<number, string | null>; stop: Set<string>; active: boolean };
@@ -82,6 +90,8 @@ export class Session {
   nodeActive = true;
   /** Whether the latest poll has reached a node with a quorum. */
   hasQuorum = false;
+  /** Whether the node of the latest poll frees the work of handlers that ignore a passivation. */
+  endsOverdueWork = false;
 
   readonly #grant: Grant;
   readonly #process: string | undefined;
@@ -131,6 +141,11 @@ export class Session {
 
   get isWriting(): boolean {
     return !this.#sequence.isIdle;
+  }
+
+  /** Returns whether the cluster still waited for the delivery's result at the latest poll. */
+  awaitsResult({ ticket }: Delivery): boolean {
+    return this.#known.includes(ticket);
   }
 
   /** Reads the clock, and lets the session lapse if its validity has ended. */
@@ -370,13 +385,16 @@ export class Session {
     this.#longPoll = isDraining ? undefined : new Scope();
     const waitMs = isDraining ? DRAIN_WAIT_MS : Math.min(Math.floor(this.#grant.ttlMs / 8), 1_000);
     const body = toJson({ after: this.state.index, known: this.#known, waitMs });
-    const response = await this.call<State & { work: Delivery[]; tickets: string[] }>(
-      requiringQuorum({ method: "POST", path: "session/poll", body, waitMs, returns: ["work"] }),
+    const headers = { "Coterie-Handlers-Stopped": String(this.hasStoppedHandlers()) };
+    const response = await this.call<Polled>(
+      requiringQuorum(
+        { method: "POST", path: "session/poll", headers, body, waitMs, returns: ["work"] }),
       { signal: this.#longPoll, streak, ...HEARTBEAT },
     );
     this.#accept(response);
     this.hasQuorum = true;
     this.#known = response.tickets;
+    this.endsOverdueWork = response.endsOverdueWork ?? false;
     if (response.work.length === 0) this.#drainedIndex = response.index;
     this.changed.notify();
     for (const delivery of response.work) this.onDelivery(delivery);

@@ -16,7 +16,10 @@ import type { Identity } from "./identity.js";
 import { Lifecycle } from "./lifecycle.js";
 import { Pausing } from "./pausing.js";
 import { GRACE_MS, Session, type Grant } from "./session.js";
+import { Startup } from "./startup.js";
 
+/** A client with `lazyConnect` waits this long for its first session. */
+const START_MS = 10_000;
 const OPEN: Request =
   { method: "POST", path: "sessions", hasOwnConnection: true, returns: ["handle", "validMs"] };
 
@@ -69,11 +72,13 @@ export class Sessions {
   readonly identity: Identity;
   readonly pausing: Pausing;
   readonly lifecycle = new Lifecycle();
+  readonly startup = new Startup(this);
   /** Aborts when the first session has opened. Whatever runs without one must then switch. */
   readonly fallback = new Scope();
   #current: Session | undefined;
   #opening: Opening | undefined;
   #lastFailure: unknown;
+  #startEnd: number | undefined;
 
   constructor(transport: Transport, identity: Identity) {
     this.transport = transport;
@@ -92,6 +97,16 @@ export class Sessions {
   /** Whether sessions are turned off or known to be unsupported. */
   get fallsBack(): boolean {
     return !this.identity.usesSessions || this.transport.fallbacks.get("sessions") !== undefined;
+  }
+
+  /** Whether a client with `lazyConnect` still expects its first session. */
+  get isStarting(): boolean {
+    return this.transport.isLazy && !this.#current && !this.fallsBack;
+  }
+
+  /** Returns the rest of the start time, which begins when a session is first needed. */
+  startTimeLeftMs(): number {
+    return Math.max((this.#startEnd ??= now() + START_MS) - now(), 0);
   }
 
   /** Returns a valid session, or `undefined` if sessions are turned off or unsupported. */
@@ -209,6 +224,7 @@ export class Sessions {
     options: CallLimits & Priority,
   ): Promise<Session | undefined> {
     if (!this.#opening) {
+      this.#startEnd ??= now() + START_MS;
       const scope = new Scope(this.transport.closed);
       const result = this.transport.detach(() => this.#open(scope.signal));
       this.#opening = { scope, callers: 0, result };

@@ -93,7 +93,7 @@ class Runtime:
 
     # ---- background errors
 
-    def report(self, error: Error) -> None:
+    def report(self, error: Error, *, recurs: bool = True) -> None:
         """Passes an error that no caller receives to `on_error`, or else to the log."""
         async def notify(handler: ErrorHandler) -> None:
             try:
@@ -104,13 +104,14 @@ class Runtime:
 
         now = monotonic()
         is_busy = self._notifying and not self._notifying.done()
-        if is_busy or now < self._reported.get(error.code, -math.inf) + REPORT_INTERVAL:
+        is_recent = now < self._reported.get(error.code, -math.inf) + REPORT_INTERVAL
+        if recurs and (is_busy or is_recent):
             return
         self._reported[error.code] = now
         if self._on_error:
             self._notifying = self.spawn(notify(self._on_error), self._context)
         else:
-            log.warning("a background operation keeps failing: %s", error)
+            log.warning("a background operation keeps failing: %s" if recurs else "%s", error)
 
     def report_from_thread(self, error: Error) -> None:
         """Calls `report` on the event loop, or logs the error if no loop is running."""

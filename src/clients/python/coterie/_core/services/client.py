@@ -16,6 +16,7 @@ from ..session import handlers
 from ..session.lifecycle import Lifecycle
 from ..session.options import SessionOptions
 from ..session.sessions import Sessions
+from ..session.startup import Startup
 from ..transport.failover import Settings
 from ..transport.http import Reply, Request
 from ..transport.nodes import Node
@@ -55,6 +56,7 @@ class Client:
         self.transport = Transport(runtime, settings)
         self.sessions = Sessions(self.transport, options)
         self.lifecycle = Lifecycle(self.sessions, self._clear_caches)
+        self.startup = Startup(self.sessions)
         self.caches: set[CacheListener] = set()
         # This is a set that any thread can add to and list.
         self.stores: weakref.WeakKeyDictionary[CacheStore, None] = weakref.WeakKeyDictionary()

@@ -53,19 +53,22 @@ class LocalJobFeed(WorkFeed):
         self.client.lifecycle.shifts.add(shift)
         self._on_ready()
         registering = self.client.spawn(self._register())
-        options = self.client.options
+        options, lifecycle = self.client.options, self.client.lifecycle
+        lifecycle.workers.add(self._bell)
+        lifecycle.plan_lone_start()
         try:
             if replaced:
                 await replaced._drain()
             # Other instances cannot start passive, so their jobs also start without a quorum.
             may_be_passive = options.instance or options.follow_node
-            await self._bell.until(lambda: self._knows_state,
+            await self._bell.until(lambda: self._knows_state or lifecycle.is_known,
                                    None if may_be_passive else self.transport.attempt_time)
             while scheduled := await self._next_time():
                 if self.client.lifecycle.may_start_work() and not self._is_closed:
                     await self._execute(shift, scheduled)
                 self._after = max(scheduled, now())
         finally:
+            lifecycle.workers.discard(self._bell)
             registering.cancel()
             self._times.close()
             self._retire(shift)
@@ -76,7 +79,7 @@ class LocalJobFeed(WorkFeed):
     async def _register(self) -> None:
         """Follows the instance's state from the time at which the cluster supports sessions."""
         sessions = self.client.sessions
-        while self.client.options.enabled and not sessions.is_registered:
+        while self.client.options.enabled and not (sessions.is_registered and sessions.latest):
             try:
                 if await sessions.current(Tries(self.transport, math.inf)):
                     await sessions.register()

@@ -17,6 +17,7 @@ from . import handlers
 from .holdings import Hold, WorkItem, WorkSource
 from .session import Session
 from .sessions import Sessions
+from .startup import may_start_alone
 
 DRAIN = 30.0  # Handlers and lock holders have this long to finish, unless the caller chooses.
 GRACE = 2.0  # Handlers have this long to react to `stop`.
@@ -37,7 +38,8 @@ class Lifecycle:
         self.sessions = sessions
         self._on_activation = on_activation
         self._state: InstanceState = "active"
-        self._is_known = False  # A session has reported the instance's state.
+        self.is_known = False  # A session has reported the state, or the instance started alone.
+        self._plans_lone_start = False
         self._leavers = 0  # The calls of `passivate` in progress, and `close`.
         self.is_closed = False
         self._delay_end = 0.0  # The drain delay lasts until this time.
@@ -45,6 +47,7 @@ class Lifecycle:
         self._drain_time = DRAIN
         self._callers: list[WorkItem] = []  # These handlers are waiting for the drain themselves.
         sessions.observers.append(self._observe)
+        sessions.on_registered = self.plan_lone_start
 
     # ---- health; these methods are thread-safe
 
@@ -53,7 +56,7 @@ class Lifecycle:
         return bool(self._is_in_service() and session and session.has_quorum and session.is_valid())
 
     def is_accepting(self) -> bool:
-        return self._is_known and self._state == "active" and not self.is_closed
+        return self.is_known and self._state == "active" and not self.is_closed
 
     def may_start_work(self) -> bool:
         return self.is_active and self._state == "active"
@@ -62,6 +65,17 @@ class Lifecycle:
         return self.is_accepting() and self.is_active and not self._leavers
 
     # ---- changes
+
+    def plan_lone_start(self) -> None:
+        """Lets the instance start alone if it gets no first session in time."""
+        async def start() -> None:
+            if await may_start_alone(self.sessions):
+                self.is_known = True
+                self._ring()
+
+        if self.sessions.is_starting() and not self._plans_lone_start:
+            self._plans_lone_start = True
+            self.sessions.transport.runtime.spawn(start())
 
     def _start_delay(self) -> None:
         """Must be called before any change that takes the instance out of service."""
@@ -88,11 +102,11 @@ class Lifecycle:
         if session.is_active != self.is_active:
             self._start_delay()
             self._on_change(session)
-        self._is_known = True
+        self.is_known = True
 
     def _on_change(self, session: Session) -> None:
         self.is_active = session.is_active
-        if not self._is_known:
+        if not self.is_known:
             self._state = "passivating"  # The instance has never been in service.
         self._ring()
         if self.is_active:
@@ -143,6 +157,7 @@ class Lifecycle:
                 await self._become_passive()
             while self.is_active != (self._state == "active"):
                 if self.is_active:
+                    self.sessions.has_stopped_handlers = False
                     await self._enter("activating")
                     await self._enter("active")
                 elif not await self.bell.until(lambda: self.is_active,
@@ -183,6 +198,7 @@ class Lifecycle:
             return
         for piece in running():
             piece.halt()
+        self.sessions.has_stopped_handlers = True
         await asyncio.gather(*(held.revoke() for held in holds()))
         await session.until(lambda: not running(), GRACE)
 

@@ -32,7 +32,8 @@ class Session:
     """A session is never resumed after it has ended. `bell` rings when its state changes."""
 
     def __init__(self, transport: Transport, opened: Json, sent: float, *, is_paused: bool,
-                 process: str | None, on_change: Callable[[Session], None]) -> None:
+                 process: str | None, on_change: Callable[[Session], None],
+                 has_stopped_handlers: Callable[[], bool]) -> None:
         self.transport = transport
         self.runtime = transport.runtime
         self.bell = Bell()
@@ -63,6 +64,7 @@ class Session:
         self._renewal_bell = Bell()
         self._process = process
         self._on_change = on_change
+        self._has_stopped_handlers = has_stopped_handlers
         self.window = Window(transport, opened["window"])
         self.is_close_confirmed = False
         self._has_ended = False
@@ -248,8 +250,9 @@ class Session:
         async def poll_at(node: Node) -> None:
             # The instance is not ready until a poll has succeeded, so that poll must not wait.
             body["wait_ms"] = 0 if self.is_watched and not self.has_quorum else ms(self.poll_time)
+            headers = {"Coterie-Handlers-Stopped": str(self._has_stopped_handlers()).lower()}
             request = Request("POST", "session/poll", body=encoded({**body, "after": self.index}),
-                              needs_quorum=True, path=Path.ALONE)
+                              headers=headers, needs_quorum=True, path=Path.ALONE)
             try:
                 reply = await self._attempt(node, request, self.transport.attempt_time,
                                             self.poll_time)

@@ -14,6 +14,7 @@ from typing import Callable
 
 from ...errors import BadArgument, Closed, Error, Indeterminate, NotFound, Unavailable
 from ..common import process
+from ..common.clock import monotonic
 from ..common.fallbacks import Fallback
 from ..common.shapes import encoded, ms
 from ..common.validity import lease_clock
@@ -29,6 +30,7 @@ from .session import Session
 from .window import Write
 
 REOPEN_DELAY = 0.25  # A registered instance waits this long before it replaces an ended session.
+START_TIME = 10.0  # A client with `start_offline` waits this long for its first session.
 MAX_LAPSED = 100  # No call lasts for this many sessions.
 
 
@@ -52,11 +54,14 @@ class Sessions:
         self.process: str | None = process.identity()
         self.observers: list[Callable[[Session], None]] = []  # They receive each new state.
         self.was_passivated = False  # This client made the instance passive.
+        self.has_stopped_handlers = False  # A passivation has ended its drain.
+        self.on_registered: Callable[[], None] = lambda: None
         self.latest: Session | None = None
         self.is_registered: bool = False
         self.is_exiting = False
         self._runtime = transport.runtime
         self._bell = Bell()
+        self._start_end = math.inf
         self._is_opening = False
         self._is_closed = False
         self._unclosed: set[asyncio.Task[None]] = set()
@@ -70,6 +75,16 @@ class Sessions:
         """A restarted node detects the exit of this process only after it has seen a renewal."""
         if self.latest:
             self.latest.renew_now()
+
+    def is_starting(self) -> bool:
+        """Returns whether a client with `start_offline` still expects its first session."""
+        return (self.options.start_offline and self.options.enabled and not self.latest
+                and not self._is_closed and NO_SESSIONS not in self.transport.fallbacks)
+
+    def start_time_left(self) -> float:
+        """Returns the rest of the start time, which begins when a session is first needed."""
+        self._start_end = min(self._start_end, monotonic() + START_TIME)
+        return max(self._start_end - monotonic(), 0)
 
     async def current(self, tries: Tries) -> Session | None:
         """Returns a valid session, or None if sessions are disabled or unsupported."""
@@ -125,6 +140,7 @@ class Sessions:
         # The cluster forgets the passive state of an unnamed instance along with its session.
         restores_passive = self.was_passivated and not options.instance
         self._is_opening = True
+        self.start_time_left()
         try:
             # Validity counts from a key's first use, so an old key would yield a lapsed session.
             if not self._pending or lease_clock() > self._pending[1] + options.ttl / 2:
@@ -150,7 +166,8 @@ class Sessions:
         if self.latest and not self.latest.is_close_confirmed:
             self._lapsed.append(self.latest)
         session = self.latest = Session(transport, opened, sent, is_paused=is_paused,
-                                        process=self.process, on_change=self._notify)
+                                        process=self.process, on_change=self._notify,
+                                        has_stopped_handlers=lambda: self.has_stopped_handlers)
         self._unclosed.add(session.closed)
         session.closed.add_done_callback(self._unclosed.discard)
         session.is_restoring, session.is_watched = restores_passive, self.is_registered
@@ -257,6 +274,7 @@ class Sessions:
             self.is_registered = True
             self._runtime.keep_until_closed()
             self._runtime.spawn(self._stay_registered())
+            self.on_registered()
             if self.latest:
                 self.latest.is_watched = True
                 self.latest.bell.ring()

@@ -32,6 +32,7 @@ _FIELDS = {tuple(route.split()): field for field, routes in {
     "run": ["GET output/"],
     "times": ["POST schedule"],
     "data": ["GET directories"],
+    "passive": ["GET instances/"],
     "sets": ["GET plugins"],
     "token": ["POST tokens/"],
     "lease": ["POST leases/caches/"],

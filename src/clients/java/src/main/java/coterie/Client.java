@@ -41,6 +41,7 @@ final class Client {
   /** The id of the last entry that waitVisible has covered, for each journal. */
   private final Map<String, Long> visible = Collections.synchronizedMap(new LruMap<>(10_000));
   private final Readiness readiness;
+  private final Startup startup = new Startup(this);
   private final ExitHook exitHook;
   private volatile Instance.State state = Instance.State.ACTIVE;
   private Dispatcher dispatcher;
@@ -109,6 +110,10 @@ final class Client {
 
   boolean hasManagedNode() {
     return attachment != null;
+  }
+
+  Startup startup() {
+    return startup;
   }
 
   Readiness readiness() {

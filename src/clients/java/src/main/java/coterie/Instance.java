@@ -61,12 +61,21 @@ public final class Instance {
 
   /**
    * Opens a session and keeps one open until the client is closed, so that
-   * {@link Coterie#instances(String)} lists this instance.
+   * {@link Coterie#instances(String)} lists this instance. With
+   * {@link Coterie.Builder#startInBackground}, it also returns without a quorum.
    *
    * @throws CoterieException with the code {@code not_found} if sessions are disabled, or
    *     {@code unavailable} if the cluster does not support them yet
    */
   public void register() {
+    if (client.startup().isAlone()) {
+      presence.start();
+    } else {
+      registerNow();
+    }
+  }
+
+  private void registerNow() {
     if (client.awaitSession() == null) {
       throw Errors.of(
           OlderNodes.needsSessions("registering an instance", client.options().enabled()));
@@ -114,7 +123,7 @@ public final class Instance {
   public Optional<String> ownerOf(String key) {
     Objects.requireNonNull(key, "key");
     if (owners == null) {
-      register();
+      registerNow();
       synchronized (presence) {
         owners = owners == null ? new KeyOwners(client) : owners;
       }
@@ -194,7 +203,7 @@ public final class Instance {
   }
 
   private void setPassive(boolean passive) {
-    register();
+    registerNow();
     var action = "changing the instance's state";
     if (!passive) {
       client.sessions().setStaysPassive(false);

@@ -5,6 +5,7 @@ import coterie.internal.Problem;
 import coterie.internal.compat.Feature;
 import coterie.internal.session.Session;
 import coterie.internal.transport.Failure;
+import coterie.internal.transport.Lane;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
@@ -19,6 +20,7 @@ final class Presence implements Session.Participant {
   private final Loop.Timer timer;
   private final Lifecycle lifecycle;
   private final Loop.Timer statusCheck;
+  private final Loop.Timer loneStart;
   private boolean started;
   private boolean isRefused;
   private volatile Session current;
@@ -30,6 +32,7 @@ final class Presence implements Session.Participant {
     transport = client.transport();
     timer = transport.loop().timer(this::open);
     statusCheck = transport.loop().timer(this::checkStatus);
+    loneStart = transport.loop().timer(this::startAlone);
   }
 
   /** Starts unless it is already running. Any thread may call this. */
@@ -38,6 +41,9 @@ final class Presence implements Session.Participant {
       if (!started && client.options().enabled()) {
         started = true;
         open();
+        if (client.startsInBackground()) {
+          loneStart.setIn(client.sessions().startTimeLeft());
+        }
       }
     });
   }
@@ -77,6 +83,25 @@ final class Presence implements Session.Participant {
       } else if (!failure.is("client_closed")) {
         transport.loop().reporter().report("cannot register this instance yet", failure.error());
         transport.fallbacks().atNextCheck(this::open);
+      }
+    });
+  }
+
+  /** Puts an instance without a session into service, if a node last knew it as active. */
+  private void startAlone() {
+    if (!client.sessions().isStarting()) {
+      return;
+    }
+    var request = Request.get("instances", client.options().qualifiedName()).in(Lane.DIRECT)
+        .within(Duration.ofNanos(2 * transport.options().attemptTimeout()));
+    if (client.options().followNode()) {
+      request.at(transport.nodes().get(0));
+    }
+    transport.fetch(request, (state, error) -> {
+      if (error != null || state.flag("passive") || !state.flag("node_active")) {
+        loneStart.setIn(TimeUnit.SECONDS.toNanos(1));
+      } else if (client.sessions().isStarting()) {
+        lifecycle.onUnavailable();
       }
     });
   }

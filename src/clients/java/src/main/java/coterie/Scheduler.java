@@ -120,7 +120,8 @@ public final class Scheduler {
    *
    * <p>A run is skipped while the previous one is in progress or the instance is passive. Runs that
    * were missed during a pause of the JVM are combined into one. A named instance, and one that
-   * follows its node, delays the first run until it has learned from a quorum whether it is active.
+   * follows its node, delays the first run until it has learned from a quorum whether it is active,
+   * or has started alone with {@link Coterie.Builder#startInBackground}.
    *
    * @throws IllegalArgumentException if {@code config} has more than a schedule and parameters
    * @throws CoterieException with the code {@code exists} if this client already has a local job
@@ -145,30 +146,38 @@ public final class Scheduler {
 
   /**
    * Creates a job and returns true, or returns false and changes nothing if the id already exists.
-   * Every instance of an application can therefore call this at startup.
+   * Every instance of an application can therefore call this at startup. It also returns false if
+   * {@link Coterie.Builder#startInBackground} defers the call.
    */
   public boolean scheduleJob(String id, JobConfig config) {
-    var answer = calls.callUnless("exists", putting(id, config).header("If-None-Match", "*"));
+    var request = putting(id, config).header("If-None-Match", "*");
+    if (client.startup().defers(request)) {
+      return false;
+    }
+    var answer = calls.callUnless("exists", request);
     return answer != null && answer.json().flag("changed");
   }
 
   /** Creates a job with a random id and returns that id. */
   public String scheduleJobWithGeneratedId(JobConfig config) {
     var id = UUID.randomUUID().toString();
-    scheduleJob(id, config);
+    calls.callUnless("exists", putting(id, config).header("If-None-Match", "*"));
     return id;
   }
 
   /**
    * Creates or replaces a job. Replacing a job does not cause a scheduled run to be skipped or
-   * executed twice. Returns false if an identical job already existed.
+   * executed twice. Returns false if an identical job already existed, or if
+   * {@link Coterie.Builder#startInBackground} defers the call.
    */
   public boolean putJob(String id, JobConfig config) {
-    return calls.json(putting(id, config)).flag("changed");
+    var request = putting(id, config);
+    return !client.startup().defers(request) && calls.json(request).flag("changed");
   }
 
   /** Removes the job and its run history. Does nothing if the job does not exist. */
   public void unscheduleJob(String id) {
+    client.startup().awaitDeferred();
     calls.callUnless("not_found", new Request("DELETE", "jobs", id).exactlyOnce());
   }
 
@@ -197,6 +206,7 @@ public final class Scheduler {
    * @throws CoterieException with the code {@code not_found} if the job does not exist
    */
   public void pause(String id) {
+    client.startup().awaitDeferred();
     calls.call(new Request("PATCH", "jobs", id).json(Map.of("paused", true)).exactlyOnce());
   }
 
@@ -206,6 +216,7 @@ public final class Scheduler {
    * @throws CoterieException with the code {@code not_found} if the job does not exist
    */
   public void resume(String id) {
+    client.startup().awaitDeferred();
     calls.call(new Request("PATCH", "jobs", id).json(Map.of("paused", false)).exactlyOnce());
   }
 
@@ -215,11 +226,13 @@ public final class Scheduler {
    * @throws CoterieException with the code {@code not_found} if the job does not exist
    */
   public void runNow(String id) {
+    client.startup().awaitDeferred();
     calls.call(new Request("POST", "runs", id).exactlyOnce());
   }
 
   /** Asks the job's current runs to stop, and returns how many runs were affected. */
   public int cancelRuns(String id) {
+    client.startup().awaitDeferred();
     return (int) calls.json(new Request("DELETE", "runs", id).exactlyOnce()).number("count");
   }
 

@@ -219,22 +219,22 @@ public final class WorkQueue {
    *     than the first
    */
   public void configure(QueueOptions options) {
-    calls.call(new Request("PUT", "queues", name).json(options.members()).exactlyOnce());
+    declare(new Request("PUT", "queues", name).json(options.members()).exactlyOnce());
   }
 
   /** Stops deliveries cluster-wide. Running handlers continue, and entries can still be added. */
   public void pause() {
-    control(Map.of("paused", true));
+    calls.call(control(Map.of("paused", true)));
   }
 
   /** Resumes deliveries after {@link #pause}. */
   public void resume() {
-    control(Map.of("paused", false));
+    calls.call(control(Map.of("paused", false)));
   }
 
   /** Changes the given controls cluster-wide. {@link #configure} does not reset them. */
   public void setControls(QueueControls controls) {
-    control(controls.members());
+    declare(control(controls.members()));
   }
 
   /** Returns the entries in all states. See {@link #entries(EntryFilter)}. */
@@ -402,9 +402,15 @@ public final class WorkQueue {
     return Request.get("entry", name).requiring("looking up queue entries").option("id", id);
   }
 
-  private void control(Map<String, ?> changes) {
-    calls.call(new Request("PATCH", "queues", name).requiring("queue controls").json(changes)
-        .exactlyOnce());
+  private void declare(Request request) {
+    if (!client.startup().defers(request)) {
+      calls.call(request);
+    }
+  }
+
+  private Request control(Map<String, ?> changes) {
+    return new Request("PATCH", "queues", name).requiring("queue controls").json(changes)
+        .exactlyOnce();
   }
 
   private Request action(String action) {

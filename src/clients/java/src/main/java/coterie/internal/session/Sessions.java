@@ -29,6 +29,8 @@ public final class Sessions {
   private static final long TIME_TO_HALT = TimeUnit.SECONDS.toNanos(2);
   private static final long CLOSE_BACKOFF = TimeUnit.MILLISECONDS.toNanos(250);
   private static final Duration TIME_TO_CLOSE = Duration.ofSeconds(7);
+  /** A client that starts in the background waits this long for its first session. */
+  private static final long START_TIME = TimeUnit.SECONDS.toNanos(10);
 
   private final Transport transport;
   private final SessionOptions options;
@@ -41,6 +43,7 @@ public final class Sessions {
   private Session current;
   private Opening opening;
   private long nextOpening = System.nanoTime();
+  private Long startEnd;
   private boolean hadSession;
   private boolean closed;
 
@@ -51,6 +54,11 @@ public final class Sessions {
 
     /** Reports that the client has to work without a session for now. */
     void onUnavailable();
+
+    /** Returns whether a passivation has ended its drain, and asked all handlers to stop. */
+    default boolean hasStoppedHandlers() {
+      return false;
+    }
   }
 
   public Sessions(Transport transport, SessionOptions options) {
@@ -82,12 +90,31 @@ public final class Sessions {
     } else if (!options.enabled() || transport.fallbacks().isMissing(Feature.SESSIONS)) {
       callback.accept(null, null);
     } else {
+      beginStartTime();
       waiters.add(new Waiter(deadline, callback));
       if (opening == null) {
         var next = new Opening(transport);
         opening = next;
         monitor.beforeOpening(() -> next.startIn(nextOpening - System.nanoTime()));
       }
+    }
+  }
+
+  /** Returns whether the client still expects its first session. */
+  public boolean isStarting() {
+    return options.enabled() && !hadSession && !closed
+        && !transport.fallbacks().isMissing(Feature.SESSIONS);
+  }
+
+  /** Returns the nanoseconds left of the start time, which begins at the first opening. */
+  public long startTimeLeft() {
+    beginStartTime();
+    return Math.max(0, startEnd - System.nanoTime());
+  }
+
+  private void beginStartTime() {
+    if (startEnd == null) {
+      startEnd = System.nanoTime() + START_TIME;
     }
   }
 
@@ -157,6 +184,10 @@ public final class Sessions {
     if (observer != null) {
       observer.onState(state);
     }
+  }
+
+  boolean hasStoppedHandlers() {
+    return observer != null && observer.hasStoppedHandlers();
   }
 
   void onLapsed(Session session) {

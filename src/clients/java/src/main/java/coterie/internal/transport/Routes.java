@@ -37,6 +37,7 @@ final class Routes {
     returns("fence", "POST session/locks/");
     returns("released", "DELETE session/locks/");
     returns("position", "GET session/cursors/", "POST session/cursors/", "GET instance-cursors/");
+    returns("passive", "GET instances/");
     returns("sets", "GET plugins");
     returns("lease", "POST leases/caches/");
   }

@@ -1,0 +1,114 @@
+// Lets a client with `lazyConnect` start without a quorum.
+// See "Start without a quorum" in docs/reference/session-protocol.md.
+import {
+  CoterieError, hasCode, ignore, isCommitted, messageOf, unavailable,
+} from "../common/errors.js";
+import { Condition, pause, type CallLimits } from "../common/waiting.js";
+import type { JsonRequest, Request } from "../common/wire.js";
+import type { Answer } from "../transport/reply.js";
+import { isFinal, type Transport } from "../transport/transport.js";
+import type { Identity } from "./identity.js";
+import type { Lifecycle } from "./lifecycle.js";
+
+const MAX_DEFERRED = 1_000;
+/** The time that one attempt to reach a node gets. */
+export const ATTEMPT_MS = 2_000;
+const RETRY_MS = 1_000;
+
+/** The part of `Sessions` that is used here. */
+interface Sessions {
+  readonly transport: Transport;
+  readonly identity: Identity;
+  readonly lifecycle: Lifecycle;
+  readonly isStarting: boolean;
+  startTimeLeftMs(): number;
+  get(options: CallLimits): Promise<unknown>;
+  write(request: Request, options: CallLimits): Promise<Answer>;
+}
+
+export class Startup {
+  readonly #sessions: Sessions;
+  readonly #deferred: Request[] = [];
+  readonly #changed = new Condition();
+
+  constructor(sessions: Sessions) {
+    this.#sessions = sessions;
+  }
+
+  /** Waits for the first session, and returns whether the caller has to continue without it. */
+  async isAlone(options: CallLimits): Promise<boolean> {
+    const sessions = this.#sessions;
+    options.signal?.throwIfAborted();
+    sessions.transport.closed.throwIfAborted();
+    if (sessions.isStarting && this.#deferred.length === 0) {
+      const waitMs = Math.max(sessions.startTimeLeftMs(), ATTEMPT_MS);
+      const timeoutMs = Math.min(waitMs, sessions.transport.timeoutOf(options));
+      await sessions.get({ signal: options.signal, timeoutMs }).catch((error: unknown) => {
+        if (isFinal(error) || sessions.transport.closed.aborted) throw error;
+      });
+    }
+    return sessions.isStarting;
+  }
+
+  /** Sends an idempotent write, or keeps it for later and returns `undefined`. */
+  async declare(request: Request, options: CallLimits): Promise<Answer | undefined> {
+    const isAlone = this.#sessions.isStarting && await this.isAlone(options);
+    if (!isAlone || this.#deferred.length >= MAX_DEFERRED) return this.write(request, options);
+    if (this.#deferred.push(request) === 1) {
+      this.#sessions.transport.detach(() => this.#sendDeferred()).catch(ignore);
+    }
+    return undefined;
+  }
+
+  /** Sends a write that must not overtake the deferred ones. */
+  async write(request: Request, options: CallLimits): Promise<Answer> {
+    const isDone = (): boolean => this.#deferred.length === 0;
+    const timeoutMs = this.#sessions.transport.timeoutOf(options);
+    if (!isDone() && !await this.#changed.until(isDone, timeoutMs, options.signal)) {
+      throw unavailable("no node accepted the writes deferred at startup in time");
+    }
+    return this.#sessions.write(request, options);
+  }
+
+  /** Puts the instance into service if it gets no session in time, and was last known as active. */
+  async startAlone(): Promise<void> {
+    const sessions = this.#sessions;
+    const { transport, identity: { fields, followsNode } } = sessions;
+    const request: JsonRequest = {
+      method: "GET", path: "instances", name: `${fields.application}/${fields.instance}`,
+      hasOwnConnection: true, returns: ["passive"],
+    };
+    const endpoint = followsNode ? transport.first : undefined;
+    const course = { endpoint, background: true, timeoutMs: 2 * ATTEMPT_MS };
+    const isNeeded = (): boolean => sessions.isStarting && !sessions.lifecycle.isKnown;
+    for (let waitMs = sessions.startTimeLeftMs(); isNeeded(); waitMs = RETRY_MS) {
+      await pause(waitMs, transport.closing, course);
+      if (!isNeeded()) break;
+      const state = await transport.json<{ passive: boolean; nodeActive: boolean }>(request, course)
+        .catch(() => undefined);
+      if (state && !state.passive && state.nodeActive && isNeeded()) sessions.lifecycle.markKnown();
+    }
+  }
+
+  async #sendDeferred(): Promise<void> {
+    const { closed, errors } = this.#sessions.transport;
+    for (let request; (request = this.#deferred[0]); ) {
+      try {
+        await this.#sessions.write(request, {});
+      } catch (error) {
+        if (!closed.aborted && !isFinal(error) && !isCommitted(error)) {
+          await pause(RETRY_MS, closed).catch(ignore);
+          continue;
+        }
+        if (!closed.aborted && !hasCode(error, "exists")) {
+          const message = `${request.method} ${request.path}/${String(request.name)}, which was ` +
+            `deferred at startup, has failed: ${messageOf(error)}`;
+          const code = error instanceof CoterieError ? error.code : "bad_argument";
+          errors.reportFinal(new CoterieError(code, message, { cause: error }), message, "Coterie");
+        }
+      }
+      this.#deferred.shift();
+    }
+    this.#changed.notify();
+  }
+}

@@ -1,0 +1,121 @@
+"""A client that starts without a quorum, and the end of a drain."""
+
+import time
+
+from expect import NO_EFFECT, becomes, equal, fails
+from remote import Remote
+from rules import rule
+from scripted_node import OPEN, POLL, ScriptedNode
+from wire import Reply, Request, ok, refuse, when
+
+STATE, SCHEDULE, TRIGGER, CONTROL = "GET instances", "PUT jobs", "POST runs", "PATCH queues"
+START_TIME = 10
+ACTIVE = ok(passive=False, node_active=True)
+SECTION = "Start without a quorum"
+
+
+def without_quorum(node: ScriptedNode, state: Reply, **options: object) -> Remote:
+    node.on(OPEN, refuse("no_quorum"))
+    node.on(STATE, state)
+    return node.connect(**{"application": "shop", "instance": "one", "start_offline": True, "drain_delay": 0, **options})
+
+
+def health(client: Remote) -> tuple[bool, bool]:
+    return client.accepting_requests(), client.ready()
+
+
+def schedule(client: Remote, name: str) -> bool:
+    return client.schedule(name=name, runner="runner", cron="0 0 0 * * ?")
+
+
+@rule(SECTION, "An instance that was active starts alone after ten seconds, and then follows the quorum", {"active": True, "passive": False}, slow=True)
+def alone(node: ScriptedNode, stays_active: bool) -> None:
+    began = time.monotonic()
+    client = without_quorum(node, ACTIVE)
+    equal(health(client), (False, False))
+    states, job = client.on_state(), client.schedule_local(name="job", every=1)
+    equal((job.take(), health(client)), ("job", (True, False)))
+    asked = node.wait(STATE)
+    equal((asked.name, asked.needs_quorum, asked.arrived - began >= START_TIME), ("shop/one", False, True))
+    node.grant["active"] = stays_active
+    node.on(OPEN, node.open)
+    if not stays_active:
+        equal(states.take(2), ["passivating", "passive"])
+    becomes(lambda: health(client), (stays_active, stays_active))
+
+
+@rule(SECTION, "An instance that is not known as active waits for a quorum", {
+    "passive instance": ok(passive=True, node_active=True), "passive node": ok(passive=False, node_active=False),
+    "never current": refuse("unavailable"), "older node": refuse("other_method")}, slow=True)
+def waits(node: ScriptedNode, state: Reply) -> None:
+    client = without_quorum(node, state)
+    job = client.schedule_local(name="job", every=1)
+    health(client)
+    due = node.wait(STATE).arrived + 2
+    node.wait(STATE, lambda request: request.arrived > due)
+    equal((job.events.empty(), health(client)), (True, (False, False)))
+    node.on(OPEN, node.open)
+    equal(job.take(), "job")
+
+
+@rule(SECTION, "Without the option, an instance neither starts alone nor defers a write", slow=True)
+def not_asked(node: ScriptedNode) -> None:
+    client = without_quorum(node, ACTIVE, start_offline=False, timeout=START_TIME + 2)
+    health(client)
+    with fails(*NO_EFFECT):
+        schedule(client, "job")
+    equal((node.seen(STATE), health(client)), ([], (False, False)))
+
+
+@rule(SECTION, "Declarations are deferred until there is a quorum, and other calls fail")
+def deferred(node: ScriptedNode) -> None:
+    def accept(request: Request) -> None:
+        ok(id=request.name, version=1, changed=True, next=None)(request)
+
+    client = without_quorum(node, ACTIVE, timeout=2, on_error=True)
+    node.on(SCHEDULE, when(lambda request: request.name == "invalid", refuse("bad_argument", committed=10), accept))
+    node.on(CONTROL, ok())
+    equal([schedule(client, "invalid"), schedule(client, "job")], [False, False])
+    client.set_controls(name="q", result_ttl=60)
+    client.register()
+    with fails(*NO_EFFECT):
+        client.put(key="k", value="")
+    node.on(OPEN, node.open)
+    last = node.wait(CONTROL)
+    equal((node.distinct(SCHEDULE, "name"), node.seen(SCHEDULE)[0].arrived < last.arrived), (["invalid", "job"], True))
+    while "deferred" not in client.take():
+        pass
+    equal(schedule(client, "later"), True)
+
+
+@rule(SECTION, "A later call does not overtake a deferred write", slow=True)
+def order(node: ScriptedNode) -> None:
+    client = without_quorum(node, ACTIVE)
+    node.on(TRIGGER, ok(count=1))
+    node.on(SCHEDULE, refuse("no_quorum"))
+    equal(schedule(client, "job"), False)
+    triggering = client.begin("run_job", name="job")
+    node.on(OPEN, node.open)
+    node.wait(SCHEDULE, count=5)
+    equal(node.seen(TRIGGER), [])
+    node.on(SCHEDULE, ok(id="job", version=1, changed=True, next=None))
+    triggering.take()
+
+
+@rule("Overdue work", "Polls report the stop request from the end of the drain until the activation")
+def stop_request(node: ScriptedNode) -> None:
+    def says(poll: Request) -> str:
+        return poll.headers["coterie-handlers-stopped"]
+
+    client = node.connect()
+    worker = client.work(name="q", concurrency=1, ignore_stop=True)
+    node.publish(2, work="a")
+    task = worker.take()
+    began, passivating = time.monotonic(), client.begin("passivate", drain=2)
+    node.wait("PATCH session")
+    node.set_state(10, active=False)
+    assert node.wait(POLL, lambda poll: says(poll) == "true").arrived - began >= 2
+    passivating.take()
+    node.publish(11)
+    node.wait(POLL, lambda poll: poll.json["after"] == 11 and says(poll) == "false")
+    task.finish(outcome="done")
