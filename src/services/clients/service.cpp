@@ -23,6 +23,12 @@ void time_from_claim(machine::finish_run& end, session_epoch epoch, const machin
   end.took = now - end.started;
 }
 
+bool decides_instance_state(const machine::command_body& body, node_id self) {
+  if (const auto* open = get_if<machine::open_client>(&body)) return open->named && open->node == self;
+  if (const auto* update = get_if<machine::update_client>(&body)) return update->passive.has_value();
+  return holds_alternative<machine::passivate_instance>(body);
+}
+
 }  // namespace
 
 client_service::client_service(kernel& base, lock_service& lock_side, const job_service* job_side)
@@ -114,7 +120,11 @@ void client_service::pass_on_renewals() {
   }
 }
 
-void client_service::on_applied(const applied_command& a) { polls.on_applied(a.outcome); }
+void client_service::on_applied(const applied_command& a) {
+  polls.on_applied(a.outcome);
+  // Without a quorum, a restarted node has only what it has saved, which it otherwise does up to a second later.
+  if (decides_instance_state(a.body, k.ctx.self)) k.replica->save_state();
+}
 
 void client_service::on_happening(const machine::happening& h) {
   if (const auto* granted = get_if<machine::lock_granted>(&h)) return locks.on_granted(granted->holder);

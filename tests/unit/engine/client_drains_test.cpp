@@ -149,14 +149,13 @@ TEST_CASE("an instance's last known state needs no quorum, but a replica that ha
   auto opening = client_session::opening();
   opening.open.named = true;
   expect<wire::client_opened>(w.ask(0, opening));
-  expect<wire::done>(w.ask(0, wire::set_instance_state{{opening.open.instance, passive}}));
+  if (passive) expect<wire::done>(w.ask(0, wire::set_instance_state{{opening.open.instance, true}}));
   const wire::get_instance_state read{opening.open.instance};
-  w.run(3s);
   SECTION("after a graceful stop") {
     w.ask(0, wire::stop_node{});
     w.run(3s);
   }
-  SECTION("after a crash") { w.disk(0).flush(); }
+  SECTION("after an immediate crash") {}
   for (std::size_t i = 0; i < w.size(); ++i) w.kill(i);
   w.restart(0);
   w.run(10s);
