@@ -191,6 +191,15 @@ constexpr auto all_shapes = std::to_array<shape>({
      "A page of journal entries. `gap` means that earlier entries are no longer retained. `after` is the position to "
      "resume from, and `behind` counts the entries after it.",
      "items:[journal_entry] next:integer? after:integer gap:boolean behind:integer"},
+    {"index_step",
+     "What an index must do next. Unless `rebuild` is present, add `items` and continue at `after`, which `behind` "
+     "entries "
+     "follow.",
+     "items:[journal_entry] after:integer behind:integer rebuild?:index_rebuild"},
+    {"index_rebuild",
+     "An index that is rebuilt from the application's data continues at `position`, and one that replays the journal "
+     "at `oldest`. `gap` means that entries have expired or were lost in a restore.",
+     "position:integer oldest:integer gap:boolean"},
     {"journal_patch",
      "A change to a journal. Specify exactly one field. `retention_ms` is at least 1000, and `max_message_length` is "
      "from 2047 to 1048576 characters.",
@@ -344,8 +353,9 @@ constexpr auto all_shapes = std::to_array<shape>({
      "ticket:string job:string what:(done|again|failed|back|lost|retry|reject|requeue) took_ms?:integer "
      "message?:string message_hex?:string stopped?:boolean"},
     {"instance_cursor",
-     "The IDs of the last entry that an instance processed, and of the last entry that the journal has removed.",
-     "position:integer trimmed:integer"},
+     "The IDs of the last entry that an instance processed, and of the last entry that the journal has removed. "
+     "With the parameter `rewind`, `rewinding` says whether further requests still need it.",
+     "position:integer trimmed:integer rewinding?:boolean"},
     {"instance", "A client session and what it holds. `node` opened it. Each list has at most 20 names.",
      "session:integer application:string instance:string address:string tags:object state:(active|passive|revoked) "
      "node:string ttl_ms:integer opened:time locks:[string] queues:[string] runners:[string] entries:integer "
@@ -483,6 +493,9 @@ constexpr auto all_options = std::to_array<option>({
      "Marks a retry of a write with idempotency keys. The value is the highest log index that the client had seen "
      "before its first attempt. The request fails with `indeterminate` if the cluster may have forgotten the keys "
      "since."},
+    {"rewind", "boolean",
+     "Start at the oldest entry until a request with this parameter has moved the cursor. Only the node that the "
+     "instance is named after accepts it, and records the move in its data directory."},
     {"runner", "string", "List only the jobs of this runner."},
     {"schema", "integer",
      "The schema version of a cache whose values are copied. It orders the change with the copies."},
@@ -507,7 +520,8 @@ constexpr auto all_options = std::to_array<option>({
     {"wait", "boolean", "Respond only after all live nodes have applied the invalidation."},
     {"wait_ms", "integer",
      "How long to wait for the lock or leadership. With 0, the request tries once. By default, it waits indefinitely. "
-     "For a queue entry, how long to wait for a final state."},
+     "For a queue entry, how long to wait for a final state. For an index feed, how long to wait for entries, up to a "
+     "minute."},
     {"watch", "boolean", "Stream changes instead of returning a single response."},
     {"Coterie-Handlers-Stopped", "boolean",
      "Whether the client has ended its drain and asked its handlers to stop: see docs/reference/session-protocol.md."},

@@ -23,7 +23,7 @@ namespace coterie::engine {
 struct service_list {
   explicit service_list(kernel& k)
       : locks(k),
-        clients(k, locks, &jobs),
+        clients(k, locks, &jobs, &journals),
         jobs(k),
         journals(k, locks.fenced),
         kv(k, locks.fenced),

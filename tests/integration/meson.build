@@ -36,6 +36,7 @@ scripts = [
   'key_commands.py',
   'keys.py',
   'kv.py',
+  'local_indexes.py',
   'managed_freeze.py',
   'managed_node.py',
   'managed_updates.py',

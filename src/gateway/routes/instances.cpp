@@ -85,9 +85,8 @@ void patch_instance(exchange& x) {
 void show_instance_cursor(exchange& x) {
   const auto instance = instance_named(x.query.text("instance"));
   x.check_reach(instance.application);
-  x.ask(wire::get_instance_cursor{instance, x.name, x.query.text("consumer")}, [&x](const wire::cursor_position& c) {
-    x.reply({{"position", c.position}, {"trimmed", c.trimmed}});
-  });
+  const wire::get_instance_cursor get{instance, x.name, x.query.text("consumer"), x.query.flag("rewind")};
+  x.ask(get, [&x](const wire::cursor_position& c) { reply_cursor(x, c); });
 }
 
 void revoke_session(exchange& x) {
@@ -121,7 +120,7 @@ std::span<const route> instance_routes() {
        .body = "instance_patch", .status = 204},
       {.method = "GET", .path = "instance-cursors/", .needs = role::read, .serve = show_instance_cursor,
        .help = "Get an instance's journal cursor from this node's own state, without a quorum.",
-       .options = "instance consumer", .required = "instance", .answer = "instance_cursor"},
+       .options = "instance consumer rewind", .required = "instance", .answer = "instance_cursor"},
       {.method = "DELETE", .path = "sessions/", .needs = role::operate, .serve = revoke_session,
        .help = "Revoke a client session. What it holds is freed when its lease expires.", .status = 204},
   };

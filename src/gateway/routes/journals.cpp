@@ -80,6 +80,57 @@ void read_journal(exchange& x) {
   read_page(x, x.query.number("visible"));
 }
 
+// ---- index feeds (docs/reference/session-protocol.md) ---------------------------------------------------------------
+
+// The application changes its own data before it appends. Every entry that this node has is therefore contained in a
+// rebuild that starts now, even if the node lags.
+void reply_rebuild(exchange& x, bool has_gap) {
+  x.ask(wire::read_journal{x.name, wire::from_now, 1}, [&x, has_gap](const wire::entries& end) {
+    const json rebuild{{"position", end.next}, {"oldest", end.trimmed}, {"gap", has_gap || end.trimmed != 0}};
+    x.reply({{"items", json::array()}, {"after", 0}, {"behind", 0}, {"rebuild", rebuild}});
+  });
+}
+
+/// Unlike an ordinary read, this treats 0 as a position, after which entries can be missing.
+bool has_gap_after(std::uint64_t position, const wire::entries& page) { return page.gap || page.trimmed > position; }
+
+void reply_index_step(exchange& x, std::uint64_t position, const wire::entries& page) {
+  if (has_gap_after(position, page)) return reply_rebuild(x, true);
+  auto items = json::array();
+  for (const auto& e : page.list) items.push_back(render::to_json(x.name, e));
+  const auto after = page.list.empty() ? position : page.next;
+  x.reply({{"items", std::move(items)}, {"after", after}, {"behind", page.behind}});
+}
+
+class index_wait final : public activity {
+ public:
+  index_wait(exchange& of, std::uint64_t position, milliseconds wait)
+      : activity(of), timeout_(x.all, x.guarded([this, position] { reply_index_step(x, position, {}); })) {
+    timeout_.set_in(wait);
+    x.follow(wire::read_journal{x.name, position, x.limit(), true}, [this, position](const wire::response& r, bool) {
+      timeout_.set(never);
+      if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
+      reply_index_step(x, position, get<wire::entries>(r));
+    });
+  }
+
+ private:
+  alarm timeout_;
+};
+
+void next_index_step(exchange& x) {
+  constexpr milliseconds max_wait = 1min;
+  if (!x.query.has("after")) return reply_rebuild(x, false);
+  const auto position = x.query.number("after");
+  const auto wait = std::min(x.query.span("wait_ms").value_or(0ms), max_wait);
+  x.ask(wire::read_journal{x.name, position, x.limit()}, [&x, position, wait](const wire::entries& page) {
+    if (wait == 0ms || !page.list.empty() || has_gap_after(position, page)) return reply_index_step(x, position, page);
+    x.start<index_wait>(position, wait);
+  });
+}
+
+// ---- options and cursors -------------------------------------------------------------------------------------------
+
 // Each option is a separate log command, so a request with both could fail after changing one.
 void patch_journal(exchange& x) {
   const auto a = x.body("journal_patch");
@@ -163,6 +214,9 @@ std::span<const route> journal_routes() {
       {.method = "GET", .path = "journals/", .needs = role::read, .serve = read_journal,
        .help = "Read or watch a journal, starting after a given entry ID or at the oldest entry.",
        .options = "after limit watch visible", .answer = "journal_page", .lines = "entry_line gap_line"},
+      {.method = "GET", .path = "index-feeds/", .needs = role::read, .serve = next_index_step,
+       .help = "Get the entries that follow an index's position, or the instruction to rebuild the index.",
+       .options = "after limit wait_ms", .answer = "index_step"},
       {.method = "PATCH", .path = "journals/", .needs = role::write, .serve = patch_journal,
        .help = "Set a journal's retention or its message length limit.", .required = "body", .body = "journal_patch",
        .status = 204,

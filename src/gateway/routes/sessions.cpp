@@ -1,4 +1,6 @@
 // The routes that client libraries use for their sessions (docs/reference/session-protocol.md).
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "gateway/exchange.hpp"
@@ -227,27 +229,41 @@ void report_run(exchange& x) {
   });
 }
 
-template <class Request>
-void reply_cursor(exchange& x, Request r) {
-  x.ask(std::move(r), [&x](const wire::cursor_position& c) {
-    x.reply({{"position", c.position}, {"trimmed", c.trimmed}});
+wire::client_get_cursor cursor_read(const exchange& x) {
+  return {x.name, x.query.text("consumer"), x.query.flag("rewind")};
+}
+
+void use_own_cursor(exchange& x, std::optional<std::uint64_t> position, bool release) {
+  const wire::client_use_cursor use{{x.name, x.query.text("consumer"), position, release},
+                                    x.query.flag("rewind"),
+                                    static_cast<std::uint32_t>(std::max(x.peer_pid, 0))};
+  x.ask(use, [&x](const wire::cursor_position& c) {
+    if (!x.query.flag("rewind") || c.rewinding) return reply_cursor(x, c);
+    // The read waits until the node has stored that the rewind is over. The write is committed even if it fails.
+    x.ask_any(cursor_read(x), [&x, c](const wire::response&, bool) { reply_cursor(x, c); });
   });
 }
 
-void take_own_cursor(exchange& x) { reply_cursor(x, wire::client_use_cursor{{x.name, x.query.text("consumer")}}); }
+void take_own_cursor(exchange& x) { use_own_cursor(x, {}, false); }
 
 void move_own_cursor(exchange& x) {
   const auto position = x.query.text("position") == "now" ? wire::from_now : x.query.number("position");
-  reply_cursor(x, wire::client_use_cursor{{x.name, x.query.text("consumer"), position, x.query.flag("release")}});
+  use_own_cursor(x, position, x.query.flag("release"));
 }
 
 void show_own_cursor(exchange& x) {
   x.ask(wire::wait_visible{}, [&x](const wire::done&) {
-    reply_cursor(x, wire::client_get_cursor{x.name, x.query.text("consumer")});
+    x.ask(cursor_read(x), [&x](const wire::cursor_position& c) { reply_cursor(x, c); });
   });
 }
 
 }  // namespace
+
+void reply_cursor(exchange& x, const wire::cursor_position& c) {
+  json j{{"position", c.position}, {"trimmed", c.trimmed}};
+  if (x.query.flag("rewind")) j["rewinding"] = c.rewinding;
+  x.reply(j);
+}
 
 std::span<const route> session_routes() {
   // clang-format off
@@ -289,13 +305,13 @@ std::span<const route> session_routes() {
        .most_body = 4u << 20,
        .sheddable = false, .session = session_use::write},
       {.method = "GET", .path = "session/cursors/", .needs = role::write, .serve = show_own_cursor,
-       .help = "Get a journal cursor of the session's instance.", .options = "consumer", .answer = "instance_cursor",
-       .session = session_use::read},
+       .help = "Get a journal cursor of the session's instance.", .options = "consumer rewind",
+       .answer = "instance_cursor", .session = session_use::read},
       {.method = "POST", .path = "session/cursors/", .needs = role::write, .serve = take_own_cursor,
-       .help = "Take a journal cursor of the session's instance.", .options = "consumer", .answer = "instance_cursor",
-       .session = session_use::write},
+       .help = "Take a journal cursor of the session's instance.", .options = "consumer rewind",
+       .answer = "instance_cursor", .session = session_use::write},
       {.method = "PUT", .path = "session/cursors/", .needs = role::write, .serve = move_own_cursor,
-       .help = "Move a journal cursor that the session holds.", .options = "consumer position release",
+       .help = "Move a journal cursor that the session holds.", .options = "consumer position release rewind",
        .required = "position",
        .answer = "instance_cursor", .session = session_use::write},
   };

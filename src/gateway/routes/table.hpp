@@ -12,6 +12,10 @@ namespace coterie::machine {
 struct queue_item;
 }
 
+namespace coterie::wire {
+struct cursor_position;
+}
+
 namespace coterie::gateway {
 
 /// The body size limit of the routes that accept a batch.
@@ -25,6 +29,8 @@ machine::queue_item queue_item_in(const exchange&, const arguments&);
 std::vector<arguments> queue_entries_in(const arguments& body, const char* name, std::string_view shape);
 /// Returns the parameter `resent_after`, or 0 if it is absent.
 log_index resent_after_in(const arguments&);
+/// Responds with an instance's cursor.
+void reply_cursor(exchange&, const wire::cursor_position&);
 
 std::span<const route> lock_routes();
 std::span<const route> value_routes();

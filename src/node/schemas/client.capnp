@@ -365,8 +365,15 @@ struct Request $C.variant("wire") {
       registers @179 :Bool;
     }
     clientFinish @180 :FinishRun $C.member("run");
-    clientUseCursor @181 :UseCursor $C.member("use");
-    clientGetCursor @182 :Text $C.name $C.member("journal");
+    clientUseCursor :group {
+      use @181 :UseCursor;
+      rewind @217 :Bool;
+      pid @218 :UInt32;
+    }
+    clientGetCursor :group {
+      journal @182 :Text $C.name;
+      rewind @219 :Bool;
+    }
     listClients :group {
       application @183 :Text $C.name;
       after @184 :UInt64;
@@ -398,6 +405,7 @@ struct Request $C.variant("wire") {
     getInstanceCursor :group {
       instance @210 :InstanceId;
       journal @211 :Text $C.name;
+      rewind @220 :Bool;
     }
     announceStop @214 :Bool $C.member("is_stopping");
     clientExited @215 :Void;
@@ -663,6 +671,7 @@ struct Response $C.variant("wire") {
       next @95 :UInt64;  # readJournal: where to go on
       behind @96 :UInt64;  # entries after that
       gap @97 :Bool;  # entries before these are gone
+      trimmed @148 :UInt64;
     }
     journalCounts :group {  # countJournal
       count @34 :UInt64;
@@ -788,6 +797,7 @@ struct Response $C.variant("wire") {
     cursorPosition :group {
       position @129 :UInt64;
       trimmed @130 :UInt64;
+      rewinding @149 :Bool;
     }
     clientList :group {
       clients @131 :List(ClientInfo);

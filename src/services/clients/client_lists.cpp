@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "services/clients/client_states.hpp"
 #include "services/clients/clients.hpp"
 #include "services/jobs/jobs.hpp"
 #include "services/journals/journals.hpp"
@@ -50,22 +49,15 @@ wire::client_list page_of_clients(const wire::list_clients& wanted, const machin
   return out;
 }
 
+wire::cursor_position cursor_at(std::optional<std::uint64_t> stored, std::string_view name, const machine::machine& m) {
+  const auto journal = journals_in(m).all().find(name);
+  if (journal == journals_in(m).all().end()) return {stored.value_or(0), 0};
+  const auto position = stored.value_or(journal->second.trimmed);
+  return {position, journal->second.trimmed_for(position)};
+}
+
 void client_lists::list(call_id id, const wire::list_clients& wanted, const machine::machine& m) {
   ctx_.reply(id, page_of_clients(wanted, m, names_));
-}
-
-void client_lists::get_cursor(call_id id, const machine::client_header& header, const wire::client_get_cursor& c,
-                              const replica& r) {
-  if (standing_of(header, r) != client_standing::live) return ctx_.reply(id, wire::client_gone{});
-  get_cursor(id, {clients_in(r.machine()).find(header)->instance, c.journal, c.consumer}, r.machine());
-}
-
-void client_lists::get_cursor(call_id id, const wire::get_instance_cursor& c, const machine::machine& m) {
-  const auto journal = journals_in(m).all().find(c.journal);
-  const auto stored = clients_in(m).position(c.instance, c.journal, c.consumer);
-  if (journal == journals_in(m).all().end()) return ctx_.reply(id, wire::cursor_position{stored.value_or(0), 0});
-  const auto position = stored.value_or(journal->second.trimmed);
-  ctx_.reply(id, wire::cursor_position{position, journal->second.trimmed_for(position)});
 }
 
 // A node opens its session through the log, so a replica that has this entry lacked nothing at that time. Closing the

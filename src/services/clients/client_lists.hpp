@@ -2,8 +2,10 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 
 #include "kernel/context.hpp"
 #include "kernel/log/replica.hpp"
@@ -13,14 +15,14 @@
 namespace coterie::engine {
 
 wire::client_list page_of_clients(const wire::list_clients&, const machine::machine&, const names&);
+/// Describes a cursor at this position. One that has no position yet starts at the oldest retained entry.
+wire::cursor_position cursor_at(std::optional<std::uint64_t>, std::string_view journal, const machine::machine&);
 
 class client_lists {
  public:
   client_lists(context& c, const names& n) : ctx_(c), names_(n) {}
 
   void list(call_id, const wire::list_clients&, const machine::machine&);
-  void get_cursor(call_id, const machine::client_header&, const wire::client_get_cursor&, const replica&);
-  void get_cursor(call_id, const wire::get_instance_cursor&, const machine::machine&);
   void get_state(call_id, const machine::instance_id&, const machine::machine&);
   void watch(call_id, const wire::watch_clients&);
   void on_changed(const machine::client_changed&);

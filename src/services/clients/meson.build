@@ -8,5 +8,6 @@ sources += files(
   'client_renewals.cpp',
   'client_states.cpp',
   'clients.cpp',
+  'cursor_rewinds.cpp',
   'service.cpp',
 )

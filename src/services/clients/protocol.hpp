@@ -74,6 +74,7 @@ struct client_state {
 
 struct cursor_position {
   std::uint64_t position = 0, trimmed = 0;
+  bool rewinding = false;  ///< The position is that of a rewind, which no move has completed yet.
 };
 
 struct instance_state {
@@ -218,6 +219,8 @@ struct client_finish {
 
 struct client_use_cursor {
   machine::use_cursor use;
+  bool rewind = false;    ///< The cursor belongs to this node's data directory. See cursor_rewinds.hpp.
+  std::uint32_t pid = 0;  ///< The client's process if it runs on this machine, and otherwise 0.
 
   using response_type = cursor_position;
   static constexpr operation traits() { return session_write; }
@@ -226,6 +229,7 @@ struct client_use_cursor {
 /// Reads the node's own state, so wait_visible must precede it.
 struct client_get_cursor {
   std::string journal, consumer;
+  bool rewind = false;
 
   using response_type = cursor_position;
   static constexpr operation traits() { return session_read; }
@@ -237,6 +241,7 @@ struct client_get_cursor {
 struct get_instance_cursor {
   machine::instance_id instance;
   std::string journal, consumer;
+  bool rewind = false;
 
   using response_type = cursor_position;
   static constexpr operation traits() {

@@ -31,8 +31,9 @@ bool decides_instance_state(const machine::command_body& body, node_id self) {
 
 }  // namespace
 
-client_service::client_service(kernel& base, lock_service& lock_side, const job_service* job_side)
-    : k(base), jobs(job_side), locks(k.ctx, k.outbox, lock_side.inquiries, k.replica) {
+client_service::client_service(kernel& base, lock_service& lock_side, const job_service* job_side,
+                               journal_service* journal_side)
+    : k(base), jobs(job_side), journals(journal_side), locks(k.ctx, k.outbox, lock_side.inquiries, k.replica) {
   lock_side.on_foreign_inquiry = [this](const lock_inquiries::finished& f) { return locks.on_inquired(f); };
 }
 
@@ -76,14 +77,14 @@ void client_service::on_call(const admitted_call& c, wire::request& r) {
                    time_from_claim(x.run, c.client.session, k.replica->machine(), k.ctx.now.wall);
                  submit(std::move(x.run));
                },
-               [&](wire::client_use_cursor& x) {
-                 const auto respond = [](const committed_write& w) {
-                   return wire::cursor_position{w.answer.value, w.answer.value2};
-                 };
-                 k.submit(c, std::move(x.use), {respond});
+               [&](wire::client_use_cursor& x) { use_cursor(c, std::move(x)); },
+               [&](wire::client_get_cursor& x) {
+                 if (standing_of(c.client, *k.replica) != client_standing::live)
+                   return k.ctx.reply(c.id, wire::client_gone{});
+                 const auto& instance = clients_in(k.replica->machine()).find(c.client)->instance;
+                 get_cursor(c.id, {instance, x.journal, x.consumer, x.rewind});
                },
-               [&](wire::client_get_cursor& x) { lists.get_cursor(c.id, c.client, x, *k.replica); },
-               [&](wire::get_instance_cursor& x) { lists.get_cursor(c.id, x, k.replica->machine()); },
+               [&](wire::get_instance_cursor& x) { get_cursor(c.id, x); },
                [&](wire::get_instance_state& x) { lists.get_state(c.id, x.instance, k.replica->machine()); },
                [&](wire::list_clients& x) {
                  k.serve(c, [this, x](const ready_read& read) { lists.list(read.id, x, k.replica->machine()); });
@@ -106,6 +107,22 @@ void client_service::open(const admitted_call& c, machine::open_client command) 
   k.early.pass(c.id, c.timeout, ready, [this, id = c.id, command = std::move(command), respond](duration left) {
     k.submissions.submit(id, command, {respond, limit_kind::temporary}, left);
   });
+}
+
+void client_service::use_cursor(const admitted_call& c, wire::client_use_cursor x) {
+  const auto* client = clients_in(k.replica->machine()).find(c.client);
+  if (client != nullptr && client->named && x.pid != 0)
+    journals->sharing.on_instance_use(client->epoch, x.pid, clients_in(k.replica->machine()).name_of(client->epoch),
+                                      x.use.journal, x.use.consumer);
+  if (x.rewind) return rewinds.use(c, std::move(x.use));
+  const auto respond = [](const committed_write& w) { return wire::cursor_position{w.answer.value, w.answer.value2}; };
+  k.submit(c, std::move(x.use), {respond});
+}
+
+void client_service::get_cursor(call_id id, const wire::get_instance_cursor& x) {
+  if (x.rewind) return rewinds.get(id, {x.instance, x.journal, x.consumer});
+  const auto& m = k.replica->machine();
+  k.ctx.reply(id, cursor_at(clients_in(m).position(x.instance, x.journal, x.consumer), x.journal, m));
 }
 
 void client_service::pass_on_renewals() {

@@ -35,6 +35,7 @@ bool is_lost(std::uint64_t id, const machine::machine& m) {
 
 journal_calls::journal_calls(context& c, disk_queue& d, std::optional<replica>& r, cursor_map cursors)
     : ctx_(c), disk_(d), replica_(r), cursors_(std::move(cursors)) {
+  std::erase_if(cursors_, [](const auto& x) { return x.first.starts_with('/'); });  // These belong to cursor_rewinds.
   named_ = static_cast<std::size_t>(std::ranges::count_if(cursors_, [](const auto& x) { return is_named(x.first); }));
 }
 
@@ -123,6 +124,7 @@ void journal_calls::read(call_id id, wire::read_journal r, replica& rep) {
   if (r.after == last && r.wait) return void(readers_.emplace(id, std::move(r)));
   wire::entries none;
   none.next = last;
+  none.trimmed = j == nullptr ? 0 : j->trimmed;
   none.gap = r.after > last;  // the cluster was restored
   ctx_.reply(id, std::move(none));
 }
@@ -284,6 +286,7 @@ void journal_calls::answer_read(reading r, replica& rep) {
   wire::entries out{std::move(r.found)};
   out.next = out.list.empty() ? std::max(r.asked->after, j->trimmed) : out.list.back().id;
   out.behind = out.list.empty() ? 0 : j->total - out.list.back().ordinal;
+  out.trimmed = j->trimmed;
   out.gap = r.asked->after != 0 && (j->trimmed > r.asked->after || is_lost(r.asked->after, rep.machine()));
   ctx_.reply(r.call, std::move(out));
 }

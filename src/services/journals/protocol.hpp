@@ -26,9 +26,10 @@ struct entries {
   std::uint64_t token = 0;
   std::optional<wire::as_of> as_of{};
   // Only read_journal is told these.
-  std::uint64_t next = 0;    ///< where to go on: read_journal::after
-  std::uint64_t behind = 0;  ///< entries after that
-  bool gap = false;          ///< entries before these were removed, or the cluster was restored from an older state
+  std::uint64_t next = 0;     ///< where to go on: read_journal::after
+  std::uint64_t behind = 0;   ///< entries after that
+  bool gap = false;           ///< entries before these were removed, or the cluster was restored from an older state
+  std::uint64_t trimmed = 0;  ///< The id of the last entry that the journal has removed.
 
   std::size_t payload_size() const { return response_size(list); }
 };

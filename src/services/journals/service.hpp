@@ -28,7 +28,7 @@ struct journal_service final : service {
 
   kernel& k;
   fenced_calls& fenced;
-  shared_cursors sharing{k.ctx};
+  shared_cursors sharing{k.ctx, k.replica};
   journal_calls calls{k.ctx, k.disk, k.replica, k.initial.cursors};
   std::map<std::string, std::uint64_t> grown;  ///< The journals that grew in this batch, with their last ids.
 };

@@ -27,6 +27,16 @@ constexpr ms starting_interval{10}, attached_interval{100};
 constexpr ms max_wait_for_stop{25'000}, max_wait_for_announcement{5'000};
 constexpr ms head_start{1'000};  // of the process whose request should run next
 
+constexpr std::string_view rewind_marker_name = "rewind";
+
+/// Marks a data directory that has no store yet, or that no application has used. Its default instance's cursors may
+/// describe another directory's files. Every process calls this before it can create the lock file or the store.
+void mark_if_new(const std::filesystem::path& data) {
+  const auto directory = run_notes{data}.directory();
+  if (!exists(data / "db") || !exists(directory / users_lock_name))
+    stored_line(directory / rewind_marker_name, "The default instance rewinds each journal cursor once.");
+}
+
 /// Every user can see the locks of `claims`, so a private salt keeps the secrets of a request from being guessed.
 std::uint64_t fingerprint_of(const node_request& r, const std::filesystem::path& directory) {
   return hash64(stored_line(directory / claims_name, secure::new_key()) + r.describe()) & claims::max_value;
@@ -55,8 +65,11 @@ class attachment {
       if (exit && !exit->failure.empty() && !(exit->had_started && std::exchange(may_restart, false)))
         throw command_error(failed, exit->failure);
       launch_if_needed();
-      if (const auto ready = is_serving() ? rules.check() : std::nullopt) {
-        describe_node(rules, ready->at("version").get<std::string>());
+      if (auto ready = is_serving() ? rules.check() : std::nullopt) {
+        const auto version = ready->at("version").get<std::string>();
+        describe_node(rules, version);
+        const bool can_rewind = !version.starts_with("0.4.") && !version.starts_with("0.5.");
+        (*ready)["rewind"] = can_rewind && exists(directory_ / rewind_marker_name);
         start_deadline_ = deadline::max();
         return out_.add(json_text(*ready));
       }
@@ -223,6 +236,7 @@ node_request prepare_request() {
   try {
     request.use_directory(data);
     refuse_what_cannot_run(request.settings);
+    mark_if_new(data);
   } catch (const command_error& e) {
     if (owner.empty()) throw;
     throw command_error(e.exit_status(), fmt::format("{} (as {}, who owns {})", e.what(), owner, data.string()),
