@@ -11,6 +11,7 @@ import coterie.EntryFilter;
 import coterie.EntryStatus;
 import coterie.Handler;
 import coterie.Hold;
+import coterie.IndexFeed;
 import coterie.Instance;
 import coterie.InstanceInfo;
 import coterie.JobConfig;
@@ -114,6 +115,35 @@ public final class Driver {
     }
   }
 
+  /** Announces each change as a work item, and stores nothing but its position. */
+  private final class Index implements IndexFeed.Index {
+    private long stored = r.number("position");
+
+    @Override
+    public long position() {
+      return stored;
+    }
+
+    @Override
+    public void add(List<Journal.Entry> entries) throws Exception {
+      store(List.of("add", messages(entries)), entries.get(entries.size() - 1).id(), null);
+    }
+
+    @Override
+    public void rebuild(IndexFeed.Rebuild rebuild) throws Exception {
+      store(List.of("rebuild", rebuild.position(), rebuild.gap()), rebuild.position(),
+          rebuild.stop());
+    }
+
+    private void store(List<Object> step, long position, Signal stop) throws Exception {
+      var end = announce(r.number("id"), stop, null, Map.of("step", step)).get();
+      if (end.text("outcome").equals("throw")) {
+        throw new Exception(end.text("reason"));
+      }
+      stored = end.has("position") ? end.number("position") : position;
+    }
+  }
+
   private Driver(Json request) {
     r = request;
     name = r.text("name");
@@ -173,7 +203,7 @@ public final class Driver {
           .set("bind", r.text("bind")).set("seeds", r.texts("seeds"))
           .set("plugin", r.has("plugin") ? r.object("plugin").asTexts() : null)
           .set("linger", Duration.ofSeconds(1)).set("wait-for-stop", false)
-          .client(Coterie.builder().startInBackground(r.flag("start_offline"))).start());
+          .client(startOptions()).start());
       case "node" -> c.status().node();
       case "members" -> c.members().stream().map(Member::name).toList();
 
@@ -239,6 +269,13 @@ public final class Driver {
       case "stats" -> Map.of("hits", cache().stats().hits(), "misses", cache().stats().misses(),
           "loads", cache().stats().loads());
       case "wait_visible" -> c.journal(name).waitVisible(seconds("timeout").get());
+      case "index_feed" -> keep(c.journal(name).indexFeed((int) r.number("limit"), new Index()));
+      case "wait_current" -> ((IndexFeed) target).waitCurrent(seconds("timeout").get());
+      case "index_progress" -> {
+        var progress = ((IndexFeed) target).progress();
+        yield Map.of("state", lowerCase(progress.state()), "position", progress.position(),
+            "behind", progress.behind(), "error", orNull(progress.error()));
+      }
       case "snapshot" -> {
         var values = c.values().snapshot(r.text("prefix"));
         yield keep(new Snapshot(values, values.iterator()));
@@ -339,6 +376,7 @@ public final class Driver {
       case "resume" -> c.queue(name).resume();
       case "set_controls" -> c.queue(name).setControls(controls());
       case "reset" -> c.journal(name).reset(r.text("consumer"));
+      case "rebuild" -> ((IndexFeed) target).rebuild();
       case "run_job" -> c.scheduler().runNow(name);
       case "cancel_job" -> c.scheduler().cancelRuns(name);
       case "publish" -> c.messaging().publish(name, r.text("message"));
@@ -578,6 +616,14 @@ public final class Driver {
     }
     return value instanceof Hold hold
         ? Map.of("object", id, "fence", Long.toUnsignedString(hold.fence())) : Map.of("object", id);
+  }
+
+  private Coterie.Builder startOptions() {
+    var builder = Coterie.builder().addresses(r.texts("addresses").toArray(String[]::new))
+        .startInBackground(r.flag("start_offline"));
+    r.optionalText("application").ifPresent(builder::application);
+    r.optionalText("instance").ifPresent(builder::instance);
+    return builder;
   }
 
   private Hold guard() {

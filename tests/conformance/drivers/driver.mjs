@@ -91,6 +91,20 @@ function handler(r, describe) {
   };
 }
 
+function indexOf(r) {
+  let stored = r.position ?? 0;
+  const store = async (step, position, signal) => {
+    const end = await announce(r.id, { signal }, { step });
+    if (end.outcome === "throw") throw new Error(end.reason);
+    stored = end.position ?? position;
+  };
+  return {
+    position: () => stored,
+    add: (entries) => store(["add", messages(entries)], entries.at(-1).id),
+    rebuild: ({ position, gap, signal }) => store(["rebuild", position, gap], position, signal),
+  };
+}
+
 async function increment(c, r) {
   const then = [{ op: "add", key: r.key }];
   return (await c.values.transact({ then }, { guard: objects.get(r.guard) })).result;
@@ -175,7 +189,11 @@ const OPERATIONS = {
   })),
   start: async (_, r) => keep(r, await start({
     name: r.name, data: r.data, bind: r.bind, seeds: r.seeds, linger: 1_000, waitForStop: false,
-    plugin: r.plugin, client: { lazyConnect: r.start_offline },
+    plugin: r.plugin,
+    client: {
+      application: r.application, instance: r.instance, addresses: r.addresses,
+      lazyConnect: r.start_offline,
+    },
   })),
   close: (closable) => closable.close?.() ?? closable.return?.().then(() => null),
   together(_, r) {
@@ -279,6 +297,10 @@ const OPERATIONS = {
   peek: async (c, r) => messages(await c.journal(r.name).peek(r.consumer)),
   count: (c, r) => c.journal(r.name).count(r.consumer),
   reset: (c, r) => c.journal(r.name).reset(r.consumer),
+  index_feed: (c, r) => keep(r, c.journal(r.name).indexFeed(indexOf(r), { limit: r.limit })),
+  rebuild: (feed) => feed.rebuild(),
+  index_progress: (feed) => feed.progress(),
+  wait_current: (feed, r) => feed.waitCurrent({ timeoutMs: ms(r.timeout) }),
   wait_visible: (c, r) => c.journal(r.name).waitVisible({ timeoutMs: ms(r.timeout) }),
 
   schedule: async (c, { name, runner, cron, params, tags, at_most_once: isOnce }) =>

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import dataclasses
 import datetime
+import inspect
 import itertools
 import json
 import queue
@@ -208,6 +209,39 @@ def open_cache(c, r):
     return keep(r, c.loading_cache(r.name, load, tags=lambda key, _: [f"tag-{key}"], by_copy=codec, **settings))
 
 
+class Index:
+    def __init__(self, r):
+        self.stream, self.stored = r.id, r.position or 0
+
+    def position(self):
+        return self.stored
+
+    def add(self, entries):
+        self.store({"step": ["add", [entry.message for entry in entries]]}, entries[-1].id, None)
+
+    def rebuild(self, rebuild):
+        self.store({"step": ["rebuild", rebuild.position, rebuild.gap]}, rebuild.position, rebuild)
+
+    def store(self, fields, position, item):
+        end = announce(self.stream, fields, item)
+        if end.outcome == "throw":
+            throw(end)
+        self.stored = position if end.position is None else end.position
+
+
+class AsyncIndex(Index):
+    def add(self, entries):
+        return event_loop.run_in_executor(None, super().add, entries)
+
+    def rebuild(self, rebuild):
+        return event_loop.run_in_executor(None, super().rebuild, dataclasses.replace(rebuild, stop=rebuild.stop.for_threads))
+
+
+def start(_, r):
+    client = {**pick(r, "application", "instance", "start_offline"), "nodes": r.addresses}
+    return keep(r, coterie.start(name=r.name, data=r.data, bind=r.bind, seeds=r.seeds, plugin=r.plugin, linger=1, wait_for_stop=False, client=client))
+
+
 def burst(c, r):
     with ThreadPoolExecutor(100) as pool:
         calls = [(pool.submit(c.values.transact, coterie.Add(r.key)), pool.submit(c.values.get, r.key)) for _ in range(r.count)]
@@ -216,8 +250,7 @@ def burst(c, r):
 
 OPERATIONS = {
     "connect": lambda _, r: keep(r, connect(r, coterie)),
-    "start": lambda _, r: keep(r, coterie.start(name=r.name, data=r.data, bind=r.bind, seeds=r.seeds, plugin=r.plugin, linger=1, wait_for_stop=False,
-                                                client=pick(r, "start_offline"))),
+    "start": start,
     "close": lambda closable, r: closable.close(),
     "node": lambda c, r: c.status().node,
     "members": lambda c, r: [member.name for member in c.members()],
@@ -288,6 +321,10 @@ OPERATIONS = {
     "peek": lambda c, r: [entry.message for entry in c.journal(r.name).peek(r.consumer)],
     "count": lambda c, r: c.journal(r.name).count(r.consumer),
     "reset": lambda c, r: c.journal(r.name).reset(r.consumer),
+    "index_feed": lambda c, r: keep(r, c.journal(r.name).index_feed((AsyncIndex if r.id in async_ids else Index)(r), limit=r.limit)),
+    "rebuild": lambda feed, r: feed.rebuild(),
+    "index_progress": lambda feed, r: vars(feed.progress()),
+    "wait_current": lambda feed, r: feed.wait_current(r.timeout),
 
     "schedule": lambda c, r: c.jobs.put(r.name, runner=r.runner, cron=r.cron, params=r.params, tags=r.tags, rerun_if_lost=not r.at_most_once).changed,
     "run_job": lambda c, r: c.jobs.run(r.name),
@@ -352,7 +389,8 @@ async def call_async(target, r):
         return (await target.status()).node
     if r.op == "lock":
         return keep_hold(r, await target.lock(r.name))
-    return await OPERATIONS[r.op](target, r)
+    result = OPERATIONS[r.op](target, r)
+    return await result if inspect.isawaitable(result) else result
 
 
 async def execute_async(r):

@@ -9,11 +9,13 @@ from ._blocking.cluster import (
     Admin, Cache, Channel, Cluster, Journal, Queue, Values, connect, start)
 from ._blocking.config import Config
 from ._blocking.holds import Hold
+from ._blocking.index_feed import Index, IndexFeed
 from ._blocking.instance import Instance, Subscription
 from ._blocking.jobs import Jobs, LocalJob
 from ._blocking.streams import Watch, Worker
 from ._blocking.work import Batch, Question, Run, Task, Work
 from ._core.common.codec import Codec
+from ._core.services.index_feed import IndexProgress, IndexRebuild
 from ._core.services.plugins import Plugins, PluginSet
 from ._files import atomic_read, atomic_write
 from ._outcomes import Failure, FailureCause, Handled, PastAttempt
@@ -36,13 +38,13 @@ __all__ = [
     "Committed", "Complete", "Config", "Consumer", "DueRun", "Duration", "Enqueue", "Entries",
     "Entry", "EntryFilter", "EntryState", "EntryStatus", "Error", "Event", "Exists", "Failure",
     "FailureCause", "Gap", "Guard", "Handled", "HealthCondition", "Hold", "Holder", "IfCurrent",
-    "Indeterminate", "Instance", "InstanceInfo", "InstanceState", "Invalidated", "Invalidation",
-    "Job", "Jobs", "Journal", "Leader", "Limit", "Listed", "LoadingCache", "LocalJob", "LockInfo",
-    "LockLost", "Member", "MemberChange", "MemberEvent", "MemberRole", "MemberSnapshot",
-    "MemberState", "Message", "Missed", "NewEntry", "NewTask", "NotAllowed", "NotFound",
-    "OtherRevision", "Page", "PastAttempt", "PastRun", "PluginSet", "Plugins", "Put", "Question",
-    "Queue", "QueueControls", "QueueEntry", "QueueInfo", "QueueOptions", "Remove", "RemovePrefix",
-    "Removed", "Reset", "Run", "RunOutput", "Scheduled", "StartFailed", "Status", "Step",
-    "Subscription", "Task", "Timeout", "Token", "Touch", "Unavailable", "Value", "Values",
-    "Verified", "Watch", "Work", "Worker", "WorkerInfo", "aio", "atomic_read", "atomic_write",
-    "connect", "start"]
+    "Indeterminate", "Index", "IndexFeed", "IndexProgress", "IndexRebuild", "Instance",
+    "InstanceInfo", "InstanceState", "Invalidated", "Invalidation", "Job", "Jobs", "Journal",
+    "Leader", "Limit", "Listed", "LoadingCache", "LocalJob", "LockInfo", "LockLost", "Member",
+    "MemberChange", "MemberEvent", "MemberRole", "MemberSnapshot", "MemberState", "Message",
+    "Missed", "NewEntry", "NewTask", "NotAllowed", "NotFound", "OtherRevision", "Page",
+    "PastAttempt", "PastRun", "PluginSet", "Plugins", "Put", "Question", "Queue", "QueueControls",
+    "QueueEntry", "QueueInfo", "QueueOptions", "Remove", "RemovePrefix", "Removed", "Reset", "Run",
+    "RunOutput", "Scheduled", "StartFailed", "Status", "Step", "Subscription", "Task", "Timeout",
+    "Token", "Touch", "Unavailable", "Value", "Values", "Verified", "Watch", "Work", "Worker",
+    "WorkerInfo", "aio", "atomic_read", "atomic_write", "connect", "start"]

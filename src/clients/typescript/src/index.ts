@@ -17,6 +17,7 @@ export type { Failure, FailureCause } from "./common/failure.js";
 export type { Feed } from "./transport/feed.js";
 export type { Hold } from "./services/hold.js";
 export type { SessionOptions } from "./session/identity.js";
+export type * from "./services/index-feed.js";
 export type { InstanceInfo } from "./services/instance-list.js";
 export type * from "./services/instance.js";
 export type * from "./services/job-types.js";

@@ -25,6 +25,7 @@ from .config import Config
 from .direct import direct_call
 from .facade import Facade, call, listing
 from .holds import holding
+from .index_feed import Index, IndexFeed, start_feed
 from .instance import Instance
 from .jobs import Jobs
 from .streams import watching, working
@@ -211,6 +212,11 @@ class Journal(Facade[aio.Journal]):
     remove_consumer = call(aio.Journal.remove_consumer)
     set_retention = call(aio.Journal.set_retention)
     set_max_message_length = call(aio.Journal.set_max_message_length)
+
+    def index_feed(self, index: Index, *, limit: int = 100) -> IndexFeed:
+        return start_feed(self._thread, self._inner, index, limit)
+
+    index_feed.__doc__ = aio.Journal.index_feed.__doc__
 
 
 class Channel(Facade[aio.Channel]):

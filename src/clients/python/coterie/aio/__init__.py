@@ -10,6 +10,7 @@ from ._caches import CachedReference, LoadingCache
 from ._cluster import Cluster, connect
 from ._config import Config
 from ._holds import Hold, Opening
+from ._index_feed import Index, IndexFeed
 from ._instance import Instance, Subscription
 from ._jobs import Jobs, LocalJob
 from ._journals import Journal
@@ -21,7 +22,7 @@ from ._values import Values
 from ._work import Batch, Question, Run, Task, Work
 
 __all__ = [
-    "Admin", "Batch", "Cache", "CachedReference", "Channel", "Cluster", "Config", "Hold",
-    "Instance", "Jobs", "Journal", "LoadingCache", "LocalJob", "Opening", "Question", "Queue",
-    "Run", "Signal", "Subscription", "Task", "Values", "Watch", "Work", "Worker", "connect",
-    "start"]
+    "Admin", "Batch", "Cache", "CachedReference", "Channel", "Cluster", "Config", "Hold", "Index",
+    "IndexFeed", "Instance", "Jobs", "Journal", "LoadingCache", "LocalJob", "Opening", "Question",
+    "Queue", "Run", "Signal", "Subscription", "Task", "Values", "Watch", "Work", "Worker",
+    "connect", "start"]

@@ -10,6 +10,7 @@ from .._core.common.shapes import (
 from .._core.compat import requires
 from .._core.services.client import Client, Operation
 from .._core.services.cursors import CursorFeed, cursor_of, pending
+from .._core.services.index_feed import IndexLoop
 from .._core.services.owner import NamedService
 from .._core.services.watches import JournalWatch
 from .._core.services.work import WorkFeed
@@ -17,6 +18,7 @@ from .._core.transport.http import Reply, Request, key_or_new
 from .._core.transport.retries import Tries
 from ..errors import BadArgument, Unavailable
 from ..records import Consumer, Duration, Entry, Gap, Guard, NewEntry, Page
+from ._index_feed import Index, IndexFeed
 from ._streams import Watch, Worker
 from ._work import Batch
 
@@ -118,6 +120,19 @@ class Journal(NamedService):
         feed = CursorFeed if self._client.options.instance else WorkFeed
         return Worker(feed(self._client, request, stays_at_node=True),
                       lambda item: item if isinstance(item, Gap) else Batch(item))
+
+    def index_feed(self, index: Index, *, limit: int = 100) -> IndexFeed:
+        """Starts to keep a local index up to date, with batches of up to `limit` entries.
+
+        The index stores its own position, so the feed uses no cursor. It calls `index.rebuild` if
+        there is no index, or if entries after its position have expired or were lost in a restore.
+        Always change your own data before you append its entry. This needs nodes of 0.6.0 or later.
+        """
+        def call(method: str, *arguments: object) -> object:
+            return getattr(index, method)(*arguments)
+
+        IndexLoop.check(index, limit)
+        return IndexFeed(IndexLoop(self._client, as_text(self.name), call, limit), self._owner)
 
     async def peek(self, consumer: str, *, limit: int = 100) -> list[Entry]:
         """Returns up to `limit` entries that the consumer has not processed yet.

@@ -44,8 +44,9 @@ def start_for(caller: str | None, client: Mapping[str, Any] | None, start_timeou
         attachment = Attachment(Invocation.here(line, ms(start_timeout) or 1, caller))
         try:
             ready = await attachment.until_ready()
-            if options.get("instance") is None:
-                options["instance"] = os.environ.get("COTERIE_INSTANCE") or ready.node
+            is_default = options.get("instance") is None and not os.environ.get("COTERIE_INSTANCE")
+            if is_default:
+                options["instance"] = ready.node
             cluster = await connect([ready.data, *fallbacks], **options)
         except Exception:
             await attachment.close()
@@ -53,6 +54,7 @@ def start_for(caller: str | None, client: Mapping[str, Any] | None, start_timeou
         except BaseException:
             attachment.detach()
             raise
+        cluster._client.rewinds_cursors = is_default and ready.rewind
         cluster._client.adopt(attachment)
         exits.track(cluster._client)
         return cluster

@@ -30,6 +30,7 @@ export interface Command {
 export interface Ready {
   data: string;
   node: string;
+  rewind?: boolean;
 }
 
 type Line =

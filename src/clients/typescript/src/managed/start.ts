@@ -10,6 +10,7 @@ import { FailureStreak, type BackgroundErrors } from "../transport/background-er
 import {
   CONNECT, connectWith, splitAddresses, type Cluster, type ConnectOptions,
 } from "../services/cluster.js";
+import { rewindCursors } from "../services/cursor.js";
 import { Attachment, type Command, type LogLevel } from "./attachment.js";
 import { closeOnExit } from "./exit.js";
 import { requestOf, type NodeSettings } from "./settings.js";
@@ -130,12 +131,14 @@ export async function start(options: StartOptions = {}): Promise<Cluster> {
   env.COTERIE_CALLER = mainScript();
   const command = { env, cwd, request, timeoutMs, log: loggerOf(onLog) };
   const attachment = new Attachment(command);
-  const { data, node } = await attachment.ready(client.signal);
+  const { data, node, rewind } = await attachment.ready(client.signal);
   const supervisor = new Supervisor(command, attachment);
-  const instance = client.instance ?? (env.COTERIE_INSTANCE?.trim() || node);
+  const chosen = client.instance ?? (env.COTERIE_INSTANCE?.trim() || undefined);
+  const instance = chosen ?? node;
   try {
     const addresses = [data, ...fallbacks];
     return await connectWith({ ...client, addresses, instance }, env, (sessions) => {
+      if (rewind && chosen === undefined) rewindCursors(sessions.transport);
       const forget = closeOnExit(sessions, data);
       sessions.transport.afterClose = () => supervisor.close().finally(forget);
       supervisor.run(sessions.transport.errors).catch(ignore);

@@ -28,6 +28,7 @@ interface Journal {
 interface CursorState {
   position: number;
   trimmed: number;
+  rewinding?: boolean;
 }
 
 /** The cluster excludes only other sessions, so the callers within one session take turns here. */
@@ -37,6 +38,24 @@ const taken = new WeakMap<Session, Set<string>>();
 export const positions = new Watermarks();
 /** The ids of the entries that `waitVisible` has found, by journal. */
 export const visibleIds = new Watermarks();
+
+/** The clients whose cursors belong to a data directory, with the cursors whose rewind is over. */
+const rewinding = new WeakMap<Transport, Set<string>>();
+
+/** Ties the client's cursors to the data directory of its managed node. */
+export function rewindCursors(transport: Transport): void {
+  rewinding.set(transport, new Set());
+}
+
+/** Returns the parameters that every request for this cursor carries. */
+export function cursorQuery(
+  transport: Transport,
+  journal: string,
+  consumer: string,
+): Request["query"] {
+  const isPending = rewinding.get(transport)?.has(`${journal}/${consumer}`) === false;
+  return { consumer, rewind: isPending || undefined };
+}
 
 /** Returns the entries after a position. `behind` counts the entries after the page. */
 export function pageAfter(
@@ -125,13 +144,15 @@ export class Cursor {
   }
 
   #note(state: CursorState): CursorState {
+    if (state.rewinding === false) rewinding.get(this.session.transport)?.add(this.#key);
     positions.raise(this.session.transport, this.#key, state.position);
     return state;
   }
 
   #request(method: Request["method"], more?: Request["query"]): JsonRequest {
-    const [query, returns] = [{ consumer: this.#consumer, ...more }, ["position"]];
-    return { method, path: "session/cursors", name: this.journal.name, query, returns };
+    const { name } = this.journal;
+    const query = { ...cursorQuery(this.session.transport, name, this.#consumer), ...more };
+    return { method, path: "session/cursors", name, query, returns: ["position"] };
   }
 }
 

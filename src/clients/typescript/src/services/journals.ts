@@ -11,7 +11,8 @@ import { now, type CallLimits } from "../common/waiting.js";
 import { guardQuery, headerOf, toJson, type Request } from "../common/wire.js";
 import { NodeProgress } from "../compat/node-progress.js";
 import { Feed, type Cut } from "../transport/feed.js";
-import { Cursor, CursorWorker, pageAfter, positions, visibleIds } from "./cursor.js";
+import { Cursor, cursorQuery, CursorWorker, pageAfter, positions, visibleIds } from "./cursor.js";
+import { IndexFeed, type Index, type IndexFeedOptions } from "./index-feed.js";
 import type {
   AppendOptions, BatchContext, ConsumerInfo, Gap, JournalEntry, JournalEvent, JournalPage,
   NewJournalEntry, Position, ProcessOptions,
@@ -166,6 +167,21 @@ export class Journal extends NamedService {
   }
 
   /**
+   * Starts to keep a local index up to date. The index stores its own position, so the feed uses no
+   * cursor. It calls `index.rebuild` if there is no index, or if entries after its position have
+   * expired or were lost in a restore. Always change your own data before you append its entry.
+   * This needs nodes of 0.6.0 or later.
+   */
+  indexFeed(index: Index, options: IndexFeedOptions = {}): IndexFeed {
+    rejectUnknown("journal.indexFeed", options, ["limit"]);
+    checkInteger("limit", options.limit, 1, 10_000);
+    if ((["position", "add", "rebuild"] as const).some((one) => typeof index[one] !== "function")) {
+      throw new CoterieError("bad_argument", "the index lacks position, add or rebuild");
+    }
+    return new IndexFeed(this.transport, this.name, index, options.limit);
+  }
+
+  /**
    * Returns the consumer's next `limit` (default: 100) entries, without moving its cursor. Without
    * a quorum, this call and `count` read a named instance's cursor from the node's own replica.
    */
@@ -270,7 +286,8 @@ export class Journal extends NamedService {
   async #positionWithoutQuorum(consumer: string, limits: CallLimits): Promise<number | undefined> {
     const { name, transport, sessions: { identity: { fields } } } = this;
     if ((await transport.status(limits)).quorum) return undefined;
-    const query = { instance: `${fields.application}/${fields.instance}`, consumer };
+    const instance = `${fields.application}/${fields.instance}`;
+    const query = { instance, ...cursorQuery(transport, name, consumer) };
     const request = { path: "instance-cursors", name, query, returns: ["position"] };
     const found = await unless("not_found", transport.read<{ position: number }>(request, limits));
     return found && positions.raise(transport, `${name}/${consumer}`, found.position);

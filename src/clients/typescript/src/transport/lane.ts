@@ -20,8 +20,8 @@ export type LaneName = keyof typeof SLOTS;
 
 /** A node serves the short calls to these routes without a quorum. */
 const LOCAL_PATHS = new Set([
-  "caches", "directories", "events", "instance-cursors", "members", "messages", "plugins",
-  "schedule", "status", "views",
+  "caches", "directories", "events", "index-feeds", "instance-cursors", "members", "messages",
+  "plugins", "schedule", "status", "views",
 ]);
 
 export function laneOf({ travelsAlone, request }: Call): LaneName {

@@ -33,6 +33,7 @@ _unfinished: set[Attachment] = set()
 class Ready(NamedTuple):
     data: str
     node: str
+    rewind: bool
 
 
 class Attachment:
@@ -135,7 +136,8 @@ class Attachment:
                 if kind == "log":
                     log.log(_LEVELS.get(str(line.get("level")), logging.INFO), "%s", message)
                 elif kind == "ready":
-                    was_ready, self._ready = True, Ready(line["data"], line["node"])
+                    was_ready = True
+                    self._ready = Ready(line["data"], line["node"], bool(line.get("rewind")))
                     self._wake()
                 elif kind == "error":
                     refusal = _error_of(line)

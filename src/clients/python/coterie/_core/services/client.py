@@ -61,6 +61,7 @@ class Client:
         # This is a set that any thread can add to and list.
         self.stores: weakref.WeakKeyDictionary[CacheStore, None] = weakref.WeakKeyDictionary()
         self.cursor_node: Node | None = None  # The node of the latest request-bound consumer.
+        self.rewinds_cursors = False  # The cursors belong to the managed node's data directory.
         self.identity = {"client": secrets.token_hex(16)} if options.enabled else {}
         # They need the client in order to end. Workers go first, for handlers may hold locks.
         self.workers: set[Callable[[], Awaitable[None]]] = set()
@@ -150,7 +151,7 @@ class Client:
     def for_child(self) -> Client:
         """Returns a client with the same settings and a new identity, for use after a fork."""
         child = Client(self.runtime.for_child(), self.transport.settings, self.options)
-        child.middleware = self.middleware
+        child.middleware, child.rewinds_cursors = self.middleware, self.rewinds_cursors
         if self._attachment and not self._closing:
             # Calls are retried until the node responds, so the child need not wait for it.
             child.adopt(Attachment(self._attachment.invocation, child.runtime.report_from_thread))

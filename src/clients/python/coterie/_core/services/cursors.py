@@ -33,8 +33,19 @@ def _positions(client: Client) -> dict[tuple[str, str], int]:
     return {}
 
 
+def _rewound(client: Client) -> set[tuple[str, str]]:
+    """Creates the part of a client that has the cursors whose rewind is over."""
+    return set()
+
+
+def _query(client: Client, journal: str, consumer: str) -> Json:
+    is_pending = client.rewinds_cursors and (journal, consumer) not in client.part(_rewound)
+    return {"consumer": consumer, "rewind": is_pending}
+
+
 class Cursor:
     def __init__(self, client: Client, session: Session, journal: str, consumer: str) -> None:
+        self._client = client
         self._positions = client.part(_positions)
         self.session = session
         self.journal = journal
@@ -51,8 +62,11 @@ class Cursor:
                        "client: close its worker first")
         self.session.cursors.add(key)
         try:
-            self._update((await self.session.persist(self._request("POST"))).json)
+            taken = (await self.session.persist(self._request("POST"))).json
+            self._update(taken)
             try:
+                if taken.get("rewinding"):  # Until this move, no other node serves the cursor.
+                    await self.move(self.position)
                 yield
             except Error:
                 await self.move(self.position, release=True)
@@ -83,11 +97,13 @@ class Cursor:
 
     def _request(self, method: str, **query: object) -> Request:
         return Request(method, "session/cursors", self.journal,
-                       {"consumer": self._consumer, **query})
+                       {**_query(self._client, self.journal, self._consumer), **query})
 
     def _update(self, response: Json) -> None:
         self.position, self.trimmed = int(response["position"]), int(response["trimmed"])
         key = self.journal, self._consumer
+        if response.get("rewinding") is False:
+            self._client.part(_rewound).add(key)
         self._positions[key] = max(self._positions.pop(key, 0), self.position)
         if len(self._positions) > MAX_POSITIONS:
             del self._positions[next(iter(self._positions))]
@@ -134,7 +150,7 @@ async def _position_without_quorum(client: Client, journal: str, consumer: str,
     if any(status["quorum"] for status in reachable.values()):
         return None
     request = Request("GET", "instance-cursors", journal,
-                      {"instance": client.sessions.full_name, "consumer": consumer})
+                      {"instance": client.sessions.full_name, **_query(client, journal, consumer)})
     for node in reachable:
         try:
             reply = await transport.attempt(node, request, transport.attempt_time, end=end)

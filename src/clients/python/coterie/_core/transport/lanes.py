@@ -41,8 +41,8 @@ READS = Slots(2, 4)
 WRITES = Slots(4, 8)
 
 # A node serves these routes without a quorum. A waiting invalidation uses no lane.
-_LOCAL_ROUTES = {"caches", "directories", "events", "instance-cursors", "messages", "plugins",
-                 "schedule", "status"}
+_LOCAL_ROUTES = {"caches", "directories", "events", "index-feeds", "instance-cursors", "messages",
+                 "plugins", "schedule", "status"}
 
 
 def copy_of(error: Error) -> Error:

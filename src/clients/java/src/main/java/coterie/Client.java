@@ -1,6 +1,7 @@
 package coterie;
 
 import coterie.internal.Attachment;
+import coterie.internal.Json;
 import coterie.internal.Problem;
 import coterie.internal.Promise;
 import coterie.internal.Threads;
@@ -38,6 +39,8 @@ final class Client {
   private final Set<CursorTurn.Cursor> claimedCursors = new HashSet<>();
   private final Map<CursorTurn.Cursor, NodeProgress> nodeProgress = new ConcurrentHashMap<>();
   private final Map<CursorTurn.Cursor, Long> cursorPositions = new LruMap<>(1000);
+  /** The cursors whose rewind is over, or null unless they belong to a data directory. */
+  private volatile Set<CursorTurn.Cursor> rewound;
   /** The id of the last entry that waitVisible has covered, for each journal. */
   private final Map<String, Long> visible = Collections.synchronizedMap(new LruMap<>(10_000));
   private final Readiness readiness;
@@ -178,9 +181,24 @@ final class Client {
     return claimedCursors;
   }
 
-  /** Records a position of the instance's cursor, and returns the highest one seen so far. */
-  synchronized long onCursorPosition(CursorTurn.Cursor cursor, long position) {
-    return cursorPositions.merge(cursor, position, Math::max);
+  /** Ties the instance's cursors to the data directory of the managed node. */
+  void rewindCursors() {
+    rewound = ConcurrentHashMap.newKeySet();
+  }
+
+  /** Returns a request with the parameters that every request for this cursor carries. */
+  Request cursorRequest(String method, String route, CursorTurn.Cursor cursor) {
+    var request = new Request(method, route, cursor.journal())
+        .option("consumer", cursor.consumer());
+    return rewound == null || rewound.contains(cursor) ? request : request.option("rewind", true);
+  }
+
+  /** Records a response about the instance's cursor, and returns the highest position so far. */
+  synchronized long onCursorState(CursorTurn.Cursor cursor, Json state) {
+    if (rewound != null && !state.flag("rewinding")) {
+      rewound.add(cursor);
+    }
+    return cursorPositions.merge(cursor, state.number("position"), Math::max);
   }
 
   void onVisible(String journal, long last) {

@@ -537,7 +537,12 @@ public final class Coterie implements AutoCloseable {
         var ready = attachment.start(interruptible);
         var own = Address.of(Path.of(ready.text("data")));
         transport.use(Stream.concat(Stream.of(own), fallbacks.stream()).toList());
-        return newClient(transport, sessionOptions(environment, ready.text("node")), attachment);
+        var options = sessionOptions(environment, ready.text("node"));
+        var cluster = newClient(transport, options, attachment);
+        if (ready.flag("rewind") && !sessionOptions(environment, "").named()) {
+          cluster.client.rewindCursors();
+        }
+        return cluster;
       } catch (Problem | RuntimeException e) {
         attachment.close();
         transport.loop().close(toFinish);

@@ -43,8 +43,8 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
 
   /** Identifies one of the instance's cursors. */
   record Cursor(String journal, String consumer) {
-    Request request(String method) {
-      return new Request(method, "session/cursors", journal).option("consumer", consumer);
+    Request request(Client client, String method) {
+      return client.cursorRequest(method, "session/cursors", this);
     }
   }
 
@@ -144,7 +144,7 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
       return;
     }
     timeout.setAt(transport.deadline());
-    session.write(cursor.request("POST"), null, (response, failure) -> {
+    session.write(cursor.request(client, "POST"), null, (response, failure) -> {
       if (failure == null) {
         onTaken(response.json());
         return;
@@ -159,6 +159,7 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
   }
 
   private void onTaken(Json taken) {
+    client.onCursorState(cursor, taken);
     position = taken.number("position");
     if (position == 0 && client.nodeProgress().containsKey(cursor)) {
       // A new cursor of 0.4.0 starts at 0, but the node's cursor has already reported any gap.
@@ -229,11 +230,11 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
   }
 
   private void release(Object to, BiConsumer<Response, Failure> then) {
-    var request = cursor.request("PUT").option("position", to).option("release", true);
+    var request = cursor.request(client, "PUT").option("position", to).option("release", true);
     session.write(request, null, (response, failure) -> {
       unclaim();
       if (failure == null) {
-        client.onCursorPosition(cursor, response.json().number("position"));
+        client.onCursorState(cursor, response.json());
       }
       then.accept(response, failure);
     });

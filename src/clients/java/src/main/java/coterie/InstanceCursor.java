@@ -6,7 +6,6 @@ import coterie.internal.Promise;
 import coterie.internal.compat.OlderNodes;
 import coterie.internal.session.Session;
 import coterie.internal.transport.Failure;
-import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
@@ -66,21 +65,20 @@ final class InstanceCursor {
       return Optional.empty();
     }
     var reader = new InstanceCursor(client, cursor, session);
-    long position = reader.inSession(() -> await(client,
-        client.calls().send(reader.session.sign(cursor.request("GET"))), failsFast).json())
-        .number("position");
-    client.onCursorPosition(cursor, position);
-    return Optional.of(position);
+    var state = reader.inSession(() -> await(client,
+        client.calls().send(reader.session.sign(cursor.request(client, "GET"))), failsFast).json());
+    client.onCursorState(cursor, state);
+    return Optional.of(state.number("position"));
   }
 
   /** Returns empty if the node is too old to read a cursor without a quorum. */
   private static Optional<Long> readReplica(Client client, CursorTurn.Cursor cursor) {
-    var request = Request.get("instance-cursors", cursor.journal())
-        .option("instance", client.options().qualifiedName()).option("consumer", cursor.consumer())
+    var request = client.cursorRequest("GET", "instance-cursors", cursor)
+        .option("instance", client.options().qualifiedName())
         .requiring("reading a cursor without a quorum", OlderNodes.INSTANCES_VERSION);
     // The replica may lag behind what this client has already seen.
     return Optional.ofNullable(client.calls().callIfSupported(request))
-        .map(response -> client.onCursorPosition(cursor, response.json().number("position")));
+        .map(response -> client.onCursorState(cursor, response.json()));
   }
 
   private static <T> T await(Client client, Promise<T> step, boolean failsFast) {

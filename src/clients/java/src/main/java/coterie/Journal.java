@@ -8,6 +8,7 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.function.Consumer;
@@ -123,13 +124,18 @@ public final class Journal {
    * for the 10,000 journals that the client has used most recently.
    */
   public boolean waitVisible(Duration timeout) {
+    return currentCursor(timeout).isPresent();
+  }
+
+  /** Reads the journal's end from a node that has caught up. Returns empty after the timeout. */
+  Optional<Json> currentCursor(Duration timeout) {
     try {
       var cursor = calls.json(Request.get("cursors", name).within(timeout));
       client.onVisible(name, cursor.number("last"));
-      return true;
+      return Optional.of(cursor);
     } catch (CoterieException e) {
       if (OUTAGES.contains(e.code())) {
-        return false;
+        return Optional.empty();
       }
       throw e;
     }
@@ -182,6 +188,26 @@ public final class Journal {
           }
           return result;
         });
+  }
+
+  /**
+   * Starts to keep a local index up to date, with batches of up to 100 entries.
+   *
+   * <p>The index stores its own position, so the feed uses no cursor. It calls
+   * {@link IndexFeed.Index#rebuild} if there is no index, or if entries after its position have
+   * expired or were lost in a restore. Always change your own data before you append its entry.
+   * This needs nodes of 0.6.0 or later.
+   */
+  public IndexFeed indexFeed(IndexFeed.Index index) {
+    return indexFeed(100, index);
+  }
+
+  /** Does the same with batches of up to {@code batchSize} entries, which is 1 to 10,000. */
+  public IndexFeed indexFeed(int batchSize, IndexFeed.Index index) {
+    if (batchSize < 1 || batchSize > 10_000) {
+      throw Errors.of("bad_argument", "the batch size must be 1 to 10000, but is " + batchSize);
+    }
+    return new IndexFeed(client, name, Objects.requireNonNull(index, "index"), batchSize);
   }
 
   /**

@@ -9,7 +9,7 @@ final class Routes {
   /** The requests that need no quorum, besides stale reads. */
   private static final Set<String> LOCAL = Set.of("GET status", "GET members", "GET events",
       "GET directories", "GET plugins", "GET journals/", "GET instance-cursors/", "POST schedule",
-      "POST messages/", "PUT caches/", "DELETE caches/", "DELETE views");
+      "POST messages/", "PUT caches/", "DELETE caches/", "DELETE views", "GET index-feeds/");
   /** The routes that an older node may lack without failing the call. */
   private static final Set<String> OPTIONAL =
       Set.of("batch", "sessions", "leases/caches", "leases/caches/");
@@ -19,7 +19,8 @@ final class Routes {
   static {
     returns("items", "GET values", "GET locks", "GET queues", "GET entries/", "GET aside/",
         "GET journals/", "GET pending/", "GET consumers/", "GET jobs", "GET runs/", "GET members",
-        "GET instances", "GET events", "GET tokens", "POST questions/", "POST leases/caches");
+        "GET instances", "GET events", "GET tokens", "POST questions/", "POST leases/caches",
+        "GET index-feeds/");
     returns("revision", "PUT values/", "DELETE values/", "POST transactions");
     returns("ids", "POST queues/", "POST journals/");
     returns("count", "POST entries/", "POST aside/", "DELETE aside/", "DELETE queue-keys/",

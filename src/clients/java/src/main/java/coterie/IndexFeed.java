@@ -1,0 +1,331 @@
+package coterie;
+
+import coterie.internal.Context;
+import coterie.internal.Json;
+import coterie.internal.Problem;
+import coterie.internal.Threads;
+import coterie.internal.compat.OlderNodes;
+import coterie.internal.transport.Request;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
+
+/**
+ * Passes a journal's entries to a local {@link Index} in the background, until it or its client is
+ * closed. Create it with {@link Journal#indexFeed}. This class is thread-safe.
+ */
+public final class IndexFeed implements AutoCloseable {
+  private static final String FEATURE = "index feeds";
+  /** This bounds the time that a frozen node can cost. */
+  private static final Duration POLL = Duration.ofSeconds(5);
+  private static final long MIN_BACKOFF = TimeUnit.SECONDS.toNanos(1);
+  private static final long MAX_BACKOFF = TimeUnit.MINUTES.toNanos(1);
+  private static final long FOREVER = Long.MAX_VALUE / 2;
+
+  private final Client client;
+  private final String journal;
+  private final Index index;
+  private final int batchSize;
+  private final Signal stop;
+  private final Object lock = new Object();
+  private final Client.Part part = new Client.Part() {
+    @Override
+    public void beginToEnd() {
+      update(stop::set);
+    }
+
+    @Override
+    public void end() {
+      close();
+    }
+  };
+
+  // The lock guards these fields.
+  private Progress progress = new Progress(State.CATCHING_UP, 0, 0, Optional.empty());
+  private Thread runner;
+  /** Whether the node has found no gap after the position. */
+  private boolean isVerified;
+  /** The number of calls of rebuild(), and how many of them a finished rebuild covers. */
+  private long requested;
+  private long served;
+
+  // Only the feed's thread uses these fields.
+  /** This is null while there is no index. */
+  private Long position;
+  /** Whether only the index knows its position. */
+  private boolean mustAsk = true;
+  /** Whether the previous step was a rebuild. */
+  private boolean wasRebuilt;
+
+  /**
+   * The methods through which a feed maintains your index. They all run on the feed's thread. If
+   * one throws, the feed reports that to {@link Coterie.Builder#onError} and backs off. It then
+   * calls {@link #position} to find out where to resume.
+   */
+  public interface Index {
+    /** Returns the id that is stored with the index, or 0 if there is no index. */
+    long position() throws Exception;
+
+    /** Adds the entries, and stores the last one's id with them. Entries may be repeated. */
+    void add(List<Journal.Entry> entries) throws Exception;
+
+    /**
+     * Builds the index from your own data, and then stores {@link Rebuild#position} with it. Until
+     * then, keep the old index or store 0. To replay the retained entries instead, clear the index
+     * and store 0.
+     */
+    void rebuild(Rebuild rebuild) throws Exception;
+  }
+
+  /**
+   * The argument of {@link Index#rebuild}.
+   *
+   * @param position the id to store with an index that you build from your own data
+   * @param gap whether entries have expired or were lost in a restore, so that a replay of the
+   *     journal would be incomplete
+   * @param stop a signal that is set when the feed closes
+   */
+  public record Rebuild(long position, boolean gap, Signal stop) { }
+
+  /** The current activity of a feed. */
+  public enum State { REBUILDING, CATCHING_UP, CURRENT, RETRYING, STOPPED }
+
+  /**
+   * The status of a feed.
+   *
+   * @param position the id of the last indexed entry
+   * @param behind the number of entries that followed it at the latest read
+   * @param error the latest failure, until the feed has recovered
+   */
+  public record Progress(State state, long position, long behind, Optional<String> error) { }
+
+  IndexFeed(Client client, String journal, Index index, int batchSize) {
+    this.client = client;
+    this.journal = journal;
+    this.index = index;
+    this.batchSize = batchSize;
+    var threads = client.transport().loop().threads();
+    stop = new Signal(threads);
+    client.add(part);
+    threads.execute(Context.current().bind(this::run));
+  }
+
+  /** Returns the feed's status, without contacting a node. */
+  public Progress progress() {
+    synchronized (lock) {
+      return progress;
+    }
+  }
+
+  /** Requests a rebuild and returns at once. A running method of the index finishes first. */
+  public void rebuild() {
+    update(() -> requested++);
+  }
+
+  /**
+   * Blocks until the index has every entry that was acknowledged anywhere before this call. Returns
+   * false if the timeout elapses first. This needs a quorum.
+   *
+   * @throws CoterieException with the code {@code closed} if the feed is closed
+   * @throws IllegalStateException if a method of the index is the caller
+   */
+  public boolean waitCurrent(Duration timeout) throws InterruptedException {
+    long deadline = System.nanoTime() + Threads.nanos(timeout);
+    synchronized (lock) {
+      if (runner == Thread.currentThread()) {
+        throw new IllegalStateException("a method of the index cannot wait for its own feed");
+      }
+    }
+    var cursor = new Journal(client, journal).currentCursor(timeout).orElse(null);
+    if (cursor == null) {
+      return false;
+    } else if (!cursor.has("last")) {
+      throw Errors.of(OlderNodes.unsupported(FEATURE, OlderNodes.INDEX_FEEDS_VERSION, null));
+    }
+    synchronized (lock) {
+      while (!stop.isSet()) {
+        if (isVerified && served == requested && progress.position() >= cursor.number("last")) {
+          return true;
+        } else if (deadline - System.nanoTime() <= 0) {
+          return false;
+        }
+        TimeUnit.NANOSECONDS.timedWait(lock, deadline - System.nanoTime());
+      }
+    }
+    throw Errors.of("closed", "the index feed is closed");
+  }
+
+  /**
+   * Stops the feed, and waits for a running method of the index unless that is the caller. A method
+   * that outlasts {@link Coterie.Builder#drain} is interrupted, and gets as long again.
+   */
+  @Override
+  public void close() {
+    update(stop::set);
+    synchronized (lock) {
+      BooleanSupplier isOver = () -> progress.state() == State.STOPPED;
+      if (runner == Thread.currentThread() || await(Threads.nanos(client.drain()), isOver)) {
+        return;
+      } else if (runner != null) {
+        runner.interrupt();
+      }
+      await(Threads.nanos(client.drain()), isOver);
+    }
+  }
+
+  private void run() {
+    update(() -> runner = Thread.currentThread());
+    try {
+      for (long backoff = 0; !stop.isSet(); ) {
+        try {
+          step();
+          backoff = wasRebuilt ? backoff : 0;
+        } catch (Problem e) {
+          backoff = Math.min(Math.max(2 * backoff, MIN_BACKOFF), MAX_BACKOFF);
+          backOff(e, backoff);
+        }
+      }
+    } finally {
+      update(() -> {
+        stop.set();
+        runner = null;
+        show(State.STOPPED, progress.position(), progress.behind());
+      });
+      client.remove(part);
+    }
+  }
+
+  private void backOff(Problem error, long nanos) {
+    if (stop.isSet()) {
+      return;
+    }
+    wasRebuilt = false;
+    client.transport().loop().reporter()
+        .report("cannot update the index of journal " + journal, error);
+    synchronized (lock) {
+      isVerified = false;
+      progress = new Progress(State.RETRYING, progress.position(), progress.behind(),
+          Optional.of(error.getMessage()));
+      long seen = requested;
+      await(nanos, () -> stop.isSet() || requested > seen);
+    }
+  }
+
+  private void step() throws Problem {
+    if (mustAsk) {
+      long stored = storedPosition();
+      position = stored == 0 ? null : Long.valueOf(stored);
+      mustAsk = false;
+    }
+    long seen;
+    boolean isRequested;
+    synchronized (lock) {
+      seen = requested;
+      isRequested = requested > served;
+    }
+    var step = nextStep(isRequested ? null : position, seen);
+    if (step == null) {
+      return;
+    } else if (!step.has("rebuild")) {
+      add(step.objects("items", Journal.Entry::of), step.number("after"), step.number("behind"));
+    } else if (wasRebuilt && !isRequested) {
+      throw new Problem("index_failed", "the rebuilt index already has a gap: store the position"
+          + " that rebuild receives, and keep the retention longer than a rebuild");
+    } else {
+      rebuildIndex(step.object("rebuild"));
+      update(() -> served = seen);
+    }
+  }
+
+  private void add(List<Journal.Entry> entries, long after, long behind) throws Problem {
+    if (!entries.isEmpty()) {
+      update(() -> show(State.CATCHING_UP, progress.position(), entries.size() + behind));
+      invoke("add", () -> {
+        index.add(entries);
+        return null;
+      });
+    }
+    position = after;
+    wasRebuilt = false;
+    update(() -> {
+      isVerified = true;
+      var state = behind > 0 ? State.CATCHING_UP : State.CURRENT;
+      progress = new Progress(state, after, behind, Optional.empty());
+    });
+  }
+
+  private void rebuildIndex(Json order) throws Problem {
+    update(() -> {
+      isVerified = false;
+      show(State.REBUILDING, 0, 0);
+    });
+    invoke("rebuild", () -> {
+      index.rebuild(new Rebuild(order.number("position"), order.flag("gap"), stop));
+      return null;
+    });
+    if (!stop.isSet()) {
+      long stored = storedPosition();
+      position = stored == 0 ? order.number("oldest") : stored;
+      wasRebuilt = true;
+    }
+  }
+
+  private long storedPosition() throws Problem {
+    return invoke("position", () -> {
+      long stored = index.position();
+      if (stored < 0) {
+        throw new IllegalStateException("it returned " + stored + " instead of an id or 0");
+      }
+      return stored;
+    });
+  }
+
+  private <T> T invoke(String name, Callable<T> method) throws Problem {
+    try {
+      return method.call();
+    } catch (Throwable e) {
+      mustAsk = true;
+      throw new Problem("index_failed", "the index's method " + name + " failed: " + e, e);
+    }
+  }
+
+  /** Returns null if the feed has to stop or to rebuild instead. */
+  private Json nextStep(Long after, long seen) throws Problem {
+    var request = Request.get("index-feeds", journal).option("after", after)
+        .option("limit", batchSize).requiring(FEATURE, OlderNodes.INDEX_FEEDS_VERSION);
+    if (after != null && progress().state() == State.CURRENT) {
+      request.option("wait_ms", POLL).taking(POLL).followingState();
+    }
+    var reading = client.calls().send(request);
+    var isSettled = new boolean[1];
+    reading.onSettled((response, error) -> update(() -> isSettled[0] = true));
+    synchronized (lock) {
+      await(FOREVER, () -> isSettled[0] || stop.isSet() || requested > seen);
+      if (!isSettled[0] || stop.isSet()) {
+        client.calls().abort(reading, Problem.interrupted());
+        return null;
+      }
+    }
+    return reading.join().json();
+  }
+
+  /** The caller must hold the lock. */
+  private void show(State state, long at, long behind) {
+    progress = new Progress(state, at, behind, progress.error());
+  }
+
+  /** The caller must hold the lock. */
+  private boolean await(long nanos, BooleanSupplier condition) {
+    return Threads.waitOn(lock, System.nanoTime() + nanos, condition);
+  }
+
+  private void update(Runnable change) {
+    synchronized (lock) {
+      change.run();
+      lock.notifyAll();
+    }
+  }
+}

@@ -1,0 +1,267 @@
+// Keeps a local index up to date from a journal. The node decides when it must be rebuilt.
+import { inCurrentContext } from "../common/context.js";
+import { CoterieError, isOutage, messageOf, Unsupported } from "../common/errors.js";
+import { CALL, rejectUnknown } from "../common/options.js";
+import type { CallOptions } from "../common/types.js";
+import { Condition, now, Scope } from "../common/waiting.js";
+import { preferQuorum } from "../transport/quorum.js";
+import type { Transport } from "../transport/transport.js";
+import type { JournalEntry } from "./journal-types.js";
+
+/** This bounds the time that a frozen node can cost. */
+const POLL_MS = 5_000;
+const MIN_BACKOFF_MS = 1_000;
+const MAX_BACKOFF_MS = 60_000;
+
+/**
+ * The methods through which a feed maintains your index. They run one at a time, and may be
+ * asynchronous. If one throws, the feed reports the error to the client's `onError` and backs off.
+ * It then calls `position` to find out where to resume.
+ */
+export interface Index {
+  /** Returns the id that is stored with the index, or 0 if there is no index. */
+  position(): number | Promise<number>;
+  /** Adds the entries, and stores the last one's id with them. Entries may be repeated. */
+  add(entries: JournalEntry[]): unknown;
+  /**
+   * Builds the index from your own data, and then stores `rebuild.position` with it. Until then,
+   * keep the old index or store 0. To replay the retained entries instead, clear the index and
+   * store 0.
+   */
+  rebuild(rebuild: IndexRebuild): unknown;
+}
+
+export interface IndexRebuild {
+  /** The id to store with an index that you build from your own data. */
+  readonly position: number;
+  /** True if entries have expired or were lost in a restore, so a replay would be incomplete. */
+  readonly gap: boolean;
+  /** Aborts when the feed closes. */
+  readonly signal: AbortSignal;
+}
+
+export interface IndexFeedOptions {
+  /** The maximum number of entries in a batch. Defaults to 100. */
+  limit?: number | undefined;
+}
+
+export interface IndexProgress {
+  state: "rebuilding" | "catching_up" | "current" | "retrying" | "stopped";
+  /** The id of the last indexed entry. */
+  position: number;
+  /** The number of entries that followed it at the latest read. */
+  behind: number;
+  /** Describes the latest failure until the feed has recovered. */
+  error: string | null;
+}
+
+interface Step {
+  items: JournalEntry[];
+  after: number;
+  behind: number;
+  rebuild?: { position: number; oldest: number; gap: boolean };
+}
+
+function failure(message: string, cause?: unknown): CoterieError {
+  return new CoterieError("index_failed", message, { cause });
+}
+
+/** Passes a journal's entries to an index in the background, until it or its client closes. */
+export class IndexFeed implements AsyncDisposable {
+  readonly #transport: Transport;
+  readonly #journal: string;
+  readonly #index: Index;
+  readonly #limit: number | undefined;
+  readonly #changed = new Condition();
+  readonly #stop = new Scope();
+  readonly #done: Promise<void>;
+  #progress: IndexProgress = { state: "catching_up", position: 0, behind: 0, error: null };
+  /** It is undefined while there is no index. */
+  #position: number | undefined;
+  /** Whether only the index knows its position. */
+  #mustAsk = true;
+  /** Whether the node has found no gap after the position. */
+  #isVerified = false;
+  /** Whether the previous step was a rebuild. */
+  #wasRebuilt = false;
+  /** These count the calls of `rebuild`. */
+  #requested = 0;
+  #served = 0;
+  #reading: Scope | undefined;
+
+  /** @internal */
+  constructor(transport: Transport, journal: string, index: Index, limit: number | undefined) {
+    transport.closing.throwIfAborted();
+    this.#transport = transport;
+    this.#journal = journal;
+    this.#limit = limit;
+    this.#index = {
+      position: inCurrentContext(() => index.position()),
+      add: inCurrentContext((entries) => index.add(entries)),
+      rebuild: inCurrentContext((rebuild) => index.rebuild(rebuild)),
+    };
+    const close = (): Promise<void> => this.close();
+    transport.workers.add(close);
+    // The caller has the feed before the first method of the index runs.
+    this.#done = Promise.resolve().then(() => this.#run()).finally(() => {
+      transport.workers.delete(close);
+      this.#show({ state: "stopped" });
+    });
+  }
+
+  /** Returns the feed's status, without contacting a node. */
+  progress(): IndexProgress {
+    return { ...this.#progress };
+  }
+
+  /** Requests a rebuild and returns at once. A running method of the index finishes first. */
+  rebuild(): void {
+    ++this.#requested;
+    this.#reading?.abort();
+    this.#changed.notify();
+  }
+
+  /**
+   * Waits until the index has every entry that was acknowledged anywhere before this call. Returns
+   * false after `timeoutMs`. This needs a quorum. Throws `closed` if the feed is closed.
+   */
+  async waitCurrent(options: CallOptions = {}): Promise<boolean> {
+    rejectUnknown("indexFeed.waitCurrent", options, CALL);
+    const deadline = now() + this.#transport.timeoutOf(options);
+    let cursor: { last?: number };
+    try {
+      const request = { path: "cursors", name: this.#journal, returns: ["count"] };
+      cursor = await this.#transport.read(request, options);
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      if (isOutage(error)) return false;
+      throw error;
+    }
+    const { last } = cursor;
+    if (last === undefined) {
+      throw new Unsupported("the node does not support index feeds: upgrade all nodes to 0.6.0");
+    }
+    const isSettled = (): boolean => this.#stop.aborted ||
+      (this.#isVerified && this.#served === this.#requested && this.#progress.position >= last);
+    const isCurrent = await this.#changed.until(isSettled, deadline - now(), options.signal);
+    this.#stop.throwIfAborted();
+    return isCurrent;
+  }
+
+  /**
+   * Stops the feed, and resolves when a running method of the index has returned. Do not await this
+   * inside such a method, because that would deadlock.
+   */
+  close(): Promise<void> {
+    this.#stop.abort(new CoterieError("closed", "the index feed is closed"));
+    this.#changed.notify();
+    return this.#done;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #show(changes: Partial<IndexProgress>): void {
+    this.#progress = { ...this.#progress, ...changes };
+    this.#changed.notify();
+  }
+
+  async #run(): Promise<void> {
+    const isStopping = (): boolean => this.#stop.aborted;
+    for (let backoffMs = 0; !isStopping(); ) {
+      try {
+        await this.#step();
+        if (this.#isVerified) backoffMs = 0;
+      } catch (error) {
+        if (isStopping()) return;
+        this.#isVerified = this.#wasRebuilt = false;
+        this.#show({ state: "retrying", error: messageOf(error) });
+        this.#transport.errors.report(error);
+        backoffMs = Math.min(Math.max(2 * backoffMs, MIN_BACKOFF_MS), MAX_BACKOFF_MS);
+        const seen = this.#requested;
+        await this.#changed.until(() => isStopping() || this.#requested > seen, backoffMs);
+      }
+    }
+  }
+
+  async #step(): Promise<void> {
+    if (this.#mustAsk) {
+      this.#position = await this.#storedPosition() || undefined;
+      this.#mustAsk = false;
+    }
+    const requested = this.#requested;
+    const step = await this.#nextStep(requested > this.#served ? undefined : this.#position);
+    if (!step) return;
+    const { items, after, behind, rebuild } = step;
+    if (rebuild) {
+      if (this.#wasRebuilt && requested === this.#served) {
+        throw failure("the rebuilt index already has a gap: store the position that rebuild " +
+          "receives, and keep the retention longer than a rebuild");
+      }
+      await this.#rebuild(rebuild);
+      this.#served = requested;
+      return;
+    }
+    if (items.length > 0) {
+      this.#show({ state: "catching_up", behind: items.length + behind });
+      await this.#invoke("add", () => this.#index.add(items));
+    }
+    [this.#position, this.#isVerified, this.#wasRebuilt] = [after, true, false];
+    const state = behind > 0 ? "catching_up" : "current";
+    this.#show({ state, position: after, behind, error: null });
+  }
+
+  async #rebuild({ position, oldest, gap }: NonNullable<Step["rebuild"]>): Promise<void> {
+    this.#isVerified = false;
+    this.#show({ state: "rebuilding", position: 0, behind: 0 });
+    const { signal } = this.#stop;
+    await this.#invoke("rebuild", () => this.#index.rebuild({ position, gap, signal }));
+    if (signal.aborted) return;
+    this.#position = await this.#storedPosition() || oldest;
+    this.#wasRebuilt = true;
+  }
+
+  #storedPosition(): Promise<number> {
+    return this.#invoke("position", async () => {
+      const position = await this.#index.position();
+      if (Number.isSafeInteger(position) && position >= 0) return position;
+      throw new TypeError(`it returned ${position} instead of an id or 0`);
+    });
+  }
+
+  async #invoke<T>(name: string, method: () => T): Promise<Awaited<T>> {
+    try {
+      return await method();
+    } catch (cause) {
+      this.#mustAsk = true;
+      throw failure(`the index's method ${name} failed: ${messageOf(cause)}`, cause);
+    }
+  }
+
+  /** Returns `undefined` if the feed has to stop or to rebuild instead. */
+  async #nextStep(after: number | undefined): Promise<Step | undefined> {
+    const transport = this.#transport;
+    const signal = this.#reading = new Scope(this.#stop);
+    const query = { after, limit: this.#limit };
+    const request = {
+      method: "GET", path: "index-feeds", name: this.#journal, query, returns: ["items"],
+      feature: "index feeds", since: "0.6.0",
+    } as const;
+    try {
+      if (after === undefined || this.#progress.state !== "current") {
+        return await transport.json<Step>(request, { signal });
+      }
+      const { result } = await preferQuorum(transport, request, { signal }, (poll, turn) => {
+        const waitMs = Math.min(POLL_MS, Math.ceil(turn.leftMs / 2));
+        return turn.endpoint.call({ ...poll, query: { ...query, waitMs }, waitMs }, turn);
+      });
+      return result.json as Step;
+    } catch (error) {
+      if (signal.aborted) return undefined;
+      throw error;
+    } finally {
+      signal.leave();
+    }
+  }
+}

@@ -1,0 +1,151 @@
+"""A local index is complete, or knows that it is not: index feeds, and the cursors of a new data directory."""
+
+import fcntl
+import os
+import pathlib
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+
+from catalog import scenario
+from expect import CLOSED, TIMEOUT, becomes, equal, fails
+from nodes import COTERIE
+from ports import free_ports
+from remote import Remote
+from testbed import Testbed
+
+
+def finish_step(feed: Remote, *step: object, **ending: object) -> None:
+    """Expects this call of the index, and lets it return."""
+    call = feed.take()
+    equal(call.step, list(step))
+    call.finish(**{"outcome": "done", **ending})
+
+
+def expire_all(bed: Testbed, journal: str) -> None:
+    bed.http("a", "PATCH", f"journals/{journal}", {"retention_ms": 1000})
+    becomes(lambda: bed.http("a", "GET", f"cursors/{journal}")["retained"], 0)
+    bed.http("a", "PATCH", f"journals/{journal}", {"retention_ms": 3_600_000})
+
+
+@scenario("Journals", "An index feed rebuilds a missing index, and misses no concurrent change")
+def rebuild(bed: Testbed) -> None:
+    writer = bed.connect("b")
+    for asynchronous in (None, True) if bed.language == "Python" else (None,):
+        name = f"indexes.rebuild_{bool(asynchronous):d}"
+        before = writer.append(name=name, message="before")
+        client = bed.connect(asynchronous=asynchronous)
+        assert client.wait_visible(name=name, timeout=TIMEOUT)
+        feed = client.index_feed(name=name, limit=7)
+        call = feed.take()
+        equal((call.step, feed.index_progress()["state"]), (["rebuild", before, False], "rebuilding"))
+        with ThreadPoolExecutor(4) as pool:
+            appends = {str(n): pool.submit(writer.append, name=name, message=str(n)) for n in range(40)}
+            appends["10"].result()
+            assert not feed.wait_current(timeout=1)
+            call.finish(outcome="done")
+        indexed: list[str] = []
+        while len(indexed) < len(appends):
+            call = feed.take()
+            assert call.step[0] == "add" and len(call.step[1]) <= 7, call.step
+            indexed += call.step[1]
+            call.finish(outcome="done")
+        equal(indexed, sorted(appends, key=lambda message: appends[message].result()))
+        assert feed.wait_current(timeout=TIMEOUT)
+        last = appends[indexed[-1]].result()
+        equal(feed.index_progress(), {"state": "current", "position": last, "behind": 0, "error": None})
+
+        feed.rebuild()
+        call = feed.take()
+        equal(call.step, ["rebuild", last, False])
+        closing = feed.begin("close")
+        call.await_stop()
+        assert closing.empty()
+        call.finish(outcome="done")
+        closing.take()
+        equal(feed.index_progress()["state"], "stopped")
+        with fails(*CLOSED):
+            feed.wait_current(timeout=TIMEOUT)
+
+
+@scenario("Journals", "An index feed resumes at the stored position, also after an error")
+def resume(bed: Testbed) -> None:
+    name, client = "indexes.resume", bed.connect(on_error=True)
+    first, _ = (client.append(name=name, message=message) for message in "12")
+    feed = client.index_feed(name=name, limit=1, position=first)
+    finish_step(feed, "add", ["2"], outcome="throw", reason="the disk is full")
+    assert "the disk is full" in client.take()
+    call = feed.take()
+    assert call.step == ["add", ["2"]] and "the disk is full" in feed.index_progress()["error"]
+    call.finish(outcome="done")
+    assert feed.wait_current(timeout=TIMEOUT)
+    client.append(name=name, message="3")
+    finish_step(feed, "add", ["3"])
+
+
+@scenario("Journals", "An index feed reports expired entries as a gap")
+def expiry(bed: Testbed) -> None:
+    name, client = "indexes.expiry", bed.connect()
+    early = client.index_feed(name=name, limit=10)
+    slow_rebuild = early.take()
+    equal(slow_rebuild.step, ["rebuild", 0, False])
+    first, _ = (client.append(name=name, message=message) for message in "12")
+    expire_all(bed, name)
+    last = client.append(name=name, message="3")
+
+    outdated = client.index_feed(name=name, limit=10, position=first)
+    finish_step(outdated, "rebuild", last, True)
+    assert outdated.wait_current(timeout=TIMEOUT)
+    empty = client.index_feed(name=name, limit=10)
+    finish_step(empty, "rebuild", last, True, position=0)
+    finish_step(empty, "add", ["3"])
+    slow_rebuild.finish(outcome="done")
+    finish_step(early, "rebuild", last, True)
+    assert early.wait_current(timeout=TIMEOUT)
+
+
+def has_stopped(data: pathlib.Path) -> bool:
+    with open(data / "run/node.lock") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return False
+    return True
+
+
+@scenario("Journals", "A new data directory rewinds the cursors of its default instance once")
+def lost_disk(bed: Testbed) -> None:
+    def start(node: str, **options: object) -> Remote:
+        return drivers[node].begin("start", name=node, data=str(folder / node), bind=binds[node], seeds=[binds["hub"]], **options).take()
+
+    def consume(client: Remote, *messages: str) -> None:
+        consumer = client.process(name="pages", consumer="search", limit=1)
+        for message in messages:
+            batch = consumer.take()
+            equal(batch.messages, [message])
+            batch.finish(outcome="done")
+        becomes(lambda: client.count(name="pages", consumer="search"), 0)
+        client.close()
+
+    folder, binds = bed.folder / "lost-disk", {node: f"127.0.0.1:{port}" for node, port in zip(("hub", "web"), free_ports(2))}
+    program = os.path.abspath(COTERIE)
+    drivers = {"hub": bed.spawn(COTERIE_BIN=program, COTERIE_NODE_BOOTSTRAP="single"), "web": bed.spawn(COTERIE_BIN=program)}
+    hub = start("hub")
+    hub.append(name="pages", message="1")
+    for client in [start("web"), start("web", application="named", instance="web")]:
+        consume(client, "1")
+    hub.close()
+    becomes(lambda: has_stopped(folder / "web") and has_stopped(folder / "hub"))
+    shutil.rmtree(folder / "web")
+
+    # The only voter is still down, and its address serves as a fallback.
+    default = start("web", start_offline=True, addresses=[str(folder / "hub")])
+    hub = start("hub")
+    named = start("web", application="named", instance="web")
+    hub.append(name="pages", message="2")
+    becomes(lambda: default.peek(name="pages", consumer="search"), ["1", "2"])
+    consume(default, "1", "2")
+    hub.append(name="pages", message="3")
+    consume(start("web"), "3")
+    consume(named, "2", "3")
+    hub.close()
+    becomes(lambda: has_stopped(folder / "web") and has_stopped(folder / "hub"))
