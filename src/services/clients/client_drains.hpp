@@ -19,25 +19,16 @@ class client_drains {
  public:
   /// The time from the stop request until a run counts as aborted, and between two notices for one delivery.
   static constexpr duration grace = std::chrono::seconds(2);
-  /// The drain time of a client that does not report its stop request. It exceeds the defaults of all libraries.
-  static constexpr duration assumed_drain = std::chrono::minutes(1);
 
   /// Advances the timers of the polling session, and returns the notices that are due.
   std::vector<wire::overdue_notice> on_poll(session_epoch, const wire::client_poll&, const machine::machine&,
                                             instant now);
-  /// Adds the runs that this node asks to stop on behalf of a client that does not report its stop request.
-  void request_stops(session_epoch, std::vector<wire::delivery_id>& stop, instant now);
   /// Forgets the timers of a session whose state has changed.
   void reset(session_epoch epoch) { timers_.erase(epoch); }
   void reset() { timers_.clear(); }
 
  private:
-  enum class stage : std::uint8_t { draining, stopped_by_node, stopped_by_client };
-  struct timer {
-    stage at;
-    instant due;
-  };
-  std::map<session_epoch, std::map<wire::delivery_id, timer>> timers_;
+  std::map<session_epoch, std::map<wire::delivery_id, instant>> timers_;  // when the next notice is due
 };
 
 }  // namespace coterie::engine

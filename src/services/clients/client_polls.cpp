@@ -189,7 +189,6 @@ void client_polls::serve(call_id id, poll& p) {
   for (auto& ends : work.missed) std::ignore = outbox_.submit(nullptr, std::move(ends), now + ctx_.opt->call_timeout);
 
   auto state = state_of(p.header.session, *replica_);
-  drains_.request_stops(p.header.session, state.stop, now);
   state.overdue = std::move(p.overdue);
   state.deliveries = std::move(work.still_known);
   for (const auto* run : work.runs) {

@@ -10,7 +10,7 @@ using namespace coterie::test;
 
 namespace {
 
-constexpr auto grace = engine::client_drains::grace, assumed_drain = engine::client_drains::assumed_drain;
+constexpr duration grace = engine::client_drains::grace, long_drain = 70s;
 
 /// A client that polls one node, and never reports the outcome of its deliveries.
 struct stuck_client : client_session {
@@ -67,7 +67,7 @@ TEST_CASE("client drains: a run is aborted two seconds after the client's stop r
   const auto other_runner = w.runner(survivor);
   SECTION("an operator passivates it") { c.set_passive(true); }
   SECTION("it passivates itself") { expect<wire::done>(c.write(w, c.node, wire::client_update{{.passive = true}})); }
-  CHECK(!c.poll_until(2 * assumed_drain, [&] { return !c.state.overdue.empty() || !c.state.stop.empty(); }));
+  CHECK(!c.poll_until(long_drain, [&] { return !c.state.overdue.empty() || !c.state.stop.empty(); }));
 
   c.has_stopped = true;
   if (GENERATE(false, true)) {
@@ -87,26 +87,16 @@ TEST_CASE("client drains: a run is aborted two seconds after the client's stop r
   const auto recorded = c.first_run();
   CHECK(recorded.fence == fence);
   CHECK(recorded.what == machine::outcome::aborted);
-  CHECK(recorded.took >= 2 * assumed_drain);
+  CHECK(recorded.took >= long_drain);
 }
 
-TEST_CASE("client drains: the node asks the run of an older client to stop after the assumed drain time") {
+TEST_CASE("client drains: the run of an older client is left alone, because its drain time is unknown") {
   job_world w(3);
   stuck_client c(w);
   c.has_stopped.reset();
   c.start_run();
   c.set_passive(true);
-  CHECK(!c.await_notice(assumed_drain / 2));
-  c.set_passive(false);
-  c.set_passive(true);
-  const auto drained = c.poll_until(2 * assumed_drain, [&] { return c.state.stop == c.state.deliveries; });
-  REQUIRE(drained);
-  CHECK(*drained >= assumed_drain);
-  const auto waited = c.await_notice(10s);
-  REQUIRE(waited);
-  CHECK(*waited >= grace);
-  expect<wire::done>(c.reply());
-  CHECK(c.first_run().what == machine::outcome::aborted);
+  CHECK(!c.poll_until(long_drain, [&] { return !c.state.overdue.empty() || !c.state.stop.empty(); }));
 }
 
 TEST_CASE("client drains: a run stays active if its session is active, or if it would be rerun") {
@@ -116,7 +106,7 @@ TEST_CASE("client drains: a run stays active if its session is active, or if it 
   c.has_stopped = GENERATE(std::optional<bool>(), std::optional(true));
   c.start_run(rerun_if_lost);
   if (rerun_if_lost) c.set_passive(true);
-  CHECK(!c.poll_until(assumed_drain + 10s, [&] { return !c.state.overdue.empty() || !c.state.stop.empty(); }));
+  CHECK(!c.poll_until(long_drain, [&] { return !c.state.overdue.empty() || !c.state.stop.empty(); }));
 }
 
 TEST_CASE("client drains: a queue entry is requeued one TTL after the stop request, without using an attempt") {
@@ -129,7 +119,7 @@ TEST_CASE("client drains: a queue entry is requeued one TTL after the stop reque
   const auto first = c.state.deliveries.at(0);
   const auto attempt = c.state.entries.at(0).entry.attempt;
   c.set_passive(true);
-  CHECK(!c.await_notice(assumed_drain + 10s));
+  CHECK(!c.await_notice(long_drain));
 
   c.has_stopped = true;
   const auto waited = c.await_notice(2 * client_session::ttl);
