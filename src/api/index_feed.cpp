@@ -108,6 +108,7 @@ struct index_feed::impl : std::enable_shared_from_this<impl> {
   // Only the feed's thread touches these.
   std::optional<std::uint64_t> position;  // none = to be asked for
   bool emptied = false;                   // by a rebuild: 0 is where to begin, not the lack of an index
+  std::uint64_t expired_at_rebuild = 0;   // The journal reports no gap after 0, so later expiries show in this.
   bool idle = false;                      // nothing is behind
 };
 
@@ -170,7 +171,7 @@ void index_feed::impl::go_on() {
   if (wanted || (*position == 0 && !emptied)) return rebuild();
   auto found = read(*position, idle);
   if (!found) return;  // something else is to be done
-  if (found->gap) return rebuild();
+  if (found->gap || (*position == 0 && found->trimmed > expired_at_rebuild)) return rebuild();
   take(std::move(*found));
 }
 
@@ -222,6 +223,7 @@ void index_feed::impl::rebuild() {
   }
   position = index.position();
   emptied = *position == 0;
+  expired_at_rebuild = now->trimmed;
   idle = false;
 }
 

@@ -178,6 +178,24 @@ TEST_CASE("an index is made anew where the journal does not reach back to it, an
   CHECK(index.words() == std::set<std::string>{"old", "one", "two", "three"});
 }
 
+TEST_CASE("an index of an empty journal is rebuilt if the first entries expire before it has read them") {
+  cluster c(1);
+  auto journal = c.nodes[0].open_journal("docs");
+  host_index index;
+  index.keeps_data = true;
+  auto functions = index.functions();
+  functions.rebuild = [&, rebuild = functions.rebuild](const index_rebuild& r) {
+    rebuild(r);
+    if (index.rebuilds > 1) return;
+    index.keep("missed");
+    journal.enqueue("doc", "missed");
+    journal.keep(1s);
+    eventually([&] { return journal.size() == 0; });
+  };
+  index_feed feed(journal, functions, quick);
+  CHECK(eventually([&] { return index.words().contains("missed"); }));
+}
+
 TEST_CASE("what the host's functions throw is told and tried again, and a feed ends with its node or by itself") {
   auto w = std::make_unique<one_node>();
   auto journal = w->n.open_journal("docs");
