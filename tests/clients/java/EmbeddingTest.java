@@ -162,7 +162,8 @@ final class EmbeddingTest extends Fixture {
         throw new NoClassDefFoundError("test");
       });
       fails("unavailable", () -> Calls.join(halfway));
-      assertTrue(next(errors).getMessage().contains("NoClassDefFoundError") && held.lost().isSet());
+      assertTrue(next(errors).getMessage().contains("NoClassDefFoundError"));
+      eventually(held.lost()::isSet);
       c.values().put("error", "value");
       b.queue("error").add("entry");
       eventually(() -> seen.containsAll(List.of("value", "entry")));
