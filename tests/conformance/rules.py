@@ -61,7 +61,7 @@ def run_rules(bed: Testbed, rules: dict[str, Rule]) -> None:
         except Exception:
             return title, False, traceback.format_exc()
 
-    driver = bed.spawn()
+    driver = bed.spawn(COTERIE_BIN=str(HERE / "scripted_attach.py"))
     with ThreadPoolExecutor(len(rules)) as waiting, ThreadPoolExecutor(CONCURRENCY) as working:
         for report in [(waiting if rules[name].slow else working).submit(run, name) for name in rules]:
             check(*report.result())

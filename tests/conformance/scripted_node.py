@@ -81,6 +81,13 @@ class ScriptedNode:
         self.cleanup.callback(client.begin, "close")
         return client
 
+    def start(self, *fallbacks: ScriptedNode, **options: Any) -> Remote:
+        """Creates a client that takes this node for its managed node n, in a new data directory."""
+        client: Remote = self.driver.begin("start", name="n", data=str(self.folder), bind="127.0.0.1", seeds=[],
+                                           addresses=[node.address for node in fallbacks], **options).take()
+        self.cleanup.callback(client.begin, "close")
+        return client
+
     def on(self, route: str, *replies: Reply) -> None:
         """Gives these replies to the route's held and future requests, in order. The last reply repeats."""
         with self.changed:

@@ -1,9 +1,9 @@
-"""Index feeds at nodes that lack them."""
+"""Index feeds and rewinds at nodes that lack them."""
 
 from expect import becomes, equal, fails
 from rules import rule
 from scripted_node import ScriptedNode
-from wire import hold, ok, refuse, when
+from wire import hold, lacking, ok, refuse, when
 
 STEP = "GET index-feeds"
 
@@ -19,3 +19,17 @@ def older_node(node: ScriptedNode) -> None:
     node.on(STEP, when(lambda request: request.wait_ms, hold, ok(items=[], after=5, behind=0)))
     becomes(feed.index_progress, {"state": "current", "position": 5, "behind": 0, "error": None})
     equal(node.distinct(STEP, "after"), ["5"])
+
+
+@rule("Rewind the cursors of a new data directory", "A request that an older fallback node refuses returns to the managed node",
+      {"read": "count", "write": "process"})
+def older_fallback(node: ScriptedNode, operation: str) -> None:
+    older, cursor = node.another(), ok(position=7, trimmed=0, rewinding=False)
+    for route in ("GET session/cursors", "POST session/cursors"):
+        node.on(route, when(lambda request: older.seen(request.route), ok(position=7, trimmed=0, rewinding=True), refuse("unavailable")))
+        older.on(route, lacking("rewind", cursor))
+    for one in (node, older):
+        one.on("GET journals", when(lambda request: request.watch, hold, ok(items=[], after=7, behind=0, next=None, gap=False)))
+        one.on("PUT session/cursors", cursor)
+    getattr(node.start(older), operation)(name="j", consumer="c", limit=1)
+    becomes(lambda: "7" in node.distinct("GET journals", "after") + older.distinct("GET journals", "after"))

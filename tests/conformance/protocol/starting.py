@@ -5,7 +5,7 @@ import time
 from expect import NO_EFFECT, becomes, equal, fails
 from remote import Remote
 from rules import rule
-from scripted_node import OPEN, POLL, ScriptedNode
+from scripted_node import OPEN, POLL, REGISTER, ScriptedNode
 from wire import Reply, Request, ok, refuse, when
 
 STATE, SCHEDULE, TRIGGER, CONTROL = "GET instances", "PUT jobs", "POST runs", "PATCH queues"
@@ -56,6 +56,20 @@ def waits(node: ScriptedNode, state: Reply) -> None:
     equal((job.events.empty(), health(client)), (True, (False, False)))
     node.on(OPEN, node.open)
     equal(job.take(), "job")
+
+
+@rule(SECTION, "The instance of a managed node asks no other node for its last known state", slow=True)
+def own_node(node: ScriptedNode) -> None:
+    fallback = node.another()
+    for one, state in ((node, refuse("unavailable")), (fallback, ACTIVE)):
+        one.on(OPEN, refuse("no_quorum"))
+        one.on(STATE, state)
+    client = node.start(fallback, start_offline=True)
+    health(client)
+    becomes(lambda: bool(fallback.seen(STATE) or node.seen(STATE)[3:]))
+    equal((fallback.seen(STATE), health(client)), ([], (False, False)))
+    node.on(STATE, ACTIVE)
+    becomes(lambda: health(client), (True, False))
 
 
 @rule(SECTION, "Without the option, an instance neither starts alone nor defers a write", slow=True)
@@ -119,3 +133,38 @@ def stop_request(node: ScriptedNode) -> None:
     node.publish(11)
     node.wait(POLL, lambda poll: poll.json["after"] == 11 and says(poll) == "false")
     task.finish(outcome="done")
+
+
+@rule("Overdue work", "The handler of a requeued entry keeps its slot until it returns", {"only slot": 1, "one of two": 2})
+def overdue_slot(node: ScriptedNode, concurrency: int) -> None:
+    def accept(request: Request) -> None:
+        accepted.append(int(request.query["concurrency"]))
+        ok()(request)
+
+    def registered() -> int:
+        return accepted[-1]
+
+    accepted: list[int] = []
+    node.on(REGISTER, accept)
+    client = node.connect()
+    worker = client.work(name="q", concurrency=concurrency, ignore_stop=True)
+    node.publish(2, work="a")
+    task = worker.take()
+    passivating = client.begin("passivate", drain=0)
+    node.wait("PATCH session")
+    node.set_state(10, active=False, ends_overdue_work=True)
+    passivating.take()
+    equal(registered(), concurrency)
+    node.on(REGISTER, refuse("passive"))
+    node.work.clear()
+    node.publish(11, active=False, ends_overdue_work=True)
+    node.wait(REGISTER, count=2, concurrency=str(concurrency - 1))
+    node.on(REGISTER, accept)
+    becomes(registered, concurrency - 1)
+
+    node.publish(12, work="b", ends_overdue_work=True)
+    if concurrency > 1:
+        worker.take().finish(outcome="done")
+    equal((node.wait_result("b"), registered()), ("done" if concurrency > 1 else "requeue", concurrency - 1))
+    task.finish(outcome="done")
+    becomes(registered, concurrency)

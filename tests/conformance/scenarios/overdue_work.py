@@ -19,10 +19,12 @@ def stuck_handlers(bed: Testbed) -> None:
     other.run_job(name=name)
     next_run, next_task = (one.take() for one in successors)
     equal(next_task.attempt, task.attempt)
+    stuck.activate()
+    becomes(lambda: sum(concurrency for concurrency, _, _ in other.workers(name=name)), 1)
 
     for late in (run, task):
         late.finish(outcome="done")
-    stuck.activate()
+    becomes(lambda: sum(concurrency for concurrency, _, _ in other.workers(name=name)), 2)
     runner.close()
     worker.close()
     equal(len(other.entries(name=name)), 1)

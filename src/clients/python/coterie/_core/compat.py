@@ -70,6 +70,13 @@ def is_unsupported(error: Error, since: str) -> bool:
             or isinstance(error, BadArgument) and lacks_field)
 
 
+def refusal_of_rewind(error: Error) -> Error:
+    """Converts an older node's refusal of `rewind` into that of any node but the managed one."""
+    if isinstance(error, BadArgument) and "unknown parameter or field 'rewind'" in str(error):
+        return Unavailable("only the managed node can rewind this cursor: wait until it responds")
+    return error
+
+
 @contextlib.contextmanager
 def requires(feature: str, since: str = "0.4.0") -> Iterator[None]:
     """Replaces such an error with one that names the feature and the first version that has it."""

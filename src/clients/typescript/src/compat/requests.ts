@@ -1,5 +1,5 @@
 // Adapts requests to older nodes, and explains the errors with which they refuse newer features.
-import { Unsupported, type CoterieError } from "../common/errors.js";
+import { unavailable, Unsupported, type CoterieError } from "../common/errors.js";
 import { toJson, type Request } from "../common/wire.js";
 import type { Fallbacks, Subject } from "./fallbacks.js";
 
@@ -64,12 +64,16 @@ function isUnsupported({ code, message }: CoterieError, since: Request["since"])
     (code === "bad_argument" && lacksField);
 }
 
-/** Returns an error that asks for an upgrade, if only that can make the request succeed. */
+/** Returns an error that asks for an upgrade or another node, if the request needs that. */
 export function explainUnsupported(
   error: CoterieError,
   requiredLevel: number | undefined,
   { feature, since }: Request,
 ): CoterieError | undefined {
+  if (error.message.startsWith("unknown parameter or field 'rewind'")) {
+    const message = "only the managed node can rewind this cursor: wait until it responds";
+    return unavailable(message, error, { status: 503 });
+  }
   const isLevelLow = requiredLevel !== undefined || LOW_LEVEL.test(error.message);
   if (!feature) return isLevelLow ? new Unsupported(error.message, error) : undefined;
   if (!isLevelLow && !isUnsupported(error, since)) return undefined;

@@ -138,6 +138,7 @@ export async function start(options: StartOptions = {}): Promise<Cluster> {
   try {
     const addresses = [data, ...fallbacks];
     return await connectWith({ ...client, addresses, instance }, env, (sessions) => {
+      sessions.startup.hasManagedNode = true;
       if (rewind && chosen === undefined) rewindCursors(sessions.transport);
       const forget = closeOnExit(sessions, data);
       sessions.transport.afterClose = () => supervisor.close().finally(forget);

@@ -27,6 +27,8 @@ interface Sessions {
 }
 
 export class Startup {
+  /** Whether the first address is the client's managed node. */
+  hasManagedNode = false;
   readonly #sessions: Sessions;
   readonly #deferred: Request[] = [];
   readonly #changed = new Condition();
@@ -78,7 +80,7 @@ export class Startup {
       method: "GET", path: "instances", name: `${fields.application}/${fields.instance}`,
       hasOwnConnection: true, returns: ["passive"],
     };
-    const endpoint = followsNode ? transport.first : undefined;
+    const endpoint = followsNode || this.hasManagedNode ? transport.first : undefined;
     const course = { endpoint, background: true, timeoutMs: 2 * ATTEMPT_MS };
     const isNeeded = (): boolean => sessions.isStarting && !sessions.lifecycle.isKnown;
     for (let waitMs = sessions.startTimeLeftMs(); isNeeded(); waitMs = RETRY_MS) {

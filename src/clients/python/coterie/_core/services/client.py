@@ -160,6 +160,7 @@ class Client:
     def adopt(self, attachment: Attachment) -> None:
         """Uses the managed node until this client is closed or garbage collected."""
         self._attachment, attachment.report = attachment, self.runtime.report_from_thread
+        self.sessions.has_managed_node = True
         weakref.finalize(self, attachment.detach).atexit = False
 
     async def close(self) -> None:

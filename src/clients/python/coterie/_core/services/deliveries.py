@@ -33,6 +33,12 @@ class Taker(Protocol):
     concurrency: int
     unsettled: int
 
+    def slots(self) -> int:
+        """Returns the part of the worker's concurrency that the cluster may fill."""
+
+    def find_overdue(self, tickets: set[str]) -> None:
+        """Withholds the slots of the stopped handlers whose deliveries are not among these."""
+
     def deliver(self, work: Json) -> WorkItem:
         """Passes a delivery to the worker."""
 
@@ -95,7 +101,7 @@ class Deliveries:
             before = self._registered.get(source, 0)
             if before is None:
                 await self._session.outlast_abandoned_writes(tries)
-            wanted = sum(shift.concurrency for shift in self._shifts.get(source, []))
+            wanted = sum(shift.slots() for shift in self._shifts.get(source, []))
             if source.kind == "queues":
                 request = Request("PUT", "session/queues", source.name, {"concurrency": wanted})
             else:
@@ -122,6 +128,11 @@ class Deliveries:
         return bool(self._registered or self._session.pieces) or self._drained_at < self._changed_at
 
     def on_poll(self, response: Json) -> None:
+        if response.get("ends_overdue_work"):
+            tickets = set(response["tickets"])
+            for shifts in self._shifts.values():
+                for shift in shifts:
+                    shift.find_overdue(tickets)
         for work in response["work"]:
             if work["ticket"] not in self._session.pieces:
                 self._route(work)
@@ -136,8 +147,9 @@ class Deliveries:
         else:
             source = Source("runners", work["runner"])
             result.update(job=work["run"]["job"], took_ms=0, stopped=is_stopped)
-        if source in self._shifts and self._session.is_active and not is_stopped:
-            shift = max(self._shifts[source], key=lambda one: one.concurrency - one.unsettled)
+        shifts = [one for one in self._shifts.get(source, []) if one.slots()]
+        if shifts and self._session.is_active and not is_stopped:
+            shift = max(shifts, key=lambda one: one.concurrency - one.unsettled)
             self._session.pieces[work["ticket"]] = shift.deliver(work)
         else:
             self._session.runtime.spawn(self.report(source, result))

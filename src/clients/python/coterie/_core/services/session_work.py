@@ -37,7 +37,18 @@ class SessionShift(Shift):
         self.unsettled = 0
         self._feed = feed
         self._session = session
+        self._overdue: set[str] = set()  # The cluster has requeued the entries of these tickets.
         self._unregistering: asyncio.Task[None] | None = None
+
+    def slots(self) -> int:
+        return max(self.concurrency - len(self._overdue), 0)
+
+    def find_overdue(self, tickets: set[str]) -> None:
+        for ticket in self.out.keys() - tickets - self._overdue:
+            piece = self.out[ticket]
+            if self.source.kind == "queues" and not piece.is_settled and piece.stop.is_set():
+                self._overdue.add(ticket)
+                deliveries_of(self._session).update(self.source)
 
     def deliver(self, work: Json) -> Piece:
         piece = Piece(self._feed, self, work, self._session.validity)
@@ -57,6 +68,9 @@ class SessionShift(Shift):
         else:
             result.update(pause_ms=outcome.pause_ms, failure=outcome.failure)
         self.unsettled -= 1
+        if piece.ticket in self._overdue:
+            self._overdue.remove(piece.ticket)
+            deliveries_of(self._session).update(self.source)
         return deliveries_of(self._session).report(self.source, result)
 
     def unregister(self) -> asyncio.Task[None]:

@@ -26,6 +26,7 @@ class SessionHold(Hold, Protocol):
 
 
 class WorkItem(Protocol):
+    stop: Signal
     is_taken: bool
     is_settled: bool
     is_stopped_by_node: bool

@@ -250,7 +250,10 @@ class Session:
         async def poll_at(node: Node) -> None:
             # The instance is not ready until a poll has succeeded, so that poll must not wait.
             body["wait_ms"] = 0 if self.is_watched and not self.has_quorum else ms(self.poll_time)
-            headers = {"Coterie-Handlers-Stopped": str(self._has_stopped_handlers()).lower()}
+            # A drain does not stop the handler that has called `passivate`.
+            is_stopped = self._has_stopped_handlers() and all(
+                piece.is_settled or piece.stop.is_set() for piece in self.pieces.values())
+            headers = {"Coterie-Handlers-Stopped": str(is_stopped).lower()}
             request = Request("POST", "session/poll", body=encoded({**body, "after": self.index}),
                               headers=headers, needs_quorum=True, path=Path.ALONE)
             try:

@@ -59,6 +59,7 @@ class Sessions:
         self.latest: Session | None = None
         self.is_registered: bool = False
         self.is_exiting = False
+        self.has_managed_node = False  # It is the first address.
         self._runtime = transport.runtime
         self._bell = Bell()
         self._start_end = math.inf

@@ -77,8 +77,9 @@ async def may_start_alone(sessions: Sessions) -> bool:
     """Waits until the instance may start without a session, or returns False once it has one."""
     transport = sessions.transport
     request = Request("GET", "instances", sessions.full_name, path=Path.ALONE)
-    only_at = transport.nodes[0] if sessions.options.follow_node else None
     await transport.runtime.pause(sessions.start_time_left())
+    has_own_node = sessions.has_managed_node or sessions.options.follow_node
+    only_at = transport.nodes[0] if has_own_node else None
     while sessions.is_starting():
         with contextlib.suppress(Error):
             tries = Tries(transport, 2 * transport.attempt_time)

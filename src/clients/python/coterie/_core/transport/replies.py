@@ -6,6 +6,7 @@ import json
 import re
 
 from ...errors import Error, Indeterminate, Limit, Unavailable, error_of
+from .. import compat
 from ..common.shapes import Json
 from .http import Reply, Request
 from .nodes import Node
@@ -89,7 +90,7 @@ def reply_to(request: Request, node: Node, status: int, headers: dict[str, str],
              body: bytes) -> Reply:
     """Returns a node's success, or raises its error. Raises Indeterminate for anything else."""
     if status >= 300:
-        raise error_in(node, status, headers, body)
+        raise compat.refusal_of_rewind(error_in(node, status, headers, body))
     route = request.route if request.name is None else request.route + "/"
     members: Json = {}
     if route == "values/" and request.method == "GET":

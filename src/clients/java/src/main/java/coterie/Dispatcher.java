@@ -7,6 +7,7 @@ import coterie.internal.session.Write;
 import coterie.internal.transport.Failure;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
@@ -32,6 +33,8 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
   private final Set<Registration> counted = new LinkedHashSet<>();
   private final Set<Registration> changes = new LinkedHashSet<>();
   private final Map<Object, WorkItem> deliveries = new HashMap<>();
+  /** The entries that the cluster has requeued, although their handlers are still running. */
+  private final Map<WorkItem, Registration> overdue = new HashMap<>();
   private Write lastChange;
   private long lastChangeIndex;
   private boolean changing;
@@ -75,6 +78,9 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
 
   @Override
   public void onPoll(Json response) {
+    if (response.flag("ends_overdue_work")) {
+      findOverdue(Set.copyOf(response.list("tickets")));
+    }
     var work = response.objects("work", Function.identity());
     work.forEach(this::deliver);
     if (members.isEmpty() && deliveries.isEmpty() && work.isEmpty()
@@ -99,10 +105,21 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
 
   @Override
   public void report(WorkItem item, Result result, Runnable then) {
+    Optional.ofNullable(overdue.remove(item)).ifPresent(this::schedule);
     results.send(item, result, () -> {
       deliveries.remove(item.ticket());
       then.run();
     });
+  }
+
+  private void findOverdue(Set<?> tickets) {
+    for (var member : List.copyOf(counted)) {
+      member.worker.running()
+          .filter(item -> member.target().isQueue() && !tickets.contains(item.ticket())
+              && deliveries.get(item.ticket()) == item && !item.lease().isValid())
+          .filter(item -> overdue.putIfAbsent(item, member) == null)
+          .forEach(item -> schedule(member));
+    }
   }
 
   private void deliver(Json line) {
@@ -114,8 +131,8 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     if (session.state().stop().contains(item.ticket())) {
       item.onStopRequest();
     }
-    var worker = workers(Registration.Target.of(line))
-        .max(Comparator.comparingInt(Worker::freeSlots));
+    var worker = membersFor(Registration.Target.of(line)).filter(member -> slots(member) > 0)
+        .map(member -> member.worker).max(Comparator.comparingInt(Worker::freeSlots));
     if (worker.isPresent() && session.state().active() && !item.wasAskedToStop()) {
       worker.get().offer(item);
       worker.get().advance();
@@ -124,9 +141,14 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     }
   }
 
-  private Stream<Worker> workers(Registration.Target target) {
-    return counted.stream().filter(member -> member.target().equals(target) && !member.isStopping())
-        .map(member -> member.worker);
+  private Stream<Registration> membersFor(Registration.Target target) {
+    return counted.stream()
+        .filter(member -> member.target().equals(target) && !member.isStopping());
+  }
+
+  /** Returns the part of the member's concurrency that the cluster may fill. */
+  private int slots(Registration member) {
+    return member.worker.concurrency() - Collections.frequency(overdue.values(), member);
   }
 
   private void schedule(Registration member) {
@@ -143,20 +165,20 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     changing = true;
     var member = changes.iterator().next();
     changes.remove(member);
-    counted.add(member);
-    boolean adds = !member.isStopping();
-    long concurrency = workers(member.target()).mapToLong(Worker::concurrency).sum();
+    boolean stays = !member.isStopping();
+    boolean adds = counted.add(member) && stays;
+    long concurrency = membersFor(member.target()).mapToLong(this::slots).sum();
     lastChange = session.write(member.target().request(concurrency), null, (response, failure) -> {
       if (session.isValid()) {
         lastChangeIndex = Math.max(lastChangeIndex, failure == null ? response.index() : 0);
-        onChanged(member, adds, failure);
+        onChanged(member, adds, stays, failure);
         changing = false;
         sendNextChange();
       }
     });
   }
 
-  private void onChanged(Registration member, boolean adds, Failure failure) {
+  private void onChanged(Registration member, boolean adds, boolean stays, Failure failure) {
     if (adds && failure == null) {
       member.setActive(session.state().active());
       member.onRegistered();
@@ -165,7 +187,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
       member.onRefused(failure);
     } else if (failure != null && failure.kind() != Failure.Kind.FINAL) {
       transport.loop().timer(() -> schedule(member)).setIn(TimeUnit.SECONDS.toNanos(1));
-    } else {
+    } else if (failure != null || !stays) {
       remove(member);
       member.onDetached(Duration.ZERO);
     }

@@ -94,7 +94,7 @@ final class Presence implements Session.Participant {
     }
     var request = Request.get("instances", client.options().qualifiedName()).in(Lane.DIRECT)
         .within(Duration.ofNanos(2 * transport.options().attemptTimeout()));
-    if (client.options().followNode()) {
+    if (client.options().followNode() || client.hasManagedNode()) {
       request.at(transport.nodes().get(0));
     }
     transport.fetch(request, (state, error) -> {

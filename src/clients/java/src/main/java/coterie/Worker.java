@@ -21,6 +21,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.stream.Stream;
 
 /** Runs a handler for the items that its supply delivers. Its state belongs to the loop. */
 final class Worker implements Subscription, Client.Part {
@@ -116,6 +117,10 @@ final class Worker implements Subscription, Client.Part {
 
   int freeSlots() {
     return atATime - running.size() - waiting.size();
+  }
+
+  Stream<WorkItem> running() {
+    return running.stream();
   }
 
   boolean isReady() {

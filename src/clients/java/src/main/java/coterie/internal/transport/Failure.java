@@ -129,8 +129,12 @@ public record Failure(Problem error, Kind kind, long pause, boolean committed) {
     return is("no_token") ? safe(error) : this;
   }
 
-  /** Returns a final failure that explains why the node does not know the request, if so. */
+  /** Returns a failure that explains why the node does not know the request, if so. */
   Failure forRequest(Address node, Request request) {
+    if (OlderNodes.lacksField(error, "rewind")) {
+      return safe(new Problem("unavailable",
+          "only the managed node can rewind this cursor: wait until it responds", error));
+    }
     if (Routes.isOptional(request.route())) {
       return this;
     }
