@@ -7,12 +7,18 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import coterie.internal.Json;
 import java.io.IOException;
 import java.math.BigDecimal;
+import java.math.BigInteger;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -103,7 +109,7 @@ final class JobsTest extends Fixture {
     var runs = new LinkedBlockingQueue<Map<String, Object>>();
     var config = JobConfig.local().at(Instant.now()).withParameters(Map.of(
         "price", new BigDecimal("19.990"), "id", new BigDecimal(Long.MAX_VALUE),
-        "wait", Duration.ofSeconds(2, 1), "when", Instant.EPOCH))
+        "wait", Duration.ofSeconds(2), "when", Instant.EPOCH))
         .withParameter("n", 1).withParameter("flags", new boolean[] {true});
     try (var client = offline()) {
       client.scheduler()
@@ -111,6 +117,52 @@ final class JobsTest extends Fixture {
       assertEquals(Map.of("price", 19.99, "id", Long.MAX_VALUE, "wait", 2000L,
           "when", "1970-01-01T00:00:00Z", "n", 1L, "flags", List.of(true)), next(runs));
     }
+  }
+
+  @Test
+  void nestedParametersArriveUnchanged() throws Exception {
+    var filter = Map.of("ids", List.of(Long.MAX_VALUE, 3.0), ODD, Map.of("\"\n", true));
+    var given = Map.of("filter", filter, "rows", List.of(List.of(1L), Map.of()), "empty", Map.of(),
+        "flat", List.of("x"), "text", "{\"a\":1}");
+    var config = JobConfig.forJobRunnerKey("nested").at(Instant.now()).withParameters(given);
+    a.scheduler().scheduleJob("nested", config);
+    assertEquals(given, b.scheduler().getJobDetails("nested").get().parameters());
+    var runs = new LinkedBlockingQueue<Map<String, Object>>();
+    Handler<Scheduler.Run> runner = run -> Result.done("" + runs.add(run.parameters()));
+    b.scheduler().registerJobRunner("nested", runner);
+    assertEquals(given, next(runs));
+    b.scheduler()
+        .scheduleLocal("nested", JobConfig.local().at(Instant.now()).withParameters(given), runner);
+    assertEquals(given, next(runs));
+    a.scheduler().unscheduleJob("nested");
+  }
+
+  @Test
+  void onlyNestedParametersAreStoredAsJson() {
+    var descending = new TreeMap<>(Map.of("a", 1, "b", 2)).descendingMap();
+    var config = JobConfig.local().withParameters(Map.of("map", descending, "flat", List.of(1)))
+        .withParameter("n", 0.5);
+    assertEquals(Map.of("map", "{\"a\":1,\"b\":2}", "coterie.json", List.of("map"), "flat",
+        List.of(1L), "n", 0.5), config.members().get("params"));
+    assertEquals(Map.of("n", 1L), config.withParameters(Map.of("n", 1)).members().get("params"));
+    var foreign = Map.of("coterie.json", List.of("text"), "text", "{");
+    assertEquals(foreign, JobParameters.decode(Json.of(foreign)));
+  }
+
+  @Test
+  void parametersThatWouldLoseInformationAreRefused() {
+    var cycle = new ArrayList<Object>();
+    cycle.add(cycle);
+    for (var value : Arrays.asList(new BigDecimal("0.12345678901234567890"), Double.NaN,
+        BigInteger.ONE.shiftLeft(63).add(BigInteger.ONE), new BigDecimal("1e-400"), null,
+        Duration.ofSeconds(2, 1), Set.of(1), Map.of(1, 2), new int[0], cycle)) {
+      var nested = Map.of("p", Collections.singletonList(Collections.singletonMap("q", value)));
+      var error = assertThrows(IllegalArgumentException.class,
+          () -> JobConfig.local().withParameters(nested));
+      assertTrue(error.getMessage().startsWith("the job parameter 'p[0].q"), error::getMessage);
+    }
+    assertThrows(IllegalArgumentException.class,
+        () -> JobConfig.local().withParameter("coterie.json", new String[] {"p"}));
   }
 
   @Test

@@ -16,6 +16,7 @@ import java.util.stream.IntStream;
  */
 public final class JobConfig {
   private final Map<String, Object> members = new HashMap<>();
+  private Map<String, Object> parameters = new HashMap<>();
 
   /**
    * What to do with job runs that were missed during an outage. {@code FIRE_ONCE} executes only the
@@ -116,13 +117,21 @@ public final class JobConfig {
   }
 
   /**
-   * Replaces the parameters passed to each run: strings, numbers, booleans, or lists of these. The
-   * job's handler receives numbers as {@code Long} or {@code Double}, which may round them, a
-   * {@code Duration} as a {@code Long} of milliseconds, and an {@code Instant} as an ISO 8601
-   * string. The {@code withParameter} methods accept only types that arrive unchanged.
+   * Replaces the parameters passed to each run: strings, numbers, booleans, and lists and maps of
+   * these, nested up to 32 levels deep. Maps need string keys, and do not keep their order. The
+   * job's handler receives a number as a {@code Long} or {@code Double}, a {@code Duration} as a
+   * {@code Long} of milliseconds, and an {@code Instant} as an ISO 8601 string.
+   *
+   * <p>Runners in other languages, and Java clients before 0.6.0, receive a map or a nested list as
+   * JSON text. The additional parameter {@code coterie.json} lists the names of those parameters.
+   *
+   * @throws IllegalArgumentException if a value is null, has another type, or would be rounded
    */
-  public JobConfig withParameters(Map<String, ?> parameters) {
-    return with("params", Map.copyOf(parameters));
+  public JobConfig withParameters(Map<String, ?> values) {
+    var checked = new HashMap<String, Object>();
+    values.forEach((name, value) -> checked.put(name, JobParameters.checked(name, value)));
+    parameters = checked;
+    return with("params", JobParameters.encode(parameters));
   }
 
   /** Adds a parameter that the job's handler receives as a {@code String}. */
@@ -222,10 +231,8 @@ public final class JobConfig {
   }
 
   private JobConfig addParameter(String name, Object value) {
-    var parameters =
-        new HashMap<Object, Object>((Map<?, ?>) members.getOrDefault("params", Map.of()));
-    parameters.put(name, value);
-    return with("params", Map.copyOf(parameters));
+    parameters.put(name, JobParameters.checked(name, value));
+    return with("params", JobParameters.encode(parameters));
   }
 
   private JobConfig with(String name, Object value) {

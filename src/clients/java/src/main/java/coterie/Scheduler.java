@@ -38,7 +38,7 @@ public final class Scheduler {
       Map<String, Object> parameters, Signal stop) {
     static Run of(Json j, Signal stop) {
       return new Run(j.text("job"), j.time("scheduled").orElseThrow(), (int) j.number("attempt"),
-          j.number("fence"), j.object("params").asMap(), stop);
+          j.number("fence"), JobParameters.decode(j.object("params")), stop);
     }
   }
 
@@ -56,7 +56,7 @@ public final class Scheduler {
     static Job of(Json j) {
       var job = new Job(j.text("id"), j.text("runner"), j.text("schedule"), j.time("next"),
           j.time("last"), j.optionalText("last_outcome"), j.flag("paused"), j.flag("runnable"),
-          j.number("version"), j.object("params").asMap());
+          j.number("version"), JobParameters.decode(j.object("params")));
       return Extensions.attach(job, j, "owner", "instance");
     }
 

@@ -32,6 +32,11 @@ public final class Json {
     throw new IllegalArgumentException("the JSON value is not an object");
   }
 
+  /** Returns a JSON value of any type. Throws IllegalArgumentException if the text is invalid. */
+  public static Object read(String text) {
+    return JsonReader.read(text);
+  }
+
   public static Json of(Map<String, ?> members) {
     return new Json(new LinkedHashMap<>(members));
   }
