@@ -29,12 +29,13 @@ from ports import free_ports  # noqa: E402
 SOURCE = HERE.parent.parent / "src/clients/java"
 EXAMPLES = HERE.parent.parent / "docs/examples/java"
 LIBRARIES = [pathlib.Path(f"/usr/share/java/{name}.jar") for name in (
-    "org.apache.felix.framework", "junit-jupiter-api", "junit-jupiter-engine", "junit-jupiter-params", "junit-platform-console", "junit-platform-reporting")]
+    "h2", "org.apache.felix.framework", "junit-jupiter-api", "junit-jupiter-engine", "junit-jupiter-params", "junit-platform-console",
+    "junit-platform-reporting")]
 CLASS_PATH = os.pathsep.join(map(str, LIBRARIES))
 CLASSES = {file.stem: re.findall(r"package (.*);", file.read_text())[0] + "." + file.stem
            for file in sorted((HERE / "java").glob("*.java")) if "org.junit.jupiter.api.Test" in file.read_text()}
 # These classes mostly wait for other processes, so they get a JVM of their own. FailuresTest disturbs the nodes, and runs last.
-SLOW, LAST = ["ManagedTest", "UnloadingTest"], ["FailuresTest"]
+SLOW, LAST = ["ManagedTest", "UnloadingTest", "WikiTest"], ["FailuresTest"]
 QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 JAVAC = ["javac", *("-J" + word for word in QUICK), "-encoding", "UTF-8", "-proc:none"]
 PATIENCE = 600
@@ -149,7 +150,8 @@ def run_tests(nodes: tested, jar: pathlib.Path, classes: list[str]) -> None:
              "org.junit.platform.console.ConsoleLauncher", "--details=none", "--config=junit.jupiter.execution.timeout.default=4m",
              f"--reports-dir={results}", *(f"--select-class={CLASSES[name]}" for name in classes)]
     # With a runtime directory of their own, managed nodes stay hidden from the test of discovery.
-    settings = {"FOLDER": str(folder), "JAR": str(jar), "RELEASED_API": str(HERE / "java-released-api.txt"), "XDG_RUNTIME_DIR": tempfile.mkdtemp(dir=folder)}
+    settings = {"FOLDER": str(folder), "JAR": str(jar), "RELEASED_API": str(HERE / "java-released-api.txt"), "XDG_RUNTIME_DIR": tempfile.mkdtemp(dir=folder),
+                "WIKI_PORTS": ",".join(map(str, free_ports(3)))}
     with open(folder / f"java-{classes[0]}.log", "w+") as log, subprocess.Popen(
             words, env=os.environ | nodes.doors | settings, stdin=subprocess.PIPE,
             stdout=subprocess.PIPE, stderr=log, text=True) as tests:
