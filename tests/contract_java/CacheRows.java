@@ -8,6 +8,7 @@ import static contract.Cluster.freeze;
 import static contract.Cluster.host;
 import static contract.Rows.also;
 import static contract.Rows.need;
+import static contract.Rows.partly;
 import static contract.Rows.row;
 import static contract.Rows.use;
 import static contract.Tools.compiles;
@@ -158,6 +159,10 @@ final class CacheRows {
         () -> caches.getCachedReference("typed", () -> 1, numbers))) {
       need(fails(other).equals("IllegalArgumentException"), "another type is accepted");
     }
+    use(caches.<Integer>getCache("untyped", key -> 1));
+    var code = fails(() -> caches.<String>getCache("untyped", key -> "new").get("k").length());
+    partly("C7", !code.equals("ClassCastException"), "Java erases the value type, so without"
+        + " valueType a second getCache with another type ends in ClassCastException");
   }
 
   private static void serializers() throws IOException {

@@ -8,21 +8,19 @@ import static contract.Tools.fails;
 import static contract.Tools.nap;
 import static contract.Tools.signal;
 import static contract.Tools.tryOnce;
-import static java.time.Duration.ofSeconds;
 
 import coterie.Coterie;
 import java.io.BufferedReader;
 import java.io.File;
 import java.util.concurrent.TimeUnit;
 
-/** An instance in a JVM of its own, which a check can kill or freeze. */
+/** A guest in a JVM of its own, which a check can kill or freeze. */
 record Child(Process process, BufferedReader output) {
-  /** Starts a JVM in one of the modes of main(), and waits until it is ready. */
-  static Child spawn(String mode) throws Exception {
+  /** Starts the guest with this name in one of the modes of main(), and waits until it is ready. */
+  static Child spawn(String mode, String name) throws Exception {
     var builder = new ProcessBuilder(System.getProperty("java.home") + "/bin/java",
         "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", System.getProperty("java.class.path"),
-        Child.class.getName(), mode);
-    builder.environment().putAll(Cluster.environment());
+        Child.class.getName(), mode, name, Cluster.endpoint(name));
     var process =
         builder.redirectError(ProcessBuilder.Redirect.appendTo(new File("child.log"))).start();
     use(process::destroyForcibly);
@@ -41,14 +39,18 @@ record Child(Process process, BufferedReader output) {
 
   public static void main(String[] arguments) throws Exception {
     var mode = arguments[0];
-    var me = Coterie.builder().application("shop").instance(mode.equals("exit") ? "exits" : "child")
-        .sessionTtl(ofSeconds(3)).connect();
+    var me = Cluster.guest(arguments[1]).set("bind", arguments[2])
+        .set("wait-for-stop", mode.equals("container") ? true : null).start();
     switch (mode) {
       case "hold" -> {
-        me.lockService().getLockForName("held").lock();
-        Runtime.getRuntime().addShutdownHook(new Thread(me::close));
+        me.lockService().getLockForName(arguments[1]).lock();
         System.out.println("ready");
+        System.in.read();
+        me.close();
+        System.out.println("closed");
+        return;
       }
+      case "container" -> POOL.execute(() -> workUnderLock(me));
       case "read" -> {
         System.out.println("ready");
         int count = 0;
@@ -74,6 +76,18 @@ record Child(Process process, BufferedReader output) {
       default -> workDuringExit(me);
     }
     Thread.sleep(60_000);
+  }
+
+  private static void workUnderLock(Coterie me) {
+    var lock = me.lockService().getLockForName("container");
+    lock.lock();
+    try {
+      System.out.println("ready");
+      nap(6000);
+      System.out.println(lock.isHeldByCurrentThread() ? "finished" : "lost");
+    } finally {
+      lock.unlock();
+    }
   }
 
   private static void workDuringExit(Coterie me) {

@@ -3,40 +3,46 @@ package contract;
 import static contract.Rows.need;
 import static contract.Rows.use;
 import static contract.Tools.fails;
+import static contract.Tools.failsToRun;
 import static contract.Tools.http;
 import static contract.Tools.signal;
 import static contract.Tools.together;
 import static contract.Tools.until;
 
-import coterie.Admin;
 import coterie.Coterie;
 import coterie.JobConfig;
+import coterie.Member;
 import coterie.NodeBuilder;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
+import java.time.Duration;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
- * Three applications that form a cluster from their managed nodes, n0 to n2. Each host(i) is the
- * client from start(), with default options. The instances a(), b() and c() connect over TCP with
- * different first nodes, so that they outlive a node.
+ * Three applications, a() to c(), that form a cluster from their managed nodes, n0 to n2. A check
+ * that needs another instance starts a guest, which is an application with a non-voting node.
+ *
+ * <p>Every client comes from start(), with default options. There are two exceptions: a call that
+ * has to time out uses impatient(), and a start without a quorum needs startInBackground.
  */
 final class Cluster {
   static final Path ROOT = Path.of("").toAbsolutePath();
   static final Path SHARED_HOME = ROOT.resolve("common");
-  static final List<Coterie> ALL = new ArrayList<>();
+  /** An element is replaced when its application restarts. */
+  static final List<Coterie> ALL = new CopyOnWriteArrayList<>(new Coterie[3]);
   private static final Path MANIFEST = SHARED_HOME.resolve("plugins/search.toml");
-  private static final Coterie[] HOSTS = new Coterie[3];
   /** The command through which each application keeps its node running. */
   private static final ProcessHandle[] SUPERVISORS = new ProcessHandle[3];
-  private static String token;
+  private static final Map<String, String> ENDPOINTS = new HashMap<>();
+  /** A child JVM gets the same addresses, because they are assigned first. */
+  private static final List<String> SEEDS = List.of(endpoint("n0"), endpoint("n1"), endpoint("n2"));
 
   private Cluster() { }
 
@@ -47,16 +53,10 @@ final class Cluster {
       start(i);
     }
     awaitReady();
-    token = host(0).admin()
-        .createToken(new Admin.Token("shop", "operate", List.of(), Optional.empty()));
-    for (int i = 0; i < 3; i++) {
-      ALL.add(named("abc".substring(i, i + 1), i).connect());
-      ALL.get(i).instance().register();
-    }
+    ALL.forEach(one -> one.instance().register());
   }
 
   static void stop() throws Exception {
-    ALL.forEach(Coterie::close);
     together(3, i -> host(i).close());
   }
 
@@ -73,41 +73,62 @@ final class Cluster {
   }
 
   static Coterie host(int index) {
-    return HOSTS[index];
-  }
-
-  /** Returns the options of an instance that starts at this node and fails over to the others. */
-  static Coterie.Builder named(String instance, int first) {
-    return Coterie.builder().addresses(address(first), address(first + 1), address(first + 2))
-        .token(token).application("shop").instance(instance);
-  }
-
-  static Map<String, String> environment() {
-    return Map.of("COTERIE_API", address(0) + "," + address(1), "COTERIE_TOKEN", token);
-  }
-
-  static String address(int node) {
-    return "http://" + endpoint(3 + node % 3);
+    return ALL.get(index);
   }
 
   static String metrics(int node) throws IOException {
-    return http("http://" + endpoint(6 + node) + "/metrics");
+    return http("http://" + endpoint("http " + node) + "/metrics");
   }
 
-  /** Returns one of the reserved addresses. Those from 9 to 11 are for additional nodes. */
-  static String endpoint(int index) {
-    return "127.0.0.1:" + System.getenv("PORTS").split(",")[index];
+  /** Returns the reserved address for this purpose. */
+  static synchronized String endpoint(String purpose) {
+    return ENDPOINTS.computeIfAbsent(purpose,
+        any -> "127.0.0.1:" + System.getenv("PORTS").split(",")[ENDPOINTS.size()]);
   }
 
-  /** Returns the settings of a node that stops with its application. */
-  static NodeBuilder managed(String name, int port) {
+  /** Returns the settings of a node that stops with its application, as in a container. */
+  static NodeBuilder managed(String name) {
     return Coterie.node().set("name", name).set("data", ROOT.resolve(name))
-        .set("bind", endpoint(port)).set("no-busy-wait", true).set("wait-for-stop", true);
+        .set("bind", endpoint(name)).set("no-busy-wait", true).set("wait-for-stop", true);
   }
 
-  static NodeBuilder member(String name, int port) {
-    return managed(name, port).set("seeds", List.of(endpoint(0), endpoint(1), endpoint(2)))
-        .set("shared-home", SHARED_HOME);
+  static NodeBuilder voter(int index) {
+    return member("n" + index).set("http", endpoint("http " + index));
+  }
+
+  static NodeBuilder guest(String name) {
+    return member(name).set("non-voter", true);
+  }
+
+  private static NodeBuilder member(String name) {
+    return managed(name).set("seeds", SEEDS).set("shared-home", SHARED_HOME);
+  }
+
+  /** Starts or restarts a guest, which runs until the end of the check. */
+  static Coterie join(String name) {
+    var joined = use(guest(name).start());
+    joined.instance().register();
+    return joined;
+  }
+
+  /** Starts a second client on a()'s machine, which runs until the end of the check. */
+  static Coterie neighbour() {
+    return use(voter(0).start());
+  }
+
+  /** Starts a neighbour whose calls time out after 3 s instead of 30 s. */
+  static Coterie impatient() {
+    return use(voter(0).client(Coterie.builder().timeout(Duration.ofSeconds(3))).start());
+  }
+
+  /** Removes the nodes of all guests, whose applications must have ended. */
+  static void removeGuests() throws Exception {
+    var guests = a().members().stream().map(Member::name).filter(name -> !name.matches("n[012]"))
+        .toList();
+    for (var name : guests) {
+      need(until(30_000, () -> List.of("", "not_found")
+          .contains(failsToRun(() -> a().admin().removeMember(name)))), "cannot remove " + name);
+    }
   }
 
   static void writeManifest(String version) throws IOException {
@@ -117,8 +138,7 @@ final class Cluster {
 
   static void start(int index) {
     var before = ProcessHandle.current().children().toList();
-    HOSTS[index] = member("n" + index, index).set("api", endpoint(3 + index))
-        .set("http", endpoint(6 + index)).start();
+    ALL.set(index, voter(index).start());
     SUPERVISORS[index] = ProcessHandle.current().children()
         .filter(child -> !before.contains(child)).findAny().orElseThrow();
   }
@@ -167,7 +187,7 @@ final class Cluster {
   }
 
   private static boolean isReady(int index) {
-    return fails(() -> http("http://" + endpoint(6 + index) + "/health/ready")).isEmpty();
+    return fails(() -> http("http://" + endpoint("http " + index) + "/health/ready")).isEmpty();
   }
 
   private static ProcessHandle process(int index) {

@@ -3,11 +3,12 @@ package contract;
 import static contract.Cluster.ROOT;
 import static contract.Cluster.SHARED_HOME;
 import static contract.Cluster.a;
-import static contract.Cluster.b;
 import static contract.Cluster.endpoint;
 import static contract.Cluster.host;
+import static contract.Cluster.neighbour;
 import static contract.Rows.also;
 import static contract.Rows.need;
+import static contract.Rows.partly;
 import static contract.Rows.row;
 import static contract.Rows.use;
 import static contract.Tools.beside;
@@ -40,7 +41,7 @@ final class HomeRows {
     for (var folder : List.of("data", "caches", "export", "import", "plugins")) {
       var path = host(0).sharedDirectory(folder);
       need(Files.isDirectory(path) && path.equals(host(1).sharedDirectory(folder))
-          && path.equals(b().sharedDirectory(folder)), folder);
+          && path.equals(host(2).sharedDirectory(folder)), folder);
     }
     need(host(0).dataDirectory("logs").isAbsolute() && host(0).sharedDirectory("").isAbsolute(),
         "relative");
@@ -57,13 +58,16 @@ final class HomeRows {
 
   private static void exclusiveHome() throws Exception {
     var second = new ProcessBuilder(System.getenv("COTERIE_BIN"), "run", "--name", "n0", "--data",
-        host(0).dataDirectory("").toString(), "--bind", endpoint(9), "--seeds", endpoint(0))
-        .redirectErrorStream(true).start();
+        host(0).dataDirectory("").toString(), "--bind", endpoint("second"), "--seeds",
+        endpoint("n0")).redirectErrorStream(true).start();
     use(second::destroyForcibly);
     need(second.waitFor(20, TimeUnit.SECONDS) && second.exitValue() != 0,
         "a second node starts in the same directory");
     var output = second.inputReader().lines().collect(Collectors.joining(" "));
     need(output.contains("in use"), "the second node fails for another reason: " + output);
+    partly("H1", !neighbour().dataDirectory("caches").equals(a().dataDirectory("caches")),
+        "a second start() with the same data shares the node and its directory, because the"
+            + " processes of one machine are one instance");
   }
 
   private static void atomicFiles() throws Exception {

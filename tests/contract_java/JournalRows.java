@@ -4,9 +4,11 @@ import static contract.Cluster.ALL;
 import static contract.Cluster.a;
 import static contract.Cluster.b;
 import static contract.Cluster.host;
-import static contract.Cluster.named;
+import static contract.Cluster.join;
+import static contract.Cluster.neighbour;
 import static contract.Rows.also;
 import static contract.Rows.need;
+import static contract.Rows.partly;
 import static contract.Rows.row;
 import static contract.Rows.use;
 import static contract.Tools.beside;
@@ -51,7 +53,7 @@ final class JournalRows {
   // Guide: Confluence's batch loop.
   private static void guide() throws Exception {
     need(b().journals().countEntries(GUIDE_JOURNAL) == 0, "not empty");
-    try (var early = named("down", 1).connect()) {
+    try (var early = join("down")) {
       early.journals().countEntries(GUIDE_JOURNAL);
     }
     var writers = beside(() -> together(10, thread -> {
@@ -60,17 +62,18 @@ final class JournalRows {
         nap(10);
       }
     }));
-    var joined = Child.spawn("read");
+    var joined = Child.spawn("read", "reads");
     writers.get();
-    for (var one : List.of(a(), b(), use(named("down", 2).connect()))) {
+    var returned = join("down");
+    for (var one : List.of(a(), b(), returned)) {
       var seen = drain(one, GUIDE_JOURNAL);
       need(seen.size() == 1000 && IntStream.range(1, 1000)
           .allMatch(i -> seen.get(i).id() > seen.get(i - 1).id()
               && !seen.get(i).created().isBefore(seen.get(i - 1).created())),
           seen.size() + " entries, or out of order");
     }
-    need(joined.line().equals("1000")
-        && drain(use(named("down", 0).connect()), GUIDE_JOURNAL).isEmpty(),
+    returned.close();
+    need(joined.line().equals("1000") && drain(join("down"), GUIDE_JOURNAL).isEmpty(),
         "a new instance missed entries, or a cursor was lost");
   }
 
@@ -144,8 +147,8 @@ final class JournalRows {
 
   private static void crash() throws Exception {
     a().journals().enqueue("crash", "", "x");
-    Child.spawn("crash").process().waitFor();
-    var journals = use(named("child", 1).connect()).journals();
+    Child.spawn("crash", "crashes").process().waitFor();
+    var journals = join("crashes").journals();
     need(journals.processEntries("crash", "default", 9, ofSeconds(9), batch -> Result.done()) == 1,
         "not delivered again after a crash");
   }
@@ -154,7 +157,7 @@ final class JournalRows {
     for (int i = 0; i < 5; i++) {
       a().journals().enqueue("exit", "", "");
     }
-    var child = Child.spawn("exit");
+    var child = Child.spawn("exit", "exits");
     child.send("TERM");
     var again = child.line();
     also("J14 J23", again.equals("0"),
@@ -170,7 +173,7 @@ final class JournalRows {
     need(until(62_000, () -> journal.read(0, 9).entries().isEmpty()), "not cleared");
     journal.setRetention(ofMinutes(9));
     journal.append("", "new");
-    for (var fresh : List.of(use(named("fresh", 0).connect()), host(1))) {
+    for (var fresh : List.of(join("fresh"), host(1))) {
       var code = failsToRun(() -> need(drain(fresh, "short").size() == 1, ""));
       also("J4 T6", code.isEmpty(), "after an expiry, a new instance fails with " + code);
     }
@@ -183,6 +186,8 @@ final class JournalRows {
     var counts = IntStream.of(0, 1, 2, 0).mapToObj(i -> drain(host(i), "plain").size()).toList();
     need(counts.equals(List.of(10, 10, 10, 0)),
         "instances with default options get " + counts + " of 10 journal entries");
+    partly("N9", drain(neighbour(), "plain").size() == 10, "two clients on one machine are one"
+        + " instance unless they are named, so they get 10 and 0 of 10 journal entries");
   }
 
   private static void visibility() {

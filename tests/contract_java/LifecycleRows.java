@@ -2,8 +2,9 @@ package contract;
 
 import static contract.Cluster.a;
 import static contract.Cluster.b;
+import static contract.Cluster.guest;
 import static contract.Cluster.host;
-import static contract.Cluster.named;
+import static contract.Cluster.join;
 import static contract.Cluster.outcomes;
 import static contract.Cluster.schedule;
 import static contract.Rows.also;
@@ -26,6 +27,9 @@ import static java.time.Duration.ofSeconds;
 import coterie.Instance;
 import coterie.JobConfig;
 import coterie.Result;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
 import java.time.Instant;
 import java.util.List;
 import java.util.concurrent.Callable;
@@ -41,15 +45,19 @@ final class LifecycleRows {
 
   static void run() {
     row("N1 N3 N4 N5 N8 S1 C1", LifecycleRows::events);
-    row("N2 N3 T11", LifecycleRows::restart);
     row("N2 T9 T11", LifecycleRows::health);
-    row("N6", LifecycleRows::draining);
     row("N7", LifecycleRows::executor);
+  }
+
+  static List<Runnable> slowChecks() {
+    return List.of(() -> row("N6", LifecycleRows::stoppedRun),
+        () -> row("N6", LifecycleRows::hungRun), () -> row("N6", LifecycleRows::heldLock),
+        () -> row("N2 N3 T11", LifecycleRows::restart));
   }
 
   // Guide: Jira's four events.
   private static void events() throws Exception {
-    var me = use(named("standby", 0).connect());
+    var me = join("standby");
     var events = new CopyOnWriteArrayList<String>();
     var others = new CopyOnWriteArrayList<Instance.State>();
     var runs = new AtomicInteger();
@@ -89,17 +97,19 @@ final class LifecycleRows {
   }
 
   private static void restart() throws Exception {
-    try (var before = named("restarts", 0).connect()) {
+    try (var before = join("restarts")) {
       before.instance().passivate();
       need(!before.instance().active(), "active while passive");
     }
     var ran = new AtomicInteger();
     for (int i = 0; i < 5; i++) {
-      try (var me = named("restarts", 0).connect()) {
+      try (var me = guest("restarts").start()) {
         Callable<Boolean> serves = () -> me.instance().ready() || me.instance().acceptingRequests();
         boolean servesAtOnce = serves.call();
         me.scheduler()
             .scheduleLocal("at start", JobConfig.local().at(Instant.now()), counting(ran));
+        servesAtOnce |= until(200, serves);
+        me.instance().register();
         also("N2 T11", !servesAtOnce && !until(200, serves), "a restarted passive instance serves");
       }
     }
@@ -126,8 +136,8 @@ final class LifecycleRows {
         "in the four states, requests are accepted as follows: " + accepted);
   }
 
-  private static void draining() throws Exception {
-    var me = use(named("drains", 0).drain(ofSeconds(4)).connect());
+  private static void stoppedRun() throws Exception {
+    var me = join("drains");
     var stopped = new CountDownLatch(2);
     me.scheduler().registerJobRunner("drains", run -> {
       stopped.countDown();
@@ -140,15 +150,37 @@ final class LifecycleRows {
     me.instance().passivate();
     need(stopped.getCount() == 0 && until(2000, () -> outcomes("drains").equals(List.of("lost"))),
         "the run was not stopped: " + outcomes("drains"));
-    me.instance().activate();
+  }
+
+  // A socket read ignores both the stop signal and interrupts.
+  private static void hungRun() throws Exception {
+    var me = join("hangs");
+    var silent = use(new ServerSocket(0, 1, InetAddress.getLoopbackAddress()));
+    var socket = use(new Socket(silent.getInetAddress(), silent.getLocalPort()));
+    var hung = new AtomicInteger();
+    me.scheduler().registerJobRunner("hangs", run -> {
+      hung.incrementAndGet();
+      return Result.done("" + socket.getInputStream().read());
+    });
+    schedule("hangs", job("hangs").every(ofSeconds(1)));
+    need(until(5000, () -> hung.get() == 1), "the first run does not start");
+    var elsewhere = new AtomicInteger();
+    use(b().scheduler().registerJobRunner("hangs", counting(elsewhere)));
+    me.instance().passivate();
+    need(until(5000, () -> outcomes("hangs").contains("aborted") && elsewhere.get() > 0)
+        && hung.get() == 1, "a hung run blocks its job after a passivation: " + outcomes("hangs"));
+  }
+
+  private static void heldLock() throws Exception {
+    var me = join("imports");
     Lock lock = me.lockService().getLockForName("import");
     lock.lock();
     try {
       long began = now();
-      b().admin().passivateInstance("shop", "drains");
+      b().admin().passivateInstance("default", "imports");
       try (var next = b().lock("import")) {
-        need(now() - began > 3900,
-            "a held Lock moves after " + (now() - began) + " ms, although drain is 4 s");
+        need(now() - began > 9900,
+            "a held Lock moves after " + (now() - began) + " ms, although drain is 10 s");
       }
     } finally {
       lock.unlock();
@@ -156,7 +188,7 @@ final class LifecycleRows {
   }
 
   private static void executor() throws Exception {
-    var me = use(named("executes", 0).connect()).instance();
+    var me = join("executes").instance();
     var executor = me.boundExecutor();
     var outcomes = new CopyOnWriteArrayList<String>();
     var mayEnd = new CountDownLatch(1);

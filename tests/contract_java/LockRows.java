@@ -4,9 +4,10 @@ import static contract.Cluster.ALL;
 import static contract.Cluster.a;
 import static contract.Cluster.b;
 import static contract.Cluster.c;
-import static contract.Cluster.named;
+import static contract.Cluster.neighbour;
 import static contract.Rows.also;
 import static contract.Rows.need;
+import static contract.Rows.partly;
 import static contract.Rows.row;
 import static contract.Rows.use;
 import static contract.Tools.POOL;
@@ -25,6 +26,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 import java.util.stream.IntStream;
@@ -37,8 +39,14 @@ final class LockRows {
     row("T8 L2 L3 L4 L5", LockRows::guide);
     row("L3 L6", LockRows::fencing);
     row("L7 L8", LockRows::waiters);
-    row("T7 L9", LockRows::lostHolders);
+    row("T7 L9", LockRows::leavingHolder);
+    row("T7 L9", LockRows::killedHolder);
     row("E1", LockRows::election);
+  }
+
+  static List<Runnable> slowChecks() {
+    return List.of(() -> row("T7 L9", LockRows::frozenHolder),
+        () -> row("T7", LockRows::holderInContainer));
   }
 
   // Guide: Jira's MyService, and Crowd's MyClusterLock.
@@ -71,8 +79,8 @@ final class LockRows {
     lock.lock();
     var hold = lock.hold();
     try {
-      also("L6", b().lockInfo("fenced").holders().get(0).instance().equals(Optional.of("shop/a")),
-          "the holder is not the instance");
+      var holder = b().lockInfo("fenced").holders().get(0).instance();
+      also("L6", holder.equals(Optional.of("default/n0")), "the holder is " + holder);
       b().admin().breakLock("fenced", hold.fence());
       try (var next = b().lock("fenced")) {
         var guarded = new WriteOptions().guard(hold.guard());
@@ -105,31 +113,70 @@ final class LockRows {
         "names stay");
   }
 
-  private static void lostHolders() throws Exception {
-    for (var how : List.of("TERM", "KILL", "STOP")) {
-      var holder = Child.spawn("hold");
-      need(!tryOnce(b(), "held"), "the child holds nothing");
-      holder.send(how);
-      long began = now();
-      try (var next = b().lock("held", new LockOptions().waitAtMost(ofSeconds(9)))) {
-        need(now() - began < (how.equals("TERM") ? 500 : 3500),
-            how + ": free after " + (now() - began) + " ms of a 3 s TTL");
+  /** Queues b() for a lock that is taken. The result is the time at which it gets the lock. */
+  private static Future<Long> queueFor(String name) throws Exception {
+    var granted = POOL.submit(() -> {
+      try (var next = b().lock(name, new LockOptions().waitAtMost(ofSeconds(40)))) {
+        return now();
       }
-      holder.process().destroyForcibly();
-    }
+    });
+    need(until(5000, () -> b().lockInfo(name).waiters() == 1), "nobody holds " + name);
+    return granted;
+  }
+
+  private static void leavingHolder() throws Exception {
+    var holder = Child.spawn("hold", "leaves");
+    var granted = queueFor("leaves");
+    long began = now();
+    holder.process().getOutputStream().close();
+    need(holder.line().equals("closed"), "the holder has not closed its client");
+    long left = now();
+    need(granted.get() - left <= 100 && granted.get() - began < 500,
+        "free after " + (granted.get() - began) + " ms of a leave of " + (left - began) + " ms");
+  }
+
+  private static void killedHolder() throws Exception {
+    var holder = Child.spawn("hold", "killed");
+    var granted = queueFor("killed");
+    holder.send("KILL");
+    long began = now();
+    need(granted.get() - began < 3500, "free " + (granted.get() - began) + " ms after SIGKILL");
+  }
+
+  // The bounds are the TTL plus 1% for clock drift, and 500 ms to grant the lock.
+  private static void frozenHolder() throws Exception {
+    var holder = Child.spawn("hold", "frozen");
+    var granted = queueFor("frozen");
+    holder.send("STOP");
+    long began = now();
+    long took = granted.get() - began;
+    need(took < 15_650, "free after " + took + " ms of a 15 s TTL");
+    partly("L9", took < 5550, "a client's default TTL is 15 s instead of 5 s, so that its session"
+        + " outlasts garbage collections and restarts of its node");
+  }
+
+  // The application has no shutdown hook of its own, and its node stops with it.
+  private static void holderInContainer() throws Exception {
+    var holder = Child.spawn("container", "container");
+    var granted = queueFor("container");
+    holder.send("TERM");
+    need(holder.line().equals("finished"), "the holder's work was cut short");
+    need(holder.process().waitFor(30, TimeUnit.SECONDS), "the JVM does not exit");
+    long exited = now();
+    need(granted.get() - exited <= 100, "free " + (granted.get() - exited) + " ms after the exit");
   }
 
   private static void election() throws Exception {
     var labels = new CopyOnWriteArrayList<String>();
     use(c().election("lead").watch()
         .listen(leader -> labels.add(leader.map(Election.Leader::label).orElse(""))));
-    var first = use(named("leads", 0).connect());
+    var first = neighbour();
     var term = first.election("lead").campaign("first");
     var second = POOL.submit(() -> b().election("lead").campaign("second"));
     Thread.sleep(300);
     var leader = c().election("lead").leader().get();
     need(!second.isDone() && leader.label().equals("first"), "two leaders");
-    need(leader.instance().equals(Optional.of("shop/leads")), "led by " + leader.instance());
+    need(leader.instance().equals(Optional.of("default/n0")), "led by " + leader.instance());
     first.close();
     use(second.get(3, TimeUnit.SECONDS));
     need(term.lost().isSet() && until(2000, () -> labels.containsAll(List.of("first", "second"))),

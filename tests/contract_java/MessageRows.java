@@ -3,7 +3,7 @@ package contract;
 import static contract.Cluster.a;
 import static contract.Cluster.b;
 import static contract.Cluster.host;
-import static contract.Cluster.named;
+import static contract.Cluster.neighbour;
 import static contract.Rows.also;
 import static contract.Rows.need;
 import static contract.Rows.row;
@@ -35,7 +35,7 @@ final class MessageRows {
   private static void guide() throws Exception {
     var own = new CopyOnWriteArrayList<Message>();
     var got = new CopyOnWriteArrayList<Message>();
-    var neighbour = use(named("d", 0).connect());
+    var neighbour = neighbour();
     Consumer<Message> listener = got::add;
     a().messaging().publish("EXAMPLE", "too early");
     Thread.sleep(200);
@@ -52,7 +52,7 @@ final class MessageRows {
     a().messaging().publish("EXAMPLE", "hey");
     Thread.sleep(400);
     need(got.size() == 5, "called after unregistering");
-    also("M4", got.stream().allMatch(one -> one.instance().equals(Optional.of("shop/a"))),
+    also("M4", got.stream().allMatch(one -> one.instance().equals(Optional.of("default/n0"))),
         "the sending instance is " + got.get(0).instance());
   }
 

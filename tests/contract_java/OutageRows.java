@@ -1,19 +1,20 @@
 package contract;
 
 import static contract.Cluster.ALL;
+import static contract.Cluster.ROOT;
 import static contract.Cluster.a;
-import static contract.Cluster.address;
 import static contract.Cluster.awaitReady;
 import static contract.Cluster.b;
 import static contract.Cluster.c;
 import static contract.Cluster.crash;
 import static contract.Cluster.freeze;
 import static contract.Cluster.host;
-import static contract.Cluster.named;
+import static contract.Cluster.impatient;
 import static contract.Cluster.outcomes;
 import static contract.Cluster.revive;
 import static contract.Cluster.schedule;
 import static contract.Cluster.start;
+import static contract.Cluster.voter;
 import static contract.Rows.also;
 import static contract.Rows.need;
 import static contract.Rows.row;
@@ -32,25 +33,28 @@ import static contract.Tools.tryOnce;
 import static contract.Tools.until;
 import static java.time.Duration.ofMillis;
 import static java.time.Duration.ofMinutes;
-import static java.time.Duration.ofSeconds;
 
 import coterie.Coterie;
 import coterie.Journal;
 import coterie.Member;
 import coterie.Result;
+import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
+import java.nio.file.StandardOpenOption;
 import java.time.Instant;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.Callable;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
-import java.util.function.Supplier;
+import java.util.function.Consumer;
 
 /** The rows about failing nodes. */
 final class OutageRows {
@@ -60,6 +64,19 @@ final class OutageRows {
     row("L1 S11", OutageRows::leaderFailures);
     row("T9 T13 J25", OutageRows::minority);
     row("J1 S8 S16 H3 T1", OutageRows::totalCrash);
+    row("J4 J23", OutageRows::lostDisk);
+  }
+
+  /** All three applications must have stopped before this check. */
+  static void checkLoneStart() {
+    row("S16", () -> {
+      var me = use(voter(0).client(Coterie.builder().startInBackground(true)).start());
+      var runs = new AtomicInteger();
+      me.scheduler().scheduleLocal("sweep", everyTenthOfASecond(), counting(runs));
+      need(until(25_000, () -> runs.get() > 0 && me.instance().acceptingRequests()),
+          "after a start without a quorum, no local job runs or no request is accepted");
+      need(!me.instance().ready(), "ready without a quorum");
+    });
   }
 
   private static void leaderFailures() throws Exception {
@@ -68,28 +85,44 @@ final class OutageRows {
     var holds = new AtomicInteger();
     var stop = new AtomicBoolean();
     var runs = new CopyOnWriteArrayList<Instant>();
-    for (var one : ALL) {
-      use(one.scheduler()
-          .registerJobRunner("chaos", run -> Result.done("" + runs.add(run.scheduled()))));
-    }
+    var restarted = ConcurrentHashMap.<Coterie>newKeySet();
+    Consumer<Coterie> register = one -> use(one.scheduler()
+        .registerJobRunner("chaos", run -> Result.done("" + runs.add(run.scheduled()))));
+    ALL.forEach(register);
     schedule("chaos", job("chaos").every(ofMillis(100)));
     var load = beside(() -> together(6, thread -> {
-      Lock lock = ALL.get(thread % 3).lockService().getLockForName("chaos");
       while (!stop.get()) {
-        lock.lock();
-        try {
-          overlaps.addAndGet(inside.incrementAndGet() > 1 ? 1 : 0);
-          nap(20);
-          inside.decrementAndGet();
-          holds.incrementAndGet();
-        } finally {
-          lock.unlock();
-        }
+        var me = host(thread % 3);
+        var code = failsToRun(() -> {
+          Lock lock = me.lockService().getLockForName("chaos");
+          lock.lock();
+          try {
+            overlaps.addAndGet(inside.incrementAndGet() > 1 ? 1 : 0);
+            nap(20);
+            inside.decrementAndGet();
+            holds.incrementAndGet();
+          } finally {
+            lock.unlock();
+          }
+        });
+        need(code.isEmpty() || restarted.contains(me), "a lock fails with " + code);
+        nap(code.isEmpty() ? 0 : 100);
       }
     }));
     try {
       for (var how : List.of("crash", "freeze", "stop", "crash")) {
-        failLeader(how);
+        int leader = a().status().leader().get().charAt(1) - '0';
+        if (how.equals("stop")) {
+          restarted.add(host(leader));
+          fail(leader, how);
+          register.accept(host(leader));
+        } else {
+          fail(leader, how);
+        }
+        int runsBefore = runs.size();
+        int holdsBefore = holds.get();
+        need(until(20_000, () -> runs.size() > runsBefore + 12 && holds.get() > holdsBefore + 25),
+            "jobs or locks do not continue after the leader's " + how);
       }
     } finally {
       stop.set(true);
@@ -100,8 +133,7 @@ final class OutageRows {
         && Set.copyOf(runs).size() == runs.size(), overlaps + " overlaps, or a run twice");
   }
 
-  private static void failLeader(String how) throws Exception {
-    int leader = a().status().leader().get().charAt(1) - '0';
+  private static void fail(int leader, String how) throws Exception {
     AutoCloseable repair = switch (how) {
       case "crash" -> {
         crash(leader);
@@ -117,19 +149,17 @@ final class OutageRows {
       Thread.sleep(3000);
     }
     awaitReady();
-    Thread.sleep(500);
   }
 
   private static void minority() throws Exception {
-    Supplier<Coterie> alone = () -> use(named("minority", 0).addresses(address(0))
-        .timeout(ofSeconds(3)).sessionTtl(ofSeconds(2)).drainDelay(Duration.ZERO).connect());
-    var me = alone.get();
-    var other = alone.get();
+    var me = a();
+    var other = impatient();
+    other.instance().register();
     var local = new AtomicInteger();
     var heard = new CountDownLatch(1);
-    need(until(3000, () -> me.instance().ready() && host(0).instance().ready()), "not ready");
-    b().admin().passivateInstance("shop", "minority");
-    need(until(1000, () -> !me.instance().ready() && !me.instance().active()),
+    need(until(3000, me.instance()::ready), "not ready");
+    b().admin().passivateInstance("default", "n0");
+    need(until(1000, () -> !me.instance().ready()) && until(4000, () -> !me.instance().active()),
         "passivation is not visible");
     me.instance().activate();
     var cache = me.caches().getCache("minority", key -> key);
@@ -137,38 +167,37 @@ final class OutageRows {
     drain(me, "minority");
     me.journals().enqueue("minority", "", "pending");
     other.messaging().registerListener("m", message -> heard.countDown());
-    me.scheduler().scheduleLocal("l", everyTenthOfASecond(), counting(local));
+    use(me.scheduler().scheduleLocal("l", everyTenthOfASecond(), counting(local)));
     use(freeze(1, 2));
     Thread.sleep(4000);
     local.set(0);
-    also("T9", !me.instance().ready() && !host(0).instance().ready(), "ready without a quorum");
+    also("T9", !me.instance().ready(), "ready without a quorum");
     me.messaging().publish("m", "");
     need(cache.get("k").equals("k") && heard.await(1, TimeUnit.SECONDS)
         && until(1000, () -> local.get() > 2), "cache, message or local job failed");
-    for (var call : List.<Callable<?>>of(() -> me.lock("any"),
-        () -> me.journals().enqueue("minority", "", ""))) {
+    for (var call : List.<Callable<?>>of(() -> other.lock("any"),
+        () -> other.journals().enqueue("minority", "", ""))) {
       long began = now();
       var code = fails(call);
       also("T13", !code.isEmpty() && now() - began < 3500,
           "a write gave '" + code + "' after " + (now() - began) + " ms");
     }
     long began = now();
-    var pending =
-        other.journals().peek("minority", 9).stream().map(Journal.Entry::message).toList();
+    var pending = me.journals().peek("minority", 9).stream().map(Journal.Entry::message).toList();
     also("T13", pending.equals(List.of("pending")) && me.journals().countEntries("minority") == 1
         && now() - began < 2000, "peek gave " + pending + " after " + (now() - began) + " ms");
     also("J25", !me.journals().waitVisible("minority", ofMillis(500)), "visible without a quorum");
   }
 
   private static void totalCrash() throws Exception {
-    var quick = use(named("quick", 0).timeout(ofSeconds(1)).connect());
-    Callable<List<Path>> homes = () -> List.of(quick.sharedDirectory("data"),
-        host(0).sharedDirectory("data"), host(0).dataDirectory("tmp"));
+    Callable<List<Path>> homes =
+        () -> List.of(host(0).sharedDirectory("data"), host(0).dataDirectory("tmp"));
     var homesBefore = homes.call();
     var local = new AtomicInteger();
     use(host(0).scheduler().scheduleLocal("l", everyTenthOfASecond(), counting(local)));
     use(c().scheduler().registerJobRunner("kept", run -> Result.done()));
-    a().scheduler().scheduleJob("kept", job("kept").every(ofMinutes(60)));
+    a().scheduler().scheduleJob("kept", job("kept").every(ofMinutes(60))
+        .withParameters(Map.of("map", Map.of("list", List.of(1)))));
     a().scheduler().runNow("kept");
     until(5000, () -> outcomes("kept").contains("success") && local.get() > 0);
     var before = a().scheduler().getJobDetails("kept").get();
@@ -184,7 +213,9 @@ final class OutageRows {
     awaitReady();
     var after = b().scheduler().getJobDetails("kept").get();
     need(b().journals().peek("durable", 1).get(0).id() == id && after.last().equals(before.last())
-        && after.next().equals(before.next()), "lost in a crash of all nodes");
+        && after.next().equals(before.next())
+        && after.parameters().equals(Map.of("map", Map.of("list", List.of(1L)))),
+        "lost in a crash of all nodes");
     c().scheduler().unscheduleJob("kept");
     need(a().scheduler().getJobDetails("kept").isEmpty(), "not unscheduled");
     for (int i = 0; i < 3; i++) {
@@ -195,5 +226,35 @@ final class OutageRows {
           && drain(host(i), "durable").size() == 1,
           "application " + i + " is not a working peer among the voters " + voters);
     }
+  }
+
+  /** Starts to copy the journal's messages into a file in c()'s data directory, and returns it. */
+  private static Path feedIndex() throws IOException {
+    var index = Files.createFile(c().dataDirectory("caches").resolve("index"));
+    use(c().journal("pages").process("search", 100, entries -> {
+      Files.write(index, entries.stream().map(Journal.Entry::message).toList(),
+          StandardOpenOption.APPEND);
+      return Result.done();
+    }));
+    return index;
+  }
+
+  private static void lostDisk() throws Exception {
+    for (int i = 0; i < 20; i++) {
+      a().journal("pages").append("page", "" + i);
+    }
+    var index = feedIndex();
+    need(until(5000, () -> Files.readAllLines(index).size() == 20
+        && c().journal("pages").count("search") == 0) && drain(c(), "pages").size() == 20,
+        "the index was not built");
+    c().close();
+    Files.move(ROOT.resolve("n2"), ROOT.resolve("lost disk"));
+    start(2);
+    feedIndex();
+    a().journal("pages").append("page", "new");
+    until(30_000, () -> Files.readAllLines(index).contains("new"));
+    var counts = List.of(Files.readAllLines(index).size(), drain(c(), "pages").size());
+    need(counts.equals(List.of(21, 21)),
+        "after a lost disk, two consumers get " + counts + " of 21 retained entries");
   }
 }

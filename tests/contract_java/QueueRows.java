@@ -3,8 +3,8 @@ package contract;
 import static contract.Cluster.ALL;
 import static contract.Cluster.a;
 import static contract.Cluster.b;
+import static contract.Cluster.impatient;
 import static contract.Cluster.metrics;
-import static contract.Cluster.named;
 import static contract.Rows.need;
 import static contract.Rows.row;
 import static contract.Rows.use;
@@ -34,7 +34,7 @@ final class QueueRows {
 
   private static void oneWorker() throws Exception {
     a().queue("work").add("x");
-    var child = Child.spawn("work");
+    var child = Child.spawn("work", "works");
     long fence = Long.parseLong(child.line());
     var fences = new LinkedBlockingQueue<Long>();
     use(b().queue("work").work(1, work -> Result.done("" + fences.add(work.entry().fence()))));
@@ -74,7 +74,7 @@ final class QueueRows {
               ? Result.retry("", ofMillis(500)) : Result.done("" + done.add(work.message()))));
     }
     need(until(5000, () -> done.equals(List.of("b1", "a1", "a2", "a3"))), "order " + done);
-    var full = use(named("quick", 0).timeout(ofSeconds(2)).connect()).queue("full");
+    var full = impatient().queue("full");
     full.configure(new QueueOptions().maxEntries(1));
     full.add("1");
     need(fails(() -> full.add("2")).equals("limit"), "a full queue accepts");

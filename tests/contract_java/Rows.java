@@ -3,20 +3,24 @@ package contract;
 import static contract.Tools.failsToRun;
 import static contract.Tools.now;
 
+import java.util.ArrayDeque;
 import java.util.Collections;
+import java.util.Deque;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /** Runs checks, and records the verdicts of their rows. */
 final class Rows {
   private static final String GROUP_SIZES = "T13 N10 H5 P4 S21 C11 L10 M8 J25 Q6 K4 E1";
-  private static final Map<String, String> VERDICTS = new LinkedHashMap<>();
-  private static final List<AutoCloseable> OPENED = new CopyOnWriteArrayList<>();
+  private static final Map<String, String> VERDICTS =
+      Collections.synchronizedMap(new LinkedHashMap<>());
+  /** Each thread runs one check at a time. */
+  private static final ThreadLocal<Deque<AutoCloseable>> OPENED =
+      ThreadLocal.withInitial(ArrayDeque::new);
 
   interface Check {
     void run() throws Exception;
@@ -56,8 +60,8 @@ final class Rows {
       e.printStackTrace();
       also(rows, false, e instanceof AssertionError ? e.getMessage() : e.toString());
     }
-    while (!OPENED.isEmpty()) {
-      failsToRun(OPENED.remove(OPENED.size() - 1)::close);
+    while (!OPENED.get().isEmpty()) {
+      failsToRun(OPENED.get().pop()::close);
     }
     System.out.println("checked " + rows + " in " + (now() - began) + " ms");
   }
@@ -79,20 +83,28 @@ final class Rows {
     }
   }
 
+  /** Records a condition of the row that the product is known not to meet, for this reason. */
+  static void partly(String row, boolean good, String reason) {
+    if (!good) {
+      VERDICTS.computeIfPresent(row,
+          (name, old) -> old.startsWith("fails") ? old : "holds partly: " + reason);
+    }
+  }
+
   static <T extends AutoCloseable> T use(T resource) {
-    OPENED.add(resource);
+    OPENED.get().push(resource);
     return resource;
   }
 
-  /** Prints the verdicts, and returns whether all selected rows that apply hold. */
+  /** Prints the verdicts, and returns whether all selected rows have run and none has failed. */
   static boolean report() {
     VERDICTS.forEach((row, verdict) -> System.out.println(row + "\t" + verdict));
     var counts = VERDICTS.values().stream()
         .collect(Collectors.groupingBy(verdict -> verdict.split(":")[0], Collectors.counting()));
     System.out.println("contract from Java: of " + VERDICTS.size() + " rows "
-        + Stream.of("holds", "fails", "does not apply", "not run")
+        + Stream.of("holds", "holds partly", "fails", "does not apply", "not run")
             .map(kind -> kind + " " + counts.getOrDefault(kind, 0L))
             .collect(Collectors.joining(", ")));
-    return Set.of("holds", "does not apply").containsAll(counts.keySet());
+    return Set.of("holds", "holds partly", "does not apply").containsAll(counts.keySet());
   }
 }

@@ -5,11 +5,12 @@ import static contract.Cluster.a;
 import static contract.Cluster.b;
 import static contract.Cluster.c;
 import static contract.Cluster.host;
-import static contract.Cluster.named;
+import static contract.Cluster.neighbour;
 import static contract.Cluster.outcomes;
 import static contract.Cluster.schedule;
 import static contract.Rows.also;
 import static contract.Rows.need;
+import static contract.Rows.partly;
 import static contract.Rows.row;
 import static contract.Rows.use;
 import static contract.Tools.compiles;
@@ -29,6 +30,8 @@ import coterie.JobConfig;
 import coterie.Result;
 import coterie.Scheduler;
 import java.io.IOException;
+import java.math.BigDecimal;
+import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneId;
 import java.util.List;
@@ -163,7 +166,8 @@ final class SchedulerRows {
   // Guide: Jira's SUBSCRIPTION_ID.
   private static void parameters() throws Exception {
     var given = Map.<String, Object>of("SUBSCRIPTION_ID", Long.MAX_VALUE, "whole", 3.0, "part", 0.1,
-        "on", true, "text", "\"\\\n\u00e4\ud83d\ude00", "list", List.of(1L, 2L), "none", List.of());
+        "on", true, "text", "\"\\\n\u00e4\ud83d\ude00", "list", List.of(1L, 2L), "none", List.of(),
+        "map", Map.of("ids", List.of(Long.MAX_VALUE), "rows", List.of(Map.of("whole", 3.0))));
     var run = runOnce(job("single").withParameters(given));
     need(run.attempt() == 1 && run.fence() > 0 && !run.stop().isSet(), "attempt or fence is wrong");
     need(run.parameters().equals(given), given + " arrives as " + run.parameters());
@@ -183,8 +187,14 @@ final class SchedulerRows {
     for (var value : List.of("Duration.ZERO", "Instant.EPOCH", "java.math.BigDecimal.ONE")) {
       need(!compiles(call.formatted(value)), value + " compiles");
     }
-    var code = fails(() -> runOnce(job("single").withParameters(Map.of("p", new Object()))));
-    need(code.equals("IllegalArgumentException"), "a map may contain any object");
+    for (var value : List.of(new Object(), new BigDecimal("0.12345678901234567890"),
+        Duration.ofNanos(1))) {
+      var code = fails(() -> runOnce(job("single").withParameters(Map.of("p", value))));
+      need(code.equals("IllegalArgumentException"), value + " is accepted in a map");
+    }
+    var code = fails(() -> runOnce(job("single").withParameters(Map.of("p", ofSeconds(2)))));
+    partly("S17", !code.isEmpty(), "any type compiles in withParameters, which converts a Duration"
+        + " or an Instant without loss, as released programs expect");
   }
 
   private static void history() throws Exception {
@@ -207,7 +217,7 @@ final class SchedulerRows {
     need(c().scheduler().jobs().anyMatch(
         one -> one.id().equals("bad") && one.last().isPresent() && one.lastOutcome().isPresent()),
         "not listed");
-    also("S21", good.instance().equals(Optional.of("shop/b")), "run by " + good.instance());
+    also("S21", good.instance().equals(Optional.of("default/n1")), "run by " + good.instance());
   }
 
   private static void owner() throws Exception {
@@ -268,12 +278,12 @@ final class SchedulerRows {
   private static void localJobs() throws Exception {
     var first = new AtomicInteger();
     var second = new AtomicInteger();
-    try (var client = named("local", 0).connect()) {
+    try (var client = neighbour()) {
       client.scheduler().scheduleLocal("sweep", everyTenthOfASecond(), counting(first));
       use(b().scheduler().scheduleLocal("sweep", everyTenthOfASecond(), counting(second)));
       need(until(3000, () -> first.get() > 2 && second.get() > 2), "did not run on both");
       for (var one : List.of(client, b())) {
-        var own = Optional.of("shop/" + one.instance().name());
+        var own = Optional.of("default/" + one.instance().name());
         var runs = one.scheduler().localHistory("sweep", 100);
         also("S16", runs.stream().allMatch(run -> run.instance().equals(own))
             && runs.stream().filter(run -> run.message().equals("1")).count() == 1,
@@ -281,7 +291,7 @@ final class SchedulerRows {
       }
     }
     int before = first.get();
-    use(named("local", 0).connect()).instance().register();
+    neighbour().instance().register();
     Thread.sleep(400);
     need(first.get() == before && c().scheduler().getJobDetails("sweep").isEmpty(),
         "survived its client");

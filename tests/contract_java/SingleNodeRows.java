@@ -22,6 +22,10 @@ final class SingleNodeRows {
     row("T12 L10 T3 H2 M5", SingleNodeRows::standalone);
     row("N9", () -> checkServices(use(
         Coterie.node().set("development", true).set("wait-for-stop", true).start())));
+  }
+
+  /** No other node may be running during this check. */
+  static void checkDiscovery() {
     row("N10", SingleNodeRows::developmentCluster);
   }
 
@@ -34,7 +38,7 @@ final class SingleNodeRows {
 
   private static void standalone() throws Exception {
     var only =
-        use(managed("one", 0).set("bootstrap", "single").set("message-profile", "jira").start());
+        use(managed("one").set("bootstrap", "single").set("message-profile", "jira").start());
     checkServices(only);
     need(fails(() -> only.sharedDirectory("data")).equals("no_shared_home")
         && failsToRun(() -> only.messaging().publish("EXAMPLE", "x".repeat(201))).equals("limit"),

@@ -1,9 +1,10 @@
 package contract;
 
 import static contract.Cluster.a;
+import static contract.Cluster.guest;
 import static contract.Cluster.host;
-import static contract.Cluster.member;
 import static contract.Cluster.metrics;
+import static contract.Cluster.removeGuests;
 import static contract.Cluster.writeManifest;
 import static contract.Rows.also;
 import static contract.Rows.need;
@@ -12,15 +13,11 @@ import static contract.Rows.use;
 import static contract.Tools.beside;
 import static contract.Tools.drain;
 import static contract.Tools.fails;
-import static contract.Tools.failsToRun;
 import static contract.Tools.job;
 import static contract.Tools.together;
 import static contract.Tools.tryOnce;
 import static contract.Tools.until;
-import static java.time.Duration.ofSeconds;
 
-import coterie.Coterie;
-import coterie.NodeBuilder;
 import coterie.Plugins;
 import java.util.List;
 import java.util.Map;
@@ -44,12 +41,6 @@ final class TopologyRows {
   private static List<String> ownersAt(int index) {
     return IntStream.range(0, 300)
         .mapToObj(i -> host(index).instance().ownerOf("session " + i).orElse("")).toList();
-  }
-
-  /** Starts another application, which is removed from the cluster at the end of the check. */
-  private static Coterie join(String name, NodeBuilder node) {
-    use(() -> until(20_000, () -> failsToRun(() -> a().admin().removeMember(name)).isEmpty()));
-    return use(node.set("non-voter", true).start());
   }
 
   // Guide: sticky sessions.
@@ -84,7 +75,7 @@ final class TopologyRows {
       }
     }));
     need(until(10_000, () -> appended.get() > 10), "there is no load");
-    var joined = join("joins", member("joins", 9));
+    var joined = use(guest("joins").start());
     need(until(20_000, joined.instance()::ready), "the new instance does not become ready");
     stop.set(true);
     load.get();
@@ -93,13 +84,14 @@ final class TopologyRows {
 
   // Guide: Crowd's plugins directory, with a rolling restart that has reached one instance.
   private static void plugins() throws Exception {
+    removeGuests();
     var old = Map.of("search", "2.1");
     var same = new Plugins.PluginSet(Optional.of(old), List.of("n0", "n1", "n2"));
     need(until(2000, () -> host(0).plugins().sets().equals(List.of(same))),
         "the manifest was not read: " + host(0).plugins());
     writeManifest("2.2");
     use(() -> writeManifest("2.1"));
-    var upgraded = join("upgraded", member("upgraded", 10).set("plugin", Map.of("mail", "1")));
+    var upgraded = use(guest("upgraded").set("plugin", Map.of("mail", "1")).start());
     var declared = Map.of("search", "2.2", "mail", "1");
     need(upgraded.plugins().plugins().equals(declared) && host(0).plugins().plugins().equals(old),
         "manifests are not read at the start, and only then");
@@ -115,8 +107,8 @@ final class TopologyRows {
   }
 
   private static void refusal() throws Exception {
-    var refused = join("refused", member("refused", 11).set("plugin", Map.of("search", "3"))
-        .set("refuse-on-plugin-mismatch", true).client(Coterie.builder().timeout(ofSeconds(3))));
+    var refused = use(guest("refused").set("plugin", Map.of("search", "3"))
+        .set("refuse-on-plugin-mismatch", true).start());
     need(until(20_000, () -> refused.status().state().equals("passive")), "the node is active");
     var me = refused.instance();
     need(!until(3000, () -> me.ready() || me.acceptingRequests()), "the instance serves requests");

@@ -3,7 +3,7 @@
 
 usage: COTERIE=path/to/coterie run.py [ROW...]
 Without a row, such as S4, it checks all of them. Many rows have time bounds, so use a quiet machine.
-JOBS (10000) is the number of jobs in row S4. The status is 0 if the rows hold, 1 if some do not, and 2 if the check could not run.
+JOBS (10000) is the number of jobs in row S4. The status is 0 if no row fails, 1 if some do, and 2 if the check could not run.
 """
 
 import os
@@ -47,7 +47,7 @@ def main() -> int:
         if not rows:
             require("Checkstyle", "checkstyle", "-c", CLIENT / "checkstyle.xml", *HERE.glob("*.java"))
         environment = {key: value for key, value in os.environ.items() if not key.startswith("COTERIE_") and key != "NOTIFY_SOCKET"}
-        environment.update(COTERIE_BIN=os.path.abspath(os.environ["COTERIE"]), PORTS=",".join(map(str, free_ports(12))),
+        environment.update(COTERIE_BIN=os.path.abspath(os.environ["COTERIE"]), PORTS=",".join(map(str, free_ports(40))),
                            XDG_RUNTIME_DIR=str(folder / "run"), XDG_STATE_HOME=str(folder / "state"))
         status = subprocess.run(["java", *QUICK, "-cp", f"{jar}:{folder / 'classes'}", "contract.Contract", *rows],
                                 cwd=folder, env=environment, timeout=1100).returncode
