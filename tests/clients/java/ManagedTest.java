@@ -17,6 +17,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.Semaphore;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -77,6 +78,40 @@ final class ManagedTest extends Kit {
               one.journals().processEntries("shared", "c", 9, LONG, batch -> Result.done()));
         }
       }
+    }
+  }
+
+  @Test
+  void closeGrantsNoLockAfterItsDrain() throws Exception {
+    try (var holder = single("own").start(); var closing = single("own").start()) {
+      var held = holder.lock("contended");
+      var hasEnded = new Semaphore(0);
+      // This part begins to end after the drain, but before the waiter's request ends.
+      client(closing).add(new Client.Part() {
+        @Override
+        public boolean endsLast() {
+          return true;
+        }
+
+        @Override
+        public void beginToEnd() {
+          held.close();
+          hasEnded.acquireUninterruptibly();
+        }
+
+        @Override
+        public void end() { }
+      });
+      var waiter = beside(() -> {
+        try {
+          return closing.lock("contended");
+        } finally {
+          hasEnded.release();
+        }
+      });
+      eventually(() -> holder.lockInfo("contended").waiters() == 1);
+      closing.close();
+      failsLater("client_closed", waiter);
     }
   }
 

@@ -259,11 +259,19 @@ final class Client {
 
   /** Asks for the release of the selected locks, and blocks until that or the deadline. */
   void drainLocks(long deadline, Predicate<HeldLock> selected) {
+    drainLocks(deadline, selected, () -> { });
+  }
+
+  /** The action runs in the step of the loop that finds the last lock released. */
+  private void drainLocks(long deadline, Predicate<HeldLock> selected, Runnable onDrained) {
     Threads.waitUntil(deadline, () -> parts(HeldLock.class).isEmpty() || calls.<Boolean>onLoop(
         isDrained -> {
           var locks = parts(HeldLock.class).stream().filter(HeldLock::isOutstanding)
               .filter(selected).toList();
           locks.forEach(HeldLock::signalEnding);
+          if (locks.isEmpty()) {
+            onDrained.run();
+          }
           isDrained.complete(locks.isEmpty());
         }), remaining -> Thread.sleep(20));
   }
@@ -282,8 +290,10 @@ final class Client {
     end(some);
     var closer = Thread.currentThread();
     withoutNewHolders(() -> {
+      // A lock that was granted after the drain would be taken from its holder at once.
       drainLocks(deadline, lock -> attachment != null && lock.owner() != closer
-          && ExitHook.isRunning(lock.owner()));
+          && ExitHook.isRunning(lock.owner()),
+          () -> parts(SessionLock.class).forEach(SessionLock::failWaiter));
       synchronized (this) {
         closed = true;
       }

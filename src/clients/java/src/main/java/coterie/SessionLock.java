@@ -79,6 +79,11 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
     transport.loop().post(() -> fail(Problem.closed()));
   }
 
+  /** Fails the caller's wait because the client is closing. A granted lock stays held. */
+  void failWaiter() {
+    granted.fail(Problem.closed());
+  }
+
   /** Returns the rest of the caller's wait, or null if it is unlimited. */
   Duration remaining() {
     return waitsUntil == null ? null : Duration.ofNanos(waitsUntil - System.nanoTime());
@@ -123,7 +128,7 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
   // Closing the session frees the lock.
   @Override
   public void end() {
-    granted.fail(Problem.closed());
+    failWaiter();
     if (isHeld()) {
       lose(Problem.closed());
     }
