@@ -118,14 +118,14 @@ void journal_calls::read(call_id id, wire::read_journal r, replica& rep) {
   if (r.max < 1 || r.max > 10'000) return ctx_.refuse(id, errc::limit, "the batch size must be 1 to 10000 entries");
   const auto* j = record_of(r.journal, rep.machine());
   const auto last = j == nullptr ? 0 : j->last;
-  const auto position = r.after == wire::from_now ? 0 : r.after;
+  const auto requested = r.after == wire::from_now ? 0 : r.after;
   if (r.after == wire::from_now || (r.after == 0 && (j == nullptr || j->count == 0))) r.after = last;
   if (r.after < last)
     return read_entries({.call = id, .journal = r.journal, .from = r.after + 1, .max = r.max, .asked = r}, rep);
   if (r.after == last && r.wait) return void(readers_.emplace(id, std::move(r)));
   wire::entries none;
   none.next = last;
-  none.trimmed = j == nullptr ? 0 : j->trimmed_for(position);
+  none.trimmed = j == nullptr ? 0 : j->trimmed_for(requested);
   none.gap = r.after > last;  // the cluster was restored
   ctx_.reply(id, std::move(none));
 }

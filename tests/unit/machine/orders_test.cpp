@@ -206,7 +206,7 @@ TEST_CASE("pause: times pass, are recorded as one, and the grid goes on") {
   CHECK(w.duties(w.now, 10).empty());
   w.fire();
   CHECK(w.j().running.size() == 1);
-  CHECK(troubled_jobs(w.m, 5).first == 0);
+  CHECK(jobs_in(w.m).troubled().empty());
 }
 
 TEST_CASE("pause: a claim that comes after it is void, and a short pause leaves no trace") {
@@ -310,9 +310,7 @@ TEST_CASE("retries: with growing pauses, as often as wanted, until the next time
     w.finish(outcome::failed);
     CHECK(w.j().owed.empty());
     CHECK(w.history().size() == 3);
-    const auto [count, first] = troubled_jobs(w.m, 5);
-    REQUIRE(count == 1);
-    CHECK(first[0]->id == "j");
+    CHECK(jobs_in(w.m).troubled() == job_table::id_set{"j"});
   }
   SECTION("the next time comes first") {
     w.now = time + 10s;
@@ -322,7 +320,7 @@ TEST_CASE("retries: with growing pauses, as often as wanted, until the next time
     CHECK(w.j().running[0].scheduled == w.now);
     w.finish();
     CHECK(w.j().owed.empty());
-    CHECK(troubled_jobs(w.m, 5).first == 0);
+    CHECK(jobs_in(w.m).troubled().empty());
   }
 }
 

@@ -23,6 +23,12 @@ std::string kept(const secure::certified& present, const secure::certified& foun
 
 }  // namespace
 
+static std::vector<std::string> messages_at(const coterie::secure::certified& c, coterie::wall_time now) {
+  std::vector<std::string> messages;
+  for (const auto& found : coterie::runtime::warnings_of(c, now)) messages.push_back(message_of(found));
+  return messages;
+}
+
 TEST_CASE("a node keeps a certificate that is valid until the next one is") {
   const auto present = valid(-hours(9), hours(99)), next = valid(hours(1), hours(999)),
              old = valid(-hours(9), -hours(1));
@@ -36,11 +42,7 @@ TEST_CASE("a node keeps a certificate that is valid until the next one is") {
 }
 
 TEST_CASE("people hear of a certificate that others refuse") {
-  const auto warnings = [&](const secure::certified& c) {
-    std::vector<std::string> messages;
-    for (const auto& found : warnings_of(c, now)) messages.push_back(message_of(found));
-    return messages;
-  };
+  const auto warnings = [&](const secure::certified& c) { return messages_at(c, now); };
   REQUIRE(warnings(valid(hours(1), hours(24 * 99))).size() == 1);
   CHECK_THAT(warnings(valid(hours(1), hours(24 * 99))).front(), ContainsSubstring("is not valid before 20"));
   CHECK_THAT(warnings(valid(-hours(9), hours(24 * 9))).front(),
@@ -55,7 +57,7 @@ TEST_CASE("an expiring CA or intermediate certificate is named with its own file
   const auto trusted = old.certificate() + root.certificate(), chain = leaf.certificate + middle.certificate();
   const secure::certified own{
       secure::certificates::parse({{"ca.pem", trusted}, {"a.pem", chain}, {"a.key", leaf.key}}).value()};
-  const auto after = [&](int days) { return warnings_of(own, now + std::chrono::days(days)); };
+  const auto after = [&](int days) { return messages_at(own, now + std::chrono::days(days)); };
   CHECK(after(0).empty());
   REQUIRE(after(90).size() == 1);
   CHECK_THAT(after(90)[0], ContainsSubstring("the CA certificate 'old' in ca.pem expires on"));
