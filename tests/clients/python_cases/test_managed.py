@@ -304,6 +304,27 @@ def test_lock_holders_finish_and_the_session_ends_on_every_way_out(folder, progr
             assert (cluster.instances(), list(cluster.locks())) == ([], []), way
 
 
+def test_close_grants_no_lock_after_its_drain(settings):
+    async def main():
+        async with await coterie.aio.start(**settings) as holder:
+            closing = await coterie.aio.start(**settings)
+            held = await holder.lock("contended")
+            waiter = asyncio.ensure_future(closing.lock("contended"))
+            while not (await holder.lock_info("contended")).waiters:
+                await asyncio.sleep(0.01)
+
+            async def end_after_the_drain():
+                await held.release()
+                await asyncio.wait([waiter], timeout=PATIENCE)
+
+            closing._client.streams.add(end_after_the_drain)
+            await closing.close()
+            with raises(coterie.Closed):
+                await waiter
+
+    asyncio.run(main())
+
+
 @pytest.mark.parametrize("event, is_kept", [("held.lost", False), ("threading.Event()", True)])
 def test_an_exit_keeps_the_node_of_an_overdue_holder(folder, settings, program, event, is_kept):
     seen = folder / "seen"

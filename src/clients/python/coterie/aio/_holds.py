@@ -122,5 +122,6 @@ class Acquisition(Opening[Hold]):
         if not begun:
             await client.holders.admit(holder)
         held = await acquire(client, self._request, self._fallback, self._wait, begun, spent)
+        client.holders.check_open()  # A lock that is granted after the drain is freed at once.
         held.holder = holder
         return Hold(held)

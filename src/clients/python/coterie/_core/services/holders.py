@@ -74,6 +74,10 @@ class Holders:
         """During a drain, blocks a caller that has no lock, and raises Closed after `close`."""
         if self._is_draining and all(lock.holder is not holder for lock in self._listed()):
             await self._bell.until(lambda: self._is_closed)
+            self.check_open()
+
+    def check_open(self) -> None:
+        if self._is_closed:
             raise Closed("the client is closed")
 
     def close(self) -> None:
