@@ -115,7 +115,9 @@ public final class Wiki implements AutoCloseable {
 
   /** Returns whether a load balancer should send requests to this instance. */
   public boolean healthy() {
-    return cluster.instance().ready() && !index.stored.isEmpty();
+    var state = feed.progress().state();
+    return cluster.instance().ready() && !index.stored.isEmpty()
+        && state != IndexFeed.State.REBUILDING && state != IndexFeed.State.RETRYING;
   }
 
   /** Disables the plugin on this instance. The job stays scheduled for the others. */

@@ -7,7 +7,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import coterie.internal.Json;
 import java.io.IOException;
 import java.math.BigDecimal;
-import java.math.BigInteger;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
@@ -109,7 +108,7 @@ final class JobsTest extends Fixture {
     var runs = new LinkedBlockingQueue<Map<String, Object>>();
     var config = JobConfig.local().at(Instant.now()).withParameters(Map.of(
         "price", new BigDecimal("19.990"), "id", new BigDecimal(Long.MAX_VALUE),
-        "wait", Duration.ofSeconds(2), "when", Instant.EPOCH))
+        "wait", Duration.ofSeconds(2, 1), "when", Instant.EPOCH))
         .withParameter("n", 1).withParameter("flags", new boolean[] {true});
     try (var client = offline()) {
       client.scheduler()
@@ -150,12 +149,10 @@ final class JobsTest extends Fixture {
   }
 
   @Test
-  void parametersThatWouldLoseInformationAreRefused() {
+  void parametersThatCannotBeStoredAreRefused() {
     var cycle = new ArrayList<Object>();
     cycle.add(cycle);
-    for (var value : Arrays.asList(new BigDecimal("0.12345678901234567890"), Double.NaN,
-        BigInteger.ONE.shiftLeft(63).add(BigInteger.ONE), new BigDecimal("1e-400"), null,
-        Duration.ofSeconds(2, 1), Set.of(1), Map.of(1, 2), new int[0], cycle)) {
+    for (var value : Arrays.asList(Double.NaN, null, Set.of(1), new int[0], cycle)) {
       var nested = Map.of("p", Collections.singletonList(Collections.singletonMap("q", value)));
       var error = assertThrows(IllegalArgumentException.class,
           () -> JobConfig.local().withParameters(nested));

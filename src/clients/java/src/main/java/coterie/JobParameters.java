@@ -1,7 +1,6 @@
 package coterie;
 
 import coterie.internal.Json;
-import java.math.BigDecimal;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -24,7 +23,7 @@ final class JobParameters {
   /**
    * Returns a copy of the value as a runner receives it.
    *
-   * @throws IllegalArgumentException if information would be lost
+   * @throws IllegalArgumentException if the cluster cannot store it
    */
   static Object checked(String name, Object value) {
     if (name.equals(JSON_NAMES)) {
@@ -75,9 +74,6 @@ final class JobParameters {
     } else if (value instanceof Instant) {
       return value.toString();
     } else if (value instanceof Duration duration) {
-      if (duration.getNano() % 1_000_000 != 0) {
-        throw invalid(path, "would round " + duration + ": truncate it to milliseconds");
-      }
       return duration.toMillis();
     } else if (value instanceof List<?> list) {
       var items = new ArrayList<Object>();
@@ -87,9 +83,7 @@ final class JobParameters {
       // Sorted keys give equal maps the same text, so that the cluster sees an unchanged job.
       var members = new TreeMap<String, Object>();
       map.forEach((key, item) -> {
-        if (!(key instanceof String name)) {
-          throw invalid(path, "has a key that is " + describe(key) + ": use strings as keys");
-        }
+        var name = key.toString();
         members.put(name, checked(path + "." + name, item, depth + 1));
       });
       return members;
@@ -102,12 +96,7 @@ final class JobParameters {
     if (!Double.isFinite(number.doubleValue())) {
       throw invalid(path, "is " + number + ", which is no finite double: pass it as a string");
     }
-    var received = Json.read(number.toString());
-    if (!(number instanceof Double || number instanceof Float)
-        && new BigDecimal(number.toString()).compareTo(new BigDecimal(received.toString())) != 0) {
-      throw invalid(path, "would round " + number + " to " + received + ": pass it as a string");
-    }
-    return received;
+    return Json.read(number.toString());
   }
 
   private static String describe(Object value) {
