@@ -233,9 +233,10 @@ bool cluster_health::add_sole_voter_down(wire::conditions& all) const {
   const auto recovered = directory.substr(0, directory.find_last_not_of('/') + 1) + "-recovered";
   add_for(std::move(down), all, "sole_voter_down", summary,
           fmt::format("start or reconnect {0}, which loses nothing. If that is impossible, make sure that all other "
-                      "nodes are off, stop this node, and run `{1}`. This loses all writes that {0} acknowledged after "
-                      "entry {2}, the last one that this node received. {0} must then stay off until its data "
-                      "directory has been emptied, or it would run a second cluster",
+                      "nodes are off, stop this node, and run `{1}` as its user, who must be able to create or write "
+                      "the new directory. This loses all writes that {0} acknowledged after entry {2}, the last one "
+                      "that this node received. {0} and all other nodes must then stay off until they have an empty "
+                      "data directory and this node as their seed, or they would run a second cluster",
                       names, recover_command(k_.opt, recovered), k_.replica->core().last_index()));
   return true;
 }

@@ -57,6 +57,7 @@ def recover_from_crash(c: cluster, acknowledged: list[str]) -> None:
     same("the survivor names the voter", down.get("subjects"), [voter])
     command = shlex.split(re.search("`coterie (.*)`", down["remedy"])[1])
     c.stop(survivor)
+    pathlib.Path(command[command.index("--data") + 1]).mkdir(mode=0o700)  # The node's user often cannot create it.
     done = subprocess.run([COTERIE, *command], capture_output=True, text=True)
     check("the printed command works as it is", done.returncode == 0, done)
     for name in "ab":

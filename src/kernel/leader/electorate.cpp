@@ -33,7 +33,7 @@ bool keeps_up(const raft::progress_view& p, log_index last) {
 bool may_take_sole_vote(const raft::progress_view& p, std::uint64_t round, log_index last_entry, const replica& log,
                         const swim::membership& members) {
   return p.round >= round && p.match >= last_entry && keeps_up(p, log.core().last_index()) && members.lives(p.id) &&
-         log.machine().has_session(p.id) && !is_non_voter(p.id, members);
+         log.machine().has_session(p.id) && !is_non_voter(p.id, members) && has_room(p.id, members);
 }
 
 // ---- what is seen of members --------------------------------------------------------------------------------------

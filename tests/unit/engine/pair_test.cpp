@@ -78,11 +78,14 @@ TEST_CASE("a pair restarts in turn, and shows nothing worse than a notice") {
   }
 }
 
-TEST_CASE("a pair is not replaceable while its standby has a full disk") {
+TEST_CASE("a standby with a full disk does not take the vote") {
   node_pair w;
   w.tell(w.standby, engine::disk_space{true});
   w.run(2s);
   CHECK(!w.replaceable(w.voter).is);
+  const auto voter = w.id(w.voter);
+  w.stop(w.voter);
+  CHECK(w.conf(w.standby).voters == std::vector{voter});
 }
 
 TEST_CASE("without the setting, the only voter keeps its vote") {

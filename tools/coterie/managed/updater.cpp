@@ -24,13 +24,13 @@ constexpr const char* old_processes = "the processes that want its current versi
 constexpr const char* new_processes = "the processes that are attaching";
 constexpr const char* working_release = "a release that can start: ";
 
-bool needs_reservation(const wire::status_info& s) {
-  return s.place.role == wire::member_role::voter && s.quorum_size > 1 && ms(s.without_quorum_ms) < long_without_quorum;
-}
-
-/// Returns true if the only voter transfers its vote when it stops, which needs another node that keeps running.
-bool is_in_pair(const wire::status_info& s) {
-  return std::ranges::any_of(s.conditions, [](const wire::condition& c) { return c.is("sole_voter"); });
+/// Voters restart in turn. So do the only voter and its standbys if it transfers its vote when it stops.
+bool needs_reservation(const wire::status_info& s, const settings::values& wanted) {
+  const bool is_voter = s.place.role == wire::member_role::voter;
+  if (is_voter && s.quorum_size > 1) return ms(s.without_quorum_ms) < long_without_quorum;
+  return wanted.transfer_vote_on_stop && !wanted.non_voter &&
+         (is_voter || s.place.role == wire::member_role::standby) &&
+         std::ranges::any_of(s.conditions, [](const wire::condition& c) { return c.is("sole_voter"); });
 }
 
 bool is_back(const wire::status_info& s) {
@@ -89,7 +89,7 @@ void updater::update_unused_node() {
   std::optional<client> connection;
   try {
     const auto s = connection.emplace(connect()).ask(wire::get_status{}, update_timeout);
-    if (needs_reservation(s) || !obstacle_in_request(s).empty()) return;
+    if (needs_reservation(s, all_.request.settings) || !obstacle_in_request(s).empty()) return;
   } catch (const command_error&) {
     return;
   }
@@ -124,7 +124,7 @@ std::string updater::try_to_update(client& connection, const wire::status_info& 
   }
   entrance.unlock();
   const auto until = in(reservation_validity);
-  const bool takes_turns = needs_reservation(s) || (all_.request.settings.transfer_vote_on_stop && is_in_pair(s));
+  const bool takes_turns = needs_reservation(s, all_.request.settings);
   if (auto obstacle = takes_turns ? reserve_restart(connection, s.self) : ""; !obstacle.empty()) return obstacle;
   if (!entrance.try_lock(LOCK_EX) || in(ms(0)) > until) return new_processes;
   if (auto obstacle = obstacle_on_machine(node); !obstacle.empty()) return obstacle;
