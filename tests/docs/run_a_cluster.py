@@ -40,7 +40,7 @@ STAND_INS = {
     "sudo": 'exec "$@"',
     "systemctl": f'''pid=$(cat /run/coterie/pid 2>/dev/null)
         case $1 in enable) exit 0 ;; start) [ ! -e "/proc/${{pid:-0}}/exe" ] || exit 0 ;; restart | stop) ;; *) exit 1 ;; esac
-        while [ -n "$pid" ] && kill -9 "$pid" 2>/dev/null && [ -e "/proc/$pid/exe" ]; do sleep 0.05; done
+        while [ -n "$pid" ] && kill -9 "$pid" 2>/dev/null && grep -qsv ') Z ' /proc/$pid/task/*/stat; do sleep 0.05; done
         [ $1 != stop ] || exit 0
         RUNTIME_DIRECTORY=/run/coterie setsid setpriv --reuid {UNIT["User"]} --regid {USER_ID} --clear-groups \\
           {UNIT["ExecStart"].removeprefix("/usr/bin/")} >>/run/coterie/log 2>&1 &

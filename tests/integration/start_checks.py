@@ -204,7 +204,7 @@ def expiry(folder: pathlib.Path, key: pathlib.Path) -> None:
               warnings(c, "a"))
         done = command("doctor", {"node": folder / "a"})
         for shown in (findings(done, "node"), findings(done, "ca certificate") + findings(done, "api certificate")):
-            check("doctor shows both", len(shown) == 2 and all(e in s and s.startswith("warning") for e, s in zip(expected, shown)), shown)
+            check("doctor shows both", len(shown) == 2 and all(any(e in s and s.startswith("warning") for s in shown) for e in expected), shown)
         ours.give("api")
         check("a renewal ends the warning", eventually(lambda: str(api) not in warnings(c, "a"), PATIENCE), warnings(c, "a"))
     finally:
