@@ -2,11 +2,9 @@
 
 #include <algorithm>
 #include <set>
-#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "kernel/leader/vote_report.hpp"
 #include "kernel/members/key_names.hpp"
@@ -132,7 +130,7 @@ void cluster_health::add_to(wire::member_list& list) const {
 quorum_risks cluster_health::risks(const wire::conditions& all) const {
   quorum_risks found;
   const auto& conf = k_.replica->core().conf();
-  const bool needs_standby = k_.opt.transfer_vote_on_stop && conf.voters.size() == 1;
+  const bool needs_standby = k_.gate.needs_successor();
   const auto matters = [&](node_id id) { return needs_standby ? conf.contains(id) : conf.is_voter(id); };
   // Consensus does not need UDP.
   for (const auto& l : faulty_links(k_.members))

@@ -42,6 +42,8 @@ class gate {
   void on_probe(wire::gate_probe);
   void settle();
   bool waits() const { return !waits_.empty() || !questions_.empty() || !held_.empty(); }
+  /// Returns true if this leader is the only voter, and can stop once a standby is ready to take its vote.
+  bool needs_successor() const;
 
  private:
   struct wait {
@@ -69,8 +71,6 @@ class gate {
   bool settle(question&);
   void send_probes(question&);
   void pass_on(wire::gate_probe);
-  /// Returns true if this leader is the only voter, and can stop once a standby is ready to take its vote.
-  bool needs_successor() const;
   wire::replaceable_info judge(const question&) const;
   /// So long a leader waits for their answers.
   duration time_of_voters() const;
