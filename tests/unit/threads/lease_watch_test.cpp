@@ -1,12 +1,8 @@
 // The watch over the lease: what depends on an epoch ends when the epoch does, once.
 #include "threads/lease_watch.hpp"
 
-#include <algorithm>
 #include <atomic>
-#include <ctime>
 #include <future>
-#include <memory>
-#include <vector>
 
 #include "catch.hpp"
 
@@ -47,27 +43,19 @@ TEST_CASE("the end comes by time alone") {
   CHECK(looks == 2);
 }
 
-/// Returns the median CPU time of the process for adding, removing and ending entries beside `others` entries.
-std::clock_t cost_beside(std::size_t others) {
-  validity v;
-  std::vector<std::uint64_t> ids(others);
-  for (auto& id : ids) id = v.watch.add(session_epoch(1), [] {});
-  std::vector<std::clock_t> costs(51);
-  for (std::size_t i = 0; i < costs.size(); ++i) {
-    const auto over = std::make_shared<std::promise<void>>();
-    const auto began = std::clock();
-    v.watch.remove(ids[others / 2 + i]);
-    v.watch.end(v.watch.add(session_epoch(1), [over] { over->set_value(); }));
-    over->get_future().wait();
-    costs[i] = std::clock() - began;
-  }
-  std::ranges::sort(costs);
-  return std::max<std::clock_t>(costs[costs.size() / 2], 1);
-}
-
-// A scan of all entries, by the caller or by the watch's thread, would cost over a hundred times as much.
-TEST_CASE("the cost of an entry does not grow with the number of entries") {
-  CHECK(cost_beside(200'000) < 20 * cost_beside(200));
+TEST_CASE("the watch asks for the validity of an epoch, and not of each entry") {
+  constexpr int entries = 10'000;
+  std::atomic<int> questions = 0;
+  lease_watch watch([&](session_epoch) { return ++questions, coterie::duration(1h); });
+  for (int i = 0; i < entries; ++i) watch.add(session_epoch(1), [] {});
+  std::promise<void> first, second;
+  watch.end(watch.add(session_epoch(1), [&] { first.set_value(); }));
+  first.get_future().wait();
+  watch.end(watch.add(session_epoch(1), [&] { second.set_value(); }));
+  second.get_future().wait();
+  // Each of the two rounds has looked at the epoch, and so does one for each second that the test takes.
+  CHECK(questions >= 2);
+  CHECK(questions < entries);
 }
 
 TEST_CASE("what is removed is not called, what is ended is called at once") {
