@@ -4,6 +4,7 @@
 
 #include <optional>
 
+#include "kernel/drain.hpp"
 #include "kernel/log/replica.hpp"
 #include "wire/peer_message.hpp"
 #include "wire/request.hpp"
@@ -39,9 +40,23 @@ class service {
   virtual bool settle() { return false; }
   /// Is called once at the end of each turn, to send what has accumulated.
   virtual void end_turn() {}
+  /// Starts or stops handing work to the application.
+  virtual void enter(work_stage) = 0;
+  /// Returns what a drain in this stage still has to wait for.
+  virtual pending_work pending(work_stage) const = 0;
 
  protected:
   ~service() = default;
+};
+
+/// The base of a service that hands no work to the application, and so has nothing to drain.
+class service_without_work : public service {
+ public:
+  void enter(work_stage) final {}
+  pending_work pending(work_stage) const final { return {}; }
+
+ protected:
+  ~service_without_work() = default;
 };
 
 /// Names all data members of a struct, in order; a missing name does not compile. The node calls these functions on

@@ -5,8 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "services/locks/locks.hpp"
-#include "services/queues/queue_work.hpp"
+#include "node/services.hpp"
 
 namespace coterie::engine {
 
@@ -18,18 +17,15 @@ constexpr duration look_period = 50ms;
 constexpr duration words_patience = 1s;
 constexpr duration own_patience = 10s;                          // for an activation that nobody asked for
 constexpr duration shortest_retry = 100ms, longest_retry = 2s;  // of two that were in each other's way
-constexpr const char* why_passive = "this node is passive";
 }  // namespace
 
-activity::activity(context& c, disk_queue& d, outbox& o, session& s, lock_calls& l, job_calls& j, queue_work& q,
-                   plugins& m, const std::optional<replica>& r, bool kept)
+activity::activity(context& c, disk_queue& d, outbox& o, session& s, service_list& all, plugins& m,
+                   const std::optional<replica>& r, bool kept)
     : ctx_(c),
       disk_(d),
       outbox_(o),
       session_(s),
-      locks_(l),
-      jobs_(j),
-      queues_(q),
+      services_(all),
       plugins_(m),
       replica_(r),
       kept_(kept && !c.opt->gossip_only),
@@ -65,9 +61,7 @@ void activity::keep(bool passive) {
 
 void activity::close(bool holders) {
   open_ = false;
-  locks_.close({errc::passive, why_passive}, holders);
-  jobs_.close(why_passive);
-  queues_.close();
+  services_.enter(holders ? work_stage::passive : work_stage::draining);
 }
 
 // The next state is told before anything is asked to stop. A leave that failed may have left runs behind.
@@ -78,7 +72,8 @@ void activity::begin(const change& c) {
   if (!c.active && !c.at_once) waits_ = false;
   if (c.active || !c.at_once) waits_for_.clear();
   if (c.keeps) keep(true);
-  if (c.active == open_ && (c.active || (jobs_.idle() && locks_.idle() && queues_.idle()))) return end(phase_);
+  const auto work = services_.pending(work_stage::draining);
+  if (c.active == open_ && (c.active || !(work.leased || work.unreported || work.running))) return end(phase_);
   if (auto refused = c.active ? refusal() : std::nullopt) return end(phase_, std::move(refused));
   phase_ = c.active ? activating : passivating;
   told_phase_ = false;
@@ -97,7 +92,7 @@ void activity::end(wire::node_phase p, std::optional<failure> why_not) {
   if (std::exchange(phase_, p) != p) told_phase_ = false;
   if (p == wire::node_phase::active) {
     keep(false);
-    queues_.open();  // not before: the activation might have failed, and the host's gate was shut
+    services_.enter(work_stage::active);
   }
   wire::response answer = wire::done{};
   if (why_not) answer = std::move(*why_not);
@@ -140,14 +135,12 @@ bool activity::put_down() {
   const auto now = ctx_.now.steady;
   if (now >= drain_until_ && stop_until_ == never) {
     stop_until_ = now + grace;
-    locks_.close({errc::passive, why_passive}, true);
-    jobs_.ask_to_stop();
-    queues_.ask_to_stop();
+    services_.enter(work_stage::interrupted);
   }
-  if (now >= stop_until_) jobs_.abort("it went on after it was asked to stop");
-  const bool runs_are_down = now >= stop_until_ ? jobs_.has_told_all() : jobs_.idle();
-  // Without a session what runs had to say is nobody's concern, and may wait for a majority for long.
-  return (runs_are_down || !session_.epoch()) && locks_.idle() && queues_.idle();
+  if (now >= stop_until_) services_.enter(work_stage::abandoned);
+  const auto work = services_.pending(now >= stop_until_ ? work_stage::abandoned : work_stage::draining);
+  // Without a session, the outcomes of runs no longer count, and could wait for a quorum indefinitely.
+  return !work.leased && !work.unreported && (!work.running || !session_.epoch());
 }
 
 void activity::settle() {
@@ -269,9 +262,8 @@ void activity::resume() {
   if (session_.epoch()) outbox_.submit_quietly(machine::set_activity{open_, false});
   told_.reset();
   if (!open_) return close(true);
-  locks_.open();
-  jobs_.open();
-  if (phase_ == wire::node_phase::active) queues_.open();
+  services_.enter(work_stage::activating);
+  if (phase_ == wire::node_phase::active) services_.enter(work_stage::active);
 }
 
 }  // namespace coterie::engine

@@ -14,19 +14,16 @@
 #include "kernel/members/plugins.hpp"
 #include "kernel/members/session.hpp"
 #include "kernel/requests/outbox.hpp"
-#include "services/jobs/job_calls.hpp"
-#include "services/locks/lock_calls.hpp"
 #include "wire/states.hpp"
 
 namespace coterie::engine {
 
-class queue_work;
+struct service_list;
 
 class activity {
  public:
   /// `kept`: it was passive when it ended.
-  activity(context&, disk_queue&, outbox&, session&, lock_calls&, job_calls&, queue_work&, plugins&,
-           const std::optional<replica>&, bool kept);
+  activity(context&, disk_queue&, outbox&, session&, service_list&, plugins&, const std::optional<replica>&, bool kept);
 
   /// Answered when this node can get locks and runs; fails at the deadline, and the node stays passive.
   void activate(call_id, instant deadline);
@@ -82,9 +79,7 @@ class activity {
   disk_queue& disk_;
   outbox& outbox_;
   session& session_;
-  lock_calls& locks_;
-  job_calls& jobs_;
-  queue_work& queues_;
+  service_list& services_;
   plugins& plugins_;
   const std::optional<replica>& replica_;
   bool kept_;                // passive after a restart, until an activation is done

@@ -7,7 +7,7 @@
 
 #include "kernel/leader/vote_report.hpp"
 #include "kernel/members/non_voters.hpp"
-#include "services/queues/queue_work.hpp"
+#include "node/services.hpp"
 
 namespace coterie::engine {
 
@@ -47,12 +47,7 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
   if (!leaving) all_.members.say_stopping(ctx_.now);
   if (all_.session.epoch()) all_.outbox.submit_quietly(machine::set_activity{false, true});
   all_.activity.begin_stop();
-  all_.locks.close({errc::closed, "the node is stopping"}, true);
-  all_.jobs.close("the node is stopping");
-  all_.jobs.ask_to_stop();
-  all_.queues.close();
-  all_.queues.ask_to_stop();
-  all_.journals.begin_stop();
+  all_.services.enter(work_stage::stopping);
   all_.member_waits.begin_stop();
   all_.handovers.begin_stop();
 }
@@ -62,7 +57,7 @@ void ending::announce(call_id id, duration timeout) {
   if (now_ || std::ranges::none_of(all_.members.everybody(), is_peer)) return ctx_.reply(id, wire::done{});
   // A reload must not take away a lock of the CLI or interrupt a runner, so such a node only gives up the lead,
   // or the only vote.
-  if (!all_.locks.idle() || !all_.jobs.idle() || all_.queues.any_runs()) {
+  if (const auto work = all_.services.pending(work_stage::active); work.leased || work.running) {
     all_.handovers.hand_over();
     answer_busy_announcement();
     const auto patience = std::max(timeout, min_timeout);
@@ -115,9 +110,8 @@ bool ending::settle() {
   // A client that went away without giving its lock back may believe in it until the deadline it was told: the session,
   // and with it the lock, must not end before. No renewal is handed on while stopping, so that is within the TTL.
   // So it is with the entry of a queue, and its end has to reach the log before that of the session.
-  const bool held = !all_.locks.idle() || all_.queues.any_runs();
-  const bool untold = contact && (!all_.queues.idle() || all_.locks.has_pending_releases());
-  const bool busy = (contact && !all_.jobs.idle()) || !all_.journals.idle();
+  const auto work = all_.services.pending(work_stage::stopping);
+  const bool held = work.leased, untold = contact && work.unreported, busy = (contact && work.running) || work.local;
   // Its work ends meanwhile.
   const bool votes = !leaving && now < e.drain_until && hands_vote_on();
   const bool sole_vote = !leaving && awaits_sole_vote();

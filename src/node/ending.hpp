@@ -14,13 +14,8 @@
 #include "kernel/members/session.hpp"
 #include "kernel/requests/outbox.hpp"
 #include "node/activity.hpp"
-#include "services/jobs/job_calls.hpp"
-#include "services/journals/journal_calls.hpp"
-#include "services/locks/lock_calls.hpp"
 
 namespace coterie::engine {
-
-class queue_work;
 
 class ending {
  public:
@@ -35,10 +30,7 @@ class ending {
     coterie::engine::joining& joining;
     coterie::engine::handovers& handovers;
     coterie::engine::member_waits& member_waits;
-    lock_calls& locks;
-    job_calls& jobs;
-    queue_work& queues;
-    journal_calls& journals;
+    service_list& services;
     coterie::engine::activity& activity;
   };
   ending(context& c, const parts& p) : ctx_(c), all_(p) {}

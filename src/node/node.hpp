@@ -27,22 +27,13 @@ struct node_parts {
       base.ctx, {base.links, base.members, base.names, services.journals.calls, services.messages.bus, base.events}};
   coterie::engine::key_changes key_changes{base.ctx, base.links, base.members, base.replica};
   coterie::engine::plugins plugins{base.ctx, {base.links, base.members, base.names, base.events}};
-  coterie::engine::activity activity{base.ctx,
-                                     base.disk,
-                                     base.outbox,
-                                     base.session,
-                                     services.locks.calls,
-                                     services.jobs.calls,
-                                     services.queues.work,
-                                     plugins,
-                                     base.replica,
-                                     base.initial.passive};
+  coterie::engine::activity activity{base.ctx, base.disk, base.outbox,  base.session,
+                                     services, plugins,   base.replica, base.initial.passive};
   coterie::engine::activities activities{base.ctx, {base.members, base.replica, base.names, activity, base.events}};
   coterie::engine::ending ending{
       base.ctx,
       {base.members, base.replica, base.session, base.outbox, base.leadership, base.electorate, base.joining,
-       base.handovers, base.member_waits, services.locks.calls, services.jobs.calls, services.queues.work,
-       services.journals.calls, activity}};
+       base.handovers, base.member_waits, services, activity}};
   coterie::engine::own_conditions own_conditions{base, plugins, activity, services.journals.sharing};
   coterie::engine::cluster_health cluster_health{base, own_conditions, plugins};
   reporter report{

@@ -33,6 +33,10 @@ struct service_list {
         tokens(k),
         messages(k, locks.fenced) {}
 
+  /// These call the function of the same name on every service.
+  void enter(work_stage);
+  pending_work pending(work_stage);
+
   lock_service locks;
   client_service clients;
   job_service jobs;

@@ -15,7 +15,7 @@
 
 namespace coterie::engine {
 
-struct client_service final : service {
+struct client_service final : service_without_work {
   using state = machine::client_table;
   using requests = wire::client_requests;
   using responses = wire::client_responses;

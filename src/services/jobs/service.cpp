@@ -119,6 +119,18 @@ void job_service::on_happening(const machine::happening& h) {
   }
 }
 
+void job_service::enter(work_stage stage) {
+  using enum work_stage;
+  if (stage == activating) calls.open();
+  if (stage == draining || stage == passive || stage == stopping) calls.close(refusal_in(stage).message);
+  if (stage == interrupted || stage == stopping) calls.ask_to_stop();
+  if (stage == abandoned) calls.abort("it went on after it was asked to stop");
+}
+
+pending_work job_service::pending(work_stage stage) const {
+  return {.running = !(stage == work_stage::abandoned ? calls.has_told_all() : calls.idle())};
+}
+
 void job_service::announce(const machine::happening& h) {
   visit_in(machine::job_happenings(), h,
            overloaded{

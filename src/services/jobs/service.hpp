@@ -22,6 +22,8 @@ struct job_service final : service {
   void on_applied(const applied_command&) override;
   void on_happening(const machine::happening&) override;
   void announce(const machine::happening&) override;
+  void enter(work_stage) override;
+  pending_work pending(work_stage) const override;
   void add(const admitted_call&, wire::add_job);
   void list(const admitted_call&, const wire::list_jobs&);
 

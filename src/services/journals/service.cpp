@@ -82,6 +82,13 @@ void journal_service::on_happening(const machine::happening& h) {
   if (const auto* x = get_if<machine::journal_grew>(&h)) grown[x->journal] = x->last;
 }
 
+// A passive node still processes journals.
+void journal_service::enter(work_stage stage) {
+  if (stage == work_stage::stopping) calls.begin_stop();
+}
+
+pending_work journal_service::pending(work_stage) const { return {.local = !calls.idle()}; }
+
 void journal_service::announce(const machine::happening& h) {
   visit_in(machine::journal_happenings(), h,
            overloaded{

@@ -23,6 +23,8 @@ struct journal_service final : service {
   void on_call(const admitted_call&, wire::request&) override;
   void on_happening(const machine::happening&) override;
   void announce(const machine::happening&) override;
+  void enter(work_stage) override;
+  pending_work pending(work_stage) const override;
   void on_log_settled() override;
   void append(const admitted_call&, machine::journal_append);
 

@@ -10,7 +10,7 @@
 
 namespace coterie::engine {
 
-struct kv_service final : service {
+struct kv_service final : service_without_work {
   using state = machine::kv_table;
   using requests = wire::kv_requests;
   using responses = wire::kv_responses;

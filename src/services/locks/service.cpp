@@ -41,6 +41,18 @@ void lock_service::on_happening(const machine::happening& h) {
   if (const auto* x = get_if<machine::lock_broken>(&h)) return calls.on_broken(*x);
 }
 
+void lock_service::enter(work_stage stage) {
+  using enum work_stage;
+  if (stage == activating) calls.open();
+  if (stage == draining || stage == passive || stage == interrupted || stage == stopping)
+    calls.close(refusal_in(stage), stage != draining);
+}
+
+// Only a shutdown closes the session, which would start the delays of locks whose release is not committed.
+pending_work lock_service::pending(work_stage stage) const {
+  return {.leased = !calls.idle(), .unreported = stage == work_stage::stopping && calls.has_pending_releases()};
+}
+
 void lock_service::announce(const machine::happening& h) {
   visit_in(
       machine::lock_happenings(), h,

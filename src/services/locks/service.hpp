@@ -23,6 +23,8 @@ struct lock_service final : service {
   void on_peer(node_id from, wire::peer_message&) override;
   void on_happening(const machine::happening&) override;
   void announce(const machine::happening&) override;
+  void enter(work_stage) override;
+  pending_work pending(work_stage) const override;
   bool settle() override;
 
   kernel& k;

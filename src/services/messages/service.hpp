@@ -10,7 +10,7 @@
 
 namespace coterie::engine {
 
-struct message_service final : service {
+struct message_service final : service_without_work {
   using state = void;
   using requests = wire::message_requests;
   using responses = wire::message_responses;

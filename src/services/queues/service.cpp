@@ -98,6 +98,18 @@ void queue_service::on_happening(const machine::happening& h) {
   if (const auto* x = get_if<machine::entry_put_aside>(&h)) return entries.on_finished(x->id);
 }
 
+// No entry is delivered while the activation can still fail.
+void queue_service::enter(work_stage stage) {
+  using enum work_stage;
+  if (stage == active) work.open();
+  if (stage == draining || stage == passive || stage == stopping) work.close();
+  if (stage == interrupted || stage == stopping) work.ask_to_stop();
+}
+
+pending_work queue_service::pending(work_stage) const {
+  return {.leased = work.any_runs(), .unreported = !work.idle()};
+}
+
 void queue_service::announce(const machine::happening& h) {
   visit_in(machine::queue_happenings(), h,
            overloaded{

@@ -22,6 +22,8 @@ struct queue_service final : service {
   void on_call(const admitted_call&, wire::request&) override;
   void on_happening(const machine::happening&) override;
   void announce(const machine::happening&) override;
+  void enter(work_stage) override;
+  pending_work pending(work_stage) const override;
   bool settle() override;
   void add(admitted_call, machine::queue_add);
 

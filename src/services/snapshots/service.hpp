@@ -7,7 +7,7 @@
 
 namespace coterie::engine {
 
-struct snapshot_service final : service {
+struct snapshot_service final : service_without_work {
   using state = void;
   using requests = wire::snapshot_requests;
   using responses = wire::snapshot_responses;

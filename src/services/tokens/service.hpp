@@ -8,7 +8,7 @@
 
 namespace coterie::engine {
 
-struct token_service final : service {
+struct token_service final : service_without_work {
   using state = machine::token_table;
   using requests = wire::token_requests;
   using responses = wire::token_responses;

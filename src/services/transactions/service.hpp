@@ -8,7 +8,7 @@
 
 namespace coterie::engine {
 
-struct transaction_service final : service {
+struct transaction_service final : service_without_work {
   using state = machine::transaction_state;
   using requests = wire::transaction_requests;
   using responses = wire::transaction_responses;
