@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "base/ascii.hpp"
 #include "calendar/fields.hpp"
 
 namespace coterie::calendar {
@@ -162,11 +163,45 @@ result<day_fields> days_of(const time_values& dates, const time_values& weekdays
       dates.text, names));
 }
 
+constexpr std::array<std::pair<std::string_view, std::string_view>, 7> macros{{{"@hourly", "0 0 * * * ?"},
+                                                                               {"@daily", "0 0 0 * * ?"},
+                                                                               {"@midnight", "0 0 0 * * ?"},
+                                                                               {"@weekly", "0 0 0 ? * SUN"},
+                                                                               {"@monthly", "0 0 0 1 * ?"},
+                                                                               {"@yearly", "0 0 0 1 JAN ?"},
+                                                                               {"@annually", "0 0 0 1 JAN ?"}}};
+
+/// Returns whether all dialects agree on the days that a weekday field means. They number the days differently, so only
+/// the week after `#` may be a number, and only Quartz reads a lone `L` as Saturday.
+bool names_its_weekdays(std::string_view field) {
+  std::size_t letters = 0;
+  char previous = 0;
+  for (const char c : lowered(field) + ',') {
+    const bool is_letter = c >= 'a' && c <= 'z', is_week = previous == '#';
+    if (!is_letter && (letters == 1 || (c != ',' && c != '-' && c != '#' && !is_week))) return false;
+    letters = is_letter ? letters + 1 : 0;
+    previous = c;
+  }
+  return true;
+}
+
+/// Spring and BullMQ write `*` for the unrestricted day field, where Quartz requires `?`.
+std::string with_question_mark(std::string_view text, std::string_view of_month, std::string_view of_week) {
+  std::string quartz(text);
+  const auto replace = [&](std::string_view star) {
+    quartz[static_cast<std::size_t>(star.data() - text.data())] = '?';
+  };
+  if (of_week == "*" && of_month != "*" && of_month != "?") replace(of_week);
+  if (of_month == "*" && names_its_weekdays(of_week)) replace(of_month);
+  return quartz;
+}
+
 }  // namespace
 
 result<std::string> normalize_cron(std::string_view text) {
   const auto parts = leading_fields(text);
-  if (parts.empty() || parts.size() > time_fields.size()) return std::string(text);
+  if (parts.empty()) return std::string(text);
+  if (parts.size() > time_fields.size()) return with_question_mark(text, parts[3], parts[5]);
   const auto refuse_at = [text](std::string_view part, std::string why) {
     return fail(errc::bad_cron, std::move(why), static_cast<std::size_t>(part.data() - text.data()), part.size());
   };
@@ -175,6 +210,12 @@ result<std::string> normalize_cron(std::string_view text) {
         text, fmt::format("the schedule has more than {} characters: use ranges to shorten it", max_expression_length));
   };
   if (text.size() > max_expression_length) return too_long();
+  if (parts.size() == 1 && parts[0].starts_with('@')) {
+    for (const auto& [name, quartz] : macros)
+      if (name == lowered(parts[0])) return std::string(quartz);
+    return refuse_at(parts[0],
+                     "this macro is not known: write @hourly, @daily, @weekly, @monthly, @yearly or five fields");
+  }
   if (parts.size() < time_fields.size())
     return refuse_at(text,
                      "too few fields: write 5 (minute hour day-of-month month day-of-week), or 6 or 7 (second minute "

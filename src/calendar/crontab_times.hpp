@@ -1,4 +1,4 @@
-// Converts five-field cron expressions to Quartz syntax (docs/services/jobs.md, Schedules). Every interface that
+// Converts other cron dialects to Quartz syntax (docs/services/jobs.md, Schedules). Every interface that
 // accepts an expression converts it first, because the replicated log holds only what all versions can parse.
 #pragma once
 
@@ -9,8 +9,9 @@
 
 namespace coterie::calendar {
 
-/// Converts `minute hour day-of-month month day-of-week`, as a crontab interprets it, to Quartz syntax. A string with
-/// no fields or with more than five is returned unchanged and is not validated.
+/// Converts a macro such as `@daily`, or `minute hour day-of-month month day-of-week` as a crontab interprets it, to
+/// Quartz syntax. With more than five fields, it only replaces an unambiguous `*` in a day field with `?`, and does not
+/// validate the result.
 ///
 /// Fails with errc::bad_cron if the expression is incomplete, invalid or ambiguous. failure::first is the byte position
 /// of the offending part, and failure::second is its length.

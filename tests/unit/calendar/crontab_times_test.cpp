@@ -31,7 +31,29 @@ TEST_CASE("times of a crontab as an expression") {
   CHECK(job_times("0 4 * * 1-5") == "0 0 4 ? * MON-FRI");
 }
 
-TEST_CASE("only expressions with five fields are converted") {
+TEST_CASE("macros have the meaning that crontabs, Spring and BullMQ share") {
+  CHECK(job_times("@daily") == job_times("0 0 * * *"));
+  CHECK(job_times(" @Weekly\t") == job_times("0 0 * * 0"));
+  CHECK(job_times("@monthly") == job_times("0 0 1 * *"));
+  CHECK(job_times("@annually") == job_times("0 0 1 1 *"));
+  says(refusal("@reboot"), "this macro is not known");
+}
+
+TEST_CASE("six fields may have a star in place of the question mark, unless a weekday is a number") {
+  CHECK(job_times("0 0 9 1 * *") == "0 0 9 1 * ?");
+  CHECK(job_times("0 0 9 L * * 2030") == "0 0 9 L * ? 2030");
+  for (const std::string days : {"MON", "mon-FRI", "SAT,SUN", "FRIL", "MON#2,TUE"})
+    CHECK(job_times("0 0  9 * * " + days) == "0 0  9 ? * " + days);
+  for (const auto* text : {"0 0 9 * * *", "0 0 9 ? * *", "0 0 9 * * ?"}) CHECK(job_times(text) == text);
+  for (const std::string days :
+       {"* * 1", "* * 1-5", "* * MON,5", "* * */2", "* * MON/2", "* * 2#1", "* * 5L", "* * L", "1 * MON"}) {
+    INFO(days);
+    CHECK(job_times("0 0 9 " + days) == "0 0 9 " + days);
+    CHECK(!expression::parse("0 0 9 " + days));
+  }
+}
+
+TEST_CASE("expressions in Quartz syntax stay as they are") {
   CHECK(job_times(" 30\t2  * * * ") == "0 30 2 * * ?");
   for (const auto* text : {"", "0  30 2 ? * 1", "0 30 2 * * ? 2030"}) CHECK(job_times(text) == text);
   says(refusal("30 2 * *"), "too few fields");

@@ -249,17 +249,10 @@ class crontab_reader {
   }
 
   std::string take_times(std::string_view& line) const {
-    static const std::map<std::string_view, const char*> names{
-        {"@hourly", "0 0 * * * ?"},    {"@daily", "0 0 0 * * ?"},   {"@midnight", "0 0 0 * * ?"},
-        {"@weekly", "0 0 0 ? * SUN"},  {"@monthly", "0 0 0 1 * ?"}, {"@yearly", "0 0 0 1 JAN ?"},
-        {"@annually", "0 0 0 1 JAN ?"}};
     if (line.starts_with('@')) {
       const auto name = take_word(line);
       if (name == "@reboot") refuse_line("@reboot is not supported: start the command with a systemd unit instead");
-      const auto known = names.find(name);
-      if (known == names.end())
-        refuse_line(fmt::format("the schedule {} is not known: write five fields instead", name));
-      return known->second;
+      return quartz_or_refusal(name);
     }
     if (line.find_first_of("0123456789*~") != 0)
       refuse_line("this line is neither a setting (NAME=value) nor a job (a schedule and a command)");
@@ -267,7 +260,11 @@ class crontab_reader {
     for (auto& f : fields) f = take_word(line);
     if (fields.back().empty())
       refuse_line("this job is incomplete: expected five fields for the schedule, followed by a command");
-    auto quartz = calendar::normalize_cron(fmt::format("{}", fmt::join(fields, " ")));
+    return quartz_or_refusal(fmt::format("{}", fmt::join(fields, " ")));
+  }
+
+  static std::string quartz_or_refusal(std::string_view schedule) {
+    auto quartz = calendar::normalize_cron(schedule);
     if (!quartz) refuse_line(quartz.error().message);
     return std::move(*quartz);
   }
