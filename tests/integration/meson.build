@@ -18,6 +18,7 @@ scripts = [
   'cli_text.py',
   'containers.py',
   'crontab.py',
+  'dashboard_command.py',
   'deep_tree.py',
   'dev_once.py',
   'elections.py',

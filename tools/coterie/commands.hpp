@@ -184,6 +184,9 @@ int show_replaceable(const common&, ms wait);
 /// Shows the feature level, after holding or releasing it if `hold` is set.
 int cluster_level(const common&, std::optional<bool> hold);
 
+// ---- dashboard.cpp
+int dashboard(const common&, std::uint16_t port, bool opens_browser);
+
 // ---- events.cpp
 int events(const common&, std::uint64_t since);
 

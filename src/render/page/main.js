@@ -91,7 +91,23 @@ async function pollStatus() {
   draw();
 }
 
+/// Signs in with the token in the address that `coterie dashboard` prints, and removes it from the address.
+function adoptToken() {
+  const [, secret] = /^#token=(\w+)$/.exec(location.hash) ?? [];
+  if (!secret) return;
+  history.replaceState(null, '', location.pathname);
+  signIn(secret, true);
+}
+
+function signIn(secret, persist) {
+  setToken(secret, persist);
+  $('door').hidden = true;
+  resetState();
+  pollStatus();
+}
+
 function navigate() {
+  adoptToken();
   const previous = route;
   readRoute();
   const sameSubject = previous.kind === route.kind && previous.name === route.name;
@@ -144,11 +160,8 @@ document.addEventListener('keydown', e => {
 
 $('door').addEventListener('submit', e => {
   e.preventDefault();
-  setToken($('token').value.trim().replace(/[^!-~]/g, '?'), $('keep-token').checked);
+  signIn($('token').value.trim().replace(/[^!-~]/g, '?'), $('keep-token').checked);
   $('token').value = '';
-  $('door').hidden = true;
-  resetState();
-  pollStatus();
 });
 
 document.addEventListener('visibilitychange', () => (document.hidden ? clearTimeout(timer) : pollStatus()));

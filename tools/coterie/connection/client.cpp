@@ -43,27 +43,6 @@ std::string list(const std::vector<found_node>& nodes) {
   return r;
 }
 
-int connect_to(const fs::path& socket) {
-  sockaddr_un a{};
-  a.sun_family = AF_UNIX;
-  auto text = socket.native();
-  // A node whose data directory has a long path listens elsewhere, and leaves a link there.
-  std::error_code no_link;
-  if (text.size() > net::max_socket_path()) text = fs::read_symlink(socket, no_link);
-  if (no_link || text.size() > net::max_socket_path()) {
-    errno = no_link == std::errc::no_such_file_or_directory ? ENOENT : ENAMETOOLONG;
-    return -1;
-  }
-  std::memcpy(a.sun_path, text.data(), text.size());
-  const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return -1;
-  if (::connect(fd, reinterpret_cast<const sockaddr*>(&a), sizeof a) == 0) return fd;
-  const int why = errno;
-  ::close(fd);
-  errno = why;
-  return -1;
-}
-
 std::optional<fs::path> by_address(const std::vector<found_node>& nodes, const std::string& said, ms patience) {
   const auto at = address::parse(said);
   if (!at) return std::nullopt;
@@ -153,6 +132,27 @@ fs::path find_node(const std::string& given, ms patience) {
                            "--node https://HOST:PORT with a token for members, status and events{}{}",
                            said, nodes.empty() && !is_address ? ": start it with `coterie run`" : "",
                            nodes.empty() ? "" : ". The running nodes are:", list(nodes)));
+}
+
+int connect_to(const fs::path& socket) {
+  sockaddr_un a{};
+  a.sun_family = AF_UNIX;
+  auto text = socket.native();
+  // A node whose data directory has a long path listens elsewhere, and leaves a link there.
+  std::error_code no_link;
+  if (text.size() > net::max_socket_path()) text = fs::read_symlink(socket, no_link);
+  if (no_link || text.size() > net::max_socket_path()) {
+    errno = no_link == std::errc::no_such_file_or_directory ? ENOENT : ENAMETOOLONG;
+    return -1;
+  }
+  std::memcpy(a.sun_path, text.data(), text.size());
+  const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (fd < 0) return -1;
+  if (::connect(fd, reinterpret_cast<const sockaddr*>(&a), sizeof a) == 0) return fd;
+  const int why = errno;
+  ::close(fd);
+  errno = why;
+  return -1;
 }
 
 std::optional<fs::path> home_of(const fs::path& socket) {

@@ -48,6 +48,8 @@ std::filesystem::path find_node(const std::string& said, ms patience);
 /// From now on nodes are reached on other machines, by the address of their --control. Throws what is wrong with the
 /// file.
 void use_cluster_key(const std::string& file);
+/// Connects to a Unix socket of a node, and returns the blocking descriptor, or -1 with errno set.
+int connect_to(const std::filesystem::path& socket);
 /// The directory of the node's data, which holds its socket or is linked from there; nothing when it is elsewhere.
 std::optional<std::filesystem::path> home_of(const std::filesystem::path& socket);
 

@@ -37,6 +37,10 @@ class node_words : word_group {
                   [this] { return text_.empty() ? attach(c) : run_managed(c, text_); });
     a->add_option("--managed-node", text_, "Be the node of this directory; only the command itself passes this option")
         ->type_name("DIR");
+    auto* b = add(&app, "dashboard", "Open the dashboard of a node on this machine in a browser, and print its address",
+                  [this] { return dashboard(c, port_, !no_browser_); });
+    b->add_option("--port", port_, "Listen on this port of 127.0.0.1 [default: a free port]")->type_name("PORT");
+    b->add_flag("--no-browser", no_browser_, "Only print the address");
     auto* d = add(&app, "dev", "Start a local demo cluster that exercises a job, a lock, a journal and a cache",
                   [this] { return dev(c, dev_); });
     d->add_option("--nodes", dev_.nodes, "Start this many nodes")->check(CLI::Range(1, 9))->capture_default_str();
@@ -62,7 +66,8 @@ class node_words : word_group {
   CLI::App *run_command_ = nullptr, *config_command_ = nullptr, *doctor_command_ = nullptr, *debug_command_ = nullptr;
   dev_options dev_;
   std::string text_;
-  bool sample_ = false;
+  std::uint16_t port_ = 0;
+  bool sample_ = false, no_browser_ = false;
 };
 
 }  // namespace
@@ -84,6 +89,10 @@ void add_node_words(grammar& g) {
              "Without options, this command checks the running node. With the options of 'coterie run', it checks that "
              "configuration. It connects to the seeds, but changes nothing. The exit status is 1 if a check fails.");
   g.add_example("doctor", "coterie doctor --config /etc/coterie/coterie.toml");
+  g.add_note("dashboard",
+             "The node needs no --api listener and no token. The address works until you stop the command, and gives "
+             "your own rights on the node to anyone on this machine who knows it.");
+  g.add_example("dashboard", "coterie dashboard --no-browser --port 7420");
   g.add_note("debug",
              "If the node hangs or is not running, pass its data directory with --node, or its configuration file with "
              "--config.");
