@@ -7,7 +7,8 @@ const PACKAGE = `coterie-bin-${process.platform}-${process.arch}`;
 
 /** @internal The advice in errors about a missing program. */
 export const FIND_PROGRAM = process.platform === "linux"
-  ? `install the package ${PACKAGE}, add the coterie CLI to PATH, or set COTERIE_BIN to its path`
+  ? `install the package ${PACKAGE} (also beside a bundle), add the coterie CLI to PATH, ` +
+    "or set COTERIE_BIN to its path"
   : "nodes run only on Linux, so use connect()";
 
 /** Returns the program of the platform package that the module in `file` can import, if any. */
