@@ -143,6 +143,12 @@ class [[gnu::visibility("default")]] add_options {
   std::shared_ptr<const detail::add_options_state> state_;
 };
 
+/// The result of queue::add_if_absent().
+struct added_entry {
+  std::uint64_t id = 0;    ///< The id of the new entry, or of the one that first used the idempotency key.
+  bool duplicate = false;  ///< True if the key was in use, so that nothing was added.
+};
+
 /// A queue entry with its queue's name and its enqueue_options. A handler that takes this type can pass it to
 /// kv_transaction::complete() and kv_transaction::if_current().
 struct queue_delivery : queue_entry {
@@ -229,7 +235,8 @@ struct entry_filter {
   std::vector<entry_state> states{};           ///< Selects entries in any of these states, if any are given.
   bool failed = false;                         ///< If true, selects only entries that have an error.
   std::optional<std::string> group{}, type{};  ///< Selects entries with exactly this group or type.
-  /// Selects entries whose type, message, key, group, error or worker contains this string, ignoring ASCII case.
+  /// Selects entries whose type, message, key, group, worker, error or one of its causes contains this string, ignoring
+  /// ASCII case.
   std::optional<std::string> search{};
   bool newest_first = false;  ///< If true, queue::entries() returns the highest ids first.
 };
@@ -308,13 +315,9 @@ struct queue_worker_info {
 /// The settings and statistics of a queue.
 struct queue_info {
   queue_options options{};
-  /// The total number of waiting entries: ready (`due`), blocked by their group (`behind`) or delayed (`later`).
-  std::uint64_t length = 0;
-  std::uint64_t due = 0;     ///< The number of entries that are ready for delivery.
-  std::uint64_t behind = 0;  ///< The number of entries blocked by an earlier entry of their group.
-  std::uint64_t later = 0;   ///< The number of entries that are delayed or waiting for a retry.
-  /// The number of entries that workers are processing (`taken`) and the number of dead letters (`aside`).
-  std::uint64_t taken = 0, aside = 0;
+  std::uint64_t length = 0;  ///< The total number of waiting entries, which are ready, blocked or delayed.
+  /// Aliases of ready(), blocked(), delayed(), active() and dead(), in that order.
+  std::uint64_t due = 0, behind = 0, later = 0, taken = 0, aside = 0;
   std::uint64_t bytes = 0;   ///< The total size of the entries in bytes. The limit is queue_options::most_bytes.
   std::uint64_t places = 0;  ///< The total concurrency of the queue's workers on all nodes.
   ms oldest{0};              ///< How long the oldest ready or blocked entry has been waiting.
@@ -326,6 +329,13 @@ struct queue_info {
   /// ordering groups in progress (see queue_item::group), or is close to its limit of idempotency keys.
   std::string warning{};
   std::vector<running_entry> here{};  ///< The entries that this node is processing.
+
+  /// These return the number of entries in each entry_state.
+  std::uint64_t ready() const noexcept { return due; }
+  std::uint64_t blocked() const noexcept { return behind; }
+  std::uint64_t delayed() const noexcept { return later; }
+  std::uint64_t active() const noexcept { return taken; }
+  std::uint64_t dead() const noexcept { return aside; }
 };
 
 /// The settings and statistics of a queue with its controls and workers, as returned by queue::details().
@@ -377,6 +387,9 @@ class [[gnu::visibility("default")]] queue {
                                  std::error_code& ec) {
     return add_with(items, options, &ec);
   }
+  /// Adds an item as add() does, and also returns whether its idempotency key was already in use.
+  added_entry add_if_absent(const queue_item&, const add_options& = {});
+  added_entry add_if_absent(const queue_item&, const add_options&, std::error_code&);
 
   /// Starts a worker that calls the handler for up to `concurrency` entries in parallel. Handlers run on the executor
   /// if one is given, and otherwise on threads that the node creates on demand. Starting a worker needs no quorum.
@@ -528,6 +541,7 @@ class [[gnu::visibility("default")]] queue {
   async_call<std::uint64_t> async_cancel_all(const entry_filter& filter);
   async_call<std::uint64_t> async_purge(const entry_filter& filter, bool release_keys);
   async_call<bool> async_release_key(std::string_view key);
+  async_call<added_entry> async_add_if_absent(const queue_item& item, const add_options& options = {});
   /// Sets the queue's options for all nodes. This is the asynchronous form of node::open_queue() with options.
   async_call<void> async_declare(const queue_options& options);
   /// Adds an item asynchronously and delivers its id to an Asio completion token. Include coterie/asio.hpp to use any
@@ -549,6 +563,9 @@ class [[gnu::visibility("default")]] queue {
   }
   auto async_add(std::span<const queue_item> items, const std::same_as<add_options> auto& options, auto token) {
     return async_add(items, options)(std::move(token));
+  }
+  auto async_add_if_absent(const queue_item& item, const add_options& options, auto token) {
+    return async_add_if_absent(item, options)(std::move(token));
   }
   auto async_info(auto token) const { return async_info()(std::move(token)); }
   auto async_details(auto token) const { return async_details()(std::move(token)); }

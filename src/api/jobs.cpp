@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "api/core/under_way.hpp"
+#include "api/exception_chain.hpp"
 #include "api/job_types.hpp"
 #include "calendar/crontab_times.hpp"
 #include "calendar/schedule.hpp"
@@ -21,7 +22,7 @@ class job_core {
 
 namespace {
 
-/// Converts a five-field cron expression to the syntax that is stored, and validates the schedule.
+/// Converts a cron expression to the syntax that is stored, and validates the schedule.
 result<void> prepare_schedule(calendar::schedule& when) {
   if (auto* c = std::get_if<calendar::cron_schedule>(&when)) {
     auto quartz = calendar::normalize_cron(c->expression);
@@ -195,14 +196,20 @@ class runner_entry final : public subscription_state, public std::enable_shared_
     return {run.job, run.fence, to_machine(r.what), std::move(r.message), run.started, took, std::move(r.output)};
   }
 
+  static job_result failed_by_exception(std::string why) {
+    auto r = job_result::failed(std::move(why));
+    r.output = machine::stack_trace_of(describe_exception(std::current_exception()));
+    return r;
+  }
+
   job_result call(const job_run& run) try {
     try {
       return run_(run);
     } catch (const std::exception& e) {
-      return job_result::failed(e.what());
+      return failed_by_exception(e.what());
     } catch (...) {
       runtime::rethrow_thread_exit();
-      return job_result::failed("threw an object that is not a std::exception");
+      return failed_by_exception(unknown_exception);
     }
   } catch (...) {
     on_thread_exit(run);

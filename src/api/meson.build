@@ -16,6 +16,7 @@ sources = files(
   'core/owners.cpp',
   'core/under_way.cpp',
   'election.cpp',
+  'exception_chain.cpp',
   'files.cpp',
   'health.cpp',
   'index_feed.cpp',

@@ -48,6 +48,13 @@ errand<std::uint64_t> add_item(const std::string& name, const queue_item& item, 
   return asking<std::uint64_t>(std::move(what), [](const wire::appended& a) { return a.ids.at(0); });
 }
 
+errand<added_entry> add_new_item(const std::string& name, const queue_item& item, const add_options& options) {
+  wire::add_entries what{name, {item_with(item, add_options_state::of(options))}};
+  return asking<added_entry>(std::move(what), [](const wire::appended& a) {
+    return added_entry{a.ids.at(0), !a.duplicates.empty()};
+  });
+}
+
 queue_info info_of_queue(wire::queue_list list) {
   if (list.queues.empty()) return {};
   auto& q = list.queues.front();
@@ -169,6 +176,12 @@ std::uint64_t queue::add_with(const queue_item& item, const add_options& options
   auto id = core_->calls.wait_for(detail::add_item(name_, item, detail::add_options_state::of(options)));
   return ec == nullptr ? or_throw(std::move(id)) : or_code(std::move(id), *ec);
 }
+added_entry queue::add_if_absent(const queue_item& item, const add_options& options) {
+  return or_throw(core_->calls.wait_for(detail::add_new_item(name_, item, options)));
+}
+added_entry queue::add_if_absent(const queue_item& item, const add_options& options, std::error_code& ec) {
+  return or_code(core_->calls.wait_for(detail::add_new_item(name_, item, options)), ec);
+}
 std::vector<std::uint64_t> queue::add_with(std::span<const queue_item> items, const add_options& options,
                                            std::error_code* ec) {
   auto ids = core_->calls.wait_for(detail::add_items(*core_, name_, items, detail::add_options_state::of(options)));
@@ -249,6 +262,9 @@ async_call<std::uint64_t> queue::async_add_with(const queue_item& item, const ad
 async_call<std::vector<std::uint64_t>> queue::async_add_with(std::span<const queue_item> items,
                                                              const add_options& options) {
   return not_waiting(core_, detail::add_items(*core_, name_, items, detail::add_options_state::of(options)));
+}
+async_call<added_entry> queue::async_add_if_absent(const queue_item& item, const add_options& options) {
+  return not_waiting(core_, detail::add_new_item(name_, item, options));
 }
 async_call<std::uint64_t> queue::async_failure_streak() const {
   return not_waiting(core_, detail::read_failure_streak(name_));

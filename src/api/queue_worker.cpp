@@ -2,15 +2,13 @@
 
 #include <algorithm>
 #include <condition_variable>
-#include <cstdlib>
 #include <deque>
 #include <exception>
 #include <map>
-#include <typeinfo>
 
-#include <cxxabi.h>
 #include <fmt/format.h>
 
+#include "api/exception_chain.hpp"
 #include "api/queue_types.hpp"
 #include "machine/limits.hpp"
 
@@ -18,39 +16,10 @@ namespace coterie::detail {
 
 namespace {
 
-constexpr const char* unknown_exception = "threw an object that is not a std::exception";
-
 /// A handler's result, with the exception and its causes if it threw.
 struct handler_outcome : work_result {
   std::vector<machine::failure_part> failure{};
 };
-
-/// Returns the name of a type, without the wrapper that std::throw_with_nested() adds.
-std::string exception_name(const std::type_info& type) {
-  const std::unique_ptr<char, decltype(&std::free)> demangled(
-      abi::__cxa_demangle(type.name(), nullptr, nullptr, nullptr), &std::free);
-  std::string name = demangled ? demangled.get() : type.name();
-  constexpr std::string_view wrapper = "std::_Nested_exception<";
-  if (!name.starts_with(wrapper)) return name;
-  name = name.substr(wrapper.size(), name.size() - wrapper.size() - 1);
-  return name.substr(0, name.find_last_not_of(' ') + 1);
-}
-
-/// Describes an exception and the chain of exceptions that are nested in it.
-std::vector<machine::failure_part> describe_exception(std::exception_ptr next) {
-  std::vector<machine::failure_part> parts;
-  while (next && parts.size() < machine::limits{}.failure_parts) {
-    try {
-      std::rethrow_exception(std::exchange(next, nullptr));
-    } catch (const std::exception& e) {
-      parts.push_back({exception_name(typeid(e)), e.what()});
-      if (const auto* nested = dynamic_cast<const std::nested_exception*>(&e)) next = nested->nested_ptr();
-    } catch (...) {
-      parts.push_back({exception_name(*abi::__cxa_current_exception_type()), unknown_exception});
-    }
-  }
-  return parts;
-}
 
 /// What `f` throws, as a failure.
 template <class F>

@@ -47,14 +47,11 @@ json schema_of(const shape& s) {
   return j;
 }
 
-json content_of(std::string_view types, const char* as_json = "application/json") {
-  auto j = json::object();
-  for (const auto type : parts_of(types, ' '))
-    if (type == "bytes" || type.starts_with("application/"))
-      j[type == "bytes" ? "application/octet-stream" : std::string(type)] = json::object();
-    else
-      j[as_json] = member("schema", schema_of(type));
-  return j;
+json content_of(std::string_view type, const char* as_json = "application/json") {
+  if (type.empty()) return json::object();
+  if (type == "bytes") return member("application/octet-stream", json::object());
+  return type.starts_with("application/") ? member(type, json::object())
+                                          : member(as_json, member("schema", schema_of(type)));
 }
 
 bool is_required(const route& r, std::string_view name) {
@@ -133,24 +130,19 @@ json operation_of(const route& r) {
     j["requestBody"] =
         member("content", content_of(r.body, r.body_goes_on ? "application/x-ndjson" : "application/json"));
   if (is_required(r, "body")) j["requestBody"]["required"] = true;
-  if (r.body.ends_with("_batch")) {
-    // Generators choose the first JSON type.
-    auto content = content_of(parts_of(r.body, ' ').back(), batch_media_type);
-    content.update(j["requestBody"]["content"]);
-    j["requestBody"]["content"] = std::move(content);
-    j["requestBody"]["description"] =
-        fmt::format("A batch needs the media type {} or `batch=true`. Any other body becomes the message of one entry.",
-                    batch_media_type);
-  }
+  // Without a schema, a generated client would accept a list here, and the node would store it as one message.
+  if (r.answer == "added" && r.body == "bytes")
+    j["requestBody"]["content"]["application/octet-stream"]["schema"] = schema_of("string");
   j["responses"][fmt::to_string(r.status)] = success_of(r);
   if (r.method == "GET" && r.path == "values/")
     j["responses"]["304"] = {
         {"description", "The key still has a revision that the If-None-Match header lists. The response has no body."},
         {"headers", success_of(r)["headers"]}};
   if (!r.body.empty())
-    j["responses"]["413"] = error_response(
-        fmt::format("{} exceeds {} MiB, or its contents exceed a fixed limit. Do not retry it unchanged.",
-                    r.body_goes_on ? "A line of the body" : "The body", r.most_body >> 20));
+    j["responses"]["413"] = error_response(fmt::format(
+        "{} exceeds {}, or its contents exceed a fixed limit. Do not retry it unchanged.",
+        r.body_goes_on ? "A line of the body" : "The body",
+        r.most_body < 1u << 20 ? fmt::format("{} KiB", r.most_body >> 10) : fmt::format("{} MiB", r.most_body >> 20)));
   j["responses"]["431"] = member("$ref", "#/components/responses/headers_too_large");
   j["responses"]["default"] = member("$ref", "#/components/responses/problem");
   return j;

@@ -139,7 +139,10 @@ constexpr auto all_shapes = std::to_array<shape>({
     // Queues and journals
     {.name = "new_queue_entry", .help = "An entry to add.", .fields = members_from<render::queue_item_fields>},
     {"queue_batch", "Entries to add atomically.", "entries:[new_queue_entry]"},
-    {"added", "The IDs of the entries, in request order.", "ids:[integer]"},
+    {"added",
+     "The IDs of the entries, in request order. `duplicates` lists the positions, from 0, of the queue entries that "
+     "added nothing because their idempotency keys were in use. It is omitted if it would be empty.",
+     "ids:[integer] duplicates?:[integer]"},
     {.name = "queue_options", .help = "A queue's options.", .fields = members_from<render::queue_option_fields>},
     {.name = "queue_controls",
      .help = "A queue's controls. A request changes only those that it names, and 0 switches a limit off.",
@@ -315,7 +318,8 @@ constexpr auto all_shapes = std::to_array<shape>({
      "The outcome of a work item. For a queue entry, `retry` schedules another attempt after the backoff (`pause_ms` "
      "overrides it), `reject` dead-letters the entry, and `requeue` returns it without counting an attempt. `again`, "
      "`failed` and `back` are aliases of these three, in that order. `lost` reports interrupted work. From feature "
-     "level 6 on, `postpone` is a retry that counts no attempt, and `failure` is stored in the entry's history. "
+     "level 6 on, `postpone` is a retry that counts no attempt, and `failure` is stored in the entry's history. A job "
+     "run keeps `failure` as its output. "
      "`message` is the reply, the queue entry's result or the error. `upto` is the last journal entry that was "
      "processed.",
      "ticket:string what:(done|again|failed|back|lost|retry|reject|requeue|postpone) message?:string "
@@ -349,9 +353,10 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"session_grant", "The fencing token, or null while the request waits.", "fence:fence?"},
     {"session_release", "`released` is true if the request held the lock.", "released:boolean"},
     {"entry_results", "The outcomes of queue entries.", "results:[result]"},
-    {"run_result", "The outcome of a job run. `stopped` means that the run was asked to stop.",
+    {"run_result",
+     "The outcome of a job run. `stopped` means that the run was asked to stop, and `failure` becomes its output.",
      "ticket:string job:string what:(done|again|failed|back|lost|retry|reject|requeue) took_ms?:integer "
-     "message?:string message_hex?:string stopped?:boolean"},
+     "message?:string message_hex?:string stopped?:boolean failure?:failure"},
     {"instance_cursor",
      "The IDs of the last entry that an instance processed, and of the last entry that the journal has removed. "
      "With the parameter `rewind`, `rewinding` says whether further requests still need it.",
@@ -442,7 +447,7 @@ constexpr auto all_options = std::to_array<option>({
     {"at_a_time", "integer",
      "The worker's concurrency: the maximum number of entries that it processes at once. The default is 1."},
     {"attempts", "integer", "The entry's number of attempts, instead of the queue's."},
-    {"batch", "boolean", "Treat the body as a JSON batch of entries."},
+    {"batch", "boolean", "Read the body as `queue-batches` or `journal-batches` does. Prefer those routes."},
     {"beats", "boolean", "Start the response immediately, and send heartbeats while waiting."},
     {"binary", "boolean", "Accept a message that is not UTF-8. Workers receive it as hexadecimal digits."},
     {"client", "string", "A random id of at most 64 characters by which a client library identifies itself."},
@@ -500,7 +505,8 @@ constexpr auto all_options = std::to_array<option>({
     {"schema", "integer",
      "The schema version of a cache whose values are copied. It orders the change with the copies."},
     {"search", "string",
-     "Select entries whose type, message, key, group, error or worker contains this text, ignoring ASCII case."},
+     "Select entries whose type, message, key, group, worker, error or one of its causes contains this text, ignoring "
+     "ASCII case."},
     {"shared", "boolean", "Acquire the lock in shared mode."},
     {"stale", "boolean", "Read this node's local state without contacting a quorum. The data may be out of date."},
     {"state", "string",

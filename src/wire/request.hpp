@@ -84,6 +84,8 @@ struct done {};
 /// The response to a request that adds entries to a journal or a queue.
 struct appended {
   std::vector<std::uint64_t> ids;
+  /// The positions of the queue items that added nothing, because their idempotency keys were in use.
+  std::vector<std::uint64_t> duplicates{};
 
   static constexpr std::size_t payload_size() { return 0; }
 };

@@ -119,6 +119,38 @@ TEST_CASE_METHOD(retrying_queue, "an entry has its own attempts, and a history o
   CHECK((q.failure_streak(ec) == 0 && ec == errc::closed));
 }
 
+TEST_CASE_METHOD(retrying_queue, "a search finds entries by the causes of their last errors") {
+  const std::vector<queue_item> items(200, {.message = "m"});
+  const auto ids = q.add(items);
+  const auto worker = q.work([](const queue_entry& e, const std::stop_token&, const progress&) -> work_result {
+    try {
+      throw std::out_of_range(e.id % 2 == 0 ? "ECONNREFUSED" : "ETIMEDOUT");
+    } catch (...) {
+      std::throw_with_nested(std::runtime_error("fetch failed"));
+    }
+  });
+  REQUIRE(eventually([&] { return q.info().dead() == ids.size(); }));
+  q.pause();
+  const auto found = q.entries({.search = "econnrefused"}, 0, 1'000);
+  CHECK(found.size() == 100);
+  CHECK(std::ranges::all_of(found, [](const entry_status& e) { return e.id % 2 == 0; }));
+  CHECK(q.entries({.type = "other", .search = "econnrefused"}).empty());
+  CHECK(q.entries({.search = "out_of_range"}, 0, 1'000).size() == 200);
+  CHECK(q.retry_all({.search = "ETIMEDOUT"}) == 100);
+}
+
+TEST_CASE_METHOD(retrying_queue, "add_if_absent reports an idempotency key that is in use") {
+  const queue_item item{.message = "m", .key = "k"};
+  const auto first = q.add_if_absent(item);
+  CHECK(!first.duplicate);
+  std::error_code ec;
+  for (const auto again : {q.add_if_absent(item, {}, ec), outcome_of_call(q.async_add_if_absent(item))})
+    CHECK((again.duplicate && again.id == first.id));
+  CHECK(q.release_key("k"));
+  CHECK(!q.add_if_absent(item, add_options().attempts(2)).duplicate);
+  CHECK(q.info().length == 2);
+}
+
 TEST_CASE_METHOD(retrying_queue, "add_options apply to every form of add") {
   const std::string trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
   const wall_time due = std::chrono::sys_days(std::chrono::year(2150) / 1 / 1);

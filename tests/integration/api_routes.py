@@ -120,7 +120,9 @@ def queues(a, b):
     a("PUT", "queues/mail", {"attempts": 2, "pause_ms": 1})
     ids = [n("POST", "queues/mail", "one", {"Idempotency-Key": "k"}, type="letter", priority=9).body["ids"] for n in (a, b)]
     same("an entry with a key is added once", ids[0], ids[1])
-    a("POST", "queues/mail", {"entries": [{"message": "two"}, {"message": "three", "priority": 0}]}, batch=True)
+    entries = [{"message": "two", "key": "2"}, {"message": "one", "key": "k"}, {"message": "two", "key": "2"}, {"message": "three", "priority": 0}]
+    added = a("POST", "queue-batches/mail", {"entries": entries}, {"Content-Type": "application/json"}).body
+    same("a list is plain JSON, and its duplicates are reported", [added["ids"][1:3], added["duplicates"]], [[ids[0][0], added["ids"][0]], [1, 2]])
     same("the queue is shown", [b("GET", "queues/mail").body["length"], [q["name"] for q in b("GET", "queues").body["items"]]], [3, ["mail"]])
     work = b("POST", "work/queues/mail")
     ready, job = work.line(), work.line()
@@ -159,7 +161,8 @@ def journals(a, b):
     lines = b("GET", "journals/orders", watch=True, after="now")
     same("a journal's stream begins with its position", lines.line(beats=True), {"type": "beat", "after": 0})
     batch = {"entries": [{"message": "1", "type": "made"}, {"message": "2"}]}
-    ids = [n("POST", "journals/orders", batch, {"Idempotency-Key": "k"}, batch=True).body["ids"] for n in (a, b)]
+    ids = [n("POST", route, batch, {"Idempotency-Key": "k"}, **query).body["ids"]
+           for n, route, query in ((a, "journal-batches/orders", {}), (b, "journals/orders", {"batch": True}))]
     same("a batch with a key is appended once", ids[0], ids[1])
     a("POST", "journals/orders", "3", type="paid")
     same("its entries come", [some(lines.line()["entry"], "type", "message") for _ in range(3)], [["made", "1"], ["", "2"], ["paid", "3"]])
@@ -344,7 +347,7 @@ def described(a):
     after = next(p["schema"] for p in paths["/v1/journals/{name}"]["get"]["parameters"] if p["name"] == "after")
     check("a journal's position can be passed back", schemas["journal_page"]["properties"]["after"] in after["anyOf"], after)
     check("ETag is declared", all("ETag" in o["responses"]["200"]["headers"] for o in paths["/v1/values/{name}"].values()))
-    check("batches name their option", all("batch=true" in paths[f"/v1/{p}/{{name}}"]["post"]["requestBody"]["description"] for p in ("queues", "journals")))
+    same("each operation has one kind of body", {len(o["requestBody"]["content"]) for p in paths.values() for o in p.values() if "requestBody" in o}, {1})
     made = subprocess.run([sys.executable, ROOT / "tools/api_reference"], input=json.dumps(document), capture_output=True, text=True, check=True).stdout
     check("the reference is made from it", made == (ROOT / "docs/reference/http-api.md").read_text(), "see tools/api_reference")
 

@@ -9,7 +9,7 @@ import urllib.request
 from typing import Any, Callable
 
 from background import background
-from nodes import alive, check, cluster, eventually, finish
+from nodes import alive, check, cluster, eventually, finish, same
 from ports import free_ports
 
 HTTP = dict(zip("abc", free_ports(3)))
@@ -50,7 +50,9 @@ def drained(c: cluster, name: str, *words: str) -> list[dict[str, Any]]:
 
 def adding(c: cluster) -> None:
     first = add(c, "mail", "grüße 🦊", "--key", "k")
-    check("a key adds once", len(first) == 1 and add(c, "mail", "again", "--key", "k") == first, first)
+    status, out, errors = queue(c, "add", "mail", "t", "again", "--key", "k")
+    check("a key adds once, and says so", (status, [int(out)]) == (0, first) and "nothing was added" in errors, (first, out, errors))
+    same("also in JSON", json.loads(queue(c, "add", "mail", "t", "again", "--key", "k", "--json")[1]), {"id": first[0], "duplicate": True})
     lines = add(c, "mail", "-", "--group", "g", text="\ufeffone\r\n\r\n-3")
     add(c, "mail", "urgent", "--priority", "9")
     later = json.loads(queue(c, "add", "mail", "t", "later", "--delay", "1h", "--expires", "2d", "--json")[1])["id"]

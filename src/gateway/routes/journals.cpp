@@ -47,17 +47,23 @@ class journal_lines final : public activity {
   bool waits_for_client_ = false;
 };
 
-void append(exchange& x) {
-  wire::append_journal a{x.name, x.asked.idempotency_key.value_or(""), {}, x.guard(), resent_after_in(x.query)};
-  if (x.is_batch()) {
-    for (const auto& e : x.body("journal_batch").list("entries", "new_journal_entry")) {
-      e.need({"message"});
-      a.items.push_back({e.text("type", x.query.text("type")), e.text("message")});
-    }
-  } else {
-    a.items.push_back({x.query.text("type"), std::move(x.asked.body)});
-  }
+void append_items(exchange& x, std::vector<machine::journal_item> items) {
+  wire::append_journal a{x.name, x.asked.idempotency_key.value_or(""), std::move(items), x.guard(),
+                         resent_after_in(x.query)};
   x.ask(std::move(a), [&x](const wire::appended& done) { x.reply({{"ids", done.ids}}); });
+}
+
+void append_batch(exchange& x) {
+  std::vector<machine::journal_item> items;
+  for (const auto& e : x.body("journal_batch").list("entries", "new_journal_entry")) {
+    e.need({"message"});
+    items.push_back({e.text("type", x.query.text("type")), e.text("message")});
+  }
+  append_items(x, std::move(items));
+}
+
+void append(exchange& x) {
+  x.is_batch() ? append_batch(x) : append_items(x, {{x.query.text("type"), std::move(x.asked.body)}});
 }
 
 /// If the journal ends before the entry `visible` at this node, the node catches up and reads again.
@@ -208,9 +214,13 @@ std::span<const route> journal_routes() {
   // clang-format off
   static constexpr route rows[] = {
       {.method = "POST", .path = "journals/", .needs = role::write, .serve = append,
-       .help = "Append an entry or a batch to a journal. For a single entry, the body is the message.",
-       .options = "type batch lock fence resent_after Idempotency-Key", .body = "bytes journal_batch", .answer = "added",
+       .help = "Append one entry to a journal. The body is its message.",
+       .options = "type batch lock fence resent_after Idempotency-Key", .body = "bytes", .answer = "added",
        .status = 201, .most_body = most_batch_bytes, .session = session_use::optional},
+      {.method = "POST", .path = "journal-batches/", .needs = role::write, .serve = append_batch,
+       .help = "Append a list of entries to a journal atomically.",
+       .options = "type lock fence resent_after Idempotency-Key", .required = "body", .body = "journal_batch",
+       .answer = "added", .status = 201, .most_body = most_batch_bytes, .session = session_use::optional},
       {.method = "GET", .path = "journals/", .needs = role::read, .serve = read_journal,
        .help = "Read or watch a journal, starting after a given entry ID or at the oldest entry.",
        .options = "after limit watch visible", .answer = "journal_page", .lines = "entry_line gap_line"},

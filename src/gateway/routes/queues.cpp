@@ -75,12 +75,16 @@ void show_queue(exchange& x) {
   });
 }
 
-void add_entries(exchange& x) {
-  auto items = x.is_batch() ? batch_of(x) : std::vector{single_item(x)};
+void add_queue_items(exchange& x, std::vector<machine::queue_item> items) {
   x.ask(wire::add_entries{x.name, std::move(items), resent_after_in(x.query)}, [&x](const wire::appended& a) {
-    x.reply({{"ids", a.ids}});
+    json j{{"ids", a.ids}};
+    if (!a.duplicates.empty()) j["duplicates"] = a.duplicates;
+    x.reply(j);
   });
 }
+
+void add_batch(exchange& x) { add_queue_items(x, batch_of(x)); }
+void add_entries(exchange& x) { x.is_batch() ? add_batch(x) : add_queue_items(x, {single_item(x)}); }
 
 void set_queue(exchange& x) {
   if (x.asked.body.empty())
@@ -153,10 +157,14 @@ std::span<const route> queue_routes() {
       {.method = "GET", .path = "queues/", .needs = role::read, .serve = show_queue,
        .help = "Get a queue's statistics and options.", .answer = "queue"},
       {.method = "POST", .path = "queues/", .needs = role::write, .serve = add_entries,
-       .help = "Add an entry or a batch to a queue. For a single entry, the body is the message.",
+       .help = "Add one entry to a queue. The body is its message.",
        .options = "type group priority delay_ms not_before expires_ms handler_timeout_ms attempts binary batch resent_after "
                   "Idempotency-Key Traceparent Tracestate",
-       .body = "bytes queue_batch",
+       .body = "bytes", .answer = "added", .status = 201, .most_body = most_batch_bytes,
+       .session = session_use::optional},
+      {.method = "POST", .path = "queue-batches/", .needs = role::write, .serve = add_batch,
+       .help = "Add a list of entries to a queue atomically.",
+       .options = "resent_after Idempotency-Key Traceparent Tracestate", .required = "body", .body = "queue_batch",
        .answer = "added", .status = 201, .most_body = most_batch_bytes, .session = session_use::optional},
       {.method = "PUT", .path = "queues/", .needs = role::write, .serve = set_queue,
        .help = "Replace a queue's options. Omitted options are reset to their defaults.", .required = "body",

@@ -218,6 +218,7 @@ void report_run(exchange& x) {
                               .message = std::move(r.message),
                               .started = x.all.node.now().wall - took,
                               .took = took,
+                              .output = machine::stack_trace_of(std::move(r.failure)),
                               .cut_off = is_stopped || r.what == work_result::kind::lost}};
   // A token may run a job whose name it does not cover, but a refusal must not reveal which other jobs exist.
   x.ask_any(std::move(report), [&x, may_know = reaches(x.who, a.text("job"))](const wire::response& answer, bool) {

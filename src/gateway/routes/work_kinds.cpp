@@ -95,7 +95,7 @@ class job_runner final : public work {
     const bool is_lost = r.what == result_kind::lost || (r.is_back_with_hex && has_enough());
     const auto what = run_outcome_of(r.what, p.is_stopped || is_lost);
     const auto took = std::max(x.all.node.now().wall - p.began, 0ms);
-    return wire::finish_job{{p.of, fence, what, r.message, p.began, took, {}, is_lost}};
+    return wire::finish_job{{p.of, fence, what, r.message, p.began, took, machine::stack_trace_of(r.failure), is_lost}};
   }
 
   // Only by its call does the node ask a run to stop. So that stays while runs are out, and new ones are handed back.

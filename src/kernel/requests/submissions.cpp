@@ -26,6 +26,14 @@ failure failure_of(const outbox::answered& a, const write_plan& plan) {
   if (a.what.code == errc::limit) return limit_failure(kind_of_limit(a, plan), std::move(text));
   return {a.what.code, std::move(text), a.what.code == errc::indeterminate ? a.what.value : 0};
 }
+
+/// New entries get consecutive ids from answer::value on, so any other id belongs to an earlier entry.
+std::vector<std::uint64_t> duplicates_in(const machine::answer& a) {
+  std::vector<std::uint64_t> positions;
+  for (std::size_t i = 0; i < a.ids.size(); ++i)
+    if (a.ids[i] != a.value + i - positions.size()) positions.push_back(i);
+  return positions;
+}
 }  // namespace
 
 write_plan respond_done() {
@@ -34,7 +42,7 @@ write_plan respond_done() {
 
 write_plan respond_with_ids(std::uint64_t count) {
   const auto respond = [count](const committed_write& w) {
-    if (!w.answer.ids.empty()) return wire::appended{w.answer.ids};
+    if (!w.answer.ids.empty()) return wire::appended{w.answer.ids, duplicates_in(w.answer)};
     // A client that reuses a sequence number gets the stored answer of another command.
     const auto& max = w.state.max();
     const auto wanted = std::min<std::uint64_t>(count, max.items_per_append + max.items_per_add);

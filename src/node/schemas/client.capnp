@@ -662,8 +662,9 @@ struct Response $C.variant("wire") {
       job @29 :Text;
       fence @30 :UInt64;
     }
-    appended :group {  # appendJournal
+    appended :group {  # appendJournal, addEntries
       ids @31 :List(UInt64);
+      duplicates @150 :List(UInt64) $C.omitEmpty;
     }
     entries :group {  # peekJournal, beginProcess, readJournal
       list @32 :List(JournalEntry);

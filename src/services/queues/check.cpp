@@ -201,6 +201,16 @@ result<void> check_backoff(const queue_options& o) {
           o.pause.count(), o.longest_pause.count()));
 }
 
+std::string stack_trace_of(std::vector<failure_part> parts) {
+  fit_failure(parts, limits());
+  std::string text;
+  for (const auto& part : parts) {
+    text += fmt::format("{}{}: {}\n{}", text.empty() ? "" : "\ncaused by ", part.type, part.message, part.stack);
+    if (!text.ends_with('\n')) text += '\n';
+  }
+  return text;
+}
+
 void fit_to_limits(entry_end& e, const limits& max, feature_level level) {
   const bool has_history = level >= level_with::attempt_history;
   if (!has_history || (e.what != work_outcome::failed && e.what != work_outcome::refused)) e.failure.clear();

@@ -9,7 +9,7 @@
 namespace coterie::engine {
 
 namespace {
-constexpr std::size_t chunk_cards = 1'000, scan_page_bytes = 4u << 20;
+constexpr std::size_t chunk_cards = 1'000, scan_page_bytes = 4u << 20, failures_per_fetch = 64;
 
 bool matches_card(const wire::entry_filter& f, const machine::entry_card& c) {
   return (f.states & bit_of(machine::state_of(c))) != 0 && (!f.failed || !c.error.empty()) &&
@@ -17,11 +17,25 @@ bool matches_card(const wire::entry_filter& f, const machine::entry_card& c) {
 }
 
 /// The search text is in lower case.
-bool matches_text(const wire::entry_filter& f, const machine::entry_card& c, const machine::entry_text& t) {
-  if (!f.type.empty() && f.type != t.type) return false;
-  if (f.search.empty()) return true;
-  const auto fields = {&t.type, &t.message, &t.key, &c.group, &c.error, &c.details.worker};
+bool has_search_text(const wire::entry_filter& f, std::initializer_list<const std::string*> fields) {
   return std::ranges::any_of(fields, [&](const auto* text) { return lowered(*text).find(f.search) != text->npos; });
+}
+
+bool matches_type(const wire::entry_filter& f, const machine::entry_text& t) {
+  return f.type.empty() || f.type == t.type;
+}
+
+bool matches_text(const wire::entry_filter& f, const machine::entry_card& c, const machine::entry_text& t) {
+  return matches_type(f, t) &&
+         (f.search.empty() || has_search_text(f, {&t.type, &t.message, &t.key, &c.group, &c.error, &c.details.worker}));
+}
+
+// Stacks are left out, because they quote source code that has nothing to do with the error.
+bool matches_failure(const wire::entry_filter& f, const read_done& r) {
+  const auto attempt = r.items.empty() ? std::nullopt : record_in<machine::entry_attempt>(r.items.front());
+  return attempt && std::ranges::any_of(attempt->failure, [&](const auto& part) {
+           return has_search_text(f, {&part.type, &part.message});
+         });
 }
 }  // namespace
 
@@ -38,6 +52,7 @@ std::vector<read_id> entry_scan::advance(context& ctx, disk_reader& owner, repli
     const bool is_late = has_progressed_ && ctx.now.steady >= end_by_;
     if (!candidates_.empty()) {
       if (lacks_text(candidates_.front())) return is_late ? std::vector<read_id>() : fetch_texts(ctx, owner);
+      if (lacks_failure(candidates_.front())) return is_late ? std::vector<read_id>() : fetch_failures(ctx, owner);
       consider(std::move(candidates_.front()));
       candidates_.pop_front();
       has_progressed_ = true;
@@ -99,6 +114,10 @@ void entry_scan::finish_chunk() {
 }
 
 void entry_scan::on_read(const read_done& r) {
+  if (const auto asked = failure_reads_.extract(r.id)) {
+    candidates_[asked.mapped()].has_cause = matches_failure(query_.filter, r);
+    return;
+  }
   if (r.id != cards_read_) {
     if (const auto missing = texts_.on_read(r); !missing.empty())
       for (auto& m : candidates_) m.is_gone = m.is_gone || std::ranges::binary_search(missing, m.card.id);
@@ -130,8 +149,29 @@ std::vector<read_id> entry_scan::fetch_texts(context& ctx, disk_reader& owner) {
   return texts_.fetch(ctx, owner, query_.queue, std::move(cards));
 }
 
+/// Returns true if only the entry's last failure can still make it match, and that has not been read.
+bool entry_scan::lacks_failure(match& m) {
+  const auto& f = query_.filter;
+  return !f.search.empty() && !m.has_cause && m.card.details.failures != 0 && !m.card.error.empty() && !m.is_gone &&
+         !lacks_text(m) && matches_type(f, *m.text) && !matches_text(f, m.card, *m.text);
+}
+
+std::vector<read_id> entry_scan::fetch_failures(context& ctx, disk_reader& owner) {
+  std::vector<read_id> started;
+  for (std::size_t i = 0; i < std::min(candidates_.size(), failures_per_fetch); ++i) {
+    if (!lacks_failure(candidates_[i])) continue;
+    const auto& card = candidates_[i].card;
+    failure_reads_[started.emplace_back(ctx.fresh_read(owner))] = i;
+    ctx.emit(read{.id = started.back(),
+                  .from = machine::attempt_key(query_.queue, card.id, card.details.failures - 1),
+                  .to = machine::attempt_key(query_.queue, card.id, card.details.failures),
+                  .max_items = 1});
+  }
+  return started;
+}
+
 void entry_scan::consider(match&& m) {
-  if (m.is_gone || (m.text && !matches_text(query_.filter, m.card, *m.text))) return;
+  if (m.is_gone || (m.text && !m.has_cause.value_or(false) && !matches_text(query_.filter, m.card, *m.text))) return;
   if (query_.wanted == detail::all) {
     found_bytes_ += m.card.size;
   } else {

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -33,7 +34,8 @@ class entry_scan {
     machine::entry_card card;
     bool is_filed = false;  ///< The card was on disk.
     std::optional<machine::entry_text> text{};
-    bool is_gone = false;  ///< The entry was deleted before its text was read.
+    bool is_gone = false;             ///< The entry was deleted before its text was read.
+    std::optional<bool> has_cause{};  ///< Whether its last failure contains the search text, if that was read.
   };
 
   /// The page ends early at about the time `end_by`, provided that it has covered any ids by then.
@@ -42,7 +44,7 @@ class entry_scan {
   /// Returns the reads that it has started, or none if the page is complete. It must not be called while is_reading().
   std::vector<read_id> advance(context&, disk_reader&, replica&);
   void on_read(const read_done&);
-  bool is_reading() const { return bool(cards_read_) || texts_.is_reading(); }
+  bool is_reading() const { return bool(cards_read_) || texts_.is_reading() || !failure_reads_.empty(); }
 
   std::vector<match>& found() { return found_; }
   /// Returns the ids that the page does not cover.
@@ -58,6 +60,8 @@ class entry_scan {
   bool searches_texts() const { return !query_.filter.search.empty() || !query_.filter.type.empty(); }
   bool lacks_text(match&);
   std::vector<read_id> fetch_texts(context&, disk_reader&);
+  bool lacks_failure(match&);
+  std::vector<read_id> fetch_failures(context&, disk_reader&);
   void consider(match&&);
 
   query query_;
@@ -66,7 +70,8 @@ class entry_scan {
   wire::entry_range unread_, chunk_;
   read_id cards_read_;
   entry_texts texts_;
-  std::deque<match> candidates_;  // their cards match
+  std::deque<match> candidates_;                  // their cards match
+  std::map<read_id, std::size_t> failure_reads_;  // with their positions in candidates_
   std::vector<match> found_;
   std::size_t found_bytes_ = 0;
   std::uint64_t seen_ = 0;

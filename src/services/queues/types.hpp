@@ -225,6 +225,9 @@ struct failure_part {
   std::string type{}, message{}, stack{};
 };
 
+/// Formats a failure as a stack trace with its causes, within limits::failure_bytes. Job runs keep it as their output.
+std::string stack_trace_of(std::vector<failure_part>);
+
 struct entry_end {
   std::uint64_t id = 0, fence = 0;
   work_outcome what = work_outcome::done;

@@ -96,7 +96,7 @@ def test_closing_a_worker_finishes_what_has_begun_and_requeues_the_rest(cluster,
     closed.result(PATIENCE)
     assert seen == (True, False, False)
     raises(coterie.LockLost, taken.__enter__)
-    until(lambda: (info := queue.info()).due == 4 and info.taken == 0)
+    until(lambda: (info := queue.info()).due == info.ready == 4 and info.taken == info.active == 0)
     assert queue.info().totals == {"added": 5, "done": 1, "failed": 0, "expired": 0}
 
 

@@ -313,8 +313,8 @@ await test("the options of a queue add, and empty keys", async () => {
   assert.deepEqual(await queue.addAll(batch, { key: "batch" }), ids);
   await queue.addAll(batch, { key: "" });
   await queue.addAll(batch, { key: "" });
-  const { due, later } = (await cluster.queues()).find((one) => one.name === "keys");
-  assert.deepEqual([due, later], [6, 1]);
+  const info = (await cluster.queues()).find((one) => one.name === "keys");
+  assert.deepEqual([info.ready, info.delayed, info.due, info.later], [6, 1, 6, 1]);
 });
 
 await test("a counter above 2^53 is exact", async () => {

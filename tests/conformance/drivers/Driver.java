@@ -292,6 +292,10 @@ public final class Driver {
     long entry = r.number("entry");
     return switch (op) {
       case "add" -> c.queue(name).add(queueItem());
+      case "add_if_absent" -> {
+        var added = c.queue(name).addIfAbsent(queueItem());
+        yield List.of(added.id(), added.duplicate());
+      }
       case "add_all" -> c.queue(name)
           .addAll(r.texts("messages").stream().map(this::scheduled).toList());
       case "dead_letters" -> c.queue(name).deadLetters()

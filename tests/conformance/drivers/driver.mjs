@@ -257,6 +257,10 @@ const OPERATIONS = {
     handlerTimeoutMs: ms(r.handler_timeout), traceparent: r.traceparent, attempts: r.attempts,
     signal: r.signal,
   }),
+  async add_if_absent(c, { name, message, key }) {
+    const { id, duplicate } = await c.queue(name).addIfAbsent(message, { key });
+    return [id, duplicate];
+  },
   add_all: (c, r) => c.queue(r.name).addAll(
     r.messages.map((message) => ({ message, notBefore: date(r.not_before), attempts: r.attempts })),
   ),

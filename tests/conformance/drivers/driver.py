@@ -291,6 +291,7 @@ OPERATIONS = {
 
     "add": lambda c, r: c.queue(r.name).add(bytes.fromhex(r.hex) if r.hex else r.message, not_before=not_before(r),
                                             **pick(r, "key", "type", "group", "delay", "handler_timeout", "traceparent", "attempts")),
+    "add_if_absent": lambda c, r: list(vars(c.queue(r.name).add_if_absent(r.message, key=r.key)).values()),
     "add_all": lambda c, r: c.queue(r.name).add_all([new_task(message, r) for message in r.messages]),
     "pause": lambda c, r: c.queue(r.name).pause(),
     "resume": lambda c, r: c.queue(r.name).resume(),

@@ -209,3 +209,28 @@ def missing_feature(node, case):
     node.on(route, refusal)
     with fails("unavailable", naming=version):
         node.connect().begin(operation, **arguments).take().next(count=1)  # A snapshot may send its request only for the first item.
+
+
+@rule("Workers", "A run's result is sent again without its failure if the node refuses that", {"session": True, "stream": False})
+def failure_of_a_run(node, has_session):
+    route = "POST session/runs" if has_session else "POST results"
+    node.on(route, lacking("failure", ok()))
+    if has_session:
+        node.on("POST work/jobs", stream(READY))
+        worker = node.connect().runner(name="r")
+        node.work.append({"ticket": "t", "runner": "r", "run": run_line("t")["run"]})
+        node.set_state(11)
+    else:
+        worker, request = start_without_sessions(node, "POST work/jobs", "runner", name="r")
+        request.say(run_line("t"))
+    worker.take().finish(outcome="throw", reason="broken", cause="worn")
+    plain = node.wait(route, lambda result: "failure" not in result.json)
+    equal((node.seen(route)[0].json["failure"]["causes"][0]["message"], plain.json["what"] in ("retry", "again")), ("worn", True))
+
+
+@rule("End a fallback", "An add that must report a duplicate fails at a node that cannot")
+def unreported_duplicate(node):
+    node.on("POST queue-batches", refuse("not_found", detail="there is no such route"))
+    with fails("unavailable", naming="0.6.0"):
+        node.connect().add_if_absent(name="q", message="1", key="k")
+    equal(node.seen(ADD), [])

@@ -1,7 +1,8 @@
-"""Attempts, postponements and failures of queue entries, the condition that a key exists, and middleware."""
+"""Attempts, postponements, duplicates, failures of queue entries and runs, the condition that a key exists, and middleware."""
 
 from catalog import scenario
 from expect import TIMEOUT, becomes, equal, fails
+from scenarios.basics import trigger_job
 from scenarios.queues import HOUR, both_modes, pick
 from testbed import Testbed
 
@@ -21,11 +22,33 @@ def history(bed: Testbed) -> None:
         equal([pick(one, "attempt", "outcome", "worker", "error") for one in attempts],
               [[1, "failed", status["worker"], "busy"], [2, "failed", status["worker"], status["error"]]])
         equal(attempts[1]["failure"], failure)
+        equal([client.entries(name=name, search=text) for text in ("Connection REFUSED", "busy", "driver.")], [[entry], [], []])
 
         entry = client.add(name=name, message="verbose", attempts=1)
         worker.take().finish(outcome="throw", reason="😀" * 100_000, cause="\x01" * 100_000)
         status = client.wait(name=name, entry=entry, timeout=TIMEOUT)
         equal((status["state"], status["failure"]["message"][:3], len(status["history"])), ("dead", "😀" * 3, 1))
+
+
+@scenario("Jobs", "A failed run has its stack and causes as its output")
+def failed_run(bed: Testbed) -> None:
+    for client, name in both_modes(bed, "crashing"):
+        runner = client.runner(name=name)
+        trigger_job(client, name, name)
+        runner.take().finish(outcome="throw", reason="fetch fäiled", cause="connection refused")
+        becomes(lambda: client.history(name=name), ["failed"])
+        raised, cause = bed.http("a", "GET", f"output/{name}")["output"].split("\ncaused by ")
+        assert "fetch fäiled" in raised and "connection refused" in cause and all("driver." in part.lower() for part in (raised, cause))
+
+
+@scenario("Queues", "An add can report that its key was in use")
+def duplicates(bed: Testbed) -> None:
+    for client, name in both_modes(bed, "duplicated"):
+        first, is_duplicate = client.add_if_absent(name=name, message="first", key="k")
+        equal((is_duplicate, client.add_if_absent(name=name, message="second", key="k")), (False, [first, True]))
+        client.release_key(name=name, key="k")
+        third, is_duplicate = client.add_if_absent(name=name, message="third", key="k")
+        equal((is_duplicate, client.entries(name=name)), (False, [first, third]))
 
 
 @scenario("Queues", "A postponed entry keeps its attempt and its place in its group")

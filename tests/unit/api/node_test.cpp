@@ -240,13 +240,20 @@ TEST_CASE("a run that its executor started is not handed back when the executor 
 
 TEST_CASE("what a runner throws is a failed run") {
   auto& w = shared();
-  const auto runner =
-      w.n.jobs().register_runner("bad", [](const job_run&) -> job_result { throw std::runtime_error("no disk"); });
+  const auto runner = w.n.jobs().register_runner("bad", [](const job_run&) -> job_result {
+    try {
+      throw std::out_of_range("no block");
+    } catch (...) {
+      std::throw_with_nested(std::runtime_error("no disk"));
+    }
+  });
   const auto id = w.n.jobs().schedule_job({.runner = "bad", .when = once{}});
   CHECK(eventually([&] {
     const auto h = w.n.jobs().history(id);
     return h.size() == 1 && h[0].what == outcome::failed && h[0].message == "no disk";
   }));
+  CHECK(w.n.jobs().output(id, w.n.jobs().history(id).at(0).number) ==
+        "std::runtime_error: no disk\n\ncaused by std::out_of_range: no block\n");
 }
 
 TEST_CASE("the end of a registration stops the run and waits for it") {

@@ -66,9 +66,9 @@ std::string text_of_numbers(const wire::queue_info& q) {
   return fmt::format(
       "queue     {}\n"
       "state     {}\n"
-      "length    {}: {} due{}, {} behind others of their group, {} later\n"
-      "taken     {}, of {} slots\n"
-      "aside     {}\n"
+      "length    {}: {} ready{}, {} blocked by their group, {} delayed\n"
+      "active    {}, of {} slots\n"
+      "dead      {}\n"
       "finished  {}\n"
       "bytes     {}\n"
       "so far    {} added, {} done, {} failed, {} expired, {} cancelled, {} timed out; {:.1f} done a second\n",
@@ -167,6 +167,15 @@ int queue_add(const common& c, const std::string& name, const queue_add_options&
               : needs_control                                      ? connect_for_queue_control(c)
                                                                    : connect_for_queues(c);
   if (o.wait) return add_and_wait(c, node, {name, {item}}, o.max_wait);
+  if (!by_lines) {
+    const auto added = node.ask(wire::add_entries{name, {item}}, c.patience());
+    json result{{"id", added.ids.front()}};
+    if (!added.duplicates.empty()) result["duplicate"] = true;
+    c.as_json ? print(result) : print_text(fmt::format("{}\n", added.ids.front()));
+    if (!c.as_json && !added.duplicates.empty())
+      complain(fmt::format("nothing was added, because entry {} has used this idempotency key", added.ids.front()));
+    return ok;
+  }
   std::ptrdiff_t empty_lines = 0;
   const auto add = [&](const std::vector<std::string>& messages) {
     empty_lines += std::count(messages.begin(), messages.end(), "");
@@ -174,11 +183,6 @@ int queue_add(const common& c, const std::string& name, const queue_add_options&
     for (std::size_t i = 0; i < messages.size(); ++i) batch.items[i].message = messages[i];
     return node.ask(std::move(batch), c.patience()).ids;
   };
-  if (!by_lines) {
-    const auto id = add({item.message}).front();
-    c.as_json ? print(json{{"id", id}}) : print_text(fmt::format("{}\n", id));
-    return ok;
-  }
   import_lines(add, c.as_json);
   if (empty_lines > 0)
     complain(fmt::format("empty lines became entries with an empty message: {} in all", empty_lines));
@@ -193,7 +197,7 @@ int queue_list(const common& c) {
     print(r);
     return ok;
   }
-  table t({"QUEUE", "LENGTH", "DUE", "LATER", "TAKEN", "PLACES", "ASIDE", "OLDEST", "DONE/S", "STATE", "CONTROLS",
+  table t({"QUEUE", "LENGTH", "READY", "DELAYED", "ACTIVE", "SLOTS", "DEAD", "OLDEST", "DONE/S", "STATE", "CONTROLS",
            "FAILING"});
   std::string warnings;
   for (const auto& q : all) {
@@ -220,7 +224,7 @@ int queue_show(const common& c, const std::string& name, std::uint64_t max) {
     here.add({std::to_string(r.id), std::to_string(r.attempt), human(wall_now() - r.began), r.progress});
   if (!q.here.empty()) print_text("\n" + here.text());
   if (q.aside == 0 || max == 0) return ok;
-  table aside({"ASIDE", "CREATED", "ATTEMPTS", "TYPE", "MESSAGE", "ERROR"});
+  table aside({"DEAD", "CREATED", "ATTEMPTS", "TYPE", "MESSAGE", "ERROR"});
   each_dead_letter(c, node, name, max, [&](const wire::queue_entry& e) {
     aside.add({std::to_string(e.id), human(e.created), std::to_string(e.attempt), beginning_of(e.item.type, 30),
                beginning_of(e.item.message, 40), e.error});

@@ -97,12 +97,8 @@ std::string text_of_history(const wire::entry_history& history) {
     t.add({std::to_string(a.attempt),
            std::string(machine::attempt_outcome_names.at(static_cast<std::size_t>(a.outcome))), human(a.finished),
            a.started == wall_time() ? "-" : human(a.finished - a.started), a.worker, beginning_of(a.error, 100)});
-    if (!a.failure.empty()) details.clear();
-    for (const auto& part : a.failure) {
-      const auto heading = details.empty() ? fmt::format("attempt {} raised", a.attempt) : "caused by";
-      details += fmt::format("\n{} {}: {}\n", heading, visible(part.type), visible(part.message));
-      details += visible(part.stack, "\n\t") + (part.stack.empty() || part.stack.ends_with('\n') ? "" : "\n");
-    }
+    if (!a.failure.empty())
+      details = fmt::format("\nattempt {} raised {}", a.attempt, visible(machine::stack_trace_of(a.failure), "\n\t"));
   }
   return "\n" + t.text() + details;
 }

@@ -129,9 +129,9 @@ class queue_words : word_group {
             ->type_name("STATES"),
         s->add_option("--group", f.group, "Select entries in this group")->type_name("NAME"),
         s->add_option("--type", f.type, "Select entries of this type")->type_name("TYPE"),
-        s->add_option(
-            "--search", f.search,
-            "Select entries whose type, message, key, group, error or worker contains this text, ignoring ASCII case")};
+        s->add_option("--search", f.search,
+                      "Select entries whose type, message, key, group, worker, error or one of its causes contains "
+                      "this text, ignoring ASCII case")};
     for (auto* option : options) option->check(not_empty())->check(not_an_option_of(s));
     options.push_back(s->add_flag("--failed", f.failed, "Select entries that have an error"));
     return options;

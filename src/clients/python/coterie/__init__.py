@@ -23,9 +23,9 @@ from .errors import (
     BadArgument, Busy, Closed, Error, Exists, Indeterminate, Limit, LockLost, NotAllowed, NotFound,
     OtherRevision, StartFailed, Timeout, Unavailable)
 from .records import (
-    Add, Answer, Append, Asked, BrokenLink, CacheStats, Change, Committed, Complete, Consumer,
-    DueRun, Duration, Enqueue, Entries, Entry, EntryFilter, EntryState, EntryStatus, Event, Gap,
-    Guard, HealthCondition, Holder, IfCurrent, InstanceInfo, InstanceState, Invalidated,
+    Add, AddedEntry, Answer, Append, Asked, BrokenLink, CacheStats, Change, Committed, Complete,
+    Consumer, DueRun, Duration, Enqueue, Entries, Entry, EntryFilter, EntryState, EntryStatus,
+    Event, Gap, Guard, HealthCondition, Holder, IfCurrent, InstanceInfo, InstanceState, Invalidated,
     Invalidation, Job, Leader, Listed, LockInfo, Member, MemberChange, MemberEvent, MemberRole,
     MemberSnapshot, MemberState, Message, Missed, NewEntry, NewTask, Page, PastRun, Put,
     QueueControls, QueueEntry, QueueInfo, QueueOptions, Remove, RemovePrefix, Removed, Reset,
@@ -33,12 +33,12 @@ from .records import (
 
 __version__ = "0.6.0"
 __all__ = [
-    "Add", "Admin", "Answer", "Append", "Asked", "BadArgument", "Batch", "BrokenLink", "Busy",
-    "Cache", "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster", "Codec",
-    "Committed", "Complete", "Config", "Consumer", "DueRun", "Duration", "Enqueue", "Entries",
-    "Entry", "EntryFilter", "EntryState", "EntryStatus", "Error", "Event", "Exists", "Failure",
-    "FailureCause", "Gap", "Guard", "Handled", "HealthCondition", "Hold", "Holder", "IfCurrent",
-    "Indeterminate", "Index", "IndexFeed", "IndexProgress", "IndexRebuild", "Instance",
+    "Add", "AddedEntry", "Admin", "Answer", "Append", "Asked", "BadArgument", "Batch", "BrokenLink",
+    "Busy", "Cache", "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster",
+    "Codec", "Committed", "Complete", "Config", "Consumer", "DueRun", "Duration", "Enqueue",
+    "Entries", "Entry", "EntryFilter", "EntryState", "EntryStatus", "Error", "Event", "Exists",
+    "Failure", "FailureCause", "Gap", "Guard", "Handled", "HealthCondition", "Hold", "Holder",
+    "IfCurrent", "Indeterminate", "Index", "IndexFeed", "IndexProgress", "IndexRebuild", "Instance",
     "InstanceInfo", "InstanceState", "Invalidated", "Invalidation", "Job", "Jobs", "Journal",
     "Leader", "Limit", "Listed", "LoadingCache", "LocalJob", "LockInfo", "LockLost", "Member",
     "MemberChange", "MemberEvent", "MemberRole", "MemberSnapshot", "MemberState", "Message",

@@ -325,7 +325,8 @@ class EntryFilter:
     """Selects the queue entries that meet all of the given conditions.
 
     `failed` selects entries that have an error. `search` looks for a substring of the type,
-    message, key, group, error or worker, ignoring ASCII case. `newest_first` affects only listings.
+    message, key, group, worker, error or its causes, ignoring ASCII case. `newest_first` affects
+    only listings.
 
     Omit the conditions that you do not need. A call raises BadArgument if one is None, so that a
     missing value, such as the `group` of an entry without a group, cannot select the whole queue.
@@ -405,10 +406,10 @@ class QueueOptions:
 class QueueInfo:
     """The statistics and options of a queue.
 
-    `length` counts waiting entries: those that are ready (`due`), blocked by another entry of their
-    group (`behind`), or delayed (`later`). `taken` counts entries being processed, and `aside`
-    counts dead letters. `places` is the total concurrency of all workers. `oldest` is the age of
-    the oldest ready entry in seconds.
+    `ready`, `blocked`, `delayed`, `active` and `dead` count the entries in each state, and `length`
+    is the sum of the first three. `due`, `behind`, `later`, `taken` and `aside` are their aliases.
+    `places` is the total concurrency of all workers. `oldest` is the age of the oldest ready entry
+    in seconds.
 
     `finished` counts the entries that are kept for the result TTL. Only `Queue.info` fills in
     `workers`. These two fields and `controls` are None if the node is older than 0.4.0.
@@ -433,6 +434,37 @@ class QueueInfo:
     workers: Optional[list[WorkerInfo]] = None
     cancelled: Optional[int] = None
     timed_out: Optional[int] = None
+
+    @property
+    def ready(self) -> int:
+        return self.due
+
+    @property
+    def blocked(self) -> int:
+        return self.behind
+
+    @property
+    def delayed(self) -> int:
+        return self.later
+
+    @property
+    def active(self) -> int:
+        return self.taken
+
+    @property
+    def dead(self) -> int:
+        return self.aside
+
+
+@dataclass(frozen=True)
+class AddedEntry:
+    """The result of `Queue.add_if_absent`.
+
+    If `duplicate` is true, nothing was added, and `id` belongs to the key's first entry.
+    """
+
+    id: int
+    duplicate: bool
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,4 @@
-"""The blocking forms of `add` and `add_all`, which run the middleware in the caller's thread."""
+"""The blocking forms of the adds to a queue, which run the middleware in the caller's thread."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import functools
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Iterable
 
 from .. import aio
-from ..records import NewTask
+from ..records import AddedEntry, NewTask
 from .facade import Facade
 
 if TYPE_CHECKING:
@@ -25,6 +25,14 @@ def adding_one(method: Callable[Concatenate[aio.Queue, P], Awaitable[int]]
     return blocking  # type: ignore[return-value]
 
 
+def add_if_absent(self: Facade[aio.Queue], message: str | bytes, *, key: str,
+                  **options: Any) -> AddedEntry:
+    with self._inner._adding([NewTask(message, key=key, **options)]) as adding:
+        added = self._thread.run(lambda: self._inner._add_if_absent(adding.entries[0]))
+        adding.ids = [added.id]
+    return added
+
+
 def add_all(self: Facade[aio.Queue], entries: Iterable[NewTask | str | bytes], *,
             key: str | None = None) -> list[int]:
     with self._inner._adding(entries) as adding:
@@ -32,4 +40,5 @@ def add_all(self: Facade[aio.Queue], entries: Iterable[NewTask | str | bytes], *
     return list(adding.ids)
 
 
+add_if_absent.__doc__ = aio.Queue.add_if_absent.__doc__
 add_all.__doc__ = aio.Queue.add_all.__doc__

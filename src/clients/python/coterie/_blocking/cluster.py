@@ -174,6 +174,7 @@ class Values(Facade[aio.Values]):
 class Queue(Facade[aio.Queue]):
     __doc__ = aio.Queue.__doc__
     add = adding.adding_one(aio.Queue.add)
+    add_if_absent = adding.add_if_absent
     add_all = adding.add_all
     work = working(aio.Queue.work, Task)
     info = call(aio.Queue.info)

@@ -70,6 +70,11 @@ def is_unsupported(error: Error, since: str) -> bool:
             or isinstance(error, BadArgument) and lacks_field)
 
 
+def refuses_failure(error: Error) -> bool:
+    """Returns whether an older node has refused the `failure` in the result of a job run."""
+    return isinstance(error, BadArgument) and "'failure'" in str(error)
+
+
 def refusal_of_rewind(error: Error) -> Error:
     """Converts an older node's refusal of `rewind` into that of any node but the managed one."""
     if isinstance(error, BadArgument) and "unknown parameter or field 'rewind'" in str(error):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from datetime import datetime
-from typing import AsyncIterator, Awaitable, Callable, Iterable
+from typing import Any, AsyncIterator, Awaitable, Callable, Iterable
 
 from .._core.common.clock import monotonic
 from .._core.common.middleware import Adding
@@ -22,7 +22,7 @@ from .._core.transport.http import Path, Request, key_or_new
 from .._core.transport.retries import Tries
 from ..errors import BadArgument, Error, Indeterminate, NotFound, Timeout
 from ..records import (
-    Duration, EntryFilter, EntryStatus, NewTask, QueueEntry, QueueInfo, QueueOptions)
+    AddedEntry, Duration, EntryFilter, EntryStatus, NewTask, QueueEntry, QueueInfo, QueueOptions)
 from ._streams import Worker
 from ._work import Task
 
@@ -78,6 +78,26 @@ class Queue(NamedService):
                           key=key_text(entry.key), is_key_automatic=entry.key is None)
         with requires("binary messages and handler timeouts"), requires_attempts([entry]):
             return (await self._client.part(Adds).add(request))[0]
+
+    async def add_if_absent(self, message: str | bytes, *, key: str, **options: Any) -> AddedEntry:
+        """Adds an entry with the options of `add`, and also returns whether `key` was in use.
+
+        The call is not ordered with concurrent adds. It needs nodes of version 0.6.0.
+        """
+        with self._adding([NewTask(message, key=key, **options)]) as adding:
+            added = await self._add_if_absent(adding.entries[0])
+            adding.ids = [added.id]
+        return added
+
+    async def _add_if_absent(self, entry: NewTask) -> AddedEntry:
+        if not entry.key:
+            raise BadArgument("add_if_absent needs a key that is not empty")
+        # Only this route shows that the node would have reported a duplicate.
+        request = Request("POST", "queue-batches", self.name, key=key_text(entry.key),
+                          body=encoded({"entries": [entry_json(entry)]}))
+        with requires("add_if_absent", since="0.6.0"):
+            reply = await self._client.write(request)
+        return AddedEntry(reply["ids"][0], "duplicates" in reply)
 
     async def add_all(self, entries: Iterable[NewTask | str | bytes], *,
                       key: str | None = None) -> list[int]:

@@ -54,7 +54,7 @@ class Work:
         backoff. A queue entry with no attempts left is dead-lettered. A job run fails, and is
         retried only if the job was configured with `retries`. A request gets an error reply.
 
-        From feature level 6, a queue entry stores `error` as its failure, with stack and causes.
+        A queue entry stores the stack and causes of `error` as its failure, and a run as output.
         """
         await self._piece.settle("again", message, backoff, error=error)
 

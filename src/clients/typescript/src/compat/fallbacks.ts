@@ -13,7 +13,8 @@ const WARNINGS = {
   latest_parameters: "a node is older than version 0.5.0, so messages and requests do not name " +
     "their instance, and invalidations are not ordered with copies",
   older_fields: "a node is older than version 0.6.0, so a near cache notices only the writes of " +
-    "other near caches, and waitVisible does not cover a failover to that node",
+    "other near caches, waitVisible does not cover a failover to that node, and failed job runs " +
+    "have no stack",
   not_before: "notBefore is sent as a delay until all nodes run version 0.5.0",
   batches: "a node is older than version 0.5.0, so each call to it needs its own request",
   shared_polls: "a node is older than version 0.5.0, so each cache needs its own connection",

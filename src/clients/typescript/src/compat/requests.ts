@@ -92,6 +92,15 @@ export function featureOf(
   return newField && { feature: `'${newField}' on a queue entry` };
 }
 
+/** Returns the body of a result. An older node refuses the failure of a run, which is optional. */
+export function resultBody(
+  result: Record<string, unknown>,
+): Pick<Request, "body" | "forOlderNodes"> {
+  const forOlderNodes = (): Pick<Request, "body"> =>
+    ({ body: toJson({ ...result, failure: undefined }) });
+  return { body: toJson(result), ...(result.failure !== undefined && { forOlderNodes }) };
+}
+
 /** Returns the maximum that keeps nodes before 0.5.0 from shortening a long backoff. */
 export function maxBackoffFor(pauseMs = 0): number | undefined {
   return pauseMs > MAX_BACKOFF_MS ? pauseMs : undefined;

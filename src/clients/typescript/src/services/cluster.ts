@@ -34,7 +34,8 @@ import { Channel } from "./messages.js";
 import { Chain, type Middleware } from "./middleware.js";
 import { NearCache, type NearCacheLimits } from "./near-cache.js";
 import { QueueAdds } from "./queue-adds.js";
-import type { QueueInfo } from "./queue-types.js";
+import { withCounts } from "./queue-codec.js";
+import type { QueueCounts, QueueInfo } from "./queue-types.js";
 import { Queue } from "./queues.js";
 import { Acquisition } from "./session-hold.js";
 import { Values } from "./values.js";
@@ -311,10 +312,11 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** Returns the statistics and settings of all queues. */
-  async queues(options: CallOptions = {}): Promise<QueueInfo[]> {
+  async queues(options: CallOptions = {}): Promise<(QueueInfo & QueueCounts)[]> {
     rejectUnknown("queues", options, CALL);
     const request = { path: "queues", returns: ["items"] };
-    return (await this.#transport.read<{ items: QueueInfo[] }>(request, options)).items;
+    const { items } = await this.#transport.read<{ items: QueueInfo[] }>(request, options);
+    return items.map(withCounts);
   }
 
   /** Returns one item for each open session of an application, or of all applications. */

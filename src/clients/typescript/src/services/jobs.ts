@@ -146,7 +146,8 @@ export class Jobs {
   /**
    * Registers `handler` as a runner, which executes the jobs that name it in their `runner` field.
    * Resolves to a `Worker` that you can close to unregister the handler. A run succeeds if the
-   * handler returns and fails if it throws. A returned string is stored in the job's history.
+   * handler returns and fails if it throws. A returned string is stored in the job's history, and
+   * an error's stack and causes become the run's `output`.
    *
    * Any number of clients can register the same name. Without a session, each node accepts only
    * one, and the call throws a `CoterieError` with the code `exists` if every node has one.
@@ -161,6 +162,7 @@ export class Jobs {
     const connect = runnerConnector<{ run: DueRun }>(this.#sessions, name, {
       request: { path: "work/jobs", name },
       startsOnce: true,
+      acceptsFailure: () => true,
       sourceOf: ({ run: { job, attempt } }) => ({ job, attempt }),
       async perform({ run }, { signal }, result) {
         const said = await execute(run, { signal });

@@ -13,6 +13,7 @@ import type { Answer } from "../transport/reply.js";
 import type { Session } from "../session/session.js";
 import { resent, type Sessions } from "../session/sessions.js";
 import type { EncodedEntry } from "./queue-codec.js";
+import type { AddedEntry } from "./queue-types.js";
 
 const MAX_BATCH = 1_000;
 /** The cluster forgets generated keys early only if their request has no other keys. */
@@ -271,6 +272,17 @@ export class QueueAdds {
   /** Adds one entry, and returns its id. */
   async add(name: string, entry: EncodedEntry, options: CallOptions): Promise<number> {
     return (await this.send(name, { entry, json: toJson(entry) }, options))[0] as number;
+  }
+
+  /** Uses the route of 0.6.0, because an older node would not report a duplicate. */
+  async addIfAbsent(name: string, entry: EncodedEntry, options: CallOptions): Promise<AddedEntry> {
+    const key = randomUUID();
+    const request: JsonRequest = {
+      ...addRequest(name, [entry], { key, isGenerated: true }),
+      path: "queue-batches", query: {}, feature: "addIfAbsent", since: "0.6.0",
+    };
+    const answer = await namingKey(entry.key ?? `${key}/0`, this.#sessions.write(request, options));
+    return { id: idsOf(answer, 1)[0] as number, duplicate: "duplicates" in (answer.json as object) };
   }
 
   send(name: string, content: Single | Whole, options: CallOptions): Promise<number[]> {

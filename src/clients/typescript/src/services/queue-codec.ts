@@ -7,7 +7,7 @@ import { rejectUnknown } from "../common/options.js";
 import type { Data } from "../common/types.js";
 import { contentOf, type Request } from "../common/wire.js";
 import type {
-  EntryFilter, EntryStatus, NewQueueEntry, QueueEntry, ReceivedEntry,
+  EntryFilter, EntryStatus, NewQueueEntry, QueueCounts, QueueEntry, QueueInfo, ReceivedEntry,
 } from "./queue-types.js";
 
 const TRACEPARENT =
@@ -91,4 +91,10 @@ export function encodeFilter(filter: EntryFilter, defaultState: "all" | "dead"):
     throw new CoterieError("bad_argument", "'states' must be an array of at least one state");
   }
   return { state: states.join(), failed, group, type, search };
+}
+
+/** Adds the counts under the names of the entry states. */
+export function withCounts(info: QueueInfo): QueueInfo & QueueCounts {
+  const { due: ready, behind: blocked, later: delayed, taken: active, aside: dead } = info;
+  return { ready, blocked, delayed, active, dead, ...info };
 }

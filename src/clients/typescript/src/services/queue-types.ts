@@ -38,6 +38,14 @@ export interface NewQueueEntry<Message extends Data = string> {
 /** The options of `Queue.add`. Fields that the entry itself specifies take precedence. */
 export interface AddOptions extends CallOptions, Omit<NewQueueEntry, "message"> {}
 
+/** The result of `Queue.addIfAbsent`. */
+export interface AddedEntry {
+  /** The id of the new entry, or of the one that first used the key. */
+  id: number;
+  /** True if the key was in use, so that nothing was added. */
+  duplicate: boolean;
+}
+
 export interface AddAllOptions extends CallOptions {
   /**
    * An idempotency key for the batch. Each entry without a key of its own gets this key, followed
@@ -135,7 +143,7 @@ export interface EntryFilter {
   failed?: boolean;
   group?: string;
   type?: string;
-  /** Text that the type, message, key, group, error or worker contains, ignoring ASCII case. */
+  /** Text in the type, message, key, group, worker, error or its causes, ignoring ASCII case. */
   search?: string;
   /** If true, `entries` lists the highest ids first. It does not affect bulk changes. */
   newestFirst?: boolean | undefined;
@@ -196,23 +204,23 @@ export interface QueueSettings {
   warnAgeMs: number;
 }
 
+/** The number of a queue's entries in each state. */
+export type QueueCounts = Record<"ready" | "blocked" | "delayed" | "active" | "dead", number>;
+
 /** A queue's statistics and settings. Nodes before 0.4.0 omit the optional fields. */
 export interface QueueInfo {
   name: string;
-  /**
-   * The total number of waiting entries, whether they are ready (`due`), blocked by another entry
-   * of their group (`behind`), or delayed (`later`).
-   */
+  /** The total number of waiting entries, which are ready, blocked or delayed. */
   length: number;
-  /** The number of entries that are ready for delivery. */
+  /** Alias of `ready`. */
   due: number;
-  /** The number of entries that are waiting for another entry with the same `group` to finish. */
+  /** Alias of `blocked`. */
   behind: number;
-  /** The number of delayed entries. */
+  /** Alias of `delayed`. */
   later: number;
-  /** The number of entries that workers are processing. */
+  /** Alias of `active`. */
   taken: number;
-  /** The number of dead letters. */
+  /** Alias of `dead`. */
   aside: number;
   bytes: number;
   /** The number of entries that all of the queue's workers together can process at once. */

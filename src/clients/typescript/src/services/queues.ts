@@ -16,14 +16,14 @@ import type { Sessions } from "../session/sessions.js";
 import type { Chain } from "./middleware.js";
 import { addRequest, type QueueAdds } from "./queue-adds.js";
 import {
-  decodeEntry, decodeStatus, encodeEntry, encodeFilter, entryOf, validTraceparent,
+  decodeEntry, decodeStatus, encodeEntry, encodeFilter, entryOf, validTraceparent, withCounts,
   type EncodedStatus,
 } from "./queue-codec.js";
 import { adaptHandler, sourceOf } from "./queue-handler.js";
 import type {
-  AddAllOptions, AddOptions, EntryFilter, EntryState, EntryStatus, NewQueueEntry, PurgeOptions,
-  QueueControls, QueueEntry, QueueHandler, QueueInfo, QueueSettings, QueueWorkerOptions,
-  ReceivedEntry,
+  AddAllOptions, AddedEntry, AddOptions, EntryFilter, EntryState, EntryStatus, NewQueueEntry,
+  PurgeOptions, QueueControls, QueueCounts, QueueEntry, QueueHandler, QueueInfo, QueueSettings,
+  QueueWorkerOptions, ReceivedEntry,
 } from "./queue-types.js";
 import { sessionConnector } from "./session-worker.js";
 import type { Trade } from "./shift.js";
@@ -66,6 +66,19 @@ function warnIgnored(queue: string, options: unknown, third: unknown): void {
     ADD.join(", "), "CoterieOption");
 }
 
+function isAtLevel6({ entry }: { entry: QueueEntry }): boolean {
+  return entry.postponements !== undefined;
+}
+
+/** Returns the entry with the fields that only the options specify. */
+function mergedEntry(entry: Data | NewQueueEntry<Data>, options: AddOptions): NewQueueEntry<Data> {
+  const own = entryOf(entry);
+  const given = ENTRY_FIELDS
+    .filter((field) => own[field] !== undefined || options[field] !== undefined);
+  const fields = given.map((field) => [field, own[field] ?? options[field]] as const);
+  return fields.length > 0 ? entryOf({ ...own, ...Object.fromEntries(fields) }) : own;
+}
+
 /** A durable work queue. Each entry is delivered at least once, to one worker at a time. */
 export class Queue {
   readonly name: string;
@@ -93,15 +106,27 @@ export class Queue {
   async add(entry: Data | NewQueueEntry<Data>, options: AddOptions = {}): Promise<number> {
     // eslint-disable-next-line prefer-rest-params -- A rest parameter would change the type.
     warnIgnored(this.name, options, arguments[2]);
-    const own = entryOf(entry);
-    const given = ENTRY_FIELDS
-      .filter((field) => own[field] !== undefined || options[field] !== undefined);
-    const fields = given.map((field) => [field, own[field] ?? options[field]] as const);
-    const merged = fields.length > 0 ? entryOf({ ...own, ...Object.fromEntries(fields) }) : own;
+    const merged = mergedEntry(entry, options);
     if (!this.#chain.interceptsAdds) return this.#adds.add(this.name, encodeEntry(merged), options);
     const send = ([changed = merged]: NewQueueEntry<Data>[]): Promise<number> =>
       this.#adds.add(this.name, encodeEntry(entryOf(changed)), options);
     return this.#chain.add([[this.name, merged]], send, (id) => [id]);
+  }
+
+  /**
+   * Adds an entry that has a `key`, as `add` does, and also returns whether that key was already in
+   * use. The call is not ordered with concurrent adds. It needs nodes of version 0.6.0.
+   */
+  async addIfAbsent(
+    entry: Data | NewQueueEntry<Data>,
+    options: AddOptions = {},
+  ): Promise<AddedEntry> {
+    rejectUnknown("queue.addIfAbsent", options, ADD);
+    const merged = mergedEntry(entry, options);
+    if (!merged.key) throw new CoterieError("bad_argument", "addIfAbsent needs an entry's key");
+    const send = ([changed = merged]: NewQueueEntry<Data>[]): Promise<AddedEntry> =>
+      this.#adds.addIfAbsent(this.name, encodeEntry(entryOf(changed)), options);
+    return this.#chain.add([[this.name, merged]], send, ({ id }) => [id]);
   }
 
   /**
@@ -147,7 +172,8 @@ export class Queue {
       isReplicated: true,
       perform: adaptHandler(this.#transport, handle, reporterOf(options)),
       sourceOf,
-      acceptsDetails: ({ entry }) => entry.postponements !== undefined,
+      acceptsPostponement: isAtLevel6,
+      acceptsFailure: isAtLevel6,
     };
     const subscription = { kind: "queues", name, concurrency: atATime ?? 1, trade } as const;
     return Worker.start(this.#transport, options, sessionConnector(this.#sessions, subscription));
@@ -157,10 +183,10 @@ export class Queue {
    * Returns the queue's statistics and settings. Throws a `CoterieError` with the code `not_found`
    * if it does not exist.
    */
-  info(options: CallOptions = {}): Promise<QueueInfo> {
+  info(options: CallOptions = {}): Promise<QueueInfo & QueueCounts> {
     warnUnknown("queue.info", options, CALL);
     const request = { method: "GET", path: "queues", name: this.name, returns: ["due"] } as const;
-    return this.#transport.json(request, options);
+    return this.#transport.json<QueueInfo>(request, options).then(withCounts);
   }
 
   /**

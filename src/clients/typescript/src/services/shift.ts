@@ -3,8 +3,9 @@ import { CoterieError, hasCode, messageOf, Postpone, Reject, Retry } from "../co
 import { failureOf, type Failure } from "../common/failure.js";
 import type { Data } from "../common/types.js";
 import { Condition, onAbort, pause, Scope, type Signal } from "../common/waiting.js";
-import { hexOf, toJson, type Request } from "../common/wire.js";
+import { hexOf, type Request } from "../common/wire.js";
 import type { Report, WorkSource } from "../common/work-loop.js";
+import { resultBody } from "../compat/requests.js";
 import { isFinal, type Opened, type Transport } from "../transport/transport.js";
 import { Validity, type Timed } from "./validity.js";
 
@@ -43,8 +44,10 @@ export interface Trade<W> {
   perform(work: W, stop: Scope, result: Omit<Result, "what">): Promise<void>;
   /** Identifies the work in the report of its handler's error. */
   sourceOf(work: W): WorkSource;
-  /** Returns whether the result for this work may be a postponement or have a failure. */
-  acceptsDetails?(work: W): boolean;
+  /** Returns whether the result for this work may be a postponement. */
+  acceptsPostponement?(work: W): boolean;
+  /** Returns whether the result for this work may have a failure. */
+  acceptsFailure?(work: W): boolean;
   /** What it throws ends the worker. */
   onGap?(gap: { first: number; last: number }): unknown;
 }
@@ -71,16 +74,14 @@ export async function perform<W>(
     return { what: "done", ...result };
   } catch (error) {
     result.message = messageOf(error).slice(0, 1_000);
-    const hasDetails = trade.acceptsDetails?.(work);
     if (error instanceof Postpone) {
       const delayed = { ...result, message: error.message && result.message };
       const pauseMs = Math.min(error.delayMs, MAX_PAUSE_MS);
-      if (hasDetails) return { ...delayed, what: "postpone", pauseMs };
+      if (trade.acceptsPostponement?.(work)) return { ...delayed, what: "postpone", pauseMs };
       if (!stop.aborted) return { ...delayed, what: "again", pauseMs };
     }
-    if (hasDetails && !(error instanceof Retry) && (!stop.aborted || error !== stop.reason)) {
-      result.failure = failureOf(error);
-    }
+    const isFailure = !(error instanceof Retry) && (!stop.aborted || error !== stop.reason);
+    if (isFailure && trade.acceptsFailure?.(work)) result.failure = failureOf(error);
     if (error instanceof Reject) return { ...result, what: "failed" };
     if (stop.aborted) return { ...result, what: "back" };
     if (error instanceof Retry) return { ...result, what: "again", pauseMs: error.pauseMs };
@@ -246,8 +247,8 @@ export class Shift<W> {
     const { signal } = this.#broken;
     try {
       const messageHex = message === undefined ? undefined : hexOf(message);
-      const body = toJson({ ticket, messageHex, ...result });
-      await this.#sendResult({ method: "POST", path: "results", body, isRelease: true });
+      const content = resultBody({ ticket, messageHex, ...result });
+      await this.#sendResult({ method: "POST", path: "results", ...content, isRelease: true });
     } catch (error) {
       if (signal.aborted) return;
       // The node may still count the work as out: only the end of the stream gives it back then.

@@ -4,6 +4,7 @@ import type { Failure } from "../common/failure.js";
 import type { Data } from "../common/types.js";
 import { nextTurn, pause } from "../common/waiting.js";
 import { hexOf, MAX_BATCH_BYTES, toJson, type Request } from "../common/wire.js";
+import { resultBody } from "../compat/requests.js";
 import type { Answer } from "../transport/reply.js";
 import { ESSENTIAL, type Delivery, type Session } from "./session.js";
 
@@ -79,8 +80,8 @@ export class Registration {
     const { what, message, failure, pauseMs, tookMs = 0, stopped } = outcome;
     const content = typeof message === "object" ? { messageHex: hexOf(message) } : { message };
     if (run) {
-      const body = toJson({ ticket, job: run.job, what, ...content, tookMs, stopped });
-      await this.#session.settle({ method: "POST", path: "session/runs", body, isRelease: true });
+      const of = resultBody({ ticket, job: run.job, what, ...content, tookMs, stopped, failure });
+      await this.#session.settle({ method: "POST", path: "session/runs", ...of, isRelease: true });
     } else {
       await this.#addToBatch(toJson({ ticket, what, ...content, pauseMs, failure }));
     }

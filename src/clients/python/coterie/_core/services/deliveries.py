@@ -10,6 +10,7 @@ from typing import Literal, NamedTuple, Protocol
 
 from ...errors import Error, Indeterminate, LockLost
 from ..common.shapes import Json, encoded
+from ..compat import refuses_failure
 from ..session.holdings import WorkItem
 from ..session.session import Session
 from ..transport.http import Path, Request
@@ -159,6 +160,8 @@ class Deliveries:
     async def report(self, source: Source, result: Json) -> None:
         """Sends a result. Raises LockLost if the session ends before it is confirmed."""
         error = await self._send(source, encoded(result))
+        if error and refuses_failure(error):
+            error = await self._send(source, encoded({**result, "failure": None}))
         if error and not self._session.is_valid():
             raise LockLost(f"the work item was lost: {self._session.end_reason}") from error
         if error and not is_committed(error):

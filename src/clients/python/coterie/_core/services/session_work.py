@@ -62,7 +62,7 @@ class SessionShift(Shift):
                         "message": message or None}
         if isinstance(piece.record, DueRun):
             result.update(job=piece.record.job, took_ms=ms(monotonic() - piece.since),
-                          stopped=piece.is_stopped_by_node)
+                          stopped=piece.is_stopped_by_node, failure=outcome.failure)
         elif outcome.what == "done" and outcome.message:
             result.update(message=None, message_hex=as_bytes(outcome.message).hex())
         else:

@@ -15,6 +15,7 @@ from ..common.runtime import log
 from ..common.shapes import Json, bytes_member, encoded, ms, parse
 from ..common.validity import Timeline, Validity
 from ..common.waiting import Signal
+from ..compat import refuses_failure
 from ..session import handlers
 from ..transport.connections import Connection
 from ..transport.http import Path, Request
@@ -72,25 +73,28 @@ class StreamShift(Shift):
         self._ticket = ticket
 
     def report(self, piece: Piece, outcome: Outcome) -> Awaitable[None]:
-        return self._send(encoded({
+        return self._send({
             "ticket": piece.ticket, "what": outcome.what, "pause_ms": outcome.pause_ms,
             "upto": outcome.upto, "failure": outcome.failure,
-            **bytes_member("message", outcome.message)}),
+            **bytes_member("message", outcome.message)},
             must_arrive=isinstance(piece.record, DueRun))
 
     async def stop_deliveries(self) -> None:
         with contextlib.suppress(Error):
-            await self._send(encoded({"ticket": self._ticket, "what": "done"}), must_arrive=True)
+            await self._send({"ticket": self._ticket, "what": "done"}, must_arrive=True)
         self.forget(self._ticket)
 
-    async def _send(self, body: bytes, must_arrive: bool) -> None:
+    async def _send(self, result: Json, must_arrive: bool) -> None:
         """Is not retried after a lost answer: the node forgets a ticket with its first result."""
         try:
             if self.is_over:
                 raise LockLost("the connection that delivered this work item has closed")
             await self._client.transport.call_only(
-                self._connection.node, Request("POST", "results", body=body, path=Path.URGENT))
+                self._connection.node,
+                Request("POST", "results", body=encoded(result), path=Path.URGENT))
         except Error as error:
+            if refuses_failure(error):
+                return await self._send({**result, "failure": None}, must_arrive)
             # Behind a load balancer, LockLost can come from a node that never had the ticket.
             if must_arrive or not isinstance(error, LockLost):
                 self.is_spoiled = True
@@ -136,7 +140,7 @@ class Piece:
 
     @property
     def has_level_6(self) -> bool:
-        """Whether the cluster accepts a failure or a postponement for this piece."""
+        """Whether this is a queue entry for which the cluster accepts a postponement."""
         return isinstance(self.record, Delivery) and self.record.postponements is not None
 
     @property
@@ -232,7 +236,8 @@ class Piece:
             message = bounded_result(message)
         if what == "postpone" and not self.has_level_6:
             what = "again"
-        failure = failure_json(error) if error is not None and self.has_level_6 else None
+        keeps_failure = self.has_level_6 or isinstance(self.record, DueRun)
+        failure = failure_json(error) if error is not None and keeps_failure else None
         await asyncio.shield(self.send(Outcome(what, message, ms(pause), upto, failure)))
 
     def send(self, outcome: Outcome) -> asyncio.Task[None]:

@@ -20,7 +20,7 @@ _ETAG = re.compile('(W/)?"[0-9]{1,20}"')
 # returns "items", and every other write returns nothing.
 _FIELDS = {tuple(route.split()): field for field, routes in {
     "revision": ["PUT values/", "DELETE values/", "POST transactions"],
-    "ids": ["POST queues/", "POST journals/"],
+    "ids": ["POST queues/", "POST queue-batches/", "POST journals/"],
     "count": ["DELETE queue-keys/", "POST aside/", "DELETE aside/", "POST entries/", "GET cursors/",
               "PATCH jobs/", "POST runs/", "DELETE runs/"],
     "name": ["GET locks/", "GET elections/", "GET queues/"],

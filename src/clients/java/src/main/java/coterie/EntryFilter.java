@@ -42,8 +42,8 @@ public final class EntryFilter {
   }
 
   /**
-   * Selects entries whose type, message, key, group, error or worker contains this text, ignoring
-   * ASCII case.
+   * Selects entries whose type, message, key, group, worker, error or one of its causes contains
+   * this text, ignoring ASCII case.
    */
   public EntryFilter search(String text) {
     return with("search", text);

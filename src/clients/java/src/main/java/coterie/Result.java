@@ -26,7 +26,7 @@ public final class Result {
   private final Map<String, ?> more;
   /** The result of a queue entry. Other work items use the shortened message instead. */
   private final byte[] value;
-  /** The failure or the postponement, which only a queue at feature level 6 accepts. */
+  /** The failure or the postponement, which not every kind of work and every node accepts. */
   private final Map<String, ?> extension;
 
   private Result(String what, Map<String, ?> more) {
@@ -149,8 +149,8 @@ public final class Result {
 
   /**
    * Returns this retry or rejection with the exception that caused it, which a queue stores as the
-   * entry's {@link EntryStatus#failure}. An exception that a handler throws is stored without this
-   * call. Other outcomes are returned unchanged.
+   * entry's {@link EntryStatus#failure}, and a job as the run's output. An exception that a handler
+   * throws is stored without this call. Other outcomes are returned unchanged.
    */
   public Result causedBy(Throwable error) {
     Objects.requireNonNull(error, "error");
@@ -206,11 +206,23 @@ public final class Result {
     if (!entry.has("postponements") || extension.isEmpty()) {
       return this;
     }
-    if (extension.containsKey("postpone")) {
-      return new Result("postpone", more);
+    return extension.containsKey("postpone") ? new Result("postpone", more) : withFailure();
+  }
+
+  /** Returns a result that sends the exception of causedBy(), if there is one. */
+  Result withFailure() {
+    if (!extension.containsKey("failure")) {
+      return this;
     }
     var all = new HashMap<String, Object>(more);
     all.putAll(extension);
+    return new Result(what, all);
+  }
+
+  /** Returns this result for a node that refuses the failure. */
+  Result withoutFailure() {
+    var all = new HashMap<String, Object>(more);
+    all.remove("failure");
     return new Result(what, all);
   }
 

@@ -2,6 +2,7 @@ package coterie;
 
 import coterie.internal.Json;
 import coterie.internal.Problem;
+import coterie.internal.compat.OlderNodes;
 import coterie.internal.session.Session;
 import coterie.internal.transport.Lane;
 import coterie.internal.transport.Request;
@@ -79,6 +80,10 @@ final class ResultSender {
         // A ticket counts once, so it does no harm if an earlier attempt has arrived.
         batch.forEach(pending -> write(queue, List.of(pending), () -> { }));
         then.run();
+        return;
+      } else if (queue == null && OlderNodes.lacksField(failure.error(), "failure")) {
+        batch.get(0).fields().remove("failure");
+        write(null, batch, then);
         return;
       } else {
         transport.loop().reporter().report("cannot report the outcome of a work item with "

@@ -2,6 +2,7 @@ package coterie;
 
 import coterie.internal.Json;
 import coterie.internal.Problem;
+import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Address;
 import coterie.internal.transport.EventStream;
 import coterie.internal.transport.Feed;
@@ -45,7 +46,7 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
       if (down || item.isGap()) {
         transport.loop().post(forget);
       } else {
-        tell(this, result.request(key), forget);
+        tell(this, key, result, forget);
       }
     }
 
@@ -95,7 +96,7 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
       onDown();
     } else {
       // What is handed back before the node has this would come here again.
-      tell(current, Result.done().request(current.ticket), worker::onUnregistered);
+      tell(current, current.ticket, Result.done(), worker::onUnregistered);
     }
   }
 
@@ -169,9 +170,13 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
   }
 
   // Work whose result does not arrive would stay out for as long as its stream is open.
-  private void tell(Shift shift, Request result, Runnable then) {
-    transport.send(result.at(shift.exchange.node()).repeatedWhile(() -> !shift.down))
+  private void tell(Shift shift, String key, Result result, Runnable then) {
+    transport.send(result.request(key).at(shift.exchange.node()).repeatedWhile(() -> !shift.down))
         .then((answer, error) -> transport.loop().post(() -> {
+          if (error != null && result.hasFailure() && OlderNodes.lacksField(error, "failure")) {
+            tell(shift, key, result.withoutFailure(), then);
+            return;
+          }
           if (error != null && !error.is("lock_lost")) {
             transport.loop().reporter().report("cannot report the outcome of a work item for "
                 + request + ", so it may be redelivered", error);

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.stream.Stream;
@@ -137,6 +138,35 @@ public final class WorkQueue {
    */
   public long add(QueueItem item) {
     return addAll(List.of(item)).get(0);
+  }
+
+  /**
+   * The result of {@link #addIfAbsent}.
+   *
+   * @param id the id of the new entry, or of the one that first used the key
+   * @param duplicate true if the key was in use, so that nothing was added
+   */
+  public record Added(long id, boolean duplicate) { }
+
+  /**
+   * Adds an entry that has an idempotency key, and also returns whether that key was already in
+   * use. The call is not ordered with concurrent adds. It needs nodes of version 0.6.0.
+   *
+   * @throws IllegalArgumentException if the item has no key
+   */
+  public Added addIfAbsent(QueueItem item) {
+    if (item.members().getOrDefault("key", "").equals("")) {
+      throw new IllegalArgumentException("addIfAbsent needs an item with a key");
+    }
+    var additions = new Additions(client, name, List.of(item));
+    return additions.call(() -> {
+      // Only this route shows that the node would have reported a duplicate.
+      var json = calls.json(new Request("POST", "queue-batches", name).exactlyOnce()
+          .key(UUID.randomUUID().toString())
+          .requiring("addIfAbsent", OlderNodes.INDEX_FEEDS_VERSION)
+          .json(Map.of("entries", List.of(additions.items().get(0).members()))));
+      return new Added((Long) json.list("ids").get(0), json.has("duplicates"));
+    }, added -> List.of(added.id()));
   }
 
   /** Starts {@link #add(String)}. */

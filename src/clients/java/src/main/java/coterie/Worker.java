@@ -288,7 +288,7 @@ final class Worker implements Subscription, Client.Part {
       result = Objects.requireNonNull(
           begins ? task.run(item.line(), lease.lost()) : Result.requeue(), NULL_RESULT);
     } catch (Exception | Error e) {
-      result = Result.retry(e.toString());
+      result = Result.retry(e.toString()).causedBy(e);
       if (item.isGap()) {
         var why = e instanceof CoterieException known ? known
             : new CoterieException("retention_gap", "onGap() failed to handle a journal gap", e);
@@ -302,7 +302,8 @@ final class Worker implements Subscription, Client.Part {
       boolean interrupted = begins && !lease.isValid()
           && (result.is("back") || result.is("again") && result.upto() == null)
           && !(result.hasFailure() && item.isOutcomeIgnored());
-      var said = interrupted ? item.resultOfInterruption() : result;
+      var said = interrupted ? item.resultOfInterruption()
+          : item.line().has("run") ? result.withFailure() : result;
       transport.loop().post(() -> {
         running.remove(item);
         if (impatient) {

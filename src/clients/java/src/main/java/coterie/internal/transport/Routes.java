@@ -22,7 +22,7 @@ final class Routes {
         "GET instances", "GET events", "GET tokens", "POST questions/", "POST leases/caches",
         "GET index-feeds/");
     returns("revision", "PUT values/", "DELETE values/", "POST transactions");
-    returns("ids", "POST queues/", "POST journals/");
+    returns("ids", "POST queues/", "POST queue-batches/", "POST journals/");
     returns("count", "POST entries/", "POST aside/", "DELETE aside/", "DELETE queue-keys/",
         "GET cursors/", "DELETE runs/");
     returns("name", "GET locks/", "GET queues/");

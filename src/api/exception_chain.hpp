@@ -1,0 +1,16 @@
+// Describes the exceptions that the application's queue handlers and job runners throw.
+#pragma once
+
+#include <exception>
+#include <vector>
+
+#include "services/queues/types.hpp"
+
+namespace coterie::detail {
+
+inline constexpr const char* unknown_exception = "threw an object that is not a std::exception";
+
+/// Describes an exception and the chain of exceptions that are nested in it.
+std::vector<machine::failure_part> describe_exception(std::exception_ptr);
+
+}  // namespace coterie::detail
