@@ -5,9 +5,8 @@
 // The claim is in the log before its time; the node begins at the time by its own clock, which may be early or late,
 // and may not have applied yet what came after the claim. Whoever was told before the time that the job is gone must
 // not see it begin; a run that is under way when the job goes is his own affair.
-#include "explore.hpp"
+#include "variants.hpp"
 struct Config {
-  const char* name;
   bool waits = true;    // what takes the job back is refused while a claim is ahead of its time, and repeated
   bool again = true;    // the claim is void when the job is gone at its entry
   bool reads = false;   // instead of waiting: the node looks at what it has applied when it begins
@@ -72,19 +71,12 @@ struct Model {
     puts(f[l]);
   }
 };
-int main(int n, char** a) {
-  std::vector<Config> runs = {
-      {.name = "resolved: what takes a job back waits for the time of its claim"},
-      {.name = "drop: it does not wait", .waits = false},
-      {.name = "drop: it does not wait, and the node looks at what it has applied", .waits = false, .reads = true},
-      {.name = "drop: a claim is void when the job is gone", .again = false},
-      {.name = "drop: a claim is ahead by any time", .bounded = false},
-  };
-  int k = 0;
-  for (auto& r : runs) {
-    printf("%2d %s\n", ++k, r.name);
-    Model m(r);
-    Explorer<Model> e(m, 5000000);
-    e.run();
-  }
+int main() {
+  explore_variants<Model, Config>({
+      {"resolved: what takes a job back waits for the time of its claim", {}, safe},
+      {"drop: it does not wait", {.waits = false}},
+      {"drop: it does not wait, and the node looks at what it has applied", {.waits = false, .reads = true}},
+      {"drop: a claim is void when the job is gone", {.again = false}},
+      {"drop: a claim is ahead by any time", {.bounded = false}},
+  });
 }

@@ -137,7 +137,7 @@ struct Model : NamedSteps {
 
 int main() {
   explore_variants<Model>({
-      {"all rules", Fault::none},
+      {"all rules", Fault::none, safe},
       {"the lease counts from the response", Fault::counts_from_receipt},
       {"the lease outlasts the node's verification", Fault::outlasts_verification},
       {"the node does not wait for the client", Fault::acknowledges_when_sent},
@@ -145,7 +145,7 @@ int main() {
       {"the node grants before it has announced itself", Fault::grants_unannounced},
       {"a restarted node ignores its earlier leases", Fault::forgets_on_restart},
       {"a new lease does not clear the cache", Fault::omits_reset},
-      {"no quorum is required, and gossip is right", Fault::gossip_is_right},
+      {"no quorum is required, and gossip is right", Fault::gossip_is_right, safe},
       {"no quorum is required, and gossip is wrong", Fault::trusts_gossip},
       {"the origin ignores leases that were granted after its verdict", Fault::ignores_unseen_leases},
   });

@@ -215,7 +215,7 @@ struct Model : NamedSteps {
 
 int main() {
   explore_variants<Model>({
-      {"all rules", Fault::none},
+      {"all rules", Fault::none, safe},
       {"a node renews for a silent client", Fault::node_renews},
       {"a leader acknowledges without a quorum round", Fault::no_quorum_round},
       {"a new leader does not wait for one TTL", Fault::new_leader_does_not_wait},

@@ -178,8 +178,8 @@ struct Model : NamedSteps {
 
 int main() {
   explore_variants<Model>({
-      {"all rules", Fault::none},
-      {"all rules, polling after the newest state", {Fault::none, true}},
+      {"all rules", Fault::none, safe},
+      {"all rules, polling after the newest state", {Fault::none, true}, safe},
       {"a node responds before it has applied `after`", Fault::ignores_after},
       {"a node ignores `known`", Fault::ignores_known},
       {"`known` omits tickets with a confirmed result", Fault::forgets_finished},

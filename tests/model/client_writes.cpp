@@ -208,8 +208,8 @@ struct Model : NamedSteps {
 int main() {
   constexpr auto adds = Workload::adds, locks = Workload::locks;
   explore_variants<Model>({
-      {"all rules, with queue adds", {adds, Fault::none}},
-      {"all rules, with locks", {locks, Fault::none}},
+      {"all rules, with queue adds", {adds, Fault::none}, safe},
+      {"all rules, with locks", {locks, Fault::none}, safe},
       {"the session is not replicated", {adds, Fault::node_deduplicates}},
       {"acknowledged numbers are executed", {adds, Fault::executes_acknowledged}},
       {"ACK skips a pending write", {adds, Fault::ack_skips_pending}},

@@ -193,7 +193,7 @@ struct Model : NamedSteps {
 
 int main() {
   explore_variants<Model>({
-      {"all rules", Fault::none},
+      {"all rules", Fault::none, safe},
       {"a transaction needs only an active entry", Fault::ignores_fence},
       {"a stop does not fence transactions", Fault::commits_after_stop},
       {"an outcome needs only an active entry", Fault::outcome_ignores_fence},

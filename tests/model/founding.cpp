@@ -5,12 +5,11 @@
 //  - Founding by a seed list is one step of all its nodes: genesis.cpp has that protocol. So is joining.
 //  - Hellos are heard at once. Who waits for some seconds before it founds has heard whoever is up and dials it.
 //  - A cluster has one lock, and one value that somebody was promised. A cluster without disks is forgotten.
-#include "explore.hpp"
+#include "variants.hpp"
 
 constexpr int N = 3, C = N + 1;  // machines; clusters by number, 0 = none
 
 struct Config {
-  const char* name;
   bool seeds_win = true;        // F1: seeds that name others switch `bootstrap` off
   bool dialled = true;          // F2: members dial each other's addresses, and their seeds', also when nobody answers
   bool only_unused = true;      // F3: only a cluster that nobody used is dropped for the seeds'
@@ -226,26 +225,15 @@ struct Model {
   }
 };
 
-int main(int n, char** args) {
-  const size_t limit = n > 1 ? strtoull(args[1], nullptr, 10) : 20'000'000;
-  const char* only = n > 2 ? args[2] : nullptr;
-  const Config runs[] = {
-      {.name = "founding: 3 machines, settings in any order, 1 wipe"},
-      {.name = "drop F1", .seeds_win = false},
-      {.name = "drop F2", .dialled = false},
-      {.name = "drop F3, unused", .only_unused = false},
-      {.name = "drop F5", .stands_back = false},
-      {.name = "drop --rejoin 3", .lone_rejoins = false},
-      {.name = "drop --rejoin 5", .old_locks_first = false},
-      {.name = "drop one address per seed", .one_address = false},
-  };
-  int k = 0;
-  for (const auto& r : runs) {
-    k++;
-    if (only && !strstr(r.name, only)) continue;
-    printf("%2d %s\n", k, r.name);
-    Model m(r);
-    Explorer<Model> e(m, limit);
-    e.run();
-  }
+int main() {
+  explore_variants<Model, Config>({
+      {"founding: 3 machines, settings in any order, 1 wipe", {}, safe},
+      {"drop F1", {.seeds_win = false}},
+      {"drop F2", {.dialled = false}},
+      {"drop F3, unused", {.only_unused = false}},
+      {"drop F5", {.stands_back = false}},
+      {"drop --rejoin 3", {.lone_rejoins = false}},
+      {"drop --rejoin 5", {.old_locks_first = false}},
+      {"drop one address per seed", {.one_address = false}},
+  });
 }

@@ -135,18 +135,18 @@ struct Model : NamedSteps {
 int main() {
   constexpr unsigned four = 0b111100;  // Of six nodes, these leave too few others to form a cluster.
   explore_variants<Model>({
-      {"5 nodes, any answers, 3 ballots", {.ballots = 3}},
+      {"5 nodes, any answers, 3 ballots", {.ballots = 3}, safe},
       {"5 nodes, progress", {.must_form = true}},
       {"5 nodes, drop no fewer", {.no_fewer = false}},
       {"5 nodes, drop count by id", {.by_id = false}},
       {"5 nodes, drop all accept", {.unanimous = false}},
       {"5 nodes, drop repropose", {.repropose = false}},
       {"5 nodes, drop no bootstrap", {.no_bootstrap = false}},
-      {"6 nodes, 4 with complete answers", {.nodes = 6, .complete = four}},
+      {"6 nodes, 4 with complete answers", {.nodes = 6, .complete = four}, safe},
       {"6 nodes, drop no subset", {.nodes = 6, .complete = four, .no_subset = false}},
       {"6 nodes, drop all respond", {.nodes = 6, .complete = four, .all_respond = false}},
       {"6 nodes, drop same set", {.nodes = 6, .complete = four, .same_set = false}},
-      {"6 nodes, 4 of an old version", {.nodes = 6, .complete = four, .old = four}},
+      {"6 nodes, 4 of an old version", {.nodes = 6, .complete = four, .old = four}, safe},
       {"6 nodes, drop old versions do not count", {.nodes = 6, .complete = four, .old = four, .only_counting = false}},
       {"6 nodes, any answers, against the assumption", {.nodes = 6}},
   });

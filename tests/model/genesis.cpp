@@ -12,33 +12,29 @@
 //  - A committed node's Hello (cluster_id) is visible for ever to everybody; the joiner learns and holds ids, too.
 // "Holder": a seed whose disk has the record as accepted (options: also nodes that only learnt it). The property: never
 // two committed records, unless at some moment after it was chosen one of them had no holder left.
-#include <initializer_list>
-#include "explore.hpp"
+// No case drops `listed`, `own_accept` or `overtaken`, because no search found a violation without one of them.
+#include "variants.hpp"
 
-constexpr int MAXN = 4, MAXB = 3, MAXV = 4, MAXG = 4;
+constexpr int MAXN = 4, MAXB = 3, MAXV = 3, MAXG = 4;
 
 struct Config {
-  const char* name;
-  int n = 3, ballots = 3, values = 3, wipes = 1;
-  bool joiner = true;
+  int n = 3, ballots = 2, values = 2, wipes = 1;
+  bool joiner = false;
   bool listed = true;      // accept R only if R lists the acceptor's current node id
-  bool promised = false;   // stronger: accept (b, R) only if this life of the acceptor promised exactly b
   bool phase1_all = true;  // phase-1 quorum: all slots (else a majority)
   bool repropose = true;   // the accepted record of the highest ballot is proposed again
   bool ids_from_promise =
       true;  // R lists the ids that promised (else: any present or former id, as a stale Hello would give)
   bool ballot_above = true;  // a proposer's new ballot is above its own durable promise, which is durable before Accept
   bool own_durable = true;   // the proposer's own promise is part of phase 1 (durable before its Accept leaves)
-  bool own_first = false;  // THE FIX: own promise durable before Prepare leaves; Accept leaves only after the proposer
+  bool own_first = true;   // THE FIX: own promise durable before Prepare leaves; Accept leaves only after the proposer
                            // itself accepted, durably
   bool own_accept = true;  // with own_first: its second half (Accept only after the own accept)
   bool overtaken = true;   // with own_first: no Accept once the own acceptor has promised another ballot
-  bool bound = false;  // THE FIX: a ballot names one id per slot, chosen when it starts (from Hellos, perhaps stale);
-                       // only those ids answer its Prepare and Accept, and a fresh R lists exactly them
-  bool voters_only = false;        // R lists only the voters' ids (a standby seed is then not listed)
-  bool unsynced = false;           // answers leave before the fsync: a crash forgets the last promise or accept
-  bool committed_answers = false;  // a node that knows the cluster id still answers Prepare and Accept as an acceptor
-  bool cross_ballot = false;       // a learner counts Accepted of one R over different ballots
+  bool bound = true;  // THE FIX: a ballot names one id per slot, chosen when it starts (from Hellos, perhaps stale);
+                      // only those ids answer its Prepare and Accept, and a fresh R lists exactly them
+  bool voters_only = false;  // R lists only the voters' ids (a standby seed is then not listed)
+  bool unsynced = false;     // answers leave before the fsync: a crash forgets the last promise or accept
   int without = 0;  // `cluster init --without`: 0 none, 1 majority of the slots left, 2 majority of the whole list and
                     // at most n - majority named
   bool joiner_counts = false;   // the joiner is a holder whose survival forbids a fork
@@ -52,7 +48,7 @@ struct Config {
 
 /// How: 1 learnt a majority or R, 2 heard an id.
 struct Seed {
-  uint8_t gen, prom, ab, av, com, how, cur, ph, cv, sprom, sab, sav;
+  uint8_t gen, prom, ab, av, com, how, cur, ph, sprom, sab, sav;
 };
 struct Model {
   struct State {
@@ -61,19 +57,19 @@ struct Model {
     uint8_t owner[MAXB + 1], exm[MAXB + 1];        // ballot -> 1 + slot * MAXG + gen; excluded slots
     uint8_t list[MAXV + 1][MAXN];                  // value -> generation listed per slot
     uint8_t ids[MAXB + 1][MAXN];                   // ballot -> generation named per slot (option `bound`)
-    uint8_t pad;
-    uint64_t accept;            // Accept(b, v) sent: bit b * 8 + v
-    uint64_t acc[2];            // Accepted(b, v, slot)
-    uint64_t promise[MAXB][5];  // Promise(b, slot, gen, ab, av)
+    uint8_t pad[6];
+    uint64_t accept;               // Accept(b, v) sent: bit b * 8 + v
+    uint64_t acc[1];               // Accepted(b, v, slot)
+    uint64_t promise[MAXB][MAXN];  // Promise(b, slot, gen, ab, av)
   };
   Config c;
   explicit Model(Config k) : c(k) {}
   int maj() const { return c.n / 2 + 1; }
 
-  static int abit(int b, int v, int i) { return ((b - 1) * MAXV + (v - 1)) * MAXN + i; }
+  static int abit(int b, int v, int i) { return i * 16 + (b - 1) * MAXV + (v - 1); }
   static int pbit(int i, int g, int ab, int av) { return ((i * MAXG + g) * (MAXB + 1) + ab) * (MAXV + 1) + av; }
-  static_assert(MAXN * MAXG * (MAXB + 1) * (MAXV + 1) <= 320);
-  static_assert(MAXB * MAXV * MAXN <= 128);
+  static_assert(MAXG * (MAXB + 1) * (MAXV + 1) == 64);  // Each slot has one word of promises per ballot.
+  static_assert(MAXB * MAXV <= 16 && MAXN <= 4);
   static bool get(const uint64_t* w, int k) { return w[k >> 6] >> (k & 63) & 1; }
   static void set(uint64_t* w, int k) { w[k >> 6] |= 1ull << (k & 63); }
   static void clr(uint64_t* w, int k) { w[k >> 6] &= ~(1ull << (k & 63)); }
@@ -87,7 +83,7 @@ struct Model {
   void commit(State& t, int i, int v, int how) {
     t.s[i].com = v;
     t.s[i].how = how;
-    t.s[i].cur = t.s[i].ph = t.s[i].cv = 0;
+    t.s[i].cur = t.s[i].ph = 0;
     t.ever |= 1 << v;
     t.hello |= 1 << v;
   }
@@ -107,6 +103,12 @@ struct Model {
       for (int i = 0; i < c.n; i++) held |= t.s[i].av == v || (c.learners_count && t.s[i].com == v);
       if (!held && chosen(t, v)) t.lost |= 1 << v;
     }
+    for (Seed& p : t.s) {  // Clears the fields that no later step or check reads.
+      if (!c.liveness) p.how = 0;
+      if (c.unsynced) continue;
+      if (p.com) p.prom = p.ab = 0;
+      if (p.ph == 2 || (c.own_first && c.overtaken && p.prom != p.cur)) p.cur = p.ph = 0;  // It can only give up.
+    }
     for (int b = 1; b <= c.ballots; b++) {  // promises that nobody can use any more
       if (!t.owner[b]) continue;
       int o = (t.owner[b] - 1) / MAXG, g = (t.owner[b] - 1) % MAXG;
@@ -114,7 +116,44 @@ struct Model {
       bool live = p.gen == g && !p.com &&
                   ((p.cur == b && p.ph == 1) || (c.ballot_above ? p.prom < b : p.prom <= b) || c.unsynced);
       if (!live)
-        for (int w = 0; w < 5; w++) t.promise[b - 1][w] = 0;
+        for (int w = 0; w < MAXN; w++) t.promise[b - 1][w] = 0;
+    }
+  }
+
+  // Sorts the slots, because no rule depends on their order. The exception is which of them become voters.
+  void normalize(State& t) const {
+    struct Slot {
+      uint64_t promise[MAXB];
+      uint16_t acc;
+      Seed seed;
+      uint8_t list[MAXV], ids[MAXB], owner[MAXB], excluded[MAXB], pad[7];
+    } slots[MAXN] = {};
+    static_assert(std::has_unique_object_representations_v<Slot>);
+    const int n = c.liveness || c.voters_only ? voters() : c.n;
+    for (int i = 0; i < n; i++) {
+      Slot& slot = slots[i];
+      slot.seed = t.s[i];
+      slot.acc = t.acc[0] >> i * 16;
+      for (int v = 0; v < MAXV; v++) slot.list[v] = t.list[v + 1][i];
+      for (int b = 0; b < MAXB; b++) {
+        slot.promise[b] = t.promise[b][i];
+        slot.ids[b] = t.ids[b + 1][i];
+        if (const int id = t.owner[b + 1] - i * MAXG; id >= 1 && id <= MAXG) slot.owner[b] = id;
+        slot.excluded[b] = t.exm[b + 1] >> i & 1;
+      }
+    }
+    qsort(slots, n, sizeof(Slot), [](const void* x, const void* y) { return memcmp(x, y, sizeof(Slot)); });
+    for (int i = 0; i < n; i++) {
+      const Slot& slot = slots[i];
+      t.s[i] = slot.seed;
+      t.acc[0] = (t.acc[0] & ~(0xffffull << i * 16)) | uint64_t{slot.acc} << i * 16;
+      for (int v = 0; v < MAXV; v++) t.list[v + 1][i] = slot.list[v];
+      for (int b = 0; b < MAXB; b++) {
+        t.promise[b][i] = slot.promise[b];
+        t.ids[b + 1][i] = slot.ids[b];
+        if (slot.owner[b]) t.owner[b + 1] = i * MAXG + slot.owner[b];
+        t.exm[b + 1] = (t.exm[b + 1] & ~(1 << i)) | slot.excluded[b] << i;
+      }
     }
   }
 
@@ -136,7 +175,7 @@ struct Model {
       }
       if (p.cur) {
         State t = s;
-        t.s[i].cur = t.s[i].ph = t.s[i].cv = 0;
+        t.s[i].cur = t.s[i].ph = 0;
         if (!c.unsynced) emit(t, 2 | i << 8);
       }
       if (c.unsynced && (p.prom != p.sprom || p.ab != p.sab || p.av != p.sav)) {
@@ -149,7 +188,7 @@ struct Model {
         u.s[i].prom = p.sprom;
         u.s[i].ab = p.sab;
         u.s[i].av = p.sav;
-        u.s[i].cur = u.s[i].ph = u.s[i].cv = 0;
+        u.s[i].cur = u.s[i].ph = 0;
         emit(u, 4 | i << 8);
       }
       for (int v = 1; v <= s.nval; v++)
@@ -162,14 +201,9 @@ struct Model {
       if (!p.com)
         for (int v = 1; v <= s.nval; v++)
           if (!c.learn_listed || s.list[v][i] == p.gen) {
-            int any = 0;
             for (int b = 1; b <= c.ballots; b++) {
               int k = 0, need = maj();
-              for (int j = 0; j < c.n; j++) {
-                bool a = get(s.acc, abit(b, v, j));
-                k += a;
-                any |= a << j;
-              }
+              for (int j = 0; j < c.n; j++) k += get(s.acc, abit(b, v, j));
               if (s.exm[b] && c.without == 1) need = (c.n - __builtin_popcount(s.exm[b])) / 2 + 1;
               if (k >= need) {
                 State t = s;
@@ -178,13 +212,8 @@ struct Model {
                 break;
               }
             }
-            if (c.cross_ballot && __builtin_popcount(any) >= maj()) {
-              State t = s;
-              commit(t, i, v, 1);
-              emit(t, 6 | i << 8 | v << 16);
-            }
           }
-      if (p.com && !c.committed_answers) continue;
+      if (p.com) continue;
       // start a ballot
       if (!p.com && !p.cur)
         for (int b = 1; b <= c.ballots; b++) {
@@ -245,7 +274,6 @@ struct Model {
           if (s.accept >> (b * 8 + v) & 1) {
             if (b < p.prom || (p.ab == b && p.av == v)) continue;
             if (c.listed && s.list[v][i] != p.gen) continue;
-            if (c.promised && p.prom != b) continue;
             if (c.bound && s.ids[b][i] != p.gen) continue;
             State t = s;
             t.s[i].prom = b;
@@ -289,7 +317,6 @@ struct Model {
         if (hv && c.repropose) {
           State t = s;
           t.s[i].ph = 2;
-          t.s[i].cv = hv;
           t.accept |= 1ull << (b * 8 + hv);
           own(t, hv) ? emit(t, 11 | i << 8 | b << 16 | hv << 24) : void();
           return;
@@ -321,7 +348,6 @@ struct Model {
         State t = s;
         t.nval++;
         t.s[i].ph = 2;
-        t.s[i].cv = t.nval;
         t.accept |= 1ull << (b * 8 + t.nval);
         fresh(fresh, t, 0);
         return;
@@ -435,276 +461,38 @@ struct Model {
   }
 };
 
-int main(int argc, char** argv) {
-  size_t limit = argc > 1 ? strtoull(argv[1], nullptr, 10) : 40000000;
-  const char* only = argc > 2 ? argv[2] : nullptr;
-  std::vector<Config> runs = {
-      // the rules as first written
-      {.name = "prose: 3 seeds, 2 ballots, 1 wipe", .ballots = 2, .values = 2},
-      {.name = "prose: 3 seeds, 3 ballots, 0 wipes", .wipes = 0},
-      {.name = "prose: 3 seeds, 2 ballots, 2 wipes", .ballots = 2, .values = 2, .wipes = 2},
-      {.name = "prose: no excuse, 3 seeds, 2 ballots, 1 wipe", .ballots = 2, .values = 2, .strict = true},
-      // hardening 1: the proposer is its own first acceptor
-      {.name = "own_first: 3 seeds, 2 ballots, 2 wipes",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 2,
-       .joiner = false,
-       .own_first = true},
-      // the fix: also, a ballot is bound to the ids it names
-      {.name = "fixed: 3 seeds + joiner, 2 ballots, 1 wipe, no excuse",
-       .ballots = 2,
-       .values = 2,
-       .own_first = true,
-       .bound = true,
-       .strict = true},
-      {.name = "fixed: 3 seeds + joiner, 3 ballots, 0 wipes, no excuse",
-       .wipes = 0,
-       .own_first = true,
-       .bound = true,
-       .strict = true},
-      {.name = "fixed: 3 seeds, 3 ballots, 1 wipe, no excuse",
-       .joiner = false,
-       .own_first = true,
-       .bound = true,
-       .strict = true},
-      {.name = "fixed: 3 seeds + joiner, 2 ballots, 2 wipes",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 2,
-       .own_first = true,
-       .bound = true},
-      {.name = "fixed: 3 seeds, 2 ballots, 3 wipes",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 3,
-       .joiner = false,
-       .own_first = true,
-       .bound = true},
-      {.name = "fixed: 3 seeds, 3 ballots, 2 wipes", .wipes = 2, .joiner = false, .own_first = true, .bound = true},
-      {.name = "fixed: 4 seeds, 2 ballots, 1 wipe, no excuse",
-       .n = 4,
-       .ballots = 2,
-       .values = 2,
-       .joiner = false,
-       .own_first = true,
-       .bound = true,
-       .strict = true},
-      {.name = "fixed: 4 seeds, 2 ballots, 2 wipes, no excuse",
-       .n = 4,
-       .ballots = 2,
-       .values = 2,
-       .wipes = 2,
-       .joiner = false,
-       .own_first = true,
-       .bound = true,
-       .strict = true},
-      {.name = "fixed: 4 seeds, 2 ballots, 3 wipes",
-       .n = 4,
-       .ballots = 2,
-       .values = 2,
-       .wipes = 3,
-       .joiner = false,
-       .own_first = true,
-       .bound = true},
-      {.name = "bound without own_first: 3 seeds, 2 ballots, 2 wipes",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 2,
-       .joiner = false,
-       .bound = true},
-      {.name = "bound, own promise first, no own accept first: 3 seeds, 2 ballots, 2 wipes",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 2,
-       .joiner = false,
-       .own_first = true,
-       .own_accept = false,
-       .bound = true},
-      {.name = "bound, own promise first, goes on when overtaken: 3 seeds, 2 ballots, 2 wipes",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 2,
-       .joiner = false,
-       .own_first = true,
-       .own_accept = false,
-       .overtaken = false,
-       .bound = true},
-      {.name = "fixed: 2 wipes, no excuse",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 2,
-       .joiner = false,
-       .own_first = true,
-       .bound = true,
-       .strict = true},
-      {.name = "non-seed veto: fixed, 2 wipes, a joiner that knows R counts as a holder",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 2,
-       .own_first = true,
-       .bound = true,
-       .joiner_counts = true,
-       .learners_count = true},
-      {.name = "fixed: 2 wipes, seeds that only learnt R count as holders",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 2,
-       .joiner = false,
-       .own_first = true,
-       .bound = true,
-       .learners_count = true},
-      // teeth: each rule dropped
-      {.name = "drop: R lists the acceptor's id (1 wipe)",
-       .ballots = 2,
-       .values = 2,
-       .listed = false,
-       .own_first = true,
-       .bound = true},
-      {.name = "drop: R lists the acceptor's id (2 wipes)",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 2,
-       .joiner = false,
-       .listed = false,
-       .own_first = true,
-       .bound = true},
-      {.name = "instead of it: accept only a ballot promised in this life (2 wipes)",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 2,
-       .joiner = false,
-       .listed = false,
-       .promised = true,
-       .own_first = true,
-       .bound = true},
-      {.name = "drop: phase 1 needs all (majority instead), 0 wipes",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 0,
-       .phase1_all = false,
-       .own_first = true,
-       .bound = true},
-      {.name = "drop: phase 1 needs all (majority instead), 1 wipe",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 1,
-       .phase1_all = false,
-       .own_first = true,
-       .bound = true},
-      {.name = "drop: accepted record is proposed again",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 0,
-       .repropose = false,
-       .own_first = true,
-       .bound = true},
-      {.name = "drop: new ballot above the own promise", .ballots = 2, .values = 3, .wipes = 0, .ballot_above = false},
-      {.name = "drop: fsync before the answer leaves",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 0,
-       .own_first = true,
-       .bound = true,
-       .unsynced = true},
-      {.name = "committed nodes still answer as acceptors",
-       .ballots = 2,
-       .values = 2,
-       .own_first = true,
-       .bound = true,
-       .committed_answers = true},
-      {.name = "learner counts Accepted across ballots, 0 wipes",
-       .wipes = 0,
-       .own_first = true,
-       .bound = true,
-       .cross_ballot = true},
-      {.name = "learner counts Accepted across ballots, 1 wipe",
-       .joiner = false,
-       .own_first = true,
-       .bound = true,
-       .cross_ballot = true},
-      {.name = "init --without, majority of the slots left",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 0,
-       .joiner = false,
-       .own_first = true,
-       .bound = true,
-       .without = 1},
-      {.name = "init --without, majority of the list, few named, 0 wipes",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 0,
-       .joiner = false,
-       .own_first = true,
-       .bound = true,
-       .without = 2},
-      {.name = "init --without, majority of the list, few named, 1 wipe",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 1,
-       .joiner = false,
-       .own_first = true,
-       .bound = true,
-       .without = 2},
-      {.name = "init --without, majority of the list, few named, 4 seeds, 0 wipes",
-       .n = 4,
-       .ballots = 2,
-       .values = 2,
-       .wipes = 0,
-       .joiner = false,
-       .own_first = true,
-       .bound = true,
-       .without = 2},
-      {.name = "liveness: fixed, 3 seeds + joiner, 1 wipe",
-       .ballots = 2,
-       .values = 2,
-       .own_first = true,
-       .bound = true,
-       .liveness = true},
-      {.name = "liveness: fixed, 3 seeds, 2 wipes",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 2,
-       .joiner = false,
-       .own_first = true,
-       .bound = true,
-       .liveness = true},
-      {.name = "liveness: fixed, 4 seeds (3 voters + standby), 1 wipe, R lists all seeds",
-       .n = 4,
-       .ballots = 2,
-       .values = 2,
-       .joiner = false,
-       .own_first = true,
-       .bound = true,
-       .liveness = true},
-      {.name = "liveness: fixed, 4 seeds (3 voters + standby), 1 wipe, R lists the voters only",
-       .n = 4,
-       .ballots = 2,
-       .values = 2,
-       .joiner = false,
-       .own_first = true,
-       .bound = true,
-       .voters_only = true,
-       .liveness = true},
-      {.name = "liveness: step 2 read literally, 0 wipes",
-       .ballots = 2,
-       .values = 2,
-       .wipes = 0,
-       .own_first = true,
-       .bound = true,
-       .liveness = true,
-       .literal_join = true},
-  };
-  int k = 0;
-  for (auto& r : runs) {
-    k++;
-    if (only && !strstr(r.name, only)) continue;
-    printf("%2d %s\n", k, r.name);
-    fflush(stdout);
-    Model m(r);
-    Explorer<Model> e(m, limit);
-    e.run();
-    fflush(stdout);
-  }
+int main() {
+  explore_variants<Model, Config>({
+      {"all rules: 3 seeds + joiner, 2 ballots, 1 wipe, strict", {.joiner = true, .strict = true}, safe},
+      {"all rules: 3 seeds + joiner, 3 ballots, 0 wipes, strict",
+       {.ballots = 3, .values = 3, .wipes = 0, .joiner = true, .strict = true},
+       safe},
+      {"all rules: 3 seeds, 3 ballots, 1 wipe, strict", {.ballots = 3, .values = 3, .strict = true}, safe},
+      {"all rules: 3 seeds + joiner, 2 ballots, 2 wipes", {.wipes = 2, .joiner = true}, safe},
+      {"all rules: 3 seeds, 2 ballots, 3 wipes", {.wipes = 3}, safe},
+      {"all rules: 4 seeds, 2 ballots, 1 wipe, strict", {.n = 4, .strict = true}, safe},
+      {"all rules: 4 seeds, 2 ballots, 2 wipes, strict", {.n = 4, .wipes = 2, .strict = true}, safe},
+      {"all rules: 2 wipes, seeds that only learnt R count as holders", {.wipes = 2, .learners_count = true}, safe},
+      {"long: all rules: 3 seeds, 3 ballots, 2 wipes", {.ballots = 3, .values = 3, .wipes = 2}, safe},
+      {"long: all rules: 4 seeds, 2 ballots, 3 wipes", {.n = 4, .wipes = 3}, safe},
+      {"not guaranteed: one cluster after 2 of 3 seeds are wiped", {.wipes = 2, .strict = true}},
+      {"not guaranteed: a joiner that knows R prevents a second cluster",
+       {.wipes = 2, .joiner = true, .joiner_counts = true, .learners_count = true}},
+      {"drop: a ballot is bound to ids", {.wipes = 2, .bound = false}},
+      {"drop: the proposer is its own first acceptor", {.wipes = 2, .own_first = false}},
+      {"drop: phase 1 needs all (majority instead)", {.phase1_all = false}},
+      {"drop: accepted record is proposed again", {.wipes = 0, .repropose = false}},
+      {"drop: new ballot above the own promise, own_first and bound",
+       {.values = 3, .wipes = 0, .ballot_above = false, .own_first = false, .bound = false}},
+      {"drop: fsync before the answer leaves", {.wipes = 0, .unsynced = true}},
+      {"init --without: 3 seeds, 0 wipes", {.wipes = 0, .without = 2}, safe},
+      {"init --without: 4 seeds, 0 wipes", {.n = 4, .wipes = 0, .without = 2}, safe},
+      {"init --without: drop: a majority of the whole list accepts", {.wipes = 0, .without = 1}},
+      {"init --without: drop: no other seed is wiped", {.without = 2}},
+      {"liveness: 3 seeds + joiner, 1 wipe", {.joiner = true, .liveness = true}, safe},
+      {"liveness: 4 seeds (3 voters + standby), 1 wipe", {.n = 4, .liveness = true}, safe},
+      {"liveness: not guaranteed after 2 of 3 seeds are wiped", {.wipes = 2, .liveness = true}},
+      {"liveness: drop: R lists the standby", {.n = 4, .voters_only = true, .liveness = true}},
+      {"liveness: step 2 read literally", {.wipes = 0, .joiner = true, .liveness = true, .literal_join = true}},
+  });
 }

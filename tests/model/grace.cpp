@@ -4,10 +4,9 @@
 // One run falls due while its runner comes and goes and leaders change. Only the leader remembers a withdrawal, and a
 // new leader knows nothing of earlier ones. All times are ages in ticks, which stop growing at the grace period.
 #include <algorithm>
-#include "explore.hpp"
+#include "variants.hpp"
 constexpr int grace = 3;
 struct Config {
-  const char* name;
   bool notes_withdrawal = true;  // unregistering a runner starts its grace period
   bool new_leader_waits = true;  // a new leader waits a whole grace period for every runner
 };
@@ -68,16 +67,9 @@ struct Model {
   }
 };
 int main() {
-  const Config runs[] = {
-      {.name = "resolved: the leader notes withdrawals, and a new leader waits"},
-      {.name = "drop: the leader notes withdrawals", .notes_withdrawal = false},
-      {.name = "drop: a new leader waits", .new_leader_waits = false},
-  };
-  int k = 0;
-  for (auto& r : runs) {
-    printf("%2d %s\n", ++k, r.name);
-    Model m(r);
-    Explorer<Model> e(m, 100000);
-    e.run();
-  }
+  explore_variants<Model, Config>({
+      {"resolved: the leader notes withdrawals, and a new leader waits", {}, safe},
+      {"drop: the leader notes withdrawals", {.notes_withdrawal = false}},
+      {"drop: a new leader waits", {.new_leader_waits = false}},
+  });
 }

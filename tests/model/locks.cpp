@@ -13,13 +13,12 @@
 //  - A stale leader goes on receiving keepalives, timing sessions out and appending.
 //  - A node may ask again while it holds a grant or waits for one: later callers, behind those of the other node.
 //  - Requests, GiveBacks, grant replies and Demands stay deliverable for ever; keepalives sit in slots and can be lost or late.
-#include "explore.hpp"
+#include "variants.hpp"
 #include <algorithm>
 
 constexpr int T = 4, E = 2, TAIL = 6, GMAX = 4;   // array bounds: terms, epochs (1-based), tail length, grants
 
 struct Config {
-  const char* name;
   int terms = 3, epochs0 = 1, epochs1 = 1, slots = 2, grants = 2, reqs = 1, ttl = 2;
   int hold = 2, expire = 2, grant = 2;
   bool a = true;              // ack only after the own no-op is committed and applied
@@ -31,14 +30,11 @@ struct Config {
   bool term_check = true;     // Expire is void unless proposer term == entry term
   bool forward = false;       // Expire proposals may be forwarded to another leader (late, retried)
   bool skip_dead = true;      // dead sessions are refused at Lock and skipped at grant
-  bool purge = true;          // Expire removes the waiters of the session
-  bool late_lock = true;      // Lock requests of a dead session may still arrive
   bool give_check = true;     // GiveBack with g != current grant is ignored
   bool epoch_check = true;    // Expire(n, e) touches only (n, e)
   bool tomb = true;           // a grant reply for a g that was given back is dropped
   bool reply_epoch = true;    // a grant reply of another epoch is dropped
   bool clear_cache = true;    // a new epoch starts with an empty cache
-  bool req_match = true;      // a grant reply that no request waits for is given back, not cached
   bool again = true;          // a node asks again while it holds a grant or waits for one (else one request at a time)
   bool open_expires = false;  // Open(n, e+1) drops the older epochs of n at once
   bool leave = false;         // the supervisor may send Leave(epoch) once the daemon is dead
@@ -98,7 +94,7 @@ struct Model {
   }
   void drop_session(State& s, int n, int e) {
     s.live[n] &= ~(1 << e);
-    if (c.purge) { int k = 0; for (int i = 0; i < s.ql; i++) if (!(s.qn[i] == n && s.qe[i] == e)) { s.qn[k] = s.qn[i]; s.qe[k] = s.qe[i]; s.qq[k] = s.qq[i]; k++; } for (int i = k; i < s.ql; i++) s.qn[i] = s.qe[i] = s.qq[i] = 0; s.ql = k; }
+    int k = 0; for (int i = 0; i < s.ql; i++) if (!(s.qn[i] == n && s.qe[i] == e)) { s.qn[k] = s.qn[i]; s.qe[k] = s.qe[i]; s.qq[k] = s.qq[i]; k++; } for (int i = k; i < s.ql; i++) s.qn[i] = s.qe[i] = s.qq[i] = 0; s.ql = k;
     if (s.hg && s.hn == n && (s.he == e || !c.epoch_check)) next_waiter(s);
   }
   void apply_lock(State& s, int n, int e, int q) {
@@ -178,7 +174,7 @@ struct Model {
       bool ep = s.ge[g] == p.ep, rq = s.ge[g] == p.ep && p.req >> s.gq[g] & 1;
       if (!ep && c.reply_epoch) continue;
       if (g <= p.tomb && c.tomb) { continue; }
-      if ((rq || (!c.req_match && !p.cache) || (!ep && !p.cache))) { State t = s; if (p.cache && rq) t.bad = 4; t.n[i].cache = g; if (rq) t.n[i].req &= ~(1 << s.gq[g]); emit(t, 8 | i << 8 | g << 16); }
+      if (rq || (!ep && !p.cache)) { State t = s; if (p.cache && rq) t.bad = 4; t.n[i].cache = g; if (rq) t.n[i].req &= ~(1 << s.gq[g]); emit(t, 8 | i << 8 | g << 16); }
       else if (ep && !p.cache && !(s.give >> g & 1)) { State t = s; t.give |= 1 << g; t.n[i].tomb = std::max<int>(t.n[i].tomb, g); emit(t, 9 | i << 8 | g << 16); }
     }
     // Demand(g) for a grant that the node does not know: give it back
@@ -255,7 +251,6 @@ struct Model {
     if (s.nc[l] && !s.len[l]) {   // append and commit in one step
       for (int n = 0; n < 2; n++) {
         for (int e = 1; e <= eps(n); e++) for (int q = 1; q <= c.reqs; q++) if (s.lockreq[n][e] >> q & 1 && q > s.lastq[n][e]) {
-          if (!c.late_lock && !(s.live[n] >> e & 1)) continue;
           State t = s; apply_lock(t, n, e, q); kill_tails(t); if (memcmp(&t, &s, sizeof s)) emit(t, 21 | n << 8 | e << 16 | (uint32_t)q << 24); }
         if (s.opening >> n & 1 && !(s.live[n] >> s.n[n].next & 1)) { State t = s; int e = s.n[n].next; apply_open(t, n, e); kill_tails(t); refresh(t, l); t.lt[l][n][e] = c.expire; emit(t, 22 | n << 8 | e << 16); }
         if (c.leave && !s.n[n].ep) for (int e = 1; e < s.n[n].next; e++) if (s.live[n] >> e & 1) {
@@ -338,51 +333,45 @@ struct Model {
   }
 };
 
-int main(int argc, char** argv) {
-  size_t limit = argc > 1 ? strtoull(argv[1], nullptr, 10) : 20000000;
-  const char* only = argc > 2 ? argv[2] : nullptr;
-  std::vector<Config> runs = {
-    // the session alone, in depth: rem > 0 implies that no Expire of it has taken effect
-    {.name = "session: rules as resolved, 3 terms, 2 keepalives in flight", .slots = 2, .reqs = 0, .session = true},
-    {.name = "session: the same, 4 terms, TTL 3", .terms = 4, .slots = 2, .reqs = 0, .ttl = 3, .hold = 3, .expire = 3, .grant = 3, .session = true},
-    {.name = "session: the same, 4 terms, TTL 3, forwarded Expires", .terms = 4, .slots = 2, .reqs = 0, .ttl = 3, .hold = 3, .expire = 3, .grant = 3, .forward = true, .session = true},
-    {.name = "session: with forwarded Expires", .slots = 2, .reqs = 0, .forward = true, .session = true},
-    {.name = "session: timer extended at ack, (b) checked at ack", .slots = 2, .reqs = 0, .extend_at_ack = true, .session = true},
-    {.name = "session: (b) checked at receipt, timer extended at receipt", .slots = 2, .reqs = 0, .b_at_receipt = true, .session = true},
-    {.name = "session: drop (a), 2 terms", .terms = 2, .slots = 2, .reqs = 0, .a = false, .session = true},
-    {.name = "session: drop (a), 3 terms", .slots = 2, .reqs = 0, .a = false, .session = true},
-    {.name = "session: drop (b)", .terms = 1, .slots = 1, .reqs = 0, .b = false, .session = true},
-    {.name = "session: drop (c)", .terms = 2, .slots = 1, .reqs = 0, .cc = false, .session = true},
-    {.name = "session: (b) checked at receipt, timer extended at ack", .terms = 1, .slots = 2, .reqs = 0, .b_at_receipt = true, .extend_at_ack = true, .session = true},
-    {.name = "session: drop the proposer-term check, forwarded", .terms = 2, .slots = 1, .reqs = 0, .term_check = false, .forward = true, .session = true},
-    {.name = "session: drop the proposer-term check, never forwarded", .slots = 2, .reqs = 0, .term_check = false, .session = true},
-    {.name = "session: no full TTL after an election", .terms = 2, .slots = 1, .reqs = 0, .grant = 0, .session = true},
-    {.name = "session: after an election 1 tick less than the hold (TTL without 1+rho)", .terms = 2, .slots = 1, .reqs = 0, .grant = 1, .session = true},
-    {.name = "session: the leader waits 1 tick less (TTL without 1+rho)", .terms = 1, .slots = 1, .reqs = 0, .expire = 1, .session = true},
-    {.name = "session: the node holds 1 tick longer (no 1-rho)", .terms = 1, .slots = 1, .reqs = 0, .hold = 3, .session = true},
-    {.name = "session: the node counts from the receipt of the ack", .terms = 1, .slots = 1, .reqs = 0, .from_receipt = true, .session = true},
-    // the lock protocol whole, over the verified session
-    {.name = "locks: 1 epoch, 2 requests each, 4 grants, guarded writes", .terms = 1, .slots = 0, .grants = 4, .reqs = 2, .writes = true, .lease = true},
-    {.name = "locks: 2 epochs each (restarts and lost sessions), 1 request each, 3 grants, guarded writes", .terms = 1, .epochs0 = 2, .epochs1 = 2, .slots = 0, .grants = 3, .writes = true, .lease = true},
-    {.name = "locks: 2 epochs of A, 2 requests each, 4 grants", .terms = 1, .epochs0 = 2, .slots = 0, .grants = 4, .reqs = 2, .lease = true},
-    {.name = "locks: 1 epoch, 3 requests each, 4 grants", .terms = 1, .slots = 0, .grants = 4, .reqs = 3, .lease = true},
-    {.name = "locks: one request at a time", .terms = 1, .slots = 0, .grants = 4, .reqs = 2, .again = false, .writes = true, .lease = true},
-    {.name = "locks: 2 epochs, Leave after the shared deadline was zeroed", .terms = 1, .epochs0 = 2, .epochs1 = 2, .slots = 0, .grants = 3, .leave = true, .leave_fences = true, .lease = true},
-    {.name = "locks: drop: GiveBack is keyed by the grant", .terms = 1, .slots = 0, .grants = 4, .reqs = 2, .give_check = false, .lease = true},
-    {.name = "locks: drop: a given back grant is not cached again", .terms = 1, .slots = 0, .grants = 4, .reqs = 2, .tomb = false, .lease = true},
-    {.name = "locks: drop: a reply that no request waits for is given back (it is cached)", .terms = 1, .slots = 0, .grants = 4, .reqs = 2, .req_match = false, .lease = true},
-    {.name = "locks: a grant goes on being used after its GiveBack was sent", .terms = 1, .slots = 0, .grants = 4, .reqs = 2, .reuse = true, .lease = true},
-    {.name = "locks: drop: guarded writes are checked", .terms = 1, .slots = 0, .grants = 4, .reqs = 2, .writes = true, .write_check = false, .lease = true},
-    {.name = "locks: drop: dead waiters are skipped and refused", .terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .skip_dead = false, .lease = true},
-    {.name = "locks: drop: the skip, but Expire purges waiters and no Lock arrives late", .terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .skip_dead = false, .late_lock = false, .lease = true},
-    {.name = "locks: drop: Expire purges waiters (skip kept)", .terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .purge = false, .lease = true},
-    {.name = "locks: drop: Expire is keyed by the epoch", .terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .epoch_check = false, .lease = true},
-    {.name = "locks: drop: a grant reply of a former epoch is dropped", .terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .reply_epoch = false, .lease = true, .no_restart = true},
-    {.name = "locks: drop: a new epoch empties the cache", .terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .clear_cache = false, .lease = true, .no_restart = true},
-    {.name = "locks: Open(n, e+1) ends the older epochs at once", .terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .open_expires = true, .lease = true},
-    {.name = "locks: Leave(epoch) by the supervisor while client processes live", .terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .leave = true, .lease = true},
-    {.name = "locks: one shared deadline for all epochs of a node", .terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .shared_page = true, .lease = true},
-  };
-  int k = 0;
-  for (auto& r : runs) { k++; if (only && !strstr(r.name, only)) continue; printf("%2d %s\n", k, r.name); fflush(stdout); Model m(r); Explorer<Model> e(m, limit); e.run(); fflush(stdout); }
+int main() {
+  explore_variants<Model, Config>({
+      // the session alone, in depth: rem > 0 implies that no Expire of it has taken effect
+      {"session: rules as resolved, 3 terms, 2 keepalives in flight", {.slots = 2, .reqs = 0, .session = true}, safe},
+      {"long: session: the same, 4 terms, TTL 3", {.terms = 4, .slots = 2, .reqs = 0, .ttl = 3, .hold = 3, .expire = 3, .grant = 3, .session = true}, safe},
+      {"long: session: the same, 4 terms, TTL 3, forwarded Expires", {.terms = 4, .slots = 2, .reqs = 0, .ttl = 3, .hold = 3, .expire = 3, .grant = 3, .forward = true, .session = true}, safe_for(15)},
+      {"session: with forwarded Expires", {.slots = 2, .reqs = 0, .forward = true, .session = true}, safe},
+      {"session: timer extended at ack, (b) checked at ack", {.slots = 2, .reqs = 0, .extend_at_ack = true, .session = true}, safe},
+      {"session: (b) checked at receipt, timer extended at receipt", {.slots = 2, .reqs = 0, .b_at_receipt = true, .session = true}, safe},
+      {"session: drop (a), 3 terms", {.slots = 2, .reqs = 0, .a = false, .session = true}},
+      {"session: drop (b)", {.terms = 1, .slots = 1, .reqs = 0, .b = false, .session = true}},
+      {"session: drop (c)", {.terms = 2, .slots = 1, .reqs = 0, .cc = false, .session = true}},
+      {"session: (b) checked at receipt, timer extended at ack", {.terms = 1, .slots = 2, .reqs = 0, .b_at_receipt = true, .extend_at_ack = true, .session = true}},
+      {"session: drop the proposer-term check, forwarded", {.terms = 2, .slots = 1, .reqs = 0, .term_check = false, .forward = true, .session = true}},
+      {"session: no full TTL after an election", {.terms = 2, .slots = 1, .reqs = 0, .grant = 0, .session = true}},
+      {"session: after an election 1 tick less than the hold (TTL without 1+rho)", {.terms = 2, .slots = 1, .reqs = 0, .grant = 1, .session = true}},
+      {"session: the leader waits 1 tick less (TTL without 1+rho)", {.terms = 1, .slots = 1, .reqs = 0, .expire = 1, .session = true}},
+      {"session: the node holds 1 tick longer (no 1-rho)", {.terms = 1, .slots = 1, .reqs = 0, .hold = 3, .session = true}},
+      {"session: the node counts from the receipt of the ack", {.terms = 1, .slots = 1, .reqs = 0, .from_receipt = true, .session = true}},
+      // the lock protocol whole, over the verified session
+      {"locks: 1 epoch, 2 requests each, 4 grants", {.terms = 1, .slots = 0, .grants = 4, .reqs = 2, .lease = true}, safe},
+      {"locks: 2 epochs of A, 1 request each, 3 grants, guarded writes", {.terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .writes = true, .lease = true}, safe},
+      {"locks: 2 epochs of A, Leave after the shared deadline was zeroed", {.terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .leave = true, .leave_fences = true, .lease = true}, safe},
+      {"long: locks: 1 epoch, 2 requests each, 4 grants, guarded writes", {.terms = 1, .slots = 0, .grants = 4, .reqs = 2, .writes = true, .lease = true}, safe},
+      {"long: locks: 2 epochs each (restarts and lost sessions), 1 request each, 3 grants, guarded writes", {.terms = 1, .epochs0 = 2, .epochs1 = 2, .slots = 0, .grants = 3, .writes = true, .lease = true}, safe},
+      {"long: locks: 2 epochs of A, 2 requests each, 4 grants", {.terms = 1, .epochs0 = 2, .slots = 0, .grants = 4, .reqs = 2, .lease = true}, safe_for(18)},
+      {"long: locks: 1 epoch, 3 requests each, 3 grants", {.terms = 1, .slots = 0, .grants = 3, .reqs = 3, .lease = true}, safe},
+      {"long: locks: one request at a time", {.terms = 1, .slots = 0, .grants = 4, .reqs = 2, .again = false, .writes = true, .lease = true}, safe},
+      {"long: locks: 2 epochs, Leave after the shared deadline was zeroed", {.terms = 1, .epochs0 = 2, .epochs1 = 2, .slots = 0, .grants = 3, .leave = true, .leave_fences = true, .lease = true}, safe},
+      {"locks: drop: GiveBack is keyed by the grant", {.terms = 1, .slots = 0, .grants = 4, .reqs = 2, .give_check = false, .lease = true}},
+      {"locks: drop: a given back grant is not cached again", {.terms = 1, .slots = 0, .grants = 4, .reqs = 2, .tomb = false, .lease = true}},
+      {"locks: a grant goes on being used after its GiveBack was sent", {.terms = 1, .slots = 0, .grants = 4, .reqs = 2, .reuse = true, .lease = true}},
+      {"locks: drop: guarded writes are checked", {.terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .writes = true, .write_check = false, .lease = true}},
+      {"locks: drop: dead waiters are skipped and refused", {.terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .skip_dead = false, .lease = true}},
+      {"locks: drop: Expire is keyed by the epoch", {.terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .epoch_check = false, .lease = true}},
+      {"locks: drop: a grant reply of a former epoch is dropped", {.terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .reply_epoch = false, .lease = true, .no_restart = true}},
+      {"locks: drop: a new epoch empties the cache", {.terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .clear_cache = false, .lease = true, .no_restart = true}},
+      {"locks: Open(n, e+1) ends the older epochs at once", {.terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .open_expires = true, .lease = true}},
+      {"locks: Leave(epoch) by the supervisor while client processes live", {.terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .leave = true, .lease = true}},
+      {"locks: one shared deadline for all epochs of a node", {.terms = 1, .epochs0 = 2, .slots = 0, .grants = 3, .shared_page = true, .lease = true}},
+  });
 }

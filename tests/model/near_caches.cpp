@@ -69,7 +69,7 @@ struct Model : NamedSteps {
 
 int main() {
   explore_variants<Model>({
-      {"all rules", Fault::none},
+      {"all rules", Fault::none, safe},
       {"contact with the leader extends the lease", Fault::trusts_contact},
       {"a confirmation counts before it is applied", Fault::counts_unapplied},
       {"a snapshot does not reset the cache", Fault::ignores_gap},

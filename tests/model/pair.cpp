@@ -199,8 +199,8 @@ struct Pair : NamedSteps {
 
 int main() {
   explore_variants<Pair>({
-      {"a pair", {}},
-      {"a pair with an older node", {.partner_is_older = true}},
+      {"a pair", {}, safe},
+      {"a pair with an older node", {.partner_is_older = true}, safe},
       {"drop the transfer", {.transfers = false}},
       {"drop the joint configuration", {.uses_joint = false}},
       {"drop the new answer", {.asks_again = false}},

@@ -84,7 +84,7 @@ struct Model : NamedSteps {
 
 int main() {
   explore_variants<Model>({
-      {"all rules", Fault::none},
+      {"all rules", Fault::none, safe},
       {"a resend needs no proof", Fault::no_proof},
       {"the index is from after the first attempt", Fault::late_index},
       {"a new journal or queue inherits nothing", Fault::removal_resets},

@@ -125,8 +125,8 @@ struct Model : NamedSteps {
 
 int main() {
   explore_variants<Model>({
-      {"three voters", {3, Fault::none}},
-      {"five voters", {5, Fault::none}},
+      {"three voters", {3, Fault::none}, safe},
+      {"five voters", {5, Fault::none}, safe},
       {"there is no reservation", {3, Fault::no_reservation}},
       {"the key ends with its process", {3, Fault::ends_with_process}},
       {"the key ends with its process, with five voters", {5, Fault::ends_with_process}},

@@ -4,10 +4,9 @@
 // A client issues three operations at once over one session; every request ever sent stays deliverable, so retries,
 // duplicates and reordering are covered. A request carries an ack. A snapshot may replace the machine's memory of a
 // session.
-#include "explore.hpp"
+#include "variants.hpp"
 constexpr int OPS = 3;
 struct Config {
-  const char* name;
   bool max_seq = false;         // "seq <= last applied is a duplicate" instead of a set
   bool forget = false;          // trimming forgets also that the sequence numbers were used
   bool ack_max = false;         // the ack is the largest answered seq, not the largest below which all are answered
@@ -119,21 +118,14 @@ struct Model {
   }
 };
 int main() {
-  std::vector<Config> runs = {
-      {.name = "resolved: a set of used seqs above a contiguous ack"},
-      {.name = "resolved, with expiry: dead session -> indeterminate", .expiry = true},
-      {.name = "seq <= last is a duplicate", .max_seq = true},
-      {.name = "trimming forgets the numbers, too", .forget = true},
-      {.name = "ack = largest answered seq", .ack_max = true},
-      {.name = "the table is not in the snapshot", .snapshot_loses = true},
-      {.name = "the client repeats by itself under a new session", .expiry = true, .reissue = true},
-      {.name = "requests of a dead session are executed", .expiry = true, .resurrect = true},
-  };
-  int k = 0;
-  for (auto& r : runs) {
-    printf("%2d %s\n", ++k, r.name);
-    Model m(r);
-    Explorer<Model> e(m, 5000000);
-    e.run();
-  }
+  explore_variants<Model, Config>({
+      {"resolved: a set of used seqs above a contiguous ack", {}, safe},
+      {"resolved, with expiry: dead session -> indeterminate", {.expiry = true}, safe},
+      {"seq <= last is a duplicate", {.max_seq = true}},
+      {"trimming forgets the numbers, too", {.forget = true}},
+      {"ack = largest answered seq", {.ack_max = true}},
+      {"the table is not in the snapshot", {.snapshot_loses = true}},
+      {"the client repeats by itself under a new session", {.expiry = true, .reissue = true}},
+      {"requests of a dead session are executed", {.expiry = true, .resurrect = true}},
+  });
 }

@@ -8,13 +8,12 @@
 //  - Its work may go on after its deadline for as long as a delay, as of a process that was stopped between.
 //  - After the deadline its session expires, or its node closes it, or the session lives on and the node releases the hold.
 //  - A guarded effect may arrive at any time after it was sent.
-#include "explore.hpp"
+#include "variants.hpp"
 #include <algorithm>
 
 constexpr int C = 3, F = 8, L = 7;           // callers; grants; places
 
 struct Config {
-  const char* name;
   int callers = C, grants = 5, asks = 2, lives = 2, permits = 0;  // bounds; permits: 0 = a lock, else a semaphore
   bool writers = true, delay = false, effects = false;
   bool in_line = true;      // who would share it waits behind those who came before
@@ -123,24 +122,25 @@ struct Model {
   }
 };
 
-int main(int argc, char** argv) {
-  size_t limit = argc > 1 ? strtoull(argv[1], nullptr, 10) : 20000000;
-  const char* only = argc > 2 ? argv[2] : nullptr;
-  std::vector<Config> runs = {
-    {.name = "a lock: 2 callers, 2 requests each, 2 sessions each", .callers = 2, .grants = 4},
-    {.name = "a lock: 3 callers, 2 requests each", .lives = 1},
-    {.name = "a lock: 2 callers, guarded effects", .callers = 2, .grants = 4, .lives = 1, .effects = true},
-    {.name = "a semaphore of 1: 2 callers, delays", .callers = 2, .grants = 4, .asks = 1, .permits = 1, .delay = true},
-    {.name = "a semaphore of 2: 3 callers, delays", .asks = 1, .permits = 2, .delay = true},
-    {.name = "drop: who would share waits in line", .lives = 1, .in_line = false},
-    {.name = "drop: who gives up lets others in", .lives = 1, .move_up = false},
-    {.name = "drop: a grant goes on to all who can share it", .lives = 1, .together = false},
-    {.name = "drop: effects are checked", .callers = 2, .grants = 4, .lives = 1, .effects = true, .checked = false},
-    {.name = "drop: permits are counted right", .lives = 1, .permits = 2, .exact = false},
-    {.name = "drop: a place stays taken for the delay", .callers = 2, .grants = 4, .asks = 1, .permits = 1, .delay = true, .late = false},
-    {.name = "drop: closing a session starts the delay", .callers = 2, .grants = 4, .asks = 1, .permits = 1, .delay = true, .late_close = false},
-    {.name = "drop: a node releases a lost hold only after the delay", .callers = 2, .grants = 4, .asks = 1, .permits = 1, .delay = true, .late_release = false},
-  };
-  int n = 0;
-  for (auto& r : runs) { n++; if (only && !strstr(r.name, only)) continue; printf("%2d %s\n", n, r.name); fflush(stdout); Model m(r); Explorer<Model> e(m, limit); e.run(); fflush(stdout); }
+int main() {
+  explore_variants<Model, Config>({
+      {"a lock: 3 callers, 1 request each", {.asks = 1, .lives = 1}, safe},
+      {"a lock: 2 callers, 2 requests each", {.callers = 2, .grants = 4, .lives = 1}, safe},
+      {"a lock: 2 callers, 2 sessions each", {.callers = 2, .grants = 4, .asks = 1}, safe},
+      {"a lock: 2 callers, 1 request each, guarded effects", {.callers = 2, .grants = 4, .asks = 1, .lives = 1, .effects = true}, safe},
+      {"a semaphore of 2: 3 callers, 1 session each, delays", {.asks = 1, .lives = 1, .permits = 2, .delay = true}, safe},
+      {"long: a lock: 2 callers, 2 requests each, 2 sessions each", {.callers = 2, .grants = 4}, safe},
+      {"long: a lock: 3 callers, 2 requests each", {.lives = 1}, safe_for(16)},
+      {"long: a lock: 2 callers, guarded effects", {.callers = 2, .grants = 4, .lives = 1, .effects = true}, safe},
+      {"a semaphore of 1: 2 callers, delays", {.callers = 2, .grants = 4, .asks = 1, .permits = 1, .delay = true}, safe},
+      {"long: a semaphore of 2: 3 callers, delays", {.asks = 1, .permits = 2, .delay = true}, safe},
+      {"drop: who would share waits in line", {.asks = 1, .lives = 1, .in_line = false}},
+      {"drop: who gives up lets others in", {.asks = 1, .lives = 1, .move_up = false}},
+      {"drop: a grant goes on to all who can share it", {.asks = 1, .lives = 1, .together = false}},
+      {"drop: effects are checked", {.callers = 2, .grants = 4, .asks = 1, .lives = 1, .effects = true, .checked = false}},
+      {"drop: permits are counted right", {.asks = 1, .lives = 1, .permits = 2, .delay = true, .exact = false}},
+      {"drop: a place stays taken for the delay", {.callers = 2, .grants = 4, .asks = 1, .permits = 1, .delay = true, .late = false}},
+      {"drop: closing a session starts the delay", {.callers = 2, .grants = 4, .asks = 1, .permits = 1, .delay = true, .late_close = false}},
+      {"drop: a node releases a lost hold only after the delay", {.callers = 2, .grants = 4, .asks = 1, .permits = 1, .delay = true, .late_release = false}},
+  });
 }

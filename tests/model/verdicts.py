@@ -1,27 +1,39 @@
 #!/usr/bin/env python3
-"""An exhaustive model of a protocol says what it did when its verdicts were written down: rules that hold, and each rule whose
-lack is found. States are limited here; by hand it goes to the end: tests/model/run NAME.
+"""Runs a model, and fails if an outcome differs from the claim in its source or from the recorded verdict.
 
-usage: verdicts.py MODEL VERDICTS [--rewrite]
+usage: verdicts.py MODEL VERDICTS [--long] [--rewrite]
+
+--long runs the cases whose names start with "long:" instead of the others. --rewrite records the verdicts first, unless
+a claim is not met.
 """
 
+import os
 import pathlib
 import re
 import subprocess
 import sys
 
-STATES = "100000"
-
-model, file = sys.argv[1:3]
-output = subprocess.run([model, STATES], capture_output=True, text=True, check=True, timeout=250).stdout
-# Name, then how it ended; without how many states that took.
-runs = re.findall(r"^ *\d+ (.*)\n  (ok|LIMIT|VIOLATION [^(]*)", output, re.M)
-found = [f"{name}: {verdict.strip()}" for name, verdict in runs]
+model, file = sys.argv[1], pathlib.Path(sys.argv[2])
+long = "--long" in sys.argv
+os.environ.pop("MODEL_CASES", None)
+if long:
+    os.environ["MODEL_CASES"] = "long:"
+done = subprocess.run([model], stdout=subprocess.PIPE, text=True, check=False)
+if done.returncode != 0:
+    print("".join(case for case in re.split(r"^(?=case )", done.stdout, flags=re.M) if "\nfailed " in case), end="")
+    sys.exit(f"{model} exited with status {done.returncode}")
+# A verdict omits the number of states, which changes with every detail of a model.
+found = [f"{name}: {verdict}" for name, verdict in re.findall(r"^case (.*)\n  (.*)  \(\d+ states", done.stdout, re.M)]
+recorded = file.read_text().splitlines() if file.exists() else []
+wanted = [line for line in recorded if line.startswith("long:") == long]
 if "--rewrite" in sys.argv:
-    pathlib.Path(file).write_text("\n".join(found) + "\n")
-wanted = pathlib.Path(file).read_text().splitlines()
+    others = [line for line in recorded if line not in wanted]
+    file.write_text("\n".join(others + found if long else found + others) + "\n")
+    wanted = found
 wrong = [line for line in wanted if line not in found] + [line for line in found if line not in wanted]
 for line in wrong:
     print(f"failed {line.partition(':')[0]}: {'was' if line in wanted else 'is'} {line}")
+complete, bounded, violated = (done.stdout.count(f"\n  {word}") for word in ("complete", "bounded", "VIOLATION"))
+print(f"searches: {complete} complete, {bounded} bounded, {violated} with a violation")
 print(f"{len(set(found) & set(wanted))} passed, {len(wrong)} failed")
 sys.exit(1 if wrong or not found else 0)

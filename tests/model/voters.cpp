@@ -7,7 +7,7 @@
 // with `by_ready`, in order and one by one, each when the one before is replaced by a new one that is ready.
 #include <algorithm>
 
-#include "explore.hpp"
+#include "variants.hpp"
 constexpr int N = 7, MAX = 5;
 enum Life : uint16_t { ABSENT, YOUNG, FIT, CUT_OFF, DEAD, SILENT, LIFE = 7 };
 constexpr uint16_t VOTE = 8, OTHERS_VOTE = 16;  // by the configuration of its side, and of the other side of a cut
@@ -16,7 +16,6 @@ constexpr uint16_t SEEN = 64;                   // it answered the leader a mome
 constexpr uint16_t HIDDEN = 128;                // nobody reaches its address
 constexpr uint16_t FORGOTTEN = 256;             // its place was taken away while it had a vote
 struct Config {
-  const char* name;
   bool by_ready = false;
   bool hidden = false, cut = false, pauses = false, accident = false;  // what else happens
   // Without a rule:
@@ -35,7 +34,7 @@ struct Config {
 struct Model {
   struct State {
     uint16_t m[N];
-    uint8_t cut, accidents, lost_name;
+    uint8_t cut, accidents, lost_name, padding;
   };
   Config c;
   explicit Model(Config k) : c(k) {}
@@ -251,7 +250,6 @@ struct Model {
 // Where the votes are. Seven machines have fixed zones, and begin with every choice of voters. They stop gracefully in
 // any order and overlap while three that may vote keep running, and they start again.
 struct Sites {
-  const char* name;
   const char* zones = "aaaaaaa";  // one letter for each machine; a capital letter is a passive machine
   int voters = 5;
   int non_voters = 0;  // a bit for each machine
@@ -350,52 +348,37 @@ struct Placement {
     puts("   (+ votes)");
   }
 };
-int main(int argc, char** argv) {
-  std::vector<Config> runs = {
-      {.name = "7 machines, each goes when the gate is open"},
-      {.name = "7 machines, replaced one by one", .by_ready = true},
-      {.name = "7 machines, some with an address that nobody reaches", .hidden = true},
-      {.name = "7 machines, the network is cut", .cut = true},
-      {.name = "7 machines, some are cut off, or die without being asked", .pauses = true, .accident = true},
-      {.name = "drop V1, odd", .even = true},
-      {.name = "drop V1, one of four", .accident = true, .even_stays = true},
-      {.name = "drop V2", .dead_stay = true},
-      {.name = "drop V2, one of five", .last_stays = true},
-      {.name = "drop V3", .no_swap = true},
-      {.name = "drop V4", .by_ready = true, .keeps_vote = true},
-      {.name = "drop V5, address", .hidden = true, .any_address = true},
-      {.name = "drop V6", .cut = true, .minority = true},
-      {.name = "drop V7, silence", .pauses = true, .name_at_once = true},
-      {.name = "drop V8, no vote", .accident = true, .forgets_voters = true},
-      {.name = "drop the gate's new round", .old_answers = true},
-  };
-  const size_t limit = argc > 1 ? strtoull(argv[1], nullptr, 10) : 20'000'000;
-  int k = 0;
-  for (auto& r : runs) {
-    printf("%2d %s\n", ++k, r.name);
-    if (argc > 2 && !strstr(r.name, argv[2])) continue;
-    Model m(r);
-    Explorer<Model> e(m, limit);
-    e.run();
-  }
-  const std::vector<Sites> sites = {
-      {.name = "machines stop together"},
-      {.name = "machines stop together, seven vote", .voters = 7},
-      {.name = "a passive site", .zones = "aaaBBBB"},
-      {.name = "two zones, one preferred", .zones = "aaabbbB", .lead = 'a'},
-      {.name = "three zones, one preferred", .zones = "aaabBBC", .voters = 3, .lead = 'a'},
-      {.name = "four non-voters", .voters = 3, .non_voters = 15},
-      {.name = "drop V9, one joint change", .singly = true},
-      {.name = "drop V9, five of seven", .voters = 7, .seven_stay = true},
-      {.name = "drop V10", .zones = "aaaBBBB", .passive_keep = true},
-      {.name = "drop V11", .zones = "aaabbbb", .lead = 'a', .one_seat = true},
-      {.name = "drop V12", .zones = "aaabbbc", .voters = 3, .any_move = true},
-      {.name = "drop V13", .voters = 3, .non_voters = 15, .anybody_votes = true},
-  };
-  for (const auto& r : sites) {
-    printf("%2d %s\n", ++k, r.name);
-    if (argc > 2 && !strstr(r.name, argv[2])) continue;
-    Placement m{r};
-    Explorer<Placement>(m, limit).run();
-  }
+int main() {
+  explore_variants<Model, Config>({
+      {"7 machines, each goes when the gate is open", {}, safe},
+      {"7 machines, replaced one by one", {.by_ready = true}, safe},
+      {"7 machines, some with an address that nobody reaches", {.hidden = true}, safe},
+      {"7 machines, the network is cut", {.cut = true}, safe},
+      {"7 machines, some are cut off, or die without being asked", {.pauses = true, .accident = true}, safe},
+      {"drop V1, odd", {.even = true}},
+      {"drop V1, one of four", {.accident = true, .even_stays = true}},
+      {"drop V2", {.dead_stay = true}},
+      {"drop V2, one of five", {.last_stays = true}},
+      {"drop V3", {.no_swap = true}},
+      {"drop V4", {.by_ready = true, .keeps_vote = true}},
+      {"drop V5, address", {.hidden = true, .any_address = true}},
+      {"drop V6", {.cut = true, .minority = true}},
+      {"drop V7, silence", {.pauses = true, .name_at_once = true}},
+      {"drop V8, no vote", {.accident = true, .forgets_voters = true}},
+      {"drop the gate's new round", {.old_answers = true}},
+  });
+  explore_variants<Placement, Sites>({
+      {"machines stop together", {}, safe},
+      {"machines stop together, seven vote", {.voters = 7}, safe},
+      {"a passive site", {.zones = "aaaBBBB"}, safe},
+      {"two zones, one preferred", {.zones = "aaabbbB", .lead = 'a'}, safe},
+      {"three zones, one preferred", {.zones = "aaabBBC", .voters = 3, .lead = 'a'}, safe},
+      {"four non-voters", {.voters = 3, .non_voters = 15}, safe},
+      {"drop V9, one joint change", {.singly = true}},
+      {"drop V9, five of seven", {.voters = 7, .seven_stay = true}},
+      {"drop V10", {.zones = "aaaBBBB", .passive_keep = true}},
+      {"drop V11", {.zones = "aaabbbb", .lead = 'a', .one_seat = true}},
+      {"drop V12", {.zones = "aaabbbc", .voters = 3, .any_move = true}},
+      {"drop V13", {.voters = 3, .non_voters = 15, .anybody_votes = true}},
+  });
 }
