@@ -65,6 +65,7 @@ nav:
       - Configuration: reference/configuration.md
       - HTTP API: reference/http-api.md
       - Client libraries: reference/clients.md
+      - Queues: reference/queues.md
       - Managed nodes: reference/managed-node.md
       - Session protocol: reference/session-protocol.md
       - What each interface lacks: reference/interfaces.md
