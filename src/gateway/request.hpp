@@ -25,7 +25,6 @@ struct request {
   std::string traceparent, tracestate;  ///< Repeated headers are joined with commas.
   std::string body;
 
-  bool has_body() const { return chunked || length > 0; }
   std::string_view path() const { return std::string_view(target).substr(0, target.find('?')); }
 };
 

@@ -1,16 +1,3 @@
-# Google Benchmark for functions. Optional: without the library (libbenchmark-dev) there are none. Never part of the tests.
-sources = files(
-  'store_bench.cpp',
-)
-benchmark_dep = dependency('benchmark', required: false, allow_fallback: false)
-if sources.length() > 0 and benchmark_dep.found()
-  benchmark('bench', executable('bench', sources,
-    include_directories: tests_include,
-    dependencies: [benchmark_dep, node_dep, local_dep, store_dep],
-    build_by_default: false,
-  ))
-endif
-
 # How gossip scales: a program of its own, for it takes its size from the command line and measures whole networks.
 benchmark('swim_scale', executable('swim_scale', 'swim_scale.cpp',
   include_directories: tests_include,
@@ -42,23 +29,9 @@ benchmark('log_bench', executable('log_bench', 'log_bench.cpp',
 
 subdir('peers')
 
-# What a leader sends with few observers and with many.
-benchmark('relay_scale', executable('relay_scale', 'relay_scale.cpp',
-  include_directories: tests_include,
-  dependencies: nodes_dep,
-  build_by_default: false,
-))
-
-# The same with thousands of members, most of which are played.
+# What a leader sends to thousands of members, most of which are simulated.
 benchmark('leader_scale', executable('leader_scale', 'leader_scale.cpp',
   include_directories: tests_include,
   dependencies: nodes_dep,
   build_by_default: false,
 ), timeout: 600)
-
-# What an append costs the engines.
-benchmark('append_cost', executable('append_cost', 'append_cost.cpp',
-  include_directories: tests_include,
-  dependencies: nodes_dep,
-  build_by_default: false,
-))

@@ -27,5 +27,3 @@ test('linearizability_verdicts', check_history,
   suite: 'unit',
   timeout: 60,
 )
-benchmark('linearizability',
-  executable('linearizability_bench', 'bench.cpp', dependencies: histories_dep, build_by_default: false))

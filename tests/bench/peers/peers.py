@@ -1,25 +1,21 @@
 #!/usr/bin/env python3
-"""Coterie beside etcd, NATS JetStream and NuRaft, in one run on this machine: tools/bench_peers.
+"""Coterie beside etcd and NATS JetStream, in one run on this machine: tools/bench_peers.
 
 usage: peers.py COTERIE DRIVERS [--what append|read|kv|queue|invalidate|lock|failover|catchup] [--in-flight 1,64,256] [--seconds S]
-                [--rounds N] [--size BYTES] [--times N] [--state MIB] [--nuraft RAFT_BENCH] [--json]
+                [--rounds N] [--size BYTES] [--times N] [--state MIB] [--json]
   COTERIE is the command; DRIVERS is the directory of peer_etcd and its like. What is not installed is left out, and said.
 Three servers of each on loopback, each system by itself, in turns; the median of the rounds. Each is driven by its own
 protocol from one client on one connection to the server that leads (read: to one that follows), so many requests under
 way, each answered by itself. `bare` is no system: three processes with the same threads and messages, and nothing else,
 the floor (bare.cpp).
-RAFT_BENCH is NuRaft's own benchmark, built from its sources: a thread for each request under way in the leader's process, a
-log in memory, no disk.
 """
 
 import argparse
 import json
 import os
 import pathlib
-import re
 import shutil
 import signal
-import socket
 import statistics
 import subprocess
 import sys
@@ -42,7 +38,6 @@ def arguments():
     p.add_argument("--size", type=int, default=200)
     p.add_argument("--times", type=int, default=6, help="how often a leader goes, of failover")
     p.add_argument("--state", type=int, default=64, help="MiB that an empty server has to get, of catchup")
-    p.add_argument("--nuraft", type=pathlib.Path, help="raft_bench of NuRaft, where that was built")
     p.add_argument("--json", action="store_true")
     return p.parse_args()
 
@@ -56,29 +51,16 @@ def processor_seconds(processes):
     return ticks / os.sysconf("SC_CLK_TCK")
 
 
-def wait_for(place, seconds=30):
-    """Until somebody listens there."""
-    end = time.monotonic() + seconds
-    while True:
-        try:
-            host, port = place.split(":")
-            return socket.create_connection((host, int(port)), 1).close()
-        except OSError:
-            if time.monotonic() > end:
-                sys.exit(f"nobody listens at {place}")
-            time.sleep(0.02)
-
-
 class servers:
     """Three processes in a directory of their own, ended by their process ids."""
 
-    def __init__(self, commands, folder, cwd=None):
-        self.commands, self.cwd = commands, cwd
+    def __init__(self, commands, folder):
+        self.commands = commands
         self.log = open(folder / "log", "wb")
         self.processes = [self.start(i) for i in range(len(commands))]
 
     def start(self, i):
-        return subprocess.Popen(self.commands[i], stdout=self.log, stderr=self.log, cwd=self.cwd)
+        return subprocess.Popen(self.commands[i], stdout=self.log, stderr=self.log)
 
     def restart(self, i):
         """After it was killed."""
@@ -236,34 +218,6 @@ def run_etcd_catchup(driver, a):
     return [{"cpu_us_per_op": None} | r for r in rows]
 
 
-def run_nuraft(in_flight, a):
-    """Its followers have to be new ones each time; it has no more than 128 threads."""
-    rows = []
-    for n in (n for n in in_flight if n <= 128):
-        with tempfile.TemporaryDirectory(prefix="coterie-peers.") as d:
-            places = [f"127.0.0.1:{p}" for p in free_ports(3)]
-            followers = [[str(a.nuraft.resolve()), str(i), places[i - 1], "3600"] for i in (2, 3)]
-            with servers(followers, pathlib.Path(d), cwd=d) as s:
-                for place in places[1:]:
-                    wait_for(place)
-                # As many a second as it can.
-                leader = subprocess.Popen([str(a.nuraft.resolve()), "1", places[0], str(max(1, round(a.seconds))), "1000000", str(n),
-                                           str(a.size), *places[1:]], cwd=d, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-                said = leader.stdout.read().decode(errors="replace")
-                _, status, used = os.wait4(leader.pid, 0)
-                leader.returncode = os.waitstatus_to_exitcode(status)
-                cpu = processor_seconds(s.processes) + used.ru_utime + used.ru_stime
-            told = re.findall(r"(\d+)\s+([\d.]+)(K?) ops/s", said)
-            times = [x.read_text().split() for x in pathlib.Path(d).glob("raft_latency_*.log")]
-            if leader.returncode != 0 or not told or not times:
-                sys.exit(f"nuraft: {said[-2000:]}")
-            done, rate, kilo = told[-1]
-            at = dict(zip(times[0][::2], times[0][1::2]))
-            rows.append({"what": "append", "system": "nuraft", "in_flight": n, "ops_per_s": float(rate) * (1000 if kilo else 1),
-                         "p50_us": float(at["50"]), "p99_us": float(at["99"]), "cpu_us_per_op": cpu * 1e6 / max(1, int(done))})
-    return rows
-
-
 def run_coterie(a, in_flight):
     words = [a.coterie, "--json", "bench", a.what, "--size", str(a.size)]
     words += {"lock": ["--lasts", f"{a.seconds}s", "--clients", str(in_flight[-1])], "failover": ["--times", str(a.times)],
@@ -307,8 +261,6 @@ def main():
                 rows += run_etcd_catchup(driver, a)
             else:
                 rows += run_peer(driver, make, in_flight, a)
-        if a.nuraft and a.what == "append":
-            rows += run_nuraft(in_flight, a)
         for r in rows:
             seen.setdefault((r["what"], r["system"], r["in_flight"]), []).append(r)
     # Nobody counts the processor time of a lock, nor the failovers of a second.
