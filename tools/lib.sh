@@ -140,24 +140,19 @@ configure() { # DIRECTORY OPTIONS...
   step "configuring ${dir##*/}" setup_build "$dir" --wrap-mode=nodownload "$@"
 }
 
+# Shows only the elapsed time. Files take from milliseconds to a minute, so their count says little about the remaining time.
 compile() { # DIRECTORY WHAT TARGETS...
-  local dir=$1 what=$2 start=$SECONDS last=$SECONDS at=0 total=0 line percent bar left
+  local dir=$1 what=$2 start=$SECONDS last=$SECONDS total=0 line
   shift 2
   show "building ($what)" ""
   printf '\n== building %s in %s\n' "$what" "$dir" >>"$log"
-  if NINJA_STATUS='%f/%t ' ninja -C "$dir" -j "$(nproc)" "$@" 2>&1 | while IFS= read -r line; do
-    printf '%s\n' "$line" >>"$log"
-    [[ $line =~ ^([0-9]+)/([0-9]+)\  ]] || continue
-    at=${BASH_REMATCH[1]} total=${BASH_REMATCH[2]}
-    percent=$((100 * at / total))
-    left="$(human $(((SECONDS - start) * (total - at) / (at > 0 ? at : 1)))) left"
-    if [ -t 1 ]; then
-      printf -v bar '%*s' $((percent / 5)) ''
-      printf -v bar '%-20s' "${bar// /#}"
-      show "building ($what, $total files)  [${bar// /-}] $(printf '%3d' $percent) %" "$left"
-    elif ((SECONDS - last >= 30)); then
+  if NINJA_STATUS='%f/%t ' ninja -C "$dir" -j "$(nproc)" "$@" 2>&1 | while IFS= read -r -t 1 line || (($? > 128)); do
+    [ -z "$line" ] || printf '%s\n' "$line" >>"$log" # The line is empty after a second without output.
+    [[ ! $line =~ ^[0-9]+/([0-9]+)\  ]] || total=${BASH_REMATCH[1]}
+    show "building ($what, $total files)" "$(human $((SECONDS - start))) so far"
+    if [ ! -t 1 ] && ((SECONDS - last >= 30)); then
       last=$SECONDS
-      printf 'building (%s, %d files)  %d %%  %s\n' "$what" "$total" "$percent" "$left"
+      printf 'building (%s, %d files)  %s so far\n' "$what" "$total" "$(human $((SECONDS - start)))"
     fi
   done; then
     if ((total > 0)); then what+=", $total files"; else what+=", nothing new"; fi
