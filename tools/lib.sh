@@ -7,6 +7,8 @@ shopt -s lastpipe
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 build=$root/build
 log=$build/${0##*/}.log
+# shellcheck disable=SC2034
+releases=$root/tests/released/versions.txt # VERSION COMMIT on each line, oldest first
 mkdir -p "$build"
 : >"$log"
 

@@ -35,11 +35,11 @@ sys.path[1:1] = [str(ROOT / "tests"), str(ROOT / "tests/integration"), str(ROOT 
 import network  # noqa: E402
 from clients.typescript import SOURCE, run, skip as skip_all  # noqa: E402
 from nodes import COTERIE, alive, check, eventually, finish, results, same, skip  # noqa: E402
-from released import released  # noqa: E402
+from released import COMMITS, released  # noqa: E402
 from typescript import copy_with_dependencies, node_version, require  # noqa: E402
 
 APPS = ROOT / "tests/frameworks/deploys_apps"
-OLD_COMMIT = "941ede3"  # 0.5.0
+OLD_COMMIT = COMMITS["0.5.0"]
 WORKERS = 2
 TIMEOUT = 90
 

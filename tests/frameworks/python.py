@@ -19,13 +19,14 @@ import tempfile
 HERE = pathlib.Path(__file__).resolve().parent
 CASES = HERE / "python_cases"
 SOURCE = HERE.parents[1] / "src/clients/python"
-RELEASES = {"0.4.0": "5a01cdf", "0.5.0": "941ede3"}
 CONDA_CASES = ["test_django_tasks.py", "test_django_results.py", "test_tracing.py"]
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parent / "integration"))
 
-from released import released  # noqa: E402
+from released import COMMITS, released  # noqa: E402
+
+RELEASES = {version: COMMITS[version] for version in ("0.4.0", "0.5.0")}
 
 
 def has_pytest(python):

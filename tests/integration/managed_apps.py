@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from nodes import COTERIE, alive, eventually, finish, skip
 from ports import free_ports
-from released import released
+from released import COMMITS, released
 
 PATIENCE = 60
 attached = []
@@ -75,8 +75,8 @@ def single(data, **more):
 
 def version_0_5(folder):
     """Returns the program of version 0.5.0, or reports a skipped check and returns None."""
-    if "941ede3" in os.environ.get("COTERIE_RELEASED", ""):
-        return released(folder / "released", "coterie")["941ede3"]
+    if COMMITS["0.5.0"] in os.environ.get("COTERIE_RELEASED", ""):
+        return released(folder / "released", "coterie")[COMMITS["0.5.0"]]
     return skip("managed nodes beside version 0.5.0", "COTERIE_RELEASED does not name it")
 
 

@@ -6,6 +6,9 @@ import subprocess
 import sys
 import tarfile
 
+# The commit of each released version, oldest first.
+COMMITS = dict(line.split() for line in (pathlib.Path(__file__).resolve().parents[1] / "released/versions.txt").read_text().splitlines())
+
 
 def version_of(command: str) -> list[int]:
     """Returns the version of a CLI, e.g. [0, 5, 0]."""
@@ -28,6 +31,6 @@ def released(folder, program):
         if path:
             found[name] = str(path)
     if not found:
-        print(f"no {program} of a released version: name archives by COTERIE_RELEASED")
+        print(f"no {program} of a released version: run tools/build_released, or name archives in COTERIE_RELEASED")
         sys.exit(77)
     return found

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""The exported symbols, the metrics and the HTTP API of each released version may only grow. LIBRARY is today's."""
+"""The exported symbols, the metrics and the HTTP API of each released version may only grow. LIBRARY is today's.
+
+With `--record DIRECTORY`, it writes those of COTERIE and LIBRARY there instead, for tools/build_released.
+"""
 
 import json
 import os
@@ -47,18 +50,35 @@ def served(folder):
         c.end()
 
 
+def exported_symbols() -> str:
+    return subprocess.check_output(["nm", "-D", "--defined-only", os.environ["LIBRARY"]], text=True)
+
+
+def record(directory: pathlib.Path) -> None:
+    with tempfile.TemporaryDirectory(prefix="coterie-interfaces-") as folder:
+        document, metrics = served(folder)
+    # Weak symbols depend on the optimization level, and applications cannot use the `impl` classes.
+    symbols = re.findall(r" T (?!\w+4impl)(\w+)", exported_symbols())
+    (directory / "openapi.json").write_text(json.dumps(document, indent=1))
+    (directory / "symbols.txt").write_text("\n".join(symbols))
+    (directory / "metrics.txt").write_text("\n".join(sorted(set(metrics))))
+
+
 def main():
     with tempfile.TemporaryDirectory(prefix="coterie-interfaces-") as folder:
         versions = released(folder, "openapi.json")
         document, metrics = served(folder)
-        symbols = subprocess.check_output(["nm", "-D", "--defined-only", os.environ["LIBRARY"]], text=True).split()
+        symbols = exported_symbols().split()
         for name, path in versions.items():
             missing = lost(json.loads(pathlib.Path(path).read_text()), document)
             check(f"{name}: its HTTP API is there", not missing, missing)
             for what, now in [("symbols", symbols), ("metrics", metrics)]:
                 then = set(pathlib.Path(path).with_name(f"{what}.txt").read_text().split())
                 check(f"{name}: its {len(then)} {what} are there", then and then <= set(now), sorted(then - set(now)))
-    finish()
 
 
-main()
+if sys.argv[1:2] == ["--record"]:
+    record(pathlib.Path(sys.argv[2]))
+else:
+    main()
+finish()

@@ -37,7 +37,7 @@ import moving  # noqa: E402
 import network  # noqa: E402
 import paths  # noqa: E402
 from nodes import check, finish, results, skip  # noqa: E402
-from released import released  # noqa: E402
+from released import COMMITS, released  # noqa: E402
 from stage import SPREAD, no_use_going_on, stage  # noqa: E402
 
 SCENARIOS: dict[str, tuple[Callable[[stage], None], dict[str, float]]] = {
@@ -121,7 +121,7 @@ def main() -> None:
         runs = {n: [n] for n in names if not n.startswith("old_")}
         if beside_old := [n for n in names if n not in runs]:
             versions = {"given": o.old} if o.old else released(folder, "coterie")
-            versions = {v: command for v, command in versions.items() if v in ("given", "f3f1eb7", "c490a67")}  # Later ones place the leader.
+            versions = {v: command for v, command in versions.items() if v in ("given", COMMITS["0.1.0"], COMMITS["0.2.0"])}  # Later ones place the leader.
             runs |= {f"{n} {version}": [n, "--old", command] for n in beside_old for version, command in versions.items()}
             os.environ.pop("LD_LIBRARY_PATH", None)  # each command has its own library
         if len(names) == 1 and (o.old or not beside_old):
