@@ -1,0 +1,85 @@
+#!/usr/bin/env python3
+"""Checks where tools/lint_changes starts, and that it finds missing includes, in a small repository."""
+
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+
+TOOL = pathlib.Path(__file__).resolve().parents[2] / "tools/lint_changes"
+# The unit compiles whatever its later files include, because the first one supplies <cstdint>.
+FILES = {
+    ".gitignore": "/build\n",
+    "src/first.cpp": "#include <cstdint>\n",
+    "src/old.cpp": "std::int8_t exempt_until_it_changes;\n",
+    "src/shared.hpp": "#pragma once\n#include <cstdint>\n",
+    "src/middle.hpp": '#pragma once\n#include "shared.hpp"\n',
+    "src/user.cpp": '#include "middle.hpp"\nstd::int8_t used;\n',
+    **{f"src/many_{number}.cpp": '#include "shared.hpp"\n#include <cstdint>\n' for number in range(130)},
+}
+
+sys.dont_write_bytecode = True
+os.environ.setdefault("COTERIE", "")  # No node runs here.
+sys.path.append(str(TOOL.parents[1] / "tests/integration"))
+from nodes import check, finish  # noqa: E402
+
+
+class Repository:
+    def __init__(self, path: pathlib.Path) -> None:
+        self.path = path
+        for name, text in FILES.items():
+            self.write(name, text)
+        self.write("tools/lint_changes", TOOL.read_text())
+        self.write("build/unit.cpp", "".join(f"#include<{path / name}>\n" for name in FILES if name.endswith(".cpp")))
+        self.write("build/compile_commands.json", json.dumps([{"file": "unit.cpp", "command": "c++ -I../src -MD -o unit.o -c unit.cpp"}]))
+        self.git("init", "--initial-branch=main")
+        self.release = self.commit()
+        self.write("tests/released/versions.txt", f"0.1.0 0000000\n0.2.0 {self.release}\n")
+
+    def write(self, name: str, text: str) -> None:
+        (self.path / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.path / name).write_text(text)
+
+    def git(self, *words: str) -> str:
+        identity = ["-c", "user.name=test", "-c", "user.email=test@localhost", "-c", "commit.gpgsign=false"]
+        return subprocess.check_output(["git", *identity, *words], cwd=self.path, text=True)
+
+    def commit(self) -> str:
+        self.git("add", "--all")
+        self.git("commit", "--message=change")
+        return self.git("rev-parse", "HEAD")[:12]
+
+    def expect(self, what: str, status: int, *phrases: str) -> None:
+        done = subprocess.run([sys.executable, "tools/lint_changes", "compile", "build"], cwd=self.path, capture_output=True, text=True, check=False)
+        check(what, done.returncode == status and all(phrase in done.stdout for phrase in phrases), done.stdout + done.stderr)
+
+
+def main(repository: Repository) -> None:
+    repository.write("src/first.cpp", "#include <cstdint>\nint first;\n")
+    pushed = repository.commit()
+    repository.expect("main without a remote is checked since the release", 0, repository.release, "1 files compiled")
+    repository.git("update-ref", "refs/remotes/origin/main", pushed)
+    repository.expect("so is a clean clone of main", 0, repository.release, "1 files compiled")
+
+    repository.write("src/middle.hpp", FILES["src/middle.hpp"] + "std::string name();\n")
+    repository.expect("an uncommitted header with a missing include fails", 1, pushed, "src/middle.hpp does not compile alone")
+    repository.write("src/middle.hpp", FILES["src/middle.hpp"] + "int size();\n")
+    repository.commit()
+    repository.expect("local commits on main are checked since origin/main, with a header's users", 0, pushed, "2 files compiled")
+
+    repository.git("switch", "--quiet", "--create", "topic")
+    repository.write("src/shared.hpp", "#pragma once\n")
+    repository.commit()
+    repository.expect("a source that loses an include fails, although the header has too many users to compile", 1, pushed,
+                      "src/user.cpp does not compile alone", "1 failed; only a full default build checks")
+
+
+if not shutil.which("git"):
+    print("it needs git")
+    sys.exit(77)
+with tempfile.TemporaryDirectory(prefix="coterie-lint-") as folder:
+    main(Repository(pathlib.Path(folder).resolve()))
+finish()
