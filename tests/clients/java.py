@@ -81,12 +81,13 @@ def check_layers(jar: pathlib.Path) -> None:
 
 
 def build(folder: pathlib.Path) -> pathlib.Path:
-    jar = folder / "coterie-client-0.6.0.jar"
+    version = subprocess.check_output([COTERIE, "--version"], text=True).split()[1]
+    jar = folder / f"coterie-client-{version}.jar"
     if not check("the jar is built without a warning", *run(SOURCE / "build.sh", folder)):
         finish()
     with zipfile.ZipFile(jar) as made:
         check("it has the licence, and the pom its version", "META-INF/LICENSE" in made.namelist()
-              and "<version>0.6.0</version>" in (SOURCE / "pom.xml").read_text(), made.namelist())
+              and f"<version>{version}</version>" in (SOURCE / "pom.xml").read_text(), made.namelist())
     check_layers(jar)
     whole, *parts = re.findall(r"```java\n(.*?)```", (SOURCE / "README.md").read_text(), re.S)
     (folder / "Hello.java").write_text(whole)

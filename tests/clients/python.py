@@ -45,7 +45,8 @@ def python_for(probe):
 
 def install(python, copy, site):
     pip = [python, "-m", "pip", "--isolated", "--disable-pip-version-check", "--no-cache-dir"]
-    wheel = copy.parent / "coterie-0.6.0-py3-none-any.whl"
+    version = subprocess.check_output([COTERIE, "--version"], text=True).split()[1]
+    wheel = copy.parent / f"coterie-{version}-py3-none-any.whl"
     return (succeeds("the wheel is built", start(*pip, "wheel", "--no-index", "--no-deps",
                                                  "--no-build-isolation", "-w", copy.parent, copy))
             and succeeds("it is installed, and needs nothing else",
