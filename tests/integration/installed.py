@@ -114,10 +114,11 @@ class clean_root:
 
 def make_packages(folder):
     fast = {**os.environ, "DPKG_DEB_COMPRESSOR_TYPE": "gzip", "DPKG_DEB_COMPRESSOR_LEVEL": "1"}
-    status, out = run(SOURCE / "tools/package", "--built", BUILD, "--only", "deb", folder, env=fast)
+    status, out = run(SOURCE / "tools/package", "--built", BUILD, "--only", "deb", "--url", "https://example.org/coterie", folder, env=fast)
     check("tools/package", status == 0, out)
     packages = sorted(folder.glob("*.deb"))
     check("three packages", [p.name.split("_")[0] for p in packages] == ["coterie", "libcoterie-dev", "libcoterie1"], packages)
+    check("they name the repository", all(must("dpkg-deb", "--field", p, "Homepage") == "https://example.org/coterie\n" for p in packages))
     if shutil.which("lintian"):
         status, out = run("lintian", "--fail-on", "error", "--suppress-tags", "bogus-mail-host,bogus-mail-host-in-debian-changelog", *packages)
         check("lintian has no errors", status == 0, out)

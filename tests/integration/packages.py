@@ -147,6 +147,24 @@ def check_publishable(folder: pathlib.Path, packages: pathlib.Path) -> None:
         same(f"{name}.pom has what Maven Central requires", required - present, set())
 
 
+def check_links(packages: pathlib.Path) -> None:
+    """A registry shows a README without the repository around it."""
+    url = ElementTree.parse(packages / f"{JAR_BIN}.pom").findtext("{*}url")
+    pages = {}
+    for path in (packages / WHEEL, platform_wheel(packages)):
+        with zipfile.ZipFile(path) as wheel:
+            pages[path.name] = wheel.read(next(name for name in wheel.namelist() if name.endswith("/METADATA"))).decode()
+        check(f"{path.name} names the repository", f"\nProject-URL: Repository, {url}\n" in pages[path.name])
+    for name in (NPM, NPM_BIN):
+        pages[name] = must("tar", "-xOf", packages / name, "package/README.md")
+        manifest = json.loads(must("tar", "-xOf", packages / name, "package/package.json"))
+        same(f"{name} names the repository", manifest.get("repository", {}).get("url"), f"git+{url}.git")
+    for name, page in pages.items():
+        targets = [link.removeprefix(f"{url}/blob/v{VERSION}/").partition("#")[0] for link in re.findall(r"\]\(([^#)\s][^)\s]*)\)", page)]
+        same(f"the links of {name} work in a registry", [target for target in targets if not target.startswith("https://")
+                                                         and (target.startswith(".") or not (SOURCE / target).exists())], [])
+
+
 def make_repository(path):
     """Creates a bare git repository with the clients of the working tree."""
     must("git", "init", "--quiet", "--bare", path)
@@ -223,6 +241,7 @@ def main():
         check_usage_errors(folder)
         check_checksums(packages)
         check_publishable(folder, packages)
+        check_links(packages)
         check_tarball(folder, packages)
         for check_client, runtime in ((check_python, "python3-venv"), (check_npm, "nodejs"), (check_java, "libspring-context-java")):
             if run("dpkg-query", "-W", "-f=${db:Status-Status}", runtime) == (0, "installed"):
