@@ -87,6 +87,7 @@ nav:
       - Wire protocol: internals/protocol.md
       - Storage: internals/storage.md
       - Testing: internals/testing.md
+      - Releasing: internals/releasing.md
       - Design decisions:
           - internals/decisions/index.md
           - internals/decisions/0003-a-lapsed-session-is-over.md
