@@ -18,7 +18,7 @@ for (const format of ["esm", "cjs"]) {
     const bundle = join(folder, format === "esm" ? "app.mjs" : "app.cjs");
     writeFileSync("bundled.mjs", `import { start } from "coterie";
       start({ data: "${folder}/data", bind: "127.0.0.1:0", bootstrap: "single", linger: "0s" })
-        .then((cluster) => cluster.queue("q").add("m").then(console.log).then(() => cluster.close()))
+        .then((c) => c.queue("q").add("m").then(console.log).then(() => c.close()))
         .catch((error) => console.log(error.message));`);
     await outputOf("esbuild", ["bundled.mjs", "--bundle", "--minify", "--platform=node",
       `--format=${format}`, `--outfile=${bundle}`]);
@@ -36,7 +36,7 @@ test("reloading the guide's module leaves one client and one worker", async (t) 
   const local = await localCluster(t, { managed: true });
   Object.assign(process.env, local.env);
   const clients = new Set();
-  for (const version of [1, 2, 3]) clients.add((await import(`./reloadable.mjs?${version}`)).cluster);
+  for (const query of [1, 2, 3]) clients.add((await import(`./reloadable.mjs?${query}`)).cluster);
   const [cluster] = clients;
   try {
     assert.equal(clients.size, 1);
