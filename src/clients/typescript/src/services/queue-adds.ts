@@ -282,7 +282,7 @@ export class QueueAdds {
       path: "queue-batches", query: {}, feature: "addIfAbsent", since: "0.6.0",
     };
     const answer = await namingKey(entry.key ?? `${key}/0`, this.#sessions.write(request, options));
-    return { id: idsOf(answer, 1)[0] as number, duplicate: "duplicates" in (answer.json as object) };
+    return { id: idsOf(answer, 1)[0] as number, duplicate: "duplicates" in answer.json };
   }
 
   send(name: string, content: Single | Whole, options: CallOptions): Promise<number[]> {
