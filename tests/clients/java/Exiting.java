@@ -1,6 +1,7 @@
 package coterie;
 
 import java.time.Duration;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
 
 /** A program that exits with an ephemeral key, and without closing its client. */
@@ -12,31 +13,32 @@ public final class Exiting {
     var cluster = Coterie.builder().instance(mode).sessionTtl(Duration.ofMinutes(10))
         .drain(Duration.ofMinutes(1)).shutdownHook(!mode.equals("unhooked")).connect();
     cluster.values().put("exiting/" + mode, "", new WriteOptions().ephemeral());
-    if (mode.equals("flush")) {
-      flushInHook(cluster);
+    if (mode.equals("flush") || mode.equals("late")) {
+      flushInHook(cluster, mode);
     } else {
       exitWithLock(cluster, mode);
     }
   }
 
   /** The hook holds nothing that would show the client that it is still in use. */
-  private static void flushInHook(Coterie cluster) {
-    cluster.journals().enqueue("exiting", "t", "m");
-    cluster.journals().processEntries("exiting", "c", 9, Duration.ofMinutes(1), e -> Result.done());
+  private static void flushInHook(Coterie cluster, String mode) {
+    cluster.journals().enqueue(mode, "t", "m");
+    cluster.journals().processEntries(mode, "c", 9, Duration.ofMinutes(1), e -> Result.done());
     var worker = cluster.queue("exiting").work(1, work -> Result.done());
-    Runtime.getRuntime().addShutdownHook(new Thread(() -> {
-      var drained = new Semaphore(0);
-      worker.ended().onSet(drained::release);
-      drained.acquireUninterruptibly();
-      int again = cluster.journals().processEntries("exiting", "c", 9, Duration.ofMillis(500),
+    Runtime.getRuntime().addShutdownHook(new Thread(new FutureTask<>(() -> {
+      worker.ended().await();
+      if (mode.equals("late")) {
+        Kit.eventually(() -> cluster.values().get("exiting/late").isEmpty());
+      }
+      int again = cluster.journals().processEntries(mode, "c", 9, Duration.ofMillis(500),
           entries -> Result.done());
-      again += (int) cluster.journal("exiting").count("c");
-      cluster.values().put("exiting/flushed",
-          again + " again, " + cluster.values().get("exiting/flush").isPresent());
-    }));
-    new Thread(() -> System.exit(0)).start();
-    // The main thread never ends, and must not be mistaken for a hook.
-    new Semaphore(0).acquireUninterruptibly();
+      again += (int) cluster.journal(mode).count("c");
+      return cluster.values().put("exiting/flushed",
+          again + " again, " + cluster.values().get("exiting/" + mode).isPresent());
+    })));
+    if (mode.equals("late")) {
+      System.exit(0);
+    }
   }
 
   private static void exitWithLock(Coterie cluster, String mode) throws Exception {

@@ -125,8 +125,9 @@ final class InstancesTest extends Fixture {
   }
 
   @ParameterizedTest
-  @CsvSource({"plain,,", "handler,,", "hook, guarded, ran", "flush, flushed, '0 again, true'"})
-  void exitClosesTheSessionAfterTheApplicationsHooks(String mode, String key, String written)
+  @CsvSource({"plain,,", "handler,,", "hook, guarded, ran", "flush, flushed, '0 again, true'",
+      "late, flushed, '0 again, false'"})
+  void exitEndsTheSessionAndLetsHooksUseTheClient(String mode, String key, String written)
       throws Exception {
     exit(mode);
     assertTrue(b.values().get("exiting/" + mode).isEmpty());

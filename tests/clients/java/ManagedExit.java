@@ -2,6 +2,8 @@ package coterie;
 
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
@@ -28,6 +30,8 @@ public final class ManagedExit {
     var worker = cluster.queue("idle").work(1, work -> Result.done());
     if (mode.equals("hooks")) {
       useInHooks(cluster, worker, options.addresses(Kit.FOLDER.resolve(mode).toString()).connect());
+    } else if (mode.equals("late")) {
+      useAfterTheSession(cluster);
     } else if (mode.equals("closing")) {
       // The shutdown begins while close() is waiting for the node.
       new Thread(new FutureTask<>(() -> {
@@ -49,23 +53,29 @@ public final class ManagedExit {
   }
 
   private static void leaveWhileWorking(Coterie cluster, String mode) throws Exception {
-    var holding = new Semaphore(0);
-    var thread = new Thread(new FutureTask<>(() -> {
-      while (true) {
-        try (var held = cluster.lock("work")) {
-          holding.release();
-          work(cluster, held, mode);
-          System.out.println("finished");
-        }
-      }
-    }));
+    if (!mode.equals("closed") && !mode.equals("daemon")) {
+      keepWorking(cluster, mode, () -> new ProcessBuilder("sh", "-c", "kill $PPID").start());
+      return;
+    }
+    var holding = new CompletableFuture<Void>();
+    var thread = new Thread(
+        new FutureTask<>(() -> keepWorking(cluster, mode, () -> holding.complete(null))));
     thread.setDaemon(mode.equals("daemon"));
     thread.start();
-    holding.acquire();
-    switch (mode) {
-      case "closed" -> cluster.close();
-      case "daemon" -> { }
-      default -> new ProcessBuilder("sh", "-c", "kill $PPID").start();
+    holding.get();
+    if (mode.equals("closed")) {
+      cluster.close();
+    }
+  }
+
+  private static Void keepWorking(Coterie cluster, String mode, Callable<?> onHeld)
+      throws Exception {
+    while (true) {
+      try (var held = cluster.lock("work")) {
+        onHeld.call();
+        work(cluster, held, mode);
+        System.out.println("finished");
+      }
     }
   }
 
@@ -79,6 +89,18 @@ public final class ManagedExit {
         cluster.values().put("finished", "", new WriteOptions().guard(held.guard()));
       }
     }
+  }
+
+  /** Exits with a hook that outlasts the session, and then still needs the node. */
+  private static void useAfterTheSession(Coterie cluster) {
+    cluster.values().put("ephemeral", "", new WriteOptions().ephemeral());
+    Runtime.getRuntime().addShutdownHook(new Thread(new FutureTask<>(() -> {
+      Kit.eventually(() -> cluster.values().get("ephemeral").isEmpty());
+      try (cluster; var held = cluster.lock("late")) {
+        return cluster.values().put("by hook", "", new WriteOptions().guard(held.guard()));
+      }
+    })));
+    System.exit(0);
   }
 
   /** Writes late in the shutdown: from a hook, and then from the handler of another client. */

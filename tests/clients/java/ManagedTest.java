@@ -201,6 +201,14 @@ final class ManagedTest extends Kit {
     }
   }
 
+  @Test
+  void hookThatOutlastsTheSessionKeepsTheNode() throws Exception {
+    assertTrue(exit("late", 0).containsAll(List.of("stopped", "last")));
+    try (var cluster = single("late").start()) {
+      assertEquals(List.of("by hook"), cluster.values().keys("").toList());
+    }
+  }
+
   @ParameterizedTest
   @CsvSource({"terminated, 143", "daemon, 0", "closed, 0", "overdue, 143"})
   void lockHolderAndSessionEndBeforeTheNodeStops(String mode, int status) throws Exception {

@@ -318,9 +318,6 @@ final class Client {
   }
 
   private synchronized void admit(Thread owner) {
-    if (exitHook != null) {
-      exitHook.onLockRequest(owner);
-    }
     if (lockDrains > 0
         && parts(HeldLock.class).stream().noneMatch(one -> one.owner() == owner && one.isHeld())) {
       Threads.waitOn(this, transport.deadline(), () -> lockDrains == 0);

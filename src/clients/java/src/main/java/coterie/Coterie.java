@@ -449,10 +449,10 @@ public final class Coterie implements AutoCloseable {
 
     /**
      * Sets whether the client installs a JVM shutdown hook (default: true). The hook drains the
-     * workers and the lock holders, and closes the session after the application's own hooks have
-     * finished. Disable it if a framework closes the client, so that workers run until then. A
-     * client without sessions has a hook only if it has a managed node, from which the hook
-     * detaches last.
+     * workers and the lock holders and ends the session, but leaves the client usable for the
+     * application's own hooks. Disable it if a framework closes the client, so that the workers and
+     * the session last until then. A client without sessions has a hook only if it has a managed
+     * node.
      */
     public Builder shutdownHook(boolean install) {
       shutdownHook = install;

@@ -4,39 +4,52 @@ import coterie.internal.Attachment;
 import coterie.internal.Threads;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
- * Drains the workers and the lock holders when the JVM exits without closing the client. It closes
- * the session after the application's own shutdown hooks have finished, and then detaches from a
- * managed node.
+ * Drains the workers and the lock holders, and ends the session, when the JVM exits without closing
+ * the client. The JVM runs the application's hooks at the same time, so the client stays usable.
  *
- * <p>If those hooks take too long, or another thread may still rely on a lock, the session stays
- * open and the client stays attached until the JVM halts. The session then ends when a node sees
- * the process exit, or when it expires.
+ * <p>Every hook starts after the client. This one therefore detaches from a managed node only if no
+ * such <em>later thread</em> is left, apart from daemon threads. Otherwise, the node notices the
+ * exit by itself. If a handler is still running or a thread may still rely on a lock, the session
+ * also stays open, until a node sees the process exit or the session expires.
  */
 final class ExitHook {
   private static final String NAME = "coterie-exit";
+  /** The thread that runs the hooks if the JVM exits because no non-daemon thread is left. */
+  private static final String LAST_THREAD = "DestroyJavaVM";
   private static final long TIME_FOR_OTHER_CLIENTS = TimeUnit.MINUTES.toNanos(10);
 
   private final Client client;
   private final Attachment attachment;
-  private final OtherHooks otherHooks;
-  private final Thread thread = new Thread(null, this::run, NAME, 0, false);
+  private final Thread thread = new Thread(null, this::run, NAME, 0, false) {
+    @Override
+    public void start() {
+      exiting = currentThread();
+      super.start();
+    }
+  };
+  private Set<Long> earlierThreads;
+  /** The thread that starts all hooks, in any order, and then waits for them. */
+  private Thread exiting;
   private boolean hasEndedSession;
 
   /** `attachment` is null unless the client has a managed node. */
   ExitHook(Client client, Attachment attachment) {
     this.client = client;
     this.attachment = attachment;
-    otherHooks = new OtherHooks(client.transport().loop());
     thread.setDaemon(true);
   }
 
   /** Returns whether the thread, which has this stack, is waiting for the shutdown hooks. */
   static boolean isExiting(Thread thread, StackTraceElement[] stack) {
-    return thread.getName().equals("DestroyJavaVM")
+    return thread.getName().equals(LAST_THREAD)
         || Arrays.stream(stack).anyMatch(at -> at.getClassName().equals("java.lang.Shutdown"));
   }
 
@@ -45,14 +58,11 @@ final class ExitHook {
     return thread.isAlive() && !isExiting(thread, thread.getStackTrace());
   }
 
-  void onLockRequest(Thread owner) {
-    otherHooks.onLockRequest(owner);
-  }
-
   /** Adds or removes the hook. This has no effect once the JVM is shutting down. */
   void setInstalled(boolean installed) {
     try {
       if (installed) {
+        earlierThreads = userThreads().map(Thread::getId).collect(Collectors.toSet());
         Runtime.getRuntime().addShutdownHook(thread);
       } else {
         Runtime.getRuntime().removeShutdownHook(thread);
@@ -63,33 +73,36 @@ final class ExitHook {
   }
 
   private void run() {
-    long idLimit = OtherHooks.idLimit();
     boolean isClosed = false;
     try {
-      closeSession(idLimit);
+      endSession();
     } catch (CoterieException e) {
       // The application is closing the client, possibly on a thread that does not delay the halt.
       isClosed = e.code().equals("client_closed");
     }
-    if (attachment != null && (isClosed || hasEndedSession && awaitOtherClients(idLimit))) {
+    if (attachment != null
+        && (isClosed || hasEndedSession && awaitOtherClients() && !hasLaterThreads())) {
       attachment.close();
     }
   }
 
-  private void closeSession(long idLimit) {
+  private void endSession() {
     client.readiness().close();
     long deadline = System.nanoTime() + Threads.nanos(client.drain());
     var workers = client.parts(Worker.class);
     workers.forEach(Worker::beginToEnd);
-    // A new daemon thread is rarely a hook, so it delays the exit only briefly.
-    if (await(deadline + Lifecycle.GRACE,
+    if (!await(deadline + Lifecycle.GRACE,
         () -> onLoop(() -> workers.stream().noneMatch(Worker::isBusy))
-            && client.parts(BoundExecutor.class).isEmpty()
-            && otherHooks.haveFinished(idLimit, other -> !other.isDaemon()))
-        && await(System.nanoTime() + Lifecycle.GRACE,
-            () -> otherHooks.haveFinished(idLimit, other -> true))) {
-      client.withoutNewHolders(() -> endAfterLocks(deadline));
+            && client.parts(BoundExecutor.class).isEmpty())) {
+      return;
     }
+    long idleAt = System.nanoTime();
+    // After a signal or System.exit(), the later threads can include some that never end.
+    await((exiting.getName().equals(LAST_THREAD) ? deadline : idleAt) + Lifecycle.GRACE,
+        () -> onLoop(() -> !hasLaterThreads()));
+    // The lock holders have not been asked to finish yet, so that wait does not count for them.
+    long lockDeadline = deadline + System.nanoTime() - idleAt;
+    client.withoutNewHolders(() -> endAfterLocks(lockDeadline));
     if (hasEndedSession) {
       client.closeEndedSessions();
     }
@@ -106,19 +119,15 @@ final class ExitHook {
       // A pending request may have been granted meanwhile.
       client.drainLocks(deadline, ExitHook::mayBeReleased);
       return onLoop(() -> !isWriting.getAsBoolean() && endIfUnused(overdue));
-    }) || onLoop(() -> endIfUnused(overdue));
+    }) || !hasLaterThreads() && onLoop(() -> endIfUnused(overdue));
   }
 
-  /**
-   * Waits for the JVM's other clients, which may be connected to the managed node. Returns whether
-   * they and the application's hooks have finished.
-   */
-  private boolean awaitOtherClients(long idLimit) {
+  /** Waits for the JVM's other clients, which may use the node. Returns whether they end. */
+  private boolean awaitOtherClients() {
     // The new name keeps two clients with managed nodes from waiting for each other.
     thread.setName("coterie-detach");
     return await(System.nanoTime() + TIME_FOR_OTHER_CLIENTS, () -> Thread.getAllStackTraces()
-        .keySet().stream().noneMatch(other -> other.getName().equals(NAME)))
-        && otherHooks.haveFinished(idLimit, other -> true);
+        .keySet().stream().noneMatch(other -> other.getName().equals(NAME)));
   }
 
   // Checking and ending are one step of the loop, so that no lock is granted between them.
@@ -142,9 +151,20 @@ final class ExitHook {
     return isRunning(lock.owner()) || !lock.owner().isAlive() && hasUserThreads();
   }
 
+  /** Returns whether a later thread is running, or the JVM may still start one as a hook. */
+  private boolean hasLaterThreads() {
+    return exiting.getState() != Thread.State.WAITING
+        || userThreads().anyMatch(other -> !earlierThreads.contains(other.getId()));
+  }
+
   private static boolean hasUserThreads() {
-    return Thread.getAllStackTraces().entrySet().stream().anyMatch(
-        other -> !other.getKey().isDaemon() && !isExiting(other.getKey(), other.getValue()));
+    return userThreads().findAny().isPresent();
+  }
+
+  private static Stream<Thread> userThreads() {
+    return Thread.getAllStackTraces().entrySet().stream()
+        .filter(other -> !other.getKey().isDaemon() && !isExiting(other.getKey(), other.getValue()))
+        .map(Map.Entry::getKey);
   }
 
   private boolean onLoop(BooleanSupplier condition) {
