@@ -93,8 +93,7 @@ def check_npm(folder: Path) -> None:
 def check_java(folder: Path) -> None:
     wrap("java", folder)
     jar = next(folder.glob("*-1.2.3.jar"))
-    must("javac", "-d", folder, SOURCE / "src/clients/java/src/main/java/coterie/internal/ProgramLookup.java",
-         Path(__file__).with_name("package_users") / "Lookup.java")
+    must("javac", "-d", folder, "-sourcepath", SOURCE / "src/clients/java/src/main/java", Path(__file__).with_name("package_users") / "Lookup.java")
 
     def lookup(class_path: str = f"{folder}:{jar}", **variables: str) -> str:
         return str(run(*JAVA, "-cp", class_path, "Lookup", env=os.environ | variables)[1]).strip()

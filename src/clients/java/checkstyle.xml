@@ -8,6 +8,10 @@
   <module name="LineLength">
     <property name="max" value="100"/>
   </module>
+  <module name="SuppressionSingleFilter">
+    <property name="id" value="relocation"/>
+    <property name="files" value="tests/(clients/java|contract_java|frameworks/java_cases)/"/>
+  </module>
   <module name="TreeWalker">
     <module name="AvoidStarImport"/>
     <module name="ConstantName"/>
@@ -15,6 +19,12 @@
     <module name="EmptyStatement"/>
     <module name="EqualsHashCode"/>
     <module name="FallThrough"/>
+    <module name="IllegalTokenText">
+      <property name="id" value="relocation"/>
+      <property name="tokens" value="STRING_LITERAL,TEXT_BLOCK_CONTENT"/>
+      <property name="format" value="^(&quot;|\s*)[./]?coterie(?!\.bin\.Program&quot;)"/>
+      <property name="message" value="Maven Shade rewrites this string: use Product.NAME."/>
+    </module>
     <module name="MethodLength">
       <property name="max" value="70"/>
     </module>

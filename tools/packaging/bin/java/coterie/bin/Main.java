@@ -15,7 +15,7 @@ final class Main {
     try {
       System.exit(run(arguments));
     } catch (IOException | IllegalStateException e) {
-      System.err.println("coterie: " + e.getMessage());
+      System.err.println(Program.NAME + ": " + e.getMessage());
       System.exit(CANNOT_RUN);
     }
   }

@@ -12,21 +12,24 @@ import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
+import java.util.Locale;
 import java.util.Optional;
 import java.util.Set;
 
 /** The coterie program in this jar. The coterie client calls {@link #unpack()} by reflection. */
 public final class Program {
+  /** This is computed, because Maven Shade rewrites string constants that begin with it. */
+  static final String NAME = "Coterie".toLowerCase(Locale.ROOT);
   static final String PLATFORM = System.getProperty("os.name").replace("Linux", "linux") + "-"
       + System.getProperty("os.arch").replace("amd64", "x86_64");
   private static final Set<PosixFilePermission> PRIVATE =
       PosixFilePermissions.fromString("rwx------");
   private static final int WRITABLE_BY_OTHERS = 0022;
   /**
-   * A file lock excludes only other JVMs. String literals are shared by all class loaders, so this
-   * one also excludes other copies of this class.
+   * A file lock excludes only other JVMs. Interned strings are shared by all class loaders, so
+   * this one also excludes other copies of this class.
    */
-  private static final Object JVM_LOCK = "coterie.bin.Program.unpack";
+  private static final Object JVM_LOCK = (NAME + ".bin.Program.unpack").intern();
 
   private Program() { }
 
@@ -80,7 +83,7 @@ public final class Program {
         System.getProperty("user.home") + "/.cache"};
     for (var home : homes) {
       if (home != null && home.startsWith("/")) {
-        return Path.of(home, "coterie-bin");
+        return Path.of(home, NAME + "-bin");
       }
     }
     throw new IOException("this user has no home directory");

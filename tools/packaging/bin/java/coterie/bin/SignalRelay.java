@@ -72,7 +72,7 @@ final class SignalRelay {
           MethodHandleProxies.asInterfaceInstance(handler,
               MethodHandles.dropArguments(forward, 0, signal)));
     } catch (ReflectiveOperationException e) {
-      System.err.println("coterie: this JVM cannot pass on SIG" + name + ": " + e);
+      System.err.println(Program.NAME + ": this JVM cannot pass on SIG" + name + ": " + e);
     }
   }
 

@@ -1,6 +1,7 @@
 package coterie;
 
 import coterie.internal.ProcessIdentity;
+import coterie.internal.Product;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
@@ -22,8 +23,8 @@ import java.util.Arrays;
  * {@link Coterie#sharedDirectory}. These methods need no node, and have no timeout.
  */
 public final class AtomicFiles {
-  private static final String MAGIC = "coterie2";
-  private static final String NATIVE_MAGIC = "coterie1";
+  private static final String MAGIC = Product.NAME + "2";
+  private static final String NATIVE_MAGIC = Product.NAME + "1";
   private static final int HEADER_SIZE = 32;
   private static final int MAX_SIZE = Integer.MAX_VALUE - 2 * HEADER_SIZE;
   /** The JVM copies each write to a native buffer, which the thread then keeps. */
@@ -45,7 +46,7 @@ public final class AtomicFiles {
    */
   public static void atomicWrite(Path file, byte[] content) {
     var part = file.toAbsolutePath()
-        .resolveSibling(".coterie-" + ProcessIdentity.randomHex(32) + ".part");
+        .resolveSibling("." + Product.NAME + "-" + ProcessIdentity.randomHex(32) + ".part");
     // An interrupted thread cannot use a FileChannel.
     boolean wasInterrupted = Thread.interrupted();
     try {

@@ -1,6 +1,7 @@
 package coterie;
 
 import coterie.internal.Json;
+import coterie.internal.Product;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
 import java.io.IOException;
@@ -34,7 +35,7 @@ final class Directories {
     check(folder, SHARED);
     var root = root("shared").orElseThrow(() -> Errors.of("no_shared_home",
         "the first node has no shared directory: start it with --shared-home"));
-    if (!Files.exists(root.resolve(".coterie-home"))) {
+    if (!Files.exists(root.resolve("." + Product.NAME + "-home"))) {
       throw Errors.of("unavailable", "the shared directory " + root + " is not mounted");
     }
     return create(root, folder);

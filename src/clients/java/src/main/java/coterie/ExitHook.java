@@ -1,6 +1,7 @@
 package coterie;
 
 import coterie.internal.Attachment;
+import coterie.internal.Product;
 import coterie.internal.Threads;
 import java.util.Arrays;
 import java.util.List;
@@ -21,7 +22,7 @@ import java.util.stream.Stream;
  * also stays open, until a node sees the process exit or the session expires.
  */
 final class ExitHook {
-  private static final String NAME = "coterie-exit";
+  private static final String NAME = Product.NAME + "-exit";
   /** The thread that runs the hooks if the JVM exits because no non-daemon thread is left. */
   private static final String LAST_THREAD = "DestroyJavaVM";
   private static final long TIME_FOR_OTHER_CLIENTS = TimeUnit.MINUTES.toNanos(10);
@@ -125,7 +126,7 @@ final class ExitHook {
   /** Waits for the JVM's other clients, which may use the node. Returns whether they end. */
   private boolean awaitOtherClients() {
     // The new name keeps two clients with managed nodes from waiting for each other.
-    thread.setName("coterie-detach");
+    thread.setName(Product.NAME + "-detach");
     return await(System.nanoTime() + TIME_FOR_OTHER_CLIENTS, () -> Thread.getAllStackTraces()
         .keySet().stream().noneMatch(other -> other.getName().equals(NAME)));
   }

@@ -1,6 +1,7 @@
 package coterie;
 
 import coterie.internal.Json;
+import coterie.internal.Product;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -15,7 +16,7 @@ import java.util.TreeMap;
  * scalars. Any other value is stored as JSON text, and its name is listed in one more parameter.
  */
 final class JobParameters {
-  private static final String JSON_NAMES = "coterie.json";
+  private static final String JSON_NAMES = Product.NAME + ".json";
   private static final int MAX_DEPTH = 32;
 
   private JobParameters() { }

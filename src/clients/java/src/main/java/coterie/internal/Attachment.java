@@ -26,7 +26,7 @@ public final class Attachment {
 
   private final Command command;
   private final Reporter reporter;
-  private final Thread thread = new Thread(null, this::supervise, "coterie-node", 0, false);
+  private final Thread thread = new Thread(null, this::supervise, Product.NAME + "-node", 0, false);
   private String program;
   private Process process;
   private Json ready;
@@ -85,7 +85,7 @@ public final class Attachment {
     }
     if (Thread.currentThread() != thread && !Threads.join(thread, System.nanoTime() + TIME_TO_EXIT)
         && last != null) {
-      Log.warn("coterie attach has not exited in time, so it is being killed", null);
+      Log.warn("the command coterie attach has not exited in time, so it is being killed", null);
       // Unlike the method of Process, this does not wait for the thread that reads the output.
       last.toHandle().destroyForcibly();
       Threads.join(thread, System.nanoTime() + MARGIN);

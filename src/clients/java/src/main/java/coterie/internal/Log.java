@@ -7,13 +7,13 @@ public final class Log {
   private Log() { }
 
   public static void warn(String what, Throwable why) {
-    System.getLogger("coterie").log(Level.WARNING, what, why);
+    System.getLogger(Product.NAME).log(Level.WARNING, what, why);
   }
 
   /** Logs a message at one of the node's levels, and drops it if the application's logger fails. */
   static void write(String level, String message) {
     try {
-      System.getLogger("coterie").log(switch (level) {
+      System.getLogger(Product.NAME).log(switch (level) {
         case "debug" -> Level.DEBUG;
         case "warn" -> Level.WARNING;
         case "error" -> Level.ERROR;

@@ -33,7 +33,7 @@ public final class Loop {
   private static final int MEMORY_TO_RECOVER = 2 << 20;
 
   private final Selector selector;
-  private final Thread thread = new Thread(null, this::serve, "coterie-io", 0, false);
+  private final Thread thread = new Thread(null, this::serve, Product.NAME + "-io", 0, false);
   private final Threads threads = new Threads(this::onThreadShortage);
   private final Timer threadRetry = new Timer(threads::startBacklog);
   private final Reporter reporter;

@@ -20,12 +20,18 @@ public final class ProgramLookup {
    */
   public static String find(Map<String, String> environment) {
     var named = environment.getOrDefault("COTERIE_BIN", "");
-    return named.isEmpty() ? packaged().map(Object::toString).orElse("coterie") : named;
+    if (!named.isEmpty()) {
+      return named;
+    }
+    // A relocation rewrites only the first name, and may or may not include the platform's jar.
+    return packaged("coterie.bin.Program").or(() -> packaged(Product.NAME + ".bin.Program"))
+        .orElse(Product.NAME);
   }
 
-  private static Optional<?> packaged() {
+  private static Optional<String> packaged(String className) {
     try {
-      return (Optional<?>) Class.forName("coterie.bin.Program").getMethod("unpack").invoke(null);
+      var path = (Optional<?>) Class.forName(className).getMethod("unpack").invoke(null);
+      return path.map(Object::toString);
     } catch (InvocationTargetException e) {
       throw new IllegalStateException(e.getCause().getMessage(), e.getCause());
     } catch (ReflectiveOperationException e) {

@@ -73,7 +73,7 @@ public final class Threads implements Executor {
   private Thread make(Runnable task) {
     // Only startBacklog() makes threads, so one that is not alive has exited or failed to start.
     made.removeIf(old -> !old.isAlive());
-    var thread = new Thread(null, task, "coterie-callback", 0, false);
+    var thread = new Thread(null, task, Product.NAME + "-callback", 0, false);
     thread.setDaemon(true);
     thread.setContextClassLoader(context);
     made.add(thread);

@@ -2,6 +2,7 @@ package coterie.spring;
 
 import coterie.CacheSettings;
 import coterie.Coterie;
+import coterie.internal.Product;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.HashMap;
@@ -75,7 +76,7 @@ public final class CoterieCacheManager implements CacheManager {
   // Spring runs cached methods on these threads. With a queue, methods that wait for other cached
   // methods could deadlock, so a saturated pool makes the caller run the task.
   private static Executor newExecutor() {
-    var threads = new CustomizableThreadFactory("coterie-spring-");
+    var threads = new CustomizableThreadFactory(Product.NAME + "-spring-");
     threads.setDaemon(true);
     return new ThreadPoolExecutor(0, MAX_THREADS, 5, TimeUnit.SECONDS, new SynchronousQueue<>(),
         threads, new ThreadPoolExecutor.CallerRunsPolicy());

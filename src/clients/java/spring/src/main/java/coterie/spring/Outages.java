@@ -1,6 +1,7 @@
 package coterie.spring;
 
 import coterie.CoterieException;
+import coterie.internal.Product;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
@@ -39,7 +40,7 @@ final class Outages {
       nextRetry.set(System.nanoTime() + RETRY_INTERVAL);
       if (!isDown) {
         isDown = true;
-        System.getLogger("coterie").log(System.Logger.Level.WARNING,
+        System.getLogger(Product.NAME).log(System.Logger.Level.WARNING,
             "Spring's caches are bypassed until the cluster responds again", e);
       }
       return null;

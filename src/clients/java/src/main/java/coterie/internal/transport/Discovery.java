@@ -1,6 +1,7 @@
 package coterie.internal.transport;
 
 import coterie.internal.Problem;
+import coterie.internal.Product;
 import coterie.internal.Promise;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -69,24 +70,25 @@ public final class Discovery {
     var all = new LinkedHashSet<Path>();
     var session = environment.getOrDefault("XDG_RUNTIME_DIR", "");
     if (session.startsWith("/")) {
-      all.add(Path.of(session, "coterie"));
+      all.add(Path.of(session, Product.NAME));
     }
     var service = environment.getOrDefault("RUNTIME_DIRECTORY", "").split(":", -1)[0];
     if (service.startsWith("/")) {
-      all.add(Path.of(service, service.endsWith("/coterie") ? "" : "coterie"));
+      all.add(Path.of(service, service.endsWith("/" + Product.NAME) ? "" : Product.NAME));
     }
-    all.add(root.resolve("run/user/" + user + "/coterie"));
+    all.add(root.resolve("run/user/" + user + "/" + Product.NAME));
     all.add(root.resolve("tmp/coterie-" + user));
     all.add(root.resolve("run/coterie"));
     var others = new ArrayList<Path>();
     for (var one : children(root.resolve("run"), ".*")) {
       if ((attribute(one, "mode") & 02) == 0) {
-        others.add(one.resolve("coterie"));
+        others.add(one.resolve(Product.NAME));
       }
     }
     if (user == 0) {
-      children(root.resolve("run/user"), ".*").forEach(one -> others.add(one.resolve("coterie")));
-      others.addAll(children(root.resolve("tmp"), "coterie-\\d+"));
+      children(root.resolve("run/user"), ".*")
+          .forEach(one -> others.add(one.resolve(Product.NAME)));
+      others.addAll(children(root.resolve("tmp"), Product.NAME + "-\\d+"));
     }
     others.stream().filter(Files::isDirectory).forEach(all::add);
     return all;

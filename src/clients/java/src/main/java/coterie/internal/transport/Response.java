@@ -1,6 +1,7 @@
 package coterie.internal.transport;
 
 import coterie.internal.Json;
+import coterie.internal.Product;
 import java.util.Map;
 
 /** A complete response. The names of its headers are in lower case. */
@@ -23,7 +24,7 @@ public final class Response {
 
   /** Returns the log index at which a session's write was committed, or 0. */
   public long index() {
-    return number(header("coterie-index"));
+    return number(header(Product.NAME + "-index"));
   }
 
   /** Returns the revision in the ETag header, or 0. A proxy may have weakened or extended it. */

@@ -1,5 +1,6 @@
 package coterie.testing;
 
+import coterie.internal.Product;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.lang.ProcessBuilder.Redirect;
@@ -35,7 +36,7 @@ final class Workspace {
       parent = "/tmp";
     }
     try {
-      path = Files.createTempDirectory(Path.of(parent), "coterie-local-");
+      path = Files.createTempDirectory(Path.of(parent), Product.NAME + "-local-");
     } catch (IOException e) {
       throw new UncheckedIOException("cannot create a temporary directory in " + parent, e);
     }
