@@ -35,8 +35,8 @@ while True:
 """
 
 
-def wrap(language: str, folder: Path) -> None:
-    tree = folder / f"coterie-1.2.3-linux-{os.uname().machine}"
+def wrap(language: str, folder: Path, version: str = "1.2.3") -> None:
+    tree = folder / f"coterie-{version}-linux-{os.uname().machine}"
     for name, text in {"bin/coterie": PROGRAM, "lib/coterie/library.so": "x" * LIBRARY_SIZE, "share/doc/coterie/LICENSE": "text"}.items():
         (tree / name).parent.mkdir(parents=True)
         (tree / name).write_text(text)
@@ -108,6 +108,14 @@ def check_java(folder: Path) -> None:
     same("the cache is complete and private", (library.stat().st_size, cache.stat().st_mode & 0o777), (LIBRARY_SIZE, 0o700))
     library.write_text("truncated")
     same("a damaged cache is repaired", ({lookup()}, library.stat().st_size), (found, LIBRARY_SIZE))
+    # Kubernetes does this to a volume with fsGroup. The group can then change a file without changing its size, or add one.
+    must("chmod", "-R", "g+rwX", cache)
+    library.write_text("y" * LIBRARY_SIZE)
+    library.with_name("planted").symlink_to(folder)
+    with ThreadPoolExecutor() as pool:
+        same("concurrent JVMs accept a cache that the group could write", set(pool.map(lambda _: lookup(), range(2))), found)
+    same("they make it private and unpack again, without following links",
+         (cache.stat().st_mode & 0o777, set(library.read_text()), list(library.parent.iterdir()), jar.exists()), (0o700, {"x"}, [library], True))
     command = [*JAVA, "-jar", str(jar)]
     check_command("java -jar", command)
 
@@ -117,8 +125,8 @@ def check_java(folder: Path) -> None:
 
     refuses("an argument that its locale would corrupt", "set LC_ALL", "env", "LC_ALL=C")
     refuses("a cache that it cannot create", "set XDG_CACHE_HOME", "env", f"XDG_CACHE_HOME={jar}")
-    cache.chmod(0o777)
-    refuses("a cache that is not private", "others can write")
+    cache.symlink_to(cache.rename(folder / "elsewhere"))
+    refuses("a cache that is not its own", "is a link")
     for option, reason in (("noexec", "noexec"), ("ro", "set XDG_CACHE_HOME")):
         mounted = ["unshare", "--mount", "sh", "-c", f'mount -t tmpfs -o {option} none "$XDG_CACHE_HOME" && exec "$@"', "sh"]
         if run(*mounted, "true")[0] == 0:

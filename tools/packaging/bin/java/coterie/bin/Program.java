@@ -3,14 +3,18 @@ package coterie.bin;
 import java.io.FileOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.UncheckedIOException;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
@@ -50,7 +54,7 @@ public final class Program {
    * unless it is there already. Any number of threads and JVMs may call this at once.
    *
    * @return the program's path, or nothing if this jar is for another platform
-   * @throws IllegalStateException if the cache is not private, not writable or mounted noexec
+   * @throws IllegalStateException if the cache is not this user's, not writable or mounted noexec
    */
   public static Optional<Path> unpack() {
     try (var index = Program.class.getResourceAsStream(PLATFORM + "/index")) {
@@ -67,8 +71,8 @@ public final class Program {
     var directory = cache.resolve(lines.get(0));
     var entries = lines.stream().skip(1).map(Entry::parse).toList();
     createPrivateDirectories(cache);
-    requirePrivate(cache);
-    if (!entries.stream().allMatch(entry -> entry.isIn(directory))) {
+    makePrivate(cache);
+    if (!isPrivate(directory) || !entries.stream().allMatch(entry -> entry.isIn(directory))) {
       writeMissing(entries, directory);
     }
     var program = directory.resolve("bin/coterie");
@@ -95,22 +99,57 @@ public final class Program {
     }
   }
 
-  /** Refuses a cache in which another user could have placed a program. */
-  private static void requirePrivate(Path cache) throws IOException {
-    var user = Files.getAttribute(Path.of("/proc/self"), "unix:uid");
-    if (Files.isSymbolicLink(cache) || !Files.getAttribute(cache, "unix:uid").equals(user)
-        || ((int) Files.getAttribute(cache, "unix:mode") & WRITABLE_BY_OTHERS) != 0) {
+  /** Returns whether this is a directory of this user, and not a link to one. */
+  private static boolean isOwn(Path directory) throws IOException {
+    return Files.isDirectory(directory, LinkOption.NOFOLLOW_LINKS)
+        && Files.getAttribute(directory, "unix:uid")
+            .equals(Files.getAttribute(Path.of("/proc/self"), "unix:uid"));
+  }
+
+  private static boolean isPrivate(Path directory) throws IOException {
+    try {
+      return isOwn(directory)
+          && ((int) Files.getAttribute(directory, "unix:mode") & WRITABLE_BY_OTHERS) == 0;
+    } catch (NoSuchFileException e) {
+      // Another JVM is replacing the directory.
+      return false;
+    }
+  }
+
+  /** Kubernetes lets the group write a whole volume whenever a pod with fsGroup starts. */
+  private static void makePrivate(Path cache) throws IOException {
+    if (isOwn(cache) && !isPrivate(cache)) {
+      Files.setPosixFilePermissions(cache, PRIVATE);
+    }
+    if (!isPrivate(cache)) {
       throw new IOException(cache + " is a link, belongs to another user, or others can write it");
     }
   }
 
-  /** Each file appears atomically, so the next call completes the work of a JVM that was killed. */
+  /** The directory itself goes last, so whatever remains after a crash is still not private. */
+  private static void deleteTree(Path directory) throws IOException {
+    try (var paths = Files.walk(directory)) {
+      for (var path : paths.sorted(Comparator.reverseOrder()).toList()) {
+        Files.delete(path);
+      }
+    } catch (UncheckedIOException e) {
+      throw e.getCause();
+    }
+  }
+
+  /**
+   * Starts again if others could have changed the directory. Each file appears atomically, so the
+   * next call completes the work of a JVM that was killed.
+   */
   private static void writeMissing(List<Entry> entries, Path directory) throws IOException {
-    createPrivateDirectories(directory);
     synchronized (JVM_LOCK) {
-      try (var lock = FileChannel.open(directory.resolve("lock"), StandardOpenOption.CREATE,
-          StandardOpenOption.WRITE)) {
+      try (var lock = FileChannel.open(directory.resolveSibling("lock"), StandardOpenOption.CREATE,
+          StandardOpenOption.WRITE, LinkOption.NOFOLLOW_LINKS)) {
         lock.lock();
+        if (Files.exists(directory, LinkOption.NOFOLLOW_LINKS) && !isPrivate(directory)) {
+          deleteTree(directory);
+        }
+        createPrivateDirectories(directory);
         for (var entry : entries) {
           if (!entry.isIn(directory)) {
             write(entry.name(), directory);
