@@ -99,8 +99,12 @@ final class QueuesTest extends Fixture {
       eventually(() -> queue.aside().count() == 2 && queue.info().get().taken() == 0);
     }
     assertEquals(4, calls.get());
+    var info = new WorkQueue.Info("q", 1, 2, 3, 4, Duration.ZERO, Optional.empty());
+    assertEquals(List.of(2L, 3L, 4L), List.of(info.ready(), info.active(), info.deadLetters()));
     assertTrue(queue.aside().anyMatch(entry -> entry.error().equals(Optional.of("no"))));
     assertTrue(queue.retry(ids.get(0)) && queue.remove(ids.get(1)) && !queue.remove(ids.get(1)));
+    var retried = queue.entry(ids.get(0)).orElseThrow();
+    assertEquals(retried.due().orElseThrow(), retried.readyAt().orElseThrow());
     assertTrue(a.queues().stream().anyMatch(one -> one.name().equals("q") && one.length() == 1));
   }
 

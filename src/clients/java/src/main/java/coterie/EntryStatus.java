@@ -101,8 +101,13 @@ public final class EntryStatus {
   }
 
   /** Returns when the entry became or becomes ready. */
-  public Optional<Instant> due() {
+  public Optional<Instant> readyAt() {
     return fields.time("due");
+  }
+
+  /** Alias of {@link #readyAt}. */
+  public Optional<Instant> due() {
+    return readyAt();
   }
 
   /** Returns when the last delivery started. */

@@ -101,13 +101,28 @@ public final class WorkQueue {
    *
    * @param length the number of waiting entries, whether they are ready, delayed, or blocked by
    *     another entry of the same group
-   * @param due the number of entries that are ready for delivery
-   * @param taken the number of entries being processed
-   * @param aside the number of dead letters
+   * @param due alias of {@link #ready}
+   * @param taken alias of {@link #active}
+   * @param aside alias of {@link #deadLetters}
    * @param oldest the age of the oldest ready entry
    */
   public record Info(String name, long length, long due, long taken, long aside, Duration oldest,
       Optional<String> warning) {
+    /** Returns the number of entries that are ready for delivery. */
+    public long ready() {
+      return due;
+    }
+
+    /** Returns the number of entries being processed. */
+    public long active() {
+      return taken;
+    }
+
+    /** Returns the number of dead letters. */
+    public long deadLetters() {
+      return aside;
+    }
+
     static Info of(Json j) {
       return new Info(j.text("name"), j.number("length"), j.number("due"), j.number("taken"),
           j.number("aside"), Duration.ofMillis(j.number("oldest_ms")), j.optionalText("warning"));
