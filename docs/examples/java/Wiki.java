@@ -194,9 +194,7 @@ public final class Wiki implements AutoCloseable {
     var title = http.getRequestURI().getPath().substring(1);
     var word = http.getRequestURI().getQuery();
     try {
-      if (!cluster.instance().acceptingRequests()) {
-        reply(http, 503, "");
-      } else if (http.getRequestMethod().equals("PUT")) {
+      if (http.getRequestMethod().equals("PUT")) {
         save(title, new String(http.getRequestBody().readAllBytes(), StandardCharsets.UTF_8));
         reply(http, 200, "saved");
       } else {

@@ -164,7 +164,7 @@ public final class Coterie implements AutoCloseable {
     return new Journal(client, name);
   }
 
-  /** Returns the service for polling journals one batch at a time. */
+  /** Returns the older form of the journal API. Use {@link #journal} in new code. */
   public Journals journals() {
     return new Journals(client);
   }
@@ -357,9 +357,9 @@ public final class Coterie implements AutoCloseable {
     }
 
     /**
-     * Sets how long the instance keeps accepting requests after {@link Instance#ready} has become
-     * false for a passivation or {@code close()} (default: 2 s). The drain follows this delay. It
-     * applies only once {@code ready} or {@link Instance#acceptingRequests} has been called.
+     * Sets how long the instance keeps working after {@link Instance#ready} has become false for a
+     * passivation or {@code close()} (default: 2 s), so that a load balancer notices first. The
+     * drain follows this delay. It applies only once the application has checked its health.
      */
     public Builder drainDelay(Duration delay) {
       if (delay.isNegative()) {

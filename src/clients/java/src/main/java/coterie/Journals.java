@@ -15,8 +15,8 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 
 /**
- * A polling API for journals (durable, append-only logs), which processes one batch of entries per
- * call. Use {@link Journal} for continuous processing. This class is thread-safe.
+ * The older form of the journal API, which processes one batch of entries per call. Use
+ * {@link Journal} in new code. This class is thread-safe.
  */
 public final class Journals {
   private static final String DEFAULT_CONSUMER = "default";
@@ -27,7 +27,7 @@ public final class Journals {
     this.client = client;
   }
 
-  /** Appends an entry to the named journal and returns its id once it is durable. */
+  /** Alias of {@link Journal#append(String, String)}. */
   public long enqueue(String journal, String type, String message) {
     return new Journal(client, journal).append(type, message);
   }
@@ -102,22 +102,22 @@ public final class Journals {
     return Optional.ofNullable(value.get());
   }
 
-  /** Waits until recent entries are readable. See {@link Journal#waitVisible}. */
+  /** Alias of {@link Journal#waitVisible}. */
   public boolean waitVisible(String journal, Duration timeout) {
     return new Journal(client, journal).waitVisible(timeout);
   }
 
-  /** Returns up to {@code limit} entries that the consumer {@code default} has not processed. */
+  /** Alias of {@link Journal#peek} for the consumer {@code default}. */
   public List<Journal.Entry> peek(String journal, int limit) {
     return new Journal(client, journal).peek(DEFAULT_CONSUMER, limit);
   }
 
-  /** Returns the number of entries that the consumer {@code default} has not processed. */
+  /** Alias of {@link Journal#count} for the consumer {@code default}. */
   public long countEntries(String journal) {
     return new Journal(client, journal).count(DEFAULT_CONSUMER);
   }
 
-  /** Makes the consumer {@code default} skip all existing entries. */
+  /** Alias of {@link Journal#reset} for the consumer {@code default}. */
   public void reset(String journal) {
     new Journal(client, journal).reset(DEFAULT_CONSUMER);
   }
