@@ -2,13 +2,14 @@
 """Tests the Java client's Spring and Caffeine modules, its JUnit extension and the examples of its how-to page.
 
 usage: COTERIE=path/to/coterie java.py [--long]
---long builds and checks all jars, runs the cases against them, and adds the slow cases.
+--long builds and checks all jars, runs the cases against them, and adds the slow cases and Maven Shade.
 """
 
 import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -19,7 +20,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tests/integration"))
 
-from nodes import COTERIE, check, finish, same  # noqa: E402
+from nodes import COTERIE, check, eventually, finish, same, skip  # noqa: E402
+from program_packages import wrap  # noqa: E402
 
 SOURCE = ROOT / "src/clients/java"
 MODULES = {"client": SOURCE, "caffeine": SOURCE / "caffeine", "spring": SOURCE / "spring", "testing": SOURCE / "testing"}
@@ -31,6 +33,14 @@ LIBRARIES = [pathlib.Path(f"/usr/share/java/{name}.jar") for name in (
     "junit-jupiter-api", "junit-jupiter-engine", "junit-platform-launcher")]
 QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 LONG = "--long" in sys.argv[1:]
+MAVEN_REPOSITORY = pathlib.Path("/usr/share/maven-repo")
+SHADE_POM = """<project><modelVersion>4.0.0</modelVersion>
+<groupId>test</groupId><artifactId>shaded</artifactId><version>1</version><packaging>pom</packaging>
+<dependencies>{dependencies}</dependencies>
+<build><plugins><plugin><artifactId>maven-shade-plugin</artifactId><version>{version}</version><configuration>
+  <outputFile>shaded.jar</outputFile>
+  <relocations><relocation><pattern>coterie</pattern><shadedPattern>vendor.moved</shadedPattern></relocation></relocations>
+</configuration></plugin></plugins></build></project>"""
 
 
 def run(*words: object, **environment: str) -> tuple[bool, str]:
@@ -92,6 +102,82 @@ def run_cases(folder: pathlib.Path, path: str) -> None:
     check("every class runs, and the JVM exits", good and all(f"\t{name}" in output for name in classes), output[-3000:])
 
 
+def install_jars(folder: pathlib.Path) -> pathlib.Path:
+    """Returns a project that has the guide's worker, the client's jar and the program's jar."""
+    project = folder / "project"
+    (project / "src/main/java").mkdir(parents=True)
+    shutil.copy(folder / "Mailer.java", project / "src/main/java")
+    wrap("java", project, VERSION)
+    client = project / f"coterie-client-{VERSION}.jar"
+    if LONG:
+        shutil.copy(folder / "all jars" / client.name, client)
+    else:
+        os.rename(shutil.make_archive(str(client), "zip", folder / "classes", "coterie"), client)
+    return project
+
+
+def check_worker(what: str, project: pathlib.Path, worker: str, add: str) -> None:
+    """Runs the two commands with nothing but Java on the PATH, and without coterie's variables."""
+    home = pathlib.Path(tempfile.mkdtemp(dir=project.parent))
+    (home / "java").symlink_to(shutil.which("java") or "java")
+    environment = {"PATH": str(home), "HOME": str(home), "XDG_RUNTIME_DIR": str(home), "JDK_JAVA_OPTIONS": " ".join(QUICK)}
+    log = home / "log"
+    with log.open("w") as output, subprocess.Popen(f"exec {worker}", shell=True, cwd=project, env=environment, stdout=output, stderr=output) as process:
+        def prints(text: str) -> bool:
+            eventually(lambda: text in log.read_text() or process.poll() is not None, 120)
+            return text in log.read_text()
+
+        try:
+            if prints("this is a development node"):
+                subprocess.run(add, shell=True, cwd=project, env=environment, stdout=output, stderr=output, timeout=120)
+            check(what, prints("sent to ann@example.com"), log.read_text()[-3000:])
+        finally:
+            process.send_signal(signal.SIGTERM)
+    # The node holds this lock until it has exited.
+    for lock in home.glob(".local/state/coterie/*/run/node.lock"):
+        run("flock", lock, "true")
+
+
+def guide_commands() -> list[str]:
+    block = re.findall(r"```sh\n(.*Mailer.java\n.*)\n```", PAGE.read_text())[0]
+    return list(block.replace("x86_64", os.uname().machine).splitlines())
+
+
+def shade(project: pathlib.Path, jars: list[pathlib.Path]) -> pathlib.Path:
+    """Merges the jars with Maven Shade, and relocates the package coterie."""
+    folder = pathlib.Path(tempfile.mkdtemp(dir=project))
+    repository = folder / "repository"
+    run("cp", "-rs", MAVEN_REPOSITORY, repository)
+    dependencies = ""
+    for index, jar in enumerate(jars):
+        (repository / f"test/j{index}/1").mkdir(parents=True)
+        shutil.copy(jar, repository / f"test/j{index}/1/j{index}-1.jar")
+        dependencies += f"<dependency><groupId>test</groupId><artifactId>j{index}</artifactId><version>1</version></dependency>"
+    version = min(repository.glob("org/apache/maven/plugins/maven-shade-plugin/*")).name
+    (folder / "pom.xml").write_text(SHADE_POM.format(dependencies=dependencies, version=version))
+    require("Maven Shade relocates the jars", *run("mvn", "--offline", "--quiet", f"-Dmaven.repo.local={repository}", "--file", folder,
+                                                   f"org.apache.maven.plugins:maven-shade-plugin:{version}:shade"))
+    return folder / "shaded.jar"
+
+
+def check_shaded(project: pathlib.Path) -> None:
+    if not shutil.which("mvn") or not (MAVEN_REPOSITORY / "org/apache/maven/plugins/maven-shade-plugin").exists():
+        skip("relocated jars", "it needs the Debian packages maven and libmaven-shade-plugin-java")
+        return
+    with zipfile.ZipFile(project / "mailer.jar", "w") as mailer:
+        mailer.write(project.parent / "classes/Mailer.class", "Mailer.class")
+    jars = [project / "mailer.jar", *(project.parent / f"all jars/coterie-{name}-{VERSION}.jar" for name in MODULES)]
+    program = next(project.glob(f"coterie-bin-*-{VERSION}.jar"))
+    whole = shade(project, [*jars, program])
+    with zipfile.ZipFile(whole) as jar:
+        classes = [name.removesuffix(".class") for name in jar.namelist() if name.endswith(".class")]
+    same("the only string that it changes is a class name",
+         re.findall(r"= String .*// (.*vendor.moved.*)", run("javap", "-v", "-cp", whole, *classes)[1]), ["vendor.moved.bin.Program"])
+    add = guide_commands()[1]
+    check_worker("the relocated worker runs", project, f"java -cp {whole} Mailer", add)
+    check_worker("it also finds a program that is not relocated", project, f"java -cp {shade(project, jars)}:{program} Mailer", add)
+
+
 def main() -> None:
     skip_without_tools()
     for name, module in MODULES.items():
@@ -100,10 +186,15 @@ def main() -> None:
     check("flake8 accepts this runner", *run("flake8", "--isolated", "--max-line-length=160", __file__))
     check("Checkstyle accepts the modules and cases", *run(
         "checkstyle", "-c", SOURCE / "checkstyle.xml", *(SOURCE / name / "src" for name in MODULES if name != "client"), CASES,
+        ROOT / "tools/packaging/bin/java",
         JAVA_ARGS=" ".join(QUICK)))
     with tempfile.TemporaryDirectory(prefix="coterie-java-") as name:
         folder = pathlib.Path(name)
         run_cases(folder, compile_cases(folder))
+        project = install_jars(folder)
+        check_worker("the guide's first commands need only the jars", project, *guide_commands())
+        if LONG:
+            check_shaded(project)
     finish()
 
 
