@@ -124,11 +124,11 @@ final class JobsTest extends Fixture {
     var given = Map.of("filter", filter, "rows", List.of(List.of(1L), Map.of()), "empty", Map.of(),
         "flat", List.of("x"), "text", "{\"a\":1}");
     var config = JobConfig.forJobRunnerKey("nested").at(Instant.now()).withParameters(given);
-    a.scheduler().scheduleJob("nested", config);
-    assertEquals(given, b.scheduler().getJobDetails("nested").get().parameters());
     var runs = new LinkedBlockingQueue<Map<String, Object>>();
     Handler<Scheduler.Run> runner = run -> Result.done("" + runs.add(run.parameters()));
     b.scheduler().registerJobRunner("nested", runner);
+    a.scheduler().scheduleJob("nested", config);
+    assertEquals(given, b.scheduler().getJobDetails("nested").get().parameters());
     assertEquals(given, next(runs));
     b.scheduler()
         .scheduleLocal("nested", JobConfig.local().at(Instant.now()).withParameters(given), runner);
