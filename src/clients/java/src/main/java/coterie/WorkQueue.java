@@ -103,7 +103,7 @@ public final class WorkQueue {
    *     another entry of the same group
    * @param due alias of {@link #ready}
    * @param taken alias of {@link #active}
-   * @param aside alias of {@link #deadLetters}
+   * @param aside alias of {@link #dead}
    * @param oldest the age of the oldest ready entry
    */
   public record Info(String name, long length, long due, long taken, long aside, Duration oldest,
@@ -119,7 +119,7 @@ public final class WorkQueue {
     }
 
     /** Returns the number of dead letters. */
-    public long deadLetters() {
+    public long dead() {
       return aside;
     }
 
