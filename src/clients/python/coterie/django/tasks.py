@@ -8,7 +8,6 @@ import json
 import math
 import os
 import socket
-import traceback
 from dataclasses import replace
 from datetime import datetime
 from typing import Any, Mapping, Sequence
@@ -24,6 +23,7 @@ from django.utils.json import normalize_json
 from django.utils.module_loading import import_string
 
 from .. import EntryStatus, tasks
+from .._core.services.failures import traceback_of
 from .._workarounds import current_attempt, last_failure
 from ..tasks._entries import add_entry, parse_message, to_json
 from ..tasks._execution import (
@@ -116,7 +116,7 @@ class CoterieBackend(BaseTaskBackend):
         def fail(error: BaseException) -> None:
             path = f"{type(error).__module__}.{type(error).__qualname__}"
             finish(None, status=TaskResultStatus.FAILED, errors=[
-                TaskError(exception_class_path=path, traceback=traceback.format_exc())])
+                TaskError(exception_class_path=path, traceback=traceback_of(error))])
 
         signals.task_started.send_robust(type(self), task_result=result)
         leading = [TaskContext(task_result=result)] if task.takes_context else []

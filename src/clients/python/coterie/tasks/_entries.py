@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import functools
 import json
-import traceback
 from typing import Any
 
 from .. import Failure, NotFound, Queue, QueueEntry
+from .._core.services.failures import message_of, traceback_of
 from .._shared import cluster
 from .._workarounds import UNLIMITED_ATTEMPTS, at_level_6
 
@@ -63,9 +63,8 @@ def describe(error: BaseException | Failure) -> str:
         summary, trace = f"{error.type}: {error.message}", error.stack
     else:
         kind = type(error)
-        report = traceback.TracebackException.from_exception(error)
-        summary = f"{kind.__module__}.{kind.__qualname__}: {report}".partition("\n")[0]
-        trace = "".join(report.format())
+        summary = f"{kind.__module__}.{kind.__qualname__}: {message_of(error)}".partition("\n")[0]
+        trace = traceback_of(error)
     text = _utf8(summary)[:_MAX_SUMMARY] + b"\n" + _utf8(trace)[-_MAX_TRACEBACK:]
     return text.decode(errors="ignore")
 

@@ -13,6 +13,7 @@ from .. import BadArgument, Duration, Failure, Handled, LockLost, Task
 from .._core.common.clock import monotonic
 from .._core.common.middleware import Hooks, enter_handle_hooks
 from .._core.common.shapes import in_seconds
+from .._core.services.failures import traceback_of
 from .._workarounds import (
     counted_error, current_attempt, has_timed_out, last_failure, postponements)
 from ._entries import describe, parse_message, to_json
@@ -230,7 +231,14 @@ def _log(level: int, context: TaskContext, text: str,
          error: BaseException | Failure | None) -> None:
     if isinstance(error, Failure):
         text, error = f"{text}: {error.message}\n{error.stack}".rstrip(), None
-    log.log(level, "%s %s", label(context.delivery), text, exc_info=error)
+    if log.isEnabledFor(level):
+        file, line, function, _ = log.findCaller()
+        record = log.makeRecord(
+            log.name, level, file, line, "%s %s", (label(context.delivery), text),
+            None if error is None else (type(error), error, error.__traceback__), function)
+        # A formatter would drop the record if it could not format the exception itself.
+        record.exc_text = None if error is None else traceback_of(error).rstrip()
+        log.handle(record)
 
 
 def label(delivery: Task) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import traceback
 from dataclasses import asdict
-from typing import Iterator
+from typing import Any, Iterator
 
 from ..._outcomes import Failure, FailureCause
 from ..common.shapes import Json
@@ -49,6 +49,15 @@ def message_of(error: BaseException) -> str:
         return "<exception str() failed>"
 
 
+def traceback_of(error: BaseException) -> str:
+    """Formats an exception as Python does, or else without the attributes that cannot be read."""
+    try:
+        return "".join(traceback.format_exception(type(error), error, error.__traceback__))
+    except Exception:
+        failure = failure_of(error)
+        return f"{failure.stack}{failure.type}: {failure.message}\n"
+
+
 def _chain(error: BaseException) -> Iterator[BaseException]:
     """Yields the exception, its causes and the members of exception groups, each only once."""
     pending = [error]
@@ -59,9 +68,13 @@ def _chain(error: BaseException) -> Iterator[BaseException]:
         seen.add(id(one))
         yield one
         cause = one.__cause__ if one.__suppress_context__ else one.__context__
-        members = getattr(one, "exceptions", ())
-        related = [*(members if isinstance(members, tuple) else ()), cause]
-        pending += [other for other in related if isinstance(other, BaseException)]
+        pending += [other for other in (*_members(one), cause) if other is not None]
+
+
+def _members(error: Any) -> tuple[BaseException, ...]:
+    """Before Python 3.11, the base class of groups comes from the package exceptiongroup."""
+    is_group = any(kind.__name__ == "BaseExceptionGroup" for kind in type(error).__mro__)
+    return tuple(error.exceptions) if is_group else ()
 
 
 def _shorten_stacks(stacks: list[bytes], budget: int) -> list[bytes]:
