@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-import asyncio
 from importlib import import_module
 from typing import Any, Coroutine
 
 import django
-from asgiref.sync import async_to_sync
+from asgiref.sync import ThreadSensitiveContext, sync_to_async
 from django import db
 from django.apps import apps
 from django.utils.module_loading import module_has_submodule
 
 from ..tasks import TaskContext, TaskWorker
 from ..tasks._definition import registry
-from ..tasks._execution import Handler, cancellable
+from ..tasks._execution import Handler
 
 _HAS_DJANGO_TASKS = django.VERSION >= (6, 0)
 
@@ -52,14 +51,13 @@ class DjangoWorker(TaskWorker):
 
     def _run_coroutine(self, coroutine: Coroutine[Any, Any, object]) -> object:
         async def run() -> object:
-            try:
-                return await cancellable(coroutine)
-            except InterruptedError:
-                # Older versions of asgiref would leave a hung `to_thread` call behind unnoticed.
-                await asyncio.get_running_loop().shutdown_default_executor()
-                raise
-        # Unlike asyncio.run, this runs ORM calls in this thread, whose connections are recycled.
-        return async_to_sync(run)()
+            # As for an ASGI request, the ORM calls of this attempt get a thread of their own.
+            async with ThreadSensitiveContext():
+                try:
+                    return await coroutine
+                finally:
+                    await sync_to_async(db.connections.close_all)()
+        return super()._run_coroutine(run())
 
     def _run_task(self, context: TaskContext, handler: Handler, message: dict[str, Any]) -> None:
         db.reset_queries()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import functools
 import threading
@@ -22,6 +21,7 @@ from ._entries import prepare_queue
 from ._execution import (
     POLL_INTERVAL, Handler, Runner, TaskContext, cancellable, execute, log, run_task)
 from ._fork_server import ForkServer
+from ._loops import run_on_loop
 from ._pool import PoolFailed, PoolRunner, ProcessPool
 from ._schedules import declare_schedule, enqueue_run, job_name, scheduled_tasks
 from ._slots import OpenHandler, Slot
@@ -145,7 +145,7 @@ class TaskWorker:
         return registry[name]._handler(self._run_coroutine) if name in registry else None
 
     def _run_coroutine(self, coroutine: Coroutine[Any, Any, object]) -> object:
-        return asyncio.run(cancellable(coroutine))
+        return run_on_loop(cancellable(coroutine))
 
     def _run_task(self, context: TaskContext, handler: Handler, message: dict[str, Any]) -> None:
         run_task(context, handler, message, self._middleware)
