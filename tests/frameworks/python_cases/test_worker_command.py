@@ -5,6 +5,7 @@ import signal
 import pytest
 
 from coterie.tasks import TaskResult, TaskWorker, _definition
+from shop.process_tasks import loop_id
 from shop.tasks import has_fresh_connection, has_fresh_connection_in_coroutine, read_line, terminate_child, work_until_stopped
 from support import PATIENCE, read_until, until
 
@@ -78,10 +79,11 @@ def test_usage_errors(python, args, status, text):
 
 
 def test_the_django_command_discovers_tasks_and_recycles_connections(django_project, python, queue):
-    worker = python("-m", "django", "coterie_worker", "--settings=shop.settings", "--queue", queue, "--concurrency=1")
+    worker = python("-m", "django", "coterie_worker", "shop.process_tasks", "--settings=shop.settings", "--queue", queue, "--concurrency=1")
     read_until(worker, "ready for tasks")
     for function in [has_fresh_connection, has_fresh_connection_in_coroutine] * 2:
         result = function.using(queue=queue).enqueue()
         assert result.get(PATIENCE) is True and result.status().worker.startswith("shop/")
+    assert len({loop_id.using(queue=queue).enqueue().get(PATIENCE) for _ in range(2)}) == 1
     worker.terminate()
     assert worker.wait(PATIENCE) == 0

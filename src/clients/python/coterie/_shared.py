@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 import sys
-from typing import Any, Iterator, Mapping
+from typing import Any, AsyncIterator, Iterator, Mapping, NamedTuple
 
-from ._blocking.cluster import Cluster, connect, start_for
+from . import aio
+from ._blocking.cluster import Cluster, _in_own_thread, connect, start_for
 from ._core.common.middleware import checked_middleware
 from ._core.managed.caller import calling_file, resolved
+from ._core.services.client import Client
 from .errors import BadArgument
 
 _configured: dict[str, Any] | None = None
@@ -81,6 +84,61 @@ def _create(**options: Any) -> Cluster:
         raise BadArgument("invalid option start: use True or a dictionary of node settings, and "
                           "put the client's options beside it")
     return start_for(_project_file(), client=options, **settings)
+
+
+class Location(NamedTuple):
+    """What the shared client has derived from its directory, its environment and its node."""
+
+    nodes: list[str]
+    instance: str | None
+    has_managed_node: bool
+    rewinds_cursors: bool
+
+    def options(self) -> dict[str, Any]:
+        """Returns the arguments of `connect` for another client, which starts no node."""
+        given = {"middleware": middleware()} if _overrides else options()
+        return {**{name: value for name, value in given.items() if name != "start"},
+                "nodes": self.nodes, "instance": self.instance}
+
+    def apply_to(self, client: Client) -> None:
+        client.sessions.has_managed_node = self.has_managed_node
+        client.rewinds_cursors = self.rewinds_cursors
+
+
+def location() -> Location:
+    client = cluster()._inner._client
+    return Location([str(node) for node in client.transport.settings.nodes],
+                    client.options.instance, client.sessions.has_managed_node,
+                    client.rewinds_cursors)
+
+
+def use_cluster_at(where: Location) -> None:
+    """Gives a pool's child a shared client of its worker's cluster. The worker keeps the node."""
+    client = connect(**where.options())
+    where.apply_to(client._inner._client)
+    _overrides.append(client)
+
+
+@contextlib.asynccontextmanager
+async def lifespan() -> AsyncIterator[aio.Cluster]:
+    """Opens the shared client, and provides an asyncio client with the same options and node.
+
+    Enter it once, for as long as an ASGI application runs. Leaving it closes both clients, because
+    a server may then end its process without running exit handlers.
+    """
+    global _connected
+    where = await asyncio.to_thread(location)
+    try:
+        arguments = where.options()
+        if arguments.get("on_error"):
+            arguments["on_error"] = _in_own_thread(arguments["on_error"])
+        async with aio.connect(**arguments) as client:
+            where.apply_to(client._client)
+            yield client
+    finally:
+        if _connected and not _overrides:
+            shared, _connected = _connected[1], None
+            await asyncio.to_thread(shared.close)
 
 
 def _project_file() -> str | None:

@@ -5,11 +5,12 @@ from __future__ import annotations
 import contextlib
 import functools
 import threading
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from .. import aio
 from .._core.services.handling import begin_handling, end_handling, leave_block
 from .._core.services.progress import Progress
+from .._core.services.session_work import DeliveryFeed
 from .._core.services.work import Piece
 from .._core.session import handlers
 from .._outcomes import Failure
@@ -118,6 +119,11 @@ class Task(Work, Delivery):
 
     def _is_revoked(self) -> bool:
         return self._piece.is_revoked()
+
+    def _withhold_slots(self, count: int) -> None:
+        feed = cast(DeliveryFeed, self._piece._worker)
+        with contextlib.suppress(Closed):
+            self._thread.run(lambda: feed.withhold_slots(count))
 
     def _interrupt(self, *, error: BaseException | Failure) -> None:
         self._thread.run(lambda: self._piece.interrupt(error))

@@ -128,7 +128,7 @@ class CoterieBackend(BaseTaskBackend):
             fail(unstorable.error)
             raise
         except BaseException as error:
-            if not (context.delivery.stop.is_set() or self._policy.allows_retry(context, error)):
+            if not (context._was_interrupted() or self._policy.allows_retry(context, error)):
                 fail(error)
             raise
         finish(json.loads(stored), status=TaskResultStatus.SUCCESSFUL)

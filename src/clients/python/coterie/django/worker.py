@@ -13,7 +13,7 @@ from django.utils.module_loading import module_has_submodule
 
 from ..tasks import TaskContext, TaskWorker
 from ..tasks._definition import registry
-from ..tasks._execution import Handler
+from ..tasks._execution import Handler, Outcome, log
 
 _HAS_DJANGO_TASKS = django.VERSION >= (6, 0)
 
@@ -59,13 +59,16 @@ class DjangoWorker(TaskWorker):
                     await sync_to_async(db.connections.close_all)()
         return super()._run_coroutine(run())
 
-    def _run_task(self, context: TaskContext, handler: Handler, message: dict[str, Any]) -> None:
+    def _run_task(self, context: TaskContext, handler: Handler,
+                  message: dict[str, Any]) -> Outcome:
         db.reset_queries()
         db.close_old_connections()
+        outcome = super()._run_task(context, handler, message)
         try:
-            super()._run_task(context, handler, message)
-        finally:
             db.close_old_connections()
+        except Exception:  # The task has ended, so its outcome stands.
+            log.exception("cannot close a database connection")
+        return outcome
 
     def _before_fork(self) -> None:
         for connection in db.connections.all():

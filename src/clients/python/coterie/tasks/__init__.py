@@ -3,12 +3,14 @@
 Tasks need version 0.4.0 on all nodes. All durations are in seconds.
 """
 
-from .._shared import cluster, configure
+from .._shared import cluster, configure, lifespan
 from ._definition import TaskFunction, task
 from ._execution import TaskContext, current_task, running_task
+from ._hooks import on_process_start, on_process_stop
 from ._pool import ProcessPool
 from ._results import TaskFailed, TaskResult
 from ._worker import TaskWorker
 
 __all__ = ["ProcessPool", "TaskContext", "TaskFailed", "TaskFunction", "TaskResult", "TaskWorker",
-           "cluster", "configure", "current_task", "running_task", "task"]
+           "cluster", "configure", "current_task", "lifespan", "on_process_start",
+           "on_process_stop", "running_task", "task"]

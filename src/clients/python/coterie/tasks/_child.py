@@ -1,58 +1,42 @@
-"""A child process of a pool, which runs one task at a time, and its channel to the worker.
+"""A child process of a pool, which runs one task at a time.
 
-The worker sends ("run", Delivery), ("stop", is_revoked) and ("reply", error). The child sends
-("progress", text), ("call", method, args, options) for an outcome, and ("finished",).
+The worker sends ("start", Location), ("run", Delivery), ("stop", is_revoked) and ("reply", value).
+The child sends ("ready",), ("progress", text) and ("finished", Outcome). It waits for a reply to
+("report", Outcome), by which a task reports its own outcome, and to ("wait_for_stop", seconds).
 """
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import faulthandler
 import functools
 import logging
-import pickle
+import os
 import queue
 import signal
 import socket
+import sys
 import threading
-from typing import Any, Callable, cast
+from operator import methodcaller
+from typing import Any, Callable, Sequence, cast
 
-from .. import LockLost, Task
+from .. import Closed, LockLost, Task
+from .._core.common.process import INHERITED
 from .._core.common.waiting import Signal
 from .._core.services.exits import close_at_exit
 from .._core.services.failures import failure_of
 from .._core.services.progress import MAX_TEXT
+from .._shared import use_cluster_at
 from ..records import Delivery
+from ._channel import Channel
+from ._execution import Outcome
 from ._fork_server import flush_output
-from ._signals import handling_stop_signals
+from ._hooks import process_hooks
+from ._logs import LogForwarding
+from ._signals import WaitForStop, handling_stop_signals
 
-_OUTCOMES = ("done", "retry", "reject", "requeue", "postpone", "again", "failed", "back",
-             "_interrupt")
-
-
-class Channel:
-    """Sends tuples over a socket. Any thread can send, but only one may receive."""
-
-    def __init__(self, connection: socket.socket) -> None:
-        self.socket = connection
-        self._sending = threading.Lock()
-
-    def send(self, *message: object) -> None:
-        data = pickle.dumps(message)
-        with self._sending:
-            self.socket.sendall(len(data).to_bytes(8, "big") + data)
-
-    def receive(self) -> tuple[Any, ...]:
-        """Raises ConnectionError if the other side has closed the channel."""
-        return tuple(pickle.loads(self._read(int.from_bytes(self._read(8), "big"))))
-
-    def _read(self, size: int) -> bytearray:
-        data = bytearray()
-        while len(data) < size:
-            if not (part := self.socket.recv(min(size - len(data), 1 << 16))):
-                raise ConnectionError("the channel is closed")
-            data += part
-        return data
+_OUTCOMES = ("done", "retry", "reject", "requeue", "postpone", "again", "failed", "back")
 
 
 class RemoteTask(Delivery):
@@ -62,57 +46,93 @@ class RemoteTask(Delivery):
         vars(self).update(vars(delivery))
         self.stop = Signal(lambda: False).for_threads
         self._channel = channel
-        self._replies: queue.SimpleQueue[Exception | None] = queue.SimpleQueue()
+        self._process = os.getpid()
+        self._replies: queue.SimpleQueue[object] = queue.SimpleQueue()
         self._calling = threading.Lock()
         self._was_revoked = False
+        self._was_signalled = False
         self._has_ended = False  # A thread that outlives the task must not affect the next one.
 
     def progress(self, text: str) -> None:
-        if not self._has_ended:
+        if not self._has_ended and self._process == os.getpid():
             self._channel.send("progress", str(text)[:MAX_TEXT])
 
     def __getattr__(self, name: str) -> Callable[..., None]:
         if name not in _OUTCOMES:
             raise AttributeError(f"a task's delivery has no attribute {name!r}")
-        return functools.partial(self._call, name)
+        return functools.partial(self._report, name)
 
-    def _call(self, method: str, *args: object, **options: Any) -> None:
+    def _report(self, method: str, *args: object, **options: Any) -> None:
         if options.get("error") is not None:
             options["error"] = failure_of(options["error"])
         flush_output()
+        if isinstance(error := self._ask("report", methodcaller(method, *args, **options)),
+                      Exception):
+            raise error
+
+    def _wait_for_stop(self, timeout: float) -> bool:
+        return bool(self._ask("wait_for_stop", timeout) or self._was_signalled)
+
+    def _ask(self, *message: object) -> object:
+        if self._process != os.getpid():
+            raise Closed(INHERITED)
         with self._calling:
             if self._has_ended:
                 raise LockLost("an outcome has already been reported for this work item")
-            self._channel.send("call", method, args, options)
-            if error := self._replies.get():
-                raise error
+            self._channel.send(*message)
+            return self._replies.get()
 
     def _is_revoked(self) -> bool:
         return self._was_revoked
 
 
-def serve_tasks(descriptor: int, stack_file: int, execute: Callable[[Task], None]) -> None:
+def serve_tasks(descriptors: Sequence[int], logs: LogForwarding,
+                execute: Callable[[Task, WaitForStop], Outcome]) -> None:
     """Runs tasks in the main thread until the worker closes the channel.
 
-    A crash writes the stack to `stack_file`. So does SIGUSR2, which also ends the process. Neither
-    needs the GIL.
+    The descriptors are the channel, the channel for log records and a file. A crash writes the
+    stack to that file. So does SIGUSR2, which also ends the process. Neither needs the GIL.
     """
+    *sockets, stack_file = descriptors
     signal.signal(signal.SIGUSR2, signal.SIG_DFL)
     faulthandler.register(signal.SIGUSR2, stack_file, all_threads=False, chain=True)
     faulthandler.enable(stack_file, all_threads=False)
-    channel = Channel(socket.socket(fileno=descriptor))
-    channel.socket.setblocking(True)
+    atexit._clear()  # The worker's exit handlers could delete what it still uses.
+    channel, log_channel = map(_channel_at, sockets)
+    logs.send_to(log_channel)
+    use_cluster_at(channel.receive()[1])
     tasks: queue.SimpleQueue[RemoteTask | None] = queue.SimpleQueue()
     threading.Thread(target=_listen, args=(channel, tasks), name="coterie", daemon=True).start()
-    # A service manager signals all processes, but only the worker decides when a task must stop.
-    with handling_stop_signals(lambda *_: None):
+    task: RemoteTask | None = None
+
+    def on_signal(number: int, frame: object) -> None:
+        """A service manager signals all processes, but only the worker may stop a task."""
+        if task:
+            task._was_signalled = True
+
+    with handling_stop_signals(on_signal), contextlib.ExitStack() as cleanup:
+        cleanup.callback(_finish_reporting)
+        cleanup.enter_context(process_hooks())
+        channel.send("ready")
         while task := tasks.get():
-            execute(cast(Task, task))
+            outcome = execute(cast(Task, task), task._wait_for_stop)
             flush_output()
             with task._calling:
                 task._has_ended = True
-                channel.send("finished")
+                channel.send("finished", outcome)
+
+
+def _channel_at(descriptor: int) -> Channel:
+    connection = socket.socket(fileno=descriptor)
+    connection.setblocking(True)
+    return Channel(connection)
+
+
+def _finish_reporting() -> None:
+    atexit._run_exitfuncs()
     close_at_exit()
+    if sentry := sys.modules.get("sentry_sdk"):  # It relies on an exit handler of the worker.
+        sentry.flush()
     logging.shutdown()
 
 

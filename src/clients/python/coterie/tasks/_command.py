@@ -38,7 +38,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     limits.add_argument("--time-limit", type=float, metavar="SECONDS",
                         help="Kill a task that has run for this long.")
     limits.add_argument("--memory-limit", type=size, metavar="SIZE",
-                        help="Kill a task whose process uses more memory than this, e.g. 2GiB.")
+                        help="Kill a task whose processes use more private memory than this, e.g. "
+                        "2GiB.")
     limits.add_argument("--max-tasks-per-child", type=int, metavar="N",
                         help="Replace a process after this many tasks.")
     limits.add_argument("--max-memory-per-child", type=size, metavar="SIZE",

@@ -6,17 +6,20 @@ import asyncio
 import logging
 import random
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from operator import methodcaller
 from typing import Any, Callable, Coroutine, Optional, Sequence
 
-from .. import BadArgument, Duration, Failure, Handled, LockLost, Task
+from .. import BadArgument, Duration, Failure, Handled, Task
 from .._core.common.clock import monotonic
 from .._core.common.middleware import Hooks, enter_handle_hooks
 from .._core.common.shapes import in_seconds
-from .._core.services.failures import traceback_of
+from .._core.services.failures import failure_of, traceback_of
 from .._workarounds import (
     counted_error, current_attempt, has_timed_out, last_failure, postponements)
 from ._entries import describe, parse_message, to_json
+from ._fork_server import ending_forks
+from ._signals import WaitForStop, stop_check
 
 POLL_INTERVAL = 0.1  # A running task's delivery and limits are checked this often.
 UNKNOWN_TASK = "the worker does not know this task; start a worker that imports its module"
@@ -40,6 +43,11 @@ class TaskContext:
     id: str
     attempt: int
     delivery: Task
+    _failed_after_stop: Callable[[], bool] = field(default=bool, repr=False, compare=False)
+
+    def _was_interrupted(self) -> bool:
+        """Returns whether the exception that has ended the attempt does not count as a failure."""
+        return self.delivery.stop.is_set() or self._failed_after_stop()
 
 
 _current: ContextVar[TaskContext | None] = ContextVar("coterie_task", default=None)
@@ -54,7 +62,7 @@ def running_task() -> TaskContext:
     """Returns the task that the caller runs in. Raises RuntimeError outside a worker."""
     if context := _current.get():
         return context
-    raise RuntimeError("no task is running: enqueue the function, or use current_task()")
+    raise RuntimeError("no task is running: enqueue the function instead of calling it")
 
 
 @dataclass(frozen=True)
@@ -97,8 +105,10 @@ class Handler:
     policy: RetryPolicy
 
 
+# It reports the end of an attempt to the cluster. A child can send it to its worker.
+Outcome = Callable[[Task], object]
 FindHandler = Callable[[str, dict[str, Any]], Optional[Handler]]
-Runner = Callable[[TaskContext, Handler, dict[str, Any]], None]
+Runner = Callable[[TaskContext, Handler, dict[str, Any]], Outcome]
 RunCoroutine = Callable[[Coroutine[Any, Any, object]], object]
 
 
@@ -129,7 +139,8 @@ async def cancellable(coroutine: Coroutine[Any, Any, object]) -> object:
 
     watcher = asyncio.ensure_future(watch())
     try:
-        return await coroutine
+        with ending_forks():  # A fork must not go on to run the loop, whose selector it shares.
+            return await coroutine
     except asyncio.CancelledError as error:
         if watcher.done():
             raise InterruptedError("the task's coroutine was cancelled") from error
@@ -138,39 +149,32 @@ async def cancellable(coroutine: Coroutine[Any, Any, object]) -> object:
         watcher.cancel()
 
 
-def execute(delivery: Task, find_handler: FindHandler, run: Runner) -> None:
+def execute(delivery: Task, find_handler: FindHandler, run: Runner,
+            wait_for_stop: WaitForStop) -> Outcome:
     """Passes the task to `run`, unless it is malformed, is unknown or has no attempts left."""
-    context = TaskContext(f"{delivery.queue}:{delivery.id}", current_attempt(delivery), delivery)
-    try:
-        _dispatch(context, find_handler, run)
-    except LockLost as error:
-        log.warning("the outcome of %s was ignored: %s", label(delivery), error)
-
-
-def _dispatch(context: TaskContext, find_handler: FindHandler, run: Runner) -> None:
-    delivery = context.delivery
+    context = TaskContext(f"{delivery.queue}:{delivery.id}", current_attempt(delivery), delivery,
+                          stop_check(wait_for_stop))
     try:
         message = parse_message(delivery)
     except ValueError as error:
-        _dead_letter(context, 0, str(error))
-        return
+        return _dead_letter(context, 0, str(error))
     handler = find_handler(delivery.type, message)
     if handler is None:
-        _postpone(context)
-    elif has_timed_out(delivery) and context.attempt > handler.policy.retries + 1:
-        _dead_letter(context, *last_failure(delivery))
-    else:
-        run(context, handler, message)
+        return _postpone(context)
+    if has_timed_out(delivery) and context.attempt > handler.policy.retries + 1:
+        return _dead_letter(context, *last_failure(delivery))
+    return run(context, handler, message)
 
 
 def run_task(context: TaskContext, handler: Handler, message: dict[str, Any],
-             middleware: Sequence[object]) -> None:
-    """Runs the task in this thread and reports its outcome. Raises only if that report fails."""
+             middleware: Sequence[object]) -> Outcome:
+    """Runs the task in this thread, and logs and returns its outcome."""
     started, token = monotonic(), _current.set(context)
     hooks, result, unstorable = Hooks(), "null", None
     try:
         hooks = enter_handle_hooks(middleware, context.delivery)
-        result = handler.call(context, message)
+        with ending_forks():
+            result = handler.call(context, message)
     except BaseException as raised:  # A task's sys.exit() must not end the worker's thread.
         unstorable = raised.error if isinstance(raised, UnstorableResult) else None
         error = hooks.leave(Handled("done", result), raised)
@@ -179,52 +183,49 @@ def run_task(context: TaskContext, handler: Handler, message: dict[str, Any],
     finally:
         _current.reset(token)
     if error is None:
-        context.delivery.done(result)
         log.info("%s returned after %.3f s", label(context.delivery), monotonic() - started)
-    elif unstorable is not None:  # A hook may have replaced the error, but the work is finished.
-        _dead_letter(context, context.attempt, describe(unstorable), unstorable)
-    elif context.delivery.stop.is_set():
-        report_interruption(context, error)
-    else:
-        report_failure(context, handler.policy, error)
+        return methodcaller("done", result)
+    if unstorable is not None:  # A hook may have replaced the error, but the work is finished.
+        return _dead_letter(context, context.attempt, describe(unstorable), unstorable)
+    if context._was_interrupted():
+        return interrupted(context, error)
+    return failed(context, handler.policy, error)
 
 
-def report_interruption(context: TaskContext, error: BaseException | Failure) -> None:
+def interrupted(context: TaskContext, error: BaseException | Failure) -> Outcome:
     _log(logging.WARNING, context, "was interrupted", error)
-    context.delivery._interrupt(error=error)
+    return methodcaller("_interrupt", error=failure_of(error))
 
 
-def report_failure(context: TaskContext, policy: RetryPolicy,
-                   error: BaseException | Failure) -> None:
-    if policy.allows_retry(context, error):
-        delay = policy.delay_after(context.attempt)
-        _log(logging.WARNING, context, f"failed, and is retried in {delay:.1f} s", error)
-        reason = counted_error(context.delivery, context.attempt, describe(error))
-        context.delivery.retry(reason, backoff=delay, error=error)
-    else:
-        _dead_letter(context, context.attempt, describe(error), error)
+def failed(context: TaskContext, policy: RetryPolicy, error: BaseException | Failure) -> Outcome:
+    if not policy.allows_retry(context, error):
+        return _dead_letter(context, context.attempt, describe(error), error)
+    delay = policy.delay_after(context.attempt)
+    _log(logging.WARNING, context, f"failed, and is retried in {delay:.1f} s", error)
+    reason = counted_error(context.delivery, context.attempt, describe(error))
+    return methodcaller("retry", reason, backoff=delay, error=failure_of(error))
 
 
-def _postpone(context: TaskContext) -> None:
+def _postpone(context: TaskContext) -> Outcome:
     delivery, count = context.delivery, postponements(context.delivery)
     if count >= MAX_POSTPONEMENTS:
-        _dead_letter(context, context.attempt - 1, UNKNOWN_TASK)
-    else:
-        delay = min(1 << count, MAX_POSTPONEMENT_DELAY)
-        log.warning("%s is postponed by %d s: %s", label(delivery), delay, UNKNOWN_TASK)
-        delivery.postpone(delay, counted_error(delivery, context.attempt - 1, UNKNOWN_TASK))
+        return _dead_letter(context, context.attempt - 1, UNKNOWN_TASK)
+    delay = min(1 << count, MAX_POSTPONEMENT_DELAY)
+    log.warning("%s is postponed by %d s: %s", label(delivery), delay, UNKNOWN_TASK)
+    return methodcaller("postpone", delay,
+                        counted_error(delivery, context.attempt - 1, UNKNOWN_TASK))
 
 
 def _dead_letter(context: TaskContext, attempts: int, reason: str,
-                 error: BaseException | Failure | None = None) -> None:
+                 error: BaseException | Failure | None = None) -> Outcome:
     delivery = context.delivery
     summary = "" if isinstance(error, Failure) else ": " + reason.partition("\n")[0]
     _log(logging.ERROR, context, f"is dead-lettered{summary}", error)
+    failure = None if error is None else failure_of(error)
     # After its last attempt, an entry's history should say "failed" rather than "rejected".
-    if error is not None and delivery.attempt == delivery.attempts:
-        delivery.retry(reason, error=error)
-    else:
-        delivery.reject(counted_error(delivery, attempts, reason), error=error)
+    if failure and delivery.attempt == delivery.attempts:
+        return methodcaller("retry", reason, error=failure)
+    return methodcaller("reject", counted_error(delivery, attempts, reason), error=failure)
 
 
 def _log(level: int, context: TaskContext, text: str,

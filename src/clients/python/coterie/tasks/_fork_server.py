@@ -18,15 +18,17 @@ import socket
 import struct
 import sys
 import threading
-import traceback
-from typing import Callable, NoReturn
+from typing import Callable, Iterator, NoReturn, Sequence
+
+from .._core.services.failures import traceback_of
 
 _NUMBER = struct.Struct("i")
 _PARENT_CHECK = 0.5  # Another fork of the worker can keep its sockets open after its death.
 _PR_SET_PDEATHSIG = 1
+_DESCRIPTORS = 3  # A child receives this many.
 
-# It runs in a child, and receives the two descriptors that were passed to `ForkServer.fork`.
-ChildMain = Callable[[int, int], None]
+# It runs in a child, and receives the descriptors that were passed to `ForkServer.fork`.
+ChildMain = Callable[[Sequence[int]], None]
 
 
 class ForkServer:
@@ -43,12 +45,12 @@ class ForkServer:
                 self._requests.close()
                 _run_and_exit(lambda: _Server(theirs, worker, child_main).serve())
 
-    def fork(self, first: int, second: int) -> socket.socket:
+    def fork(self, *descriptors: int) -> socket.socket:
         """Requests a child and returns its lifeline. Raises OSError if the server has died."""
         lifeline, theirs = socket.socketpair()
         try:
             with theirs, self._sending:
-                socket.send_fds(self._requests, [b"\0"], [theirs.fileno(), first, second])
+                socket.send_fds(self._requests, [b"\0"], [theirs.fileno(), *descriptors])
         except OSError:
             lifeline.close()
             raise
@@ -76,16 +78,39 @@ def flush_output() -> None:
             stream.flush()
 
 
+@contextlib.contextmanager
+def ending_forks() -> Iterator[None]:
+    """Ends a process that was forked inside the block when it leaves the block."""
+    process = os.getpid()
+    try:
+        yield
+    except BaseException as error:
+        if os.getpid() != process:
+            _exit(error)
+        raise
+    if os.getpid() != process:
+        _exit(None)
+
+
 def _run_and_exit(main: Callable[[], None]) -> NoReturn:
-    """Never returns into the worker's code, and skips its exit handlers."""
-    status = 1
     try:
         main()
-        status = 0
-    except BaseException:
-        traceback.print_exc()
-    finally:
+    except BaseException as error:
+        _exit(error)
+    _exit(None)
+
+
+def _exit(error: BaseException | None) -> NoReturn:
+    """Exits as Python would, but without the exit handlers, which belong to the worker."""
+    status = 1
+    try:
+        code = error.code if isinstance(error, SystemExit) else error
+        if code is None or isinstance(code, int):
+            status = (code or 0) & 0xff
+        else:
+            print(traceback_of(code) if isinstance(code, BaseException) else code, file=sys.stderr)
         flush_output()
+    finally:
         os._exit(status)
 
 
@@ -124,8 +149,8 @@ class _Server:
             if key.fileobj is self._wakeups:
                 self._wakeups.recv(4096)
             elif key.fileobj is self._requests:
-                _, descriptors, _, _ = socket.recv_fds(self._requests, 1, 3)
-                if len(descriptors) < 3:
+                _, descriptors, _, _ = socket.recv_fds(self._requests, 1, 1 + _DESCRIPTORS)
+                if len(descriptors) <= _DESCRIPTORS:
                     return False
                 self._fork(*descriptors)
             else:
@@ -138,7 +163,7 @@ class _Server:
         pid = os.fork()
         if pid == 0:
             lifeline.close()
-            _run_and_exit(lambda: self._become_child(server, *descriptors))
+            _run_and_exit(lambda: self._become_child(server, descriptors))
         for descriptor in descriptors:
             os.close(descriptor)
         self._lifelines[pid] = lifeline
@@ -146,7 +171,7 @@ class _Server:
         with contextlib.suppress(OSError):
             lifeline.sendall(_NUMBER.pack(pid))
 
-    def _become_child(self, server: int, first: int, second: int) -> None:
+    def _become_child(self, server: int, descriptors: Sequence[int]) -> None:
         os.setsid()  # Killing its process group also kills the programs that a task has started.
         self._die_with_parent()
         signal.set_wakeup_fd(-1)
@@ -154,10 +179,10 @@ class _Server:
         self._selector.close()
         for inherited in (self._requests, self._wakeups, self._waker, *self._lifelines.values()):
             inherited.close()
-        for descriptor in (first, second):
+        for descriptor in descriptors:
             os.set_inheritable(descriptor, False)
         if os.getppid() == server:
-            self._child_main(first, second)
+            self._child_main(descriptors)
 
     def _reap(self) -> None:
         while self._lifelines and (ended := os.waitpid(-1, os.WNOHANG))[0]:

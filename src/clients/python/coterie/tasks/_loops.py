@@ -1,19 +1,21 @@
 """The event loops of coroutine tasks, which last as long as their process.
 
 A connection belongs to the loop that opened it, so every coroutine runs on the first loop that is
-free. A process needs further loops only if its threads run coroutines at the same time, where one
-that blocks must not stop the others.
+free. Threads that run coroutines at the same time get further loops, so that one that blocks does
+not stop the others, unless a start hook has opened connections for all of them.
 """
 
 from __future__ import annotations
 
 import asyncio
 import atexit
+import contextlib
 import os
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Coroutine
 
+from .._blocking.thread import start_handler
 from .._core.common.process import PerProcess
 
 
@@ -55,10 +57,25 @@ class _Loop:
 
 
 _loops: PerProcess[list[_Loop]] = PerProcess([], lambda inherited: [])
+_single: PerProcess[list[asyncio.AbstractEventLoop]] = PerProcess([], lambda inherited: [])
+
+
+def use_single_loop() -> None:
+    """Makes all later coroutines of this process share one loop, which has its own thread."""
+    def serve() -> None:
+        while True:
+            with contextlib.suppress(KeyboardInterrupt, SystemExit):  # A task has raised it.
+                single[0].run_forever()
+
+    if not (single := _single.get()):
+        single.append(asyncio.new_event_loop())
+        start_handler("coterie-loop", serve)
 
 
 def run_on_loop(coroutine: Coroutine[Any, Any, object]) -> object:
-    """Runs the coroutine in the calling thread, and returns its result."""
+    """Blocks until the coroutine has ended, and returns its result."""
+    if single := _single.get():
+        return asyncio.run_coroutine_threadsafe(coroutine, single[0]).result()
     loops = _loops.get()
     while not (loop := next((one for one in loops if one.lock.acquire(blocking=False)), None)):
         loops.append(_Loop())

@@ -9,23 +9,30 @@ import selectors
 import signal
 import socket
 import tempfile
+import time
 from dataclasses import dataclass
-from pathlib import Path
-from typing import IO, Any
+from typing import IO, Any, Callable, Iterator, cast
 
 from .. import BadArgument, Duration, Failure, Task
+from .._blocking.thread import start_handler
 from .._core.common.clock import monotonic
+from .._core.common.native import Latch
 from .._core.common.shapes import in_seconds
-from ._child import Channel
+from .._shared import location
+from ._channel import Channel
 from ._execution import (
-    POLL_INTERVAL, Handler, TaskContext, label, log, report_failure, report_interruption)
+    POLL_INTERVAL, Handler, Outcome, TaskContext, failed, interrupted, label, log)
 from ._fork_server import ForkServer, read_number
+from ._logs import LogForwarding
+from ._memory import memory_of_group, private_memory
+from ._signals import SIGNAL_SPREAD
 
 # A revoked task has this long to end. The cluster waits 5 s before it delivers the entry again.
 KILL_AFTER = 2.0
 _STACK_TIME = 0.5  # A child has this long to write its stack.
 _EXIT_TIME = 10.0  # A child has this long to exit, or to transfer the rest of a message.
 _MAX_STACK = 16 << 10
+_MEASURING_SHARE = 0.05  # Measuring a large process is slow, and takes at most this part of a CPU.
 
 
 @dataclass(frozen=True)
@@ -33,11 +40,12 @@ class ProcessPool:
     """Makes a TaskWorker run its tasks in child processes, while it keeps the session itself.
 
     A task's process is killed 2 s after the task has timed out, was cancelled or has lost its
-    session. It is also killed after `time_limit` seconds, or when its resident memory exceeds
-    `memory_limit` bytes. Such a kill or a crash is a failed attempt, regardless of `retry_on`.
+    session. It is also killed after `time_limit` seconds, or when its memory exceeds `memory_limit`
+    bytes. Such a kill or a crash is a failed attempt, regardless of `retry_on`.
 
     A process is replaced after `max_tasks_per_child` tasks, or after a task that has left it with
-    more than `max_memory_per_child` bytes. The pool needs fork(), and its memory limits need Linux.
+    more than `max_memory_per_child` bytes. Both memory limits count the private memory of the
+    process and of the programs that it has started. They need Linux, and the pool needs fork().
     """
 
     time_limit: Duration | None = None
@@ -51,7 +59,7 @@ class ProcessPool:
                 raise BadArgument(f"invalid {name} {value!r}: use a number above 0")
         if not hasattr(os, "fork"):
             raise BadArgument("a process pool needs fork(), which this system lacks: use threads")
-        if (self.memory_limit or self.max_memory_per_child) and not _memory_of(os.getpid()):
+        if (self.memory_limit or self.max_memory_per_child) and not private_memory(os.getpid()):
             raise BadArgument("cannot measure memory without /proc: remove the memory limits")
 
 
@@ -60,86 +68,144 @@ class PoolFailed(SystemExit):
 
 
 class PoolRunner:
-    """Runs the tasks of one slot in a child, which it starts when it needs one."""
+    """Runs the tasks of one slot in a child. Its methods raise PoolFailed if it cannot start one.
 
-    def __init__(self, pool: ProcessPool, server: ForkServer) -> None:
+    An outcome frees the slot in the cluster, and an entry's timeout runs from its delivery. If the
+    child will not be ready after an outcome, the runner therefore withholds the slot beforehand.
+    """
+
+    def __init__(self, pool: ProcessPool, server: ForkServer, logs: LogForwarding,
+                 stopping: Latch) -> None:
         self._pool = pool
         self._server = server
+        self._logs = logs
+        self._stopping = stopping
         self._child: _Child | None = None
+        self._is_spent = False
+        self._withheld_by: Task | None = None
 
-    def run(self, context: TaskContext, handler: Handler, message: dict[str, Any]) -> None:
-        try:
-            failure = self._run(context.delivery)
-        except OSError as error:
-            raise PoolFailed(f"cannot run tasks in the process pool: {error}") from error
-        if failure and context.delivery._piece.is_settled:
-            log.warning("%s has reported its outcome, but then %s", label(context.delivery),
-                        failure.message)
-        elif failure and context.delivery._is_revoked():
-            report_interruption(context, failure)
-        elif failure:
-            report_failure(context, handler.policy, failure)
-
-    def _run(self, task: Task) -> Failure | None:
-        if self._child and self._child.has_exited():
+    def start(self, *, wait: bool = True) -> _Child:
+        """Returns the child, which it forks if necessary. With `wait`, the child is ready."""
+        if self._child and self._child.is_ready and self._child.has_exited():
             log.warning("replacing the idle process %d, which has exited", self._child.pid)
             self.close()
-        child = self._child = self._child or _Child(self._server)
-        if failure := child.run(task, self._pool):
+        with _failing_the_pool():
+            self._child = self._child or _Child(self._server, self._logs, self._stopping)
+            if wait:
+                self._child.await_ready()
+        return self._child
+
+    def run(self, context: TaskContext, handler: Handler, message: dict[str, Any]) -> Outcome:
+        """Runs the task. The caller must report the outcome, and then call `resume`."""
+        task, child = context.delivery, self.start()
+        with _failing_the_pool():
+            ending = child.run(task, self._pool, lambda: self._withhold_slot(task))
+        self._is_spent = (isinstance(ending, Failure)
+                          or child.tasks >= (self._pool.max_tasks_per_child or math.inf)
+                          or child.exceeds(self._pool.max_memory_per_child))
+        if self._is_spent:
+            self._withhold_slot(task)
+        if not isinstance(ending, Failure):
+            return ending
+        if task._piece.is_settled:
+            log.warning("%s has reported its outcome, but then %s", label(task), ending.message)
+            return lambda task: None
+        if task._is_revoked() or self._stopping.is_set:
+            return interrupted(context, ending)
+        return failed(context, handler.policy, ending)
+
+    def resume(self) -> None:
+        """Replaces a spent child, and then lets the cluster fill the slot again."""
+        if self._is_spent:
             self.close()
-        elif (child.tasks >= (self._pool.max_tasks_per_child or math.inf)
-              or child.exceeds(self._pool.max_memory_per_child)):
-            log.debug("recycling process %d after %d tasks", child.pid, child.tasks)
-            self.close()
-        return failure
+            if not self._stopping.is_set:
+                self.start()
+        if task := self._withheld_by:
+            self._withheld_by = None
+            task._withhold_slots(-1)
+
+    def _withhold_slot(self, task: Task) -> None:
+        if not self._withheld_by:
+            self._withheld_by = task
+            task._withhold_slots(1)
 
     def close(self) -> None:
-        child, self._child = self._child, None
+        child, self._child, self._is_spent = self._child, None, False
         if child:
+            log.debug("ending process %d after %d tasks", child.pid, child.tasks)
             child.close()
 
 
-class _Child:
-    """Its methods raise OSError only if the fork server has failed."""
+@contextlib.contextmanager
+def _failing_the_pool() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise PoolFailed(f"cannot run tasks in the process pool: {error}") from error
 
-    def __init__(self, server: ForkServer) -> None:
+
+class _Child:
+    """Its methods raise OSError only if the fork server has failed or the child cannot start."""
+
+    def __init__(self, server: ForkServer, logs: LogForwarding, stopping: Latch) -> None:
         with contextlib.ExitStack() as cleanup:
             self._stack_file = cleanup.enter_context(_anonymous_file())
-            ours, theirs = socket.socketpair()
-            cleanup.enter_context(ours)
-            with theirs:
+            ours, theirs = _socket_pair(cleanup)
+            self._log_socket, their_logs = _socket_pair(cleanup)
+            self._channel = Channel(ours)
+            self._channel.send("start", location())
+            with theirs, their_logs:
                 self._lifeline = cleanup.enter_context(
-                    server.fork(theirs.fileno(), self._stack_file.fileno()))
+                    server.fork(theirs.fileno(), their_logs.fileno(), self._stack_file.fileno()))
             self._lifeline.setblocking(True)
             self.pid = read_number(self._lifeline)
             self._cleanup = cleanup.pop_all()
         ours.settimeout(_EXIT_TIME)
+        self._log_socket.setblocking(True)
+        self._logging = start_handler(
+            "coterie-logs", lambda: logs.receive_from(Channel(self._log_socket)))
         self.tasks = 0
-        self._channel = Channel(ours)
+        self.is_ready = False
+        self._stopping = stopping
         self._was_killed = False
 
-    def run(self, task: Task, pool: ProcessPool) -> Failure | None:
-        """Returns None if the task has ended normally, or else why its process has ended."""
+    def await_ready(self) -> None:
+        if not self.is_ready:
+            with contextlib.suppress(ConnectionError):
+                if self._channel.socket in _wait_for([self._channel.socket, self._lifeline], None):
+                    self.is_ready = bool(self._channel.receive())
+                    return
+            raise ChildProcessError(f"a new process {self._cause_of_death()}")
+
+    def run(self, task: Task, pool: ProcessPool,
+            before_report: Callable[[], None]) -> Outcome | Failure:
+        """Returns the task's outcome, or else why its process has ended.
+
+        It calls `before_report` if the task reports an outcome itself while it is still running.
+        """
         self.tasks += 1
         try:
             self._channel.send("run", task._piece.record)
-            if not (reason := self._serve(task, pool)):
-                return None
+            if not isinstance(ending := self._serve(task, pool, before_report), str):
+                return ending
             self._kill()
-            reason = f"the task's process was killed because {reason}"
+            reason = f"the task's process was killed because {ending}"
         except OSError:  # The process has died, or has stopped in the middle of a message.
             reason = f"the task's process {self._cause_of_death()}"
+            self._stopping.wait(SIGNAL_SPREAD)  # The task may have reset its signal handlers.
         return Failure("coterie.tasks.TaskFailed", reason, self._stack())
 
-    def _serve(self, task: Task, pool: ProcessPool) -> str | None:
-        """Returns None when the task has finished, or else the reason to kill it."""
+    def _serve(self, task: Task, pool: ProcessPool,
+               before_report: Callable[[], None]) -> Outcome | str:
+        """Returns the outcome when the task has finished, or else the reason to kill it."""
         time_limit = in_seconds(pool.time_limit) or math.inf
         started, kill_at, notified = monotonic(), math.inf, (False, False)
+        measure_at = started
         while True:
             readable = _wait_for([self._channel.socket, self._lifeline], POLL_INTERVAL)
             if self._channel.socket in readable:
-                if not self._receive(task):
-                    return None
+                if outcome := self._receive(task, before_report):
+                    return outcome
             elif readable:
                 raise ConnectionError("the process has exited")
             now, is_revoked = monotonic(), task._is_revoked()
@@ -152,26 +218,32 @@ class _Child:
                 return "it kept running after its timeout, its cancellation or its session's end"
             if now - started >= time_limit:
                 return f"it exceeded the time limit of {time_limit:g} s"
-            if self.exceeds(pool.memory_limit):
-                return f"it exceeded the memory limit of {(pool.memory_limit or 0) >> 20} MiB"
+            if now >= measure_at:
+                cpu_time = time.thread_time()
+                if self.exceeds(pool.memory_limit):
+                    return f"it exceeded the memory limit of {(pool.memory_limit or 0) >> 20} MiB"
+                measure_at = now + (time.thread_time() - cpu_time) / _MEASURING_SHARE
 
-    def _receive(self, task: Task) -> bool:
-        """Handles one message, and returns False if it says that the task has finished."""
-        kind, *values = self._channel.receive()
+    def _receive(self, task: Task, before_report: Callable[[], None]) -> Outcome | None:
+        """Handles one message, and returns the outcome if it says that the task has finished."""
+        kind, value = self._channel.receive()
+        if kind == "finished":
+            return cast(Outcome, value)
         if kind == "progress":
-            task.progress(*values)
-        elif kind == "call":
-            method, args, options = values
+            task.progress(value)
+        elif kind == "wait_for_stop":
+            self._channel.send("reply", self._stopping.wait(value))
+        else:
+            before_report()
             try:
-                getattr(task, method)(*args, **options)
+                reply = value(task)
             except Exception as error:
-                self._channel.send("reply", error)
-            else:
-                self._channel.send("reply", None)
-        return bool(kind != "finished")
+                reply = error
+            self._channel.send("reply", reply)
+        return None
 
     def exceeds(self, memory: int | None) -> bool:
-        return memory is not None and _memory_of(self.pid) > memory
+        return memory is not None and memory_of_group(self.pid) > memory
 
     def has_exited(self, timeout: float = 0) -> bool:
         return bool(_wait_for([self._lifeline], timeout))
@@ -210,12 +282,20 @@ class _Child:
                        if line.startswith("  File "))
 
     def close(self) -> None:
-        """Lets the child exit, and kills it if it does not."""
-        with self._cleanup, contextlib.suppress(OSError):
-            if not self._was_killed:
-                self._channel.socket.shutdown(socket.SHUT_RDWR)
-                self.has_exited(_EXIT_TIME)
-            self._lifeline.shutdown(socket.SHUT_WR)
+        """Lets the child exit, kills it if it does not, and waits for its last log records."""
+        with self._cleanup:
+            with contextlib.suppress(OSError):
+                if not self._was_killed:
+                    self._channel.socket.shutdown(socket.SHUT_RDWR)
+                    self.has_exited(_EXIT_TIME)
+                self._lifeline.shutdown(socket.SHUT_WR)
+            with contextlib.suppress(OSError):  # A task's daemon may have inherited the other end.
+                self._log_socket.shutdown(socket.SHUT_RD)
+            self._logging.join()
+
+
+def _socket_pair(cleanup: contextlib.ExitStack) -> list[socket.socket]:
+    return [cleanup.enter_context(end) for end in socket.socketpair()]
 
 
 def _anonymous_file() -> IO[bytes]:
@@ -226,17 +306,9 @@ def _anonymous_file() -> IO[bytes]:
         return tempfile.TemporaryFile()
 
 
-def _wait_for(sockets: list[socket.socket], timeout: float) -> list[object]:
+def _wait_for(sockets: list[socket.socket], timeout: float | None) -> list[object]:
     """Returns the readable sockets."""
     with selectors.PollSelector() as selector:
         for one in sockets:
             selector.register(one, selectors.EVENT_READ)
         return [key.fileobj for key, _ in selector.select(timeout)]
-
-
-def _memory_of(pid: int) -> int:
-    """Returns the resident memory of a process in bytes, or 0 if it is unknown."""
-    try:
-        return int(Path(f"/proc/{pid}/statm").read_bytes().split()[1]) * os.sysconf("SC_PAGESIZE")
-    except (OSError, IndexError, ValueError):
-        return 0

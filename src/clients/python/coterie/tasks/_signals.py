@@ -1,14 +1,41 @@
-"""A handler for SIGTERM and SIGINT that forked processes do not inherit."""
+"""Handles SIGTERM and SIGINT, and recognizes the failures that they may have caused."""
 
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import signal
 import threading
 from typing import Callable, Iterator
 
 _SIGNALS = (signal.SIGTERM, signal.SIGINT)
+SIGNAL_SPREAD = 1.0  # A service manager has this long to signal all processes of the worker.
+
+# It waits for at most the given seconds, and returns whether the worker has been asked to stop.
+WaitForStop = Callable[[float], bool]
+
+
+def stop_check(wait_for_stop: WaitForStop) -> Callable[[], bool]:
+    """Returns a function that decides once whether an attempt that starts now failed after a stop.
+
+    A program that the task has started can die of its signal before the worker receives its own.
+    The function therefore waits for that signal if a program has ended during the attempt.
+    """
+    before = _ended_programs()
+    return functools.cache(
+        lambda: wait_for_stop(0 if _ended_programs() == before else SIGNAL_SPREAD))
+
+
+def _ended_programs() -> object:
+    """Returns a value that changes when a child process exits, even if it is not reaped yet."""
+    if not hasattr(os, "waitid"):
+        return None
+    import resource
+    unreaped = None
+    with contextlib.suppress(ChildProcessError):
+        unreaped = os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+    return unreaped, resource.getrusage(resource.RUSAGE_CHILDREN)
 
 
 @contextlib.contextmanager

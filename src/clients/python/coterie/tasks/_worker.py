@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import inspect
 import threading
 import time
-from typing import Any, Callable, Coroutine, Iterable, Iterator
+from typing import Any, Callable, Coroutine, Iterable, Iterator, Sequence
 
-from .. import BadArgument, Closed, Duration, Error, Indeterminate, Task, Timeout, Worker
+from .. import BadArgument, Closed, Duration, Error, Indeterminate, LockLost, Task, Timeout, Worker
 from .._blocking.thread import start_handler
 from .._core.common.clock import monotonic
+from .._core.common.native import Latch
 from .._core.common.shapes import in_seconds
 from .._core.transport.retries import Tries, passes
 from .._shared import cluster, middleware
@@ -19,9 +21,12 @@ from ._child import serve_tasks
 from ._definition import TaskFunction, registry
 from ._entries import prepare_queue
 from ._execution import (
-    POLL_INTERVAL, Handler, Runner, TaskContext, cancellable, execute, log, run_task)
+    POLL_INTERVAL, Handler, Outcome, Runner, TaskContext, cancellable, execute, label, log,
+    run_task)
 from ._fork_server import ForkServer
-from ._loops import run_on_loop
+from ._hooks import process_hooks, start_hooks
+from ._logs import LogForwarding
+from ._loops import run_on_loop, use_single_loop
 from ._pool import PoolFailed, PoolRunner, ProcessPool
 from ._schedules import declare_schedule, enqueue_run, job_name, scheduled_tasks
 from ._slots import OpenHandler, Slot
@@ -37,7 +42,8 @@ class TaskWorker:
 
     `queues` defaults to the queues of all imported tasks, and each runs `concurrency` at once. With
     `schedules`, the worker also creates and serves the jobs of those queues' scheduled tasks.
-    Leaving the block stops new deliveries, and waits for the running tasks.
+    Leaving the block stops new deliveries, and waits for the running tasks. A task that fails from
+    then on is requeued.
 
     With a `pool`, tasks run in child processes, which are copies of this process as it is when the
     block is entered. Otherwise, they run in threads. A thread that is stuck after its task's
@@ -58,12 +64,14 @@ class TaskWorker:
         self._concurrency = concurrency
         self._has_schedules = schedules
         self._pool = pool
-        self._fork_server: ForkServer | None = None
+        self._new_runner: Callable[[], PoolRunner] | None = None
+        self._started_runners: list[PoolRunner] = []  # Each waits for a slot to take it.
+        self._cleanup = contextlib.ExitStack()  # It closes after the last slot has ended.
         self._middleware: tuple[object, ...] = ()
         self._streams: list[Worker[Any]] = []
         self._slots: list[Slot] = []
         self._supervisor: threading.Thread | None = None
-        self._is_finishing = False
+        self._stopping = Latch()
         self._failure: BaseException | None = None
         # For each queue, these hold its stream, the session or connection in which it was last
         # declared, and its limit of attempts if a task has depended on that.
@@ -75,14 +83,13 @@ class TaskWorker:
     def __enter__(self) -> TaskWorker:
         if self._supervisor:
             raise RuntimeError("cannot start a TaskWorker twice: create a new one")
-        steps: list[Callable[[], None]] = [self._await_session]
+        steps: list[Callable[[], None]] = [self._await_session, self._run_start_hooks]
         steps += [functools.partial(self._start_schedule, function)
                   for function in self._scheduled_tasks(self.queues)]
         steps += [functools.partial(self._start_queue, name) for name in self.queues]
         self._middleware = middleware()
         if self._pool:  # This precedes the first use of the client, which starts threads.
-            self._before_fork()
-            self._fork_server = ForkServer(self._serve_in_child)
+            self._start_fork_server(self._pool)
         try:
             if not cluster()._inner._client.options.start_offline:
                 while steps:
@@ -101,9 +108,13 @@ class TaskWorker:
 
     def finish(self) -> None:
         """Starts a graceful shutdown and returns immediately. A signal handler may call this."""
-        self._is_finishing = True
+        self._stopping.set()
         for stream in self._streams:
             stream.finish()
+
+    @property
+    def _is_finishing(self) -> bool:
+        return self._stopping.is_set
 
     def wait(self) -> None:
         """Blocks until the worker has shut down.
@@ -147,8 +158,9 @@ class TaskWorker:
     def _run_coroutine(self, coroutine: Coroutine[Any, Any, object]) -> object:
         return run_on_loop(cancellable(coroutine))
 
-    def _run_task(self, context: TaskContext, handler: Handler, message: dict[str, Any]) -> None:
-        run_task(context, handler, message, self._middleware)
+    def _run_task(self, context: TaskContext, handler: Handler,
+                  message: dict[str, Any]) -> Outcome:
+        return run_task(context, handler, message, self._middleware)
 
     def _before_fork(self) -> None:
         """Closes the resources that child processes must not share with this one."""
@@ -166,6 +178,30 @@ class TaskWorker:
         client = cluster()._inner._client
         if client.options.start_offline:
             cluster()._thread.run(lambda: client.sessions.current(Tries(client.transport)))
+
+    def _start_fork_server(self, pool: ProcessPool) -> None:
+        self._before_fork()
+        logs = LogForwarding()
+        server = ForkServer(functools.partial(self._serve_in_child, logs))
+        self._cleanup.callback(server.close)
+        self._new_runner = functools.partial(PoolRunner, pool, server, logs, self._stopping)
+
+    def _run_start_hooks(self) -> None:
+        """This precedes the first delivery, because hooks must not use up a task's timeout."""
+        if not self._new_runner:
+            if any(map(inspect.iscoroutinefunction, start_hooks)):
+                use_single_loop()
+            self._cleanup.enter_context(process_hooks())
+        elif start_hooks:
+            for _ in range(len(self.queues) * int(self._concurrency)):
+                self._started_runners.append(runner := self._new_runner())
+                self._cleanup.callback(runner.close)
+            try:
+                for wait in (False, True):  # The children run their hooks at the same time.
+                    for runner in self._started_runners:
+                        runner.start(wait=wait)
+            except PoolFailed as error:
+                raise Error(str(error)) from None
 
     def _start_queue(self, name: str) -> None:
         queue = cluster().queue(name)
@@ -204,14 +240,22 @@ class TaskWorker:
 
     @contextlib.contextmanager
     def _open_task_handler(self) -> Iterator[Callable[[Task], None]]:
-        with contextlib.ExitStack() as cleanup:
-            run: Runner = self._run_task
-            if self._pool and self._fork_server:
-                run = cleanup.enter_context(
-                    contextlib.closing(PoolRunner(self._pool, self._fork_server))).run
-            else:
-                cleanup.callback(self._after_last_task)
-            yield functools.partial(self._execute, run)
+        if not self._new_runner:
+            try:
+                yield functools.partial(self._execute, self._run_task)
+            finally:
+                self._after_last_task()
+            return
+        runner = self._started_runners.pop() if self._started_runners else self._new_runner()
+
+        def handle(delivery: Task) -> None:
+            try:
+                self._execute(runner.run, delivery)
+            finally:
+                runner.resume()
+
+        with contextlib.closing(runner):
+            yield handle
 
     def _execute(self, run: Runner, delivery: Task) -> None:
         def find_handler(name: str, message: dict[str, Any]) -> Handler | None:
@@ -220,7 +264,13 @@ class TaskWorker:
             return handler
 
         self._declare_again(delivery.queue)  # Otherwise, this task's result might not be kept.
-        execute(delivery, find_handler, run)
+        try:
+            if self._is_finishing:  # The stream may not know yet.
+                delivery.requeue()
+            else:
+                execute(delivery, find_handler, run, self._stopping.wait)(delivery)
+        except LockLost as error:
+            log.warning("the outcome of %s was ignored: %s", label(delivery), error)
 
     def _allow_attempts(self, delivery: Task, retries: int) -> None:
         name, needed = delivery.queue, needed_queue_attempts(delivery, retries)
@@ -230,10 +280,10 @@ class TaskWorker:
             except Error as error:
                 log.warning("cannot raise the attempts of queue %s: %s", name, error)
 
-    def _serve_in_child(self, channel: int, stack_file: int) -> None:
+    def _serve_in_child(self, logs: LogForwarding, descriptors: Sequence[int]) -> None:
         try:
-            serve_tasks(channel, stack_file,
-                        lambda delivery: execute(delivery, self._find_handler, self._run_task))
+            serve_tasks(descriptors, logs, lambda delivery, wait_for_stop: execute(
+                delivery, self._find_handler, self._run_task, wait_for_stop))
         finally:
             self._after_last_task()
 
@@ -251,8 +301,7 @@ class TaskWorker:
                     self._declare_again(name)
             except Exception as error:
                 self._stop(error)
-        if self._fork_server:
-            self._fork_server.close()
+        self._cleanup.close()
 
     def _replace_stuck_threads(self) -> None:
         self._slots = [slot for slot in self._slots if slot.thread.is_alive()]

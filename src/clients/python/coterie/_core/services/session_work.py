@@ -30,7 +30,8 @@ class SessionShift(Shift):
 
     is_session = True
 
-    def __init__(self, feed: WorkFeed, session: Session, source: Source, concurrency: int) -> None:
+    def __init__(self, feed: DeliveryFeed, session: Session, source: Source,
+                 concurrency: int) -> None:
         super().__init__()
         self.source = source
         self.concurrency = concurrency
@@ -41,7 +42,7 @@ class SessionShift(Shift):
         self._unregistering: asyncio.Task[None] | None = None
 
     def slots(self) -> int:
-        return max(self.concurrency - len(self._overdue), 0)
+        return max(self.concurrency - len(self._overdue) - self._feed.withheld, 0)
 
     def find_overdue(self, tickets: set[str]) -> None:
         for ticket in self.out.keys() - tickets - self._overdue:
@@ -149,6 +150,13 @@ class DeliveryFeed(SessionFeed):
         super().__init__(client, request)
         self._source = source
         self._concurrency = concurrency
+        self.withheld = 0
+
+    async def withhold_slots(self, count: int) -> None:
+        """Lowers the concurrency in a session by `count`, and waits until the cluster knows."""
+        self.withheld += count
+        if isinstance(shift := self.latest_shift(), SessionShift):
+            await asyncio.wait([deliveries_of(shift._session).update(self._source)])
 
     def _may_take(self) -> bool:
         return self.client.lifecycle.may_start_work()
