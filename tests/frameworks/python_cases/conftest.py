@@ -13,7 +13,7 @@ from support import PATIENCE
 
 @pytest.fixture(scope="session")
 def local():
-    with LocalCluster(timeout=PATIENCE) as cluster:
+    with LocalCluster(timeout=PATIENCE, managed=False) as cluster:
         yield cluster
 
 

@@ -1,10 +1,8 @@
 """Tests the shop against a temporary node. Run them with `manage.py test`."""
 
-from contextlib import ExitStack
-
 from coterie.django.worker import DjangoWorker
-from coterie.testing import LocalCluster
 from django.core import mail
+from django.core.cache import cache
 from django.test import TransactionTestCase
 
 from .models import Order
@@ -13,10 +11,7 @@ from .tasks import send_receipt, send_sales_report
 
 class ShopTest(TransactionTestCase):
     def setUp(self) -> None:
-        stack = ExitStack()
-        self.addCleanup(stack.close)
-        cluster = stack.enter_context(LocalCluster())
-        stack.enter_context(cluster.as_default())
+        cache.clear()
         self.client.post("/cart", {"product": "Assam", "quantity": 2})
         self.order_id = self.client.session["order_id"]
         self.checkout = f"/checkout/{self.order_id}"

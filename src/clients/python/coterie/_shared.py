@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import os
 import sys
-from typing import Any, AsyncIterator, Iterator, Mapping, NamedTuple
+from typing import Any, AsyncIterator, Callable, Iterator, Mapping, NamedTuple
 
 from . import aio
 from ._blocking.cluster import Cluster, _in_own_thread, connect, start_for
@@ -14,6 +14,9 @@ from ._core.common.middleware import checked_middleware
 from ._core.managed.caller import calling_file, resolved
 from ._core.services.client import Client
 from .errors import BadArgument
+
+# `cluster` calls these while there is no override, so that they can install one.
+on_use: set[Callable[[], None]] = set()
 
 _configured: dict[str, Any] | None = None
 _configuring_file: str | None = None
@@ -64,6 +67,9 @@ def cluster() -> Cluster:
     environment provides the defaults, as for `coterie.connect`. It remains usable after a fork.
     """
     global _connected
+    if not _overrides:
+        for function in tuple(on_use):
+            function()
     if _overrides:
         return _overrides[-1]
     wanted = options()
@@ -157,6 +163,10 @@ def override(client: Cluster) -> Iterator[None]:
         yield
     finally:
         _overrides.remove(client)
+
+
+def is_overridden() -> bool:
+    return bool(_overrides)
 
 
 def options() -> dict[str, Any]:

@@ -18,6 +18,9 @@ from ..records import Duration
 from ._cluster import Cluster, connect
 from ._holds import Opening
 
+# A test cluster sets this variable beside the COTERIE_NODE_* variables that describe its node.
+TESTING = "COTERIE_TESTING"
+
 _CLIENT_OPTIONS = tuple(inspect.signature(connect).parameters)
 
 
@@ -41,6 +44,8 @@ def start_for(caller: str | None, client: Mapping[str, Any] | None, start_timeou
                                   f"{', '.join(_CLIENT_OPTIONS)}, or pass it outside client")
         fallbacks = listed(options.pop("nodes", None) or [])
         line = settings_line(settings, _CLIENT_OPTIONS)
+        if os.environ.get(TESTING):
+            fallbacks, line, options["token"] = [], b"{}", ""
         attachment = Attachment(Invocation.here(line, ms(start_timeout) or 1, caller))
         try:
             ready = await attachment.until_ready()

@@ -6,5 +6,8 @@ that the back ends share, which the application can also use, e.g. for locks.
 """
 
 from .._shared import cluster
+from ..testing._django import isolate_django_tests
 
 __all__ = ["cluster"]
+
+isolate_django_tests()

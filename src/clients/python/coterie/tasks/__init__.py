@@ -4,6 +4,7 @@ Tasks need version 0.4.0 on all nodes. All durations are in seconds.
 """
 
 from .._shared import cluster, configure, lifespan
+from ..testing._django import isolate_django_tests
 from ._definition import TaskFunction, task
 from ._execution import TaskContext, current_task, running_task
 from ._hooks import on_process_start, on_process_stop
@@ -14,3 +15,5 @@ from ._worker import TaskWorker
 __all__ = ["ProcessPool", "TaskContext", "TaskFailed", "TaskFunction", "TaskResult", "TaskWorker",
            "cluster", "configure", "current_task", "lifespan", "on_process_start",
            "on_process_stop", "running_task", "task"]
+
+isolate_django_tests()  # A project can use tasks without the application coterie.django.

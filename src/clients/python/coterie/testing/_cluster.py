@@ -16,6 +16,7 @@ from .._blocking.cluster import Cluster, connect
 from .._core.common.clock import monotonic
 from .._core.common.shapes import in_seconds
 from .._core.managed.program import find_program
+from ..aio._start import TESTING
 from ..errors import BadArgument, Closed, Unavailable
 from ..records import Duration
 from ._node import LocalNode
@@ -37,15 +38,16 @@ class LocalCluster:
     are ignored. `args` are additional options of `coterie run`. If a node exits, or the cluster is
     not ready within `timeout` seconds, the constructor raises Unavailable with the nodes' logs.
 
-    With `managed`, `env` and `as_default` also make `coterie.start` share the first node, unless
-    the call sets `data` itself. The cluster keeps control of that node.
+    `env` and `as_default` also make `coterie.start` share the first node, whatever its settings.
+    The cluster keeps control of that node. With `managed=True`, this excludes calls that set `data`
+    themselves, and with `managed=False`, it excludes all calls.
     """
 
     def __init__(self, nodes: int = 1, *, args: Sequence[str] = (),
-                 timeout: Duration = 60, managed: bool = False) -> None:
+                 timeout: Duration = 60, managed: bool | None = None) -> None:
         if nodes not in (1, 3, 5):
             raise BadArgument(f"invalid number of nodes {nodes!r}: use 1, 3 or 5")
-        self._name, self._serves_start = f"test-{secrets.token_hex(8)}", managed
+        self._name, self._managed = f"test-{secrets.token_hex(8)}", managed
         program = find_program(FileNotFoundError)
         command = [program, "run", "--cluster", self._name, "--no-busy-wait", *args]
         self.nodes: list[LocalNode] = []
@@ -89,7 +91,9 @@ class LocalCluster:
         """A complete environment in which child processes and the CLI use these nodes."""
         env = {**_environment_without_settings(), "COTERIE_API": ",".join(self.addresses),
                "COTERIE_NODE": self.nodes[0].address}
-        if self._serves_start:
+        if self._managed is None:
+            env[TESTING] = "1"
+        if self._managed is not False:
             env.update(COTERIE_NODE_DATA=self.nodes[0].address, COTERIE_NODE_CLUSTER=self._name,
                        COTERIE_NODE_BOOTSTRAP="single", COTERIE_NODE_BIND="127.0.0.1:0")
         return env

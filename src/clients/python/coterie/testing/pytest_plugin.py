@@ -15,7 +15,7 @@ from ._cluster import LocalCluster
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
-        "markers", "coterie(nodes=1, args=(), timeout=60, managed=False): configure the "
+        "markers", "coterie(nodes=1, args=(), timeout=60, managed=None): configure the "
         "coterie_cluster fixture")
 
 
