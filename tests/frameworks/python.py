@@ -19,7 +19,7 @@ import tempfile
 HERE = pathlib.Path(__file__).resolve().parent
 CASES = HERE / "python_cases"
 SOURCE = HERE.parents[1] / "src/clients/python"
-CONDA_CASES = ["test_django_tasks.py", "test_django_results.py", "test_tracing.py"]
+CONDA_CASES = ["test_django_tasks.py", "test_django_results.py", "test_tracing.py", "test_fastapi.py", "test_managed_node.py"]
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parent / "integration"))
@@ -52,7 +52,7 @@ def run_with_conda_packages(folder: str, cases: pathlib.Path, env: dict[str, str
         print("skipped: the cases for Django 6 and OpenTelemetry need micromamba")
         return 0
     subprocess.run(["micromamba", "create", "--yes", "--quiet", "--prefix", f"{folder}/conda", "--override-channels", "--channel", "conda-forge",
-                    "python=3.13", "django>=6", "opentelemetry-sdk", "pytest"], check=True)
+                    "python=3.13", "django>=6", "opentelemetry-sdk", "pytest", "fastapi", "uvicorn", "httpx"], check=True)
     return subprocess.run([f"{folder}/conda/bin/python", "-m", "pytest", f"--basetemp={folder}/tmp", *CONDA_CASES], cwd=cases, env=env).returncode
 
 
@@ -63,13 +63,14 @@ def main():
         return 77
     options = [word for word in sys.argv[1:] if word != "--long"]
     selection = [] if "--long" in sys.argv else ["-m", "not long"]
-    lint = subprocess.run(["flake8", "--isolated", "-j1", "--max-line-length=160", CASES, __file__])
+    lint = subprocess.run(["flake8", "--isolated", "-j1", "--max-line-length=160", CASES, __file__, HERE.parents[1] / "docs/examples/fastapi_archive.py"])
     with tempfile.TemporaryDirectory(prefix="coterie-py-") as folder:
         # Child processes share the bytecode of these copies, and the source tree stays clean.
         cases = shutil.copytree(CASES, pathlib.Path(folder, "cases"))
         shutil.copytree(SOURCE / "coterie", cases / "coterie")
         shutil.copy(HERE.parents[1] / "docs/how-to/python-applications.md", cases)
         shutil.copy(HERE.parents[1] / "docs/examples/python_tracing.py", cases)
+        shutil.copy(HERE.parents[1] / "docs/examples/fastapi_archive.py", cases)
         env = {**os.environ, "COTERIE_BIN": os.path.abspath(os.environ["COTERIE"]), "PYTHONDONTWRITEBYTECODE": "", "XDG_STATE_HOME": f"{folder}/state",
                "PYTHONPATH": os.pathsep.join(filter(None, [str(cases), os.environ.get("PYTHONPATH")])),
                "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_PLUGINS": "coterie.testing.pytest_plugin", **released_parts(pathlib.Path(folder, "released"))}
