@@ -54,7 +54,7 @@ def signal_all(service, number):
             os.kill(pid, number)
 
 
-@pytest.mark.parametrize("pool", ["processes", "threads"])
+@pytest.mark.parametrize("pool", ["processes", pytest.param("threads", marks=pytest.mark.long)])
 def test_a_deploy_that_signals_every_process_costs_no_task(python, storage, tmp_path, pool):
     def start(path):
         env = {**os.environ, "SERVICE": str(tmp_path), "PATH": path, "ARCHIVE_URL": f"http://127.0.0.1:{storage.server_port}",

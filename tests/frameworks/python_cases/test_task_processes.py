@@ -11,7 +11,7 @@ import threading
 
 import pytest
 
-from coterie.tasks import TaskFailed, TaskWorker, task
+from coterie.tasks import TaskFailed, TaskWorker, _memory, task
 from shop import process_tasks
 from shop.pool_tasks import process_id
 from support import PATIENCE, read_until, until
@@ -247,10 +247,15 @@ def test_memory_limits_count_programs_but_not_what_was_imported(start, queue):
     start("--pool=processes", "--memory-limit=100MiB", "--max-memory-per-child=100MiB", setup="model = b'x' * (150 << 20)")
     run_python = process_tasks.run_python.using(queue=queue)
     child = process_id.using(queue=queue).enqueue(60 << 20).get(PATIENCE)
-    run_python.enqueue("", times=300).get(PATIENCE)  # Each briefly shares the child's 60 MiB.
     assert process_id.using(queue=queue).enqueue().get(PATIENCE) == child
     with pytest.raises(TaskFailed, match="memory limit of 100 MiB"):
         run_python.enqueue("import signal; data = b'x' * (60 << 20); signal.pause()").get(PATIENCE)
+
+
+def test_a_program_that_is_starting_does_not_count_its_parent_again(python):
+    parent = python("-c", "import subprocess; data = b'x' * (60 << 20); print('starting')\nwhile True: subprocess.run(['true'])", start_new_session=True)
+    read_until(parent, "starting")
+    assert sum(_memory.memory_of_group(parent.pid) > 100 << 20 for _ in range(300)) < 5
 
 
 @both_pools

@@ -61,9 +61,8 @@ def complete_and_read_line():
 
 
 @task
-def run_python(code, times=1):
-    for _ in range(times):
-        subprocess.run([sys.executable, "-c", code] if code else ["true"], check=True)
+def run_python(code):
+    subprocess.run([sys.executable, "-c", code], check=True)
 
 
 class Odd(Exception):

@@ -11,6 +11,7 @@ the child's process id on it, and later its exit code. The worker shuts it down 
 from __future__ import annotations
 
 import contextlib
+import gc
 import os
 import selectors
 import signal
@@ -125,6 +126,7 @@ class _Server:
         self._die_with_parent = _find_parent_death_signal()
 
     def serve(self) -> None:
+        gc.freeze()  # Collections would make each child copy the memory of all imported objects.
         # A signal for the worker's process group or its whole service must leave time to clean up.
         os.setsid()
         for number in (signal.SIGINT, signal.SIGTERM):
