@@ -25,6 +25,18 @@ def test_the_testing_examples(python, project, command):
     assert process.returncode == 0, output
 
 
+@pytest.mark.coterie(timeout=PATIENCE)
+def test_the_fastapi_example(coterie_client, python, project):
+    pytest.importorskip("fastapi", reason="apt-get install python3-fastapi python3-httpx")
+    process = python("-c", """if True:
+        from fastapi.testclient import TestClient
+        import web
+        web.app.router.lifespan_context = web.lifespan  # Debian 12's FastAPI ignores the argument.
+        with TestClient(web.app) as client:
+            print("enqueued", client.post("/users?address=ada").json())""", cwd=project)
+    assert read_until(process, "enqueued") == "enqueued default:1\n" and coterie_client.values.get("users/ada")
+
+
 @pytest.mark.coterie(managed=True, timeout=PATIENCE)
 def test_the_settings_and_the_schedule(django_project, coterie_client, python, project):
     read_until(python("-m", "django", "coterie_worker", "reports", "--settings=settings", cwd=project), "ready for tasks")
