@@ -39,7 +39,7 @@ struct held_lock {
   std::uint64_t fence = 0;
 };
 
-/// Overrides node_options::call_timeout for the current thread while this object exists, for example `call_within
+/// Overrides the setting `call-timeout` for the current thread while this object exists, for example `call_within
 /// limit(200ms);`. It applies to blocking calls that have no timeout argument. Calls that would otherwise wait
 /// indefinitely, such as cluster_mutex::lock() and journal::process(), fail with errc::timeout after this limit.
 ///

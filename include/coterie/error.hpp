@@ -28,7 +28,7 @@ enum class errc {
   indeterminate,   ///< The write may or may not take effect. Retry only if it is idempotent.
   in_callback,     ///< The function would block and is not allowed in this callback.
   exists,          ///< An object with this name already exists.
-  no_shared_home,  ///< The node was started without a shared directory (node_options::shared_home).
+  no_shared_home,  ///< The node was started without a shared directory (the setting `shared-home`).
   not_found,       ///< The requested object, such as a job, key or node, does not exist.
   held,            ///< The lock is held by another owner, or a worker is using the queue or entry.
   bad_argument,    ///< An argument is invalid. The message says which one and why.

@@ -34,7 +34,7 @@ namespace coterie {
 [[gnu::visibility("default")]] std::vector<std::byte> atomic_read(const std::filesystem::path& path, std::error_code&);
 
 /// Returns `version`, followed by `+` and a digest of the file `artifact` in 16 hexadecimal digits. Use the result in
-/// node_options::plugins, so that nodes also detect different builds of the same version. The digest is the same on all
+/// the setting `plugin`, so that nodes also detect different builds of the same version. The digest is the same on all
 /// platforms and in all releases, but it is not cryptographic. The call reads the whole file and has no timeout.
 ///
 /// Fails with errc::not_found if the file does not exist, errc::bad_argument if it is not a regular file, and

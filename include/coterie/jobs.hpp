@@ -248,7 +248,7 @@ enum class if_exists {
 /// Schedules, runs and inspects jobs. Obtain it from node::jobs(). Thread-safe. All reads are linearizable, except for
 /// stale_jobs() and stale_history().
 ///
-/// Blocking calls take up to node_options::call_timeout and can fail with errc::no_quorum, errc::timeout,
+/// Blocking calls take up to the call timeout and can fail with errc::no_quorum, errc::timeout,
 /// errc::indeterminate, errc::closed or errc::in_callback. Most calls are safe to retry after errc::indeterminate.
 /// There are two exceptions: retrying run_now() can start a second run, and retrying schedule_job() without an id can
 /// create a second job.

@@ -88,7 +88,7 @@ class [[gnu::visibility("default")]] journal_batch {
 /// cursor per journal, and consumer() provides additional ones. Thread-safe.
 ///
 /// Blocking calls can fail with errc::closed or errc::in_callback. Calls that need a quorum wait up to
-/// node_options::call_timeout and can also fail with errc::no_quorum, errc::timeout or errc::indeterminate.
+/// the call timeout and can also fail with errc::no_quorum, errc::timeout or errc::indeterminate.
 class [[gnu::visibility("default")]] journal {
  public:
   /// Appends an entry and returns its id once it is durable on a quorum. Fails with errc::limit if `type` exceeds 255

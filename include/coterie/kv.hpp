@@ -42,7 +42,7 @@ struct kv_list {
 /// Options for writing a key.
 struct kv_options {
   /// If true, the key is ephemeral: it is deleted when this node stops or fails to renew its session within
-  /// node_options::session_ttl, for example during a process pause or a loss of quorum. To restore the key after such
+  /// the setting `session-ttl`, for example during a process pause or a loss of quorum. To restore the key after such
   /// an expiry, watch it and put it again from your own thread, not from the watch callback.
   bool ends_with_node = false;
   /// A lock that must still be held for the write to succeed, as returned by cluster_mutex::guard(). If the lock has
@@ -248,7 +248,7 @@ class [[gnu::visibility("default")]] kv_pages {
 /// The key-value store. Obtain it from node::kv(). Thread-safe.
 ///
 /// Reads and writes block until a quorum responds, or fail with errc::no_quorum, errc::timeout or errc::indeterminate
-/// within node_options::call_timeout. They can also fail with errc::in_callback or errc::closed; a write that was in
+/// within the call timeout. They can also fail with errc::in_callback or errc::closed; a write that was in
 /// progress when the node stopped may have been applied.
 ///
 /// Keys must be 1 to 255 bytes of printable UTF-8, or the call fails with errc::bad_name. Writes fail with errc::limit

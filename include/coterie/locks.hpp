@@ -118,11 +118,11 @@ class [[gnu::visibility("default"), nodiscard("discarding the lease releases the
 /// works with std::lock_guard, std::unique_lock and std::scoped_lock. Waiters are served in arrival order, except that
 /// waiting threads on the same node are served as a group (see docs/services/locks.md).
 ///
-/// The lock is held only while the node can renew its lease (node_options::session_ttl). Long-running work should watch
+/// The lock is held only while the node can renew its lease (the setting `session-ttl`). Long-running work should watch
 /// lost() or pass fence() to the resource that it writes to.
 ///
 /// Threads may share a handle; functions such as held() and unlock() apply to the calling thread. Blocking calls fail
-/// with errc::no_quorum if no quorum is reachable for node_options::call_timeout, errc::passive if the node is passive
+/// with errc::no_quorum if no quorum is reachable for the call timeout, errc::passive if the node is passive
 /// (see node::passivate()), errc::closed if it stops, and errc::in_callback if made on its callback thread.
 class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock: call lock()")]] cluster_mutex {
  public:

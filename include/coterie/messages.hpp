@@ -66,8 +66,8 @@ class [[gnu::visibility("default")]] messenger {
   /// Sends a message to every other live node, without blocking. Listeners on this node do not receive it. Messages
   /// from one node on one channel arrive in order.
   ///
-  /// Fails with errc::limit if the message violates node_options::max_channel, max_body or message_profile. The same
-  /// error occurs if node_options::messages_per_second is exceeded or the send queue is full (65,536 messages or 64
+  /// Fails with errc::limit if the message violates `max-channel`, `max-body` or `message-profile`. The same
+  /// error occurs if the setting `messages-per-second` is exceeded or the send queue is full (65,536 messages or 64
   /// MiB); in those two cases, retry later. Fails with errc::closed if the node has stopped.
   void publish(std::string_view channel, std::string_view body);
   void publish(std::string_view channel, std::string_view body, std::error_code&);
@@ -87,7 +87,7 @@ class [[gnu::visibility("default")]] messenger {
   subscription answer(std::string_view channel, std::function<std::string(const message&)> f, executor = {});
 
   /// Sends a request to the named node, which may be this one, and returns the reply. If `timeout` is omitted,
-  /// node_options::call_timeout applies, unless a call_within object overrides it on this thread.
+  /// the setting `call-timeout` applies, unless a call_within object overrides it on this thread.
   ///
   /// Fails with errc::indeterminate if no reply arrived but the handler may have run, and with errc::timeout if the
   /// node was not reached in time. Fails with errc::not_found if the node does not exist or has no handler, and with
@@ -108,7 +108,7 @@ class [[gnu::visibility("default")]] messenger {
   using on_answers = std::function<void(std::error_code, std::vector<node_answer>)>;
   /// Sends a request to `node`, or to all live nodes if `node` is empty, without blocking. The handler registered for
   /// `channel` receives `body`. The callback is called once, when every target has replied or failed, or when `timeout`
-  /// elapses (by default node_options::call_timeout).
+  /// elapses (by default the call timeout).
   void async_ask(std::string_view node, std::string_view channel, std::string_view body, on_answers,
                  std::optional<ms> timeout = {});
 

@@ -179,7 +179,7 @@ enum class local_folder {
   caches,  ///< The `caches` directory, for files that can be regenerated, such as a search index.
 };
 
-/// The standard subdirectories of the shared directory (node_options::shared_home).
+/// The standard subdirectories of the shared directory (the setting `shared-home`).
 enum class shared_folder {
   data,     ///< The `data` directory, for attachments and other user content.
   caches,   ///< The `caches` directory, for files that can be regenerated.
@@ -199,7 +199,7 @@ enum class node_state {
   stopping,     ///< stop() was called. The node is releasing its locks and work but remains a member.
   leaving,      ///< leave() was called. The node is giving up its membership.
   stopped,      ///< The node has stopped. Call node::start() again to restart it.
-  left,         ///< The node has left the cluster. It can return only with node_options::rejoin.
+  left,         ///< The node has left the cluster. It can return only with the setting `rejoin`.
   failed,       ///< The node's disk failed or the cluster rejected the node. See node::end_reason().
   passive,      ///< The node is a member but acquires no locks and runs no jobs. See node::passivate().
   activating,   ///< The node is changing from passive to active.
@@ -269,14 +269,14 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// those callbacks can run only on the calling thread, this wait is limited to 100 ms.
   ///
   /// Fails with errc::timeout, errc::closed or errc::in_callback, or with errc::unavailable if
-  /// node_options::refuse_on_plugin_mismatch prevents activation. The node stays passive after an error.
+  /// the setting `refuse-on-plugin-mismatch` prevents activation. The node stays passive after an error.
   void activate(ms timeout = ms(10'000));
   void activate(ms timeout, std::error_code&);
   /// Drains the node for maintenance, standby or shutdown, and blocks until it is passive. A passive node still
   /// replicates, votes and processes journals, but it acquires no locks and runs no jobs or queue handlers.
   ///
   /// Draining has three steps:
-  /// 1. The node fails its readiness check but keeps working until node_options::gate_delay has elapsed.
+  /// 1. The node fails its readiness check but keeps working until the drain delay has elapsed.
   /// 2. accepting_requests() becomes false. Running jobs and bound_executor() tasks have up to `drain` to finish.
   /// 3. The node loses its locks and asks the remaining jobs to stop. A job that is still running 2 s later is recorded
   ///    as aborted, unless it has job_config::rerun_if_lost set.
@@ -292,7 +292,7 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   void passivate(ms drain, passive_until);
   void passivate(ms drain, std::error_code&, passive_until);
   /// Returns true if the application should accept user requests: the node has been activated and is not stopping.
-  /// After passivate() is called, the result stays true until node_options::gate_delay has elapsed. A network partition
+  /// After passivate() is called, the result stays true until the drain delay has elapsed. A network partition
   /// does not change the result. Never blocks.
   [[nodiscard("reject the request if this returns false")]] bool accepting_requests() const noexcept { return gate(); }
   /// Older name of accepting_requests().
@@ -354,7 +354,7 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// callback. Fails with errc::closed or errc::limit. See docs/services/membership.md.
   subscription watch_members(std::function<void(const member_event&)>, executor = {}) const;
   /// Updates this node's tags, which all members can see. Tags in `set` are added or overwritten, and tags named in
-  /// `remove` are deleted if they exist. A restart resets the tags to node_options::tags. Fails with errc::limit if the
+  /// `remove` are deleted if they exist. A restart resets the tags to the setting `tag`. Fails with errc::limit if the
   /// tags exceed 512 bytes in total, and with errc::bad_argument for an empty key.
   void set_tags(const std::map<std::string, std::string>& set, const std::vector<std::string>& remove = {});
   void set_tags(const std::map<std::string, std::string>& set, const std::vector<std::string>& remove,
@@ -377,7 +377,7 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   std::filesystem::path data_directory(local_folder, std::error_code&) const;
   /// Older name of data_directory().
   std::filesystem::path local_home() const;
-  /// Returns the absolute path of the shared directory (node_options::shared_home), or an empty path if none is
+  /// Returns the absolute path of the shared directory (the setting `shared-home`), or an empty path if none is
   /// configured. The call does not access the directory.
   std::filesystem::path shared_home() const;
   /// Returns a subdirectory of the shared directory, creating it if necessary. Fails with errc::no_shared_home if no
@@ -385,7 +385,7 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// errc::unavailable if the subdirectory cannot be created, and with errc::closed if the node has stopped.
   std::filesystem::path shared_home(shared_folder) const;
   std::filesystem::path shared_home(shared_folder, std::error_code&) const;
-  /// Returns the actual HOST:PORT of the node_options::http listener, or an empty string if it is disabled.
+  /// Returns the actual HOST:PORT of the `http` listener, or an empty string if it is disabled.
   std::string http_address() const;
 
   // ---- Asynchronous forms of the functions above (see coterie/async.hpp)

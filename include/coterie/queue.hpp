@@ -349,7 +349,7 @@ struct queue_details : queue_info {
 
 /// A handle to a named queue, returned by node::open_queue(). Copies refer to the same queue. Thread-safe.
 ///
-/// Unless documented otherwise, calls wait up to node_options::call_timeout for a quorum to respond. They can fail with
+/// Unless documented otherwise, calls wait up to the call timeout for a quorum to respond. They can fail with
 /// errc::no_quorum, errc::timeout, errc::indeterminate, errc::closed or errc::in_callback. They fail with
 /// errc::unavailable until the cluster has been upgraded to support queues (feature level 4; see
 /// docs/how-to/upgrade.md). Controls, handler timeouts, binary messages, wait(), retry_now(), cancel(), release_key()

@@ -121,7 +121,7 @@ void add_latencies(families& f, const wire::latencies& all) {
                 r.requests, {{"method", r.method}, {"route", r.route}});
   for (const auto& q : all.queues) {
     const labels l{{"queue", q.queue}};
-    f.durations("queue_wait", "Time from when an entry is due until its delivery, recorded by the leader", q.wait, l);
+    f.durations("queue_wait", "Time from when an entry is ready until its delivery, recorded by the leader", q.wait, l);
     f.durations("queue_handler_duration", "Time from a delivery until its outcome, recorded by the leader", q.handler,
                 l);
   }

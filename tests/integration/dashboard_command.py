@@ -32,6 +32,7 @@ def check_guard(url):
         ("foreign", f"Authorization: Bearer {token}\r\nOrigin: http://example.org\r\n"))], ["403", "403", "200", "403"])
     page = exchange(port, f"GET / HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\n\r\n" + put("pipelined"))
     check("the page itself needs no token, and does not contain it", "<script>" in page and token not in page, page[:200])
+    same("a body needs the token too", exchange(port, "GET / HTTP/1.1\r\nContent-Length: 9999999\r\n\r\n")[9:12], "403")
     same("malformed input closes the connection", exchange(port, "\0\r\n\r\n"), "")
     same("no other request had an effect", [key for key in ("missing", "wrong", "right", "foreign", "pipelined") if key in coterie("kv", "list")], ["right"])
 

@@ -211,11 +211,12 @@ def missing_feature(node, case):
         node.connect().begin(operation, **arguments).take().next(count=1)  # A snapshot may send its request only for the first item.
 
 
-@rule("Workers", "A run's result is sent again without its failure if the node refuses that", {"session": True, "stream": False})
-def failure_of_a_run(node, has_session):
-    route = "POST session/runs" if has_session else "POST results"
-    node.on(route, lacking("failure", ok()))
-    if has_session:
+@rule("Workers", "A run's result is sent again without its failure if the node refuses that", {
+    "session": ("POST session/runs", []), "after a lost response": ("POST session/runs", [drop]), "stream": ("POST results", [])})
+def failure_of_a_run(node, case):
+    route, earlier = case
+    node.on(route, *earlier, lacking("failure", ok()))
+    if "session" in route:
         node.on("POST work/jobs", stream(READY))
         worker = node.connect().runner(name="r")
         node.work.append({"ticket": "t", "runner": "r", "run": run_line("t")["run"]})

@@ -77,7 +77,7 @@ std::string text_of_entry(const wire::entry_status& s) {
   if (s.losses != 0) add("workers lost", std::to_string(s.losses));
   if (e.item.handler_timeout != ms(0)) add("timeout", human(e.item.handler_timeout));
   for (const auto& [label, time] :
-       {std::pair("created", e.created), {"due", s.due}, {"started", s.started}, {"finished", s.finished}})
+       {std::pair("created", e.created), {"ready", s.due}, {"started", s.started}, {"finished", s.finished}})
     if (time != wall_time()) add(label, human(time));
   add("worker", s.worker);
   add("traceparent", e.item.traceparent);

@@ -52,7 +52,8 @@ void send_problem(int fd, std::string_view status, const char* code, const char*
 
 // Comparing hashes takes a time that reveals nothing about the token.
 bool is_allowed(const browser_request& r, const std::string& token) {
-  return (r.method() == http::verb::get && r.target() == "/") ||
+  const bool has_body = r.count(http::field::content_length) + r.count(http::field::transfer_encoding) != 0;
+  return (r.method() == http::verb::get && r.target() == "/" && !has_body) ||
          secure::hash_of_token(std::string(r[http::field::authorization])) == secure::hash_of_token("Bearer " + token);
 }
 

@@ -22,7 +22,7 @@ export const entryView = {
       Group: e.group && h('a', {href: href('queue', e.queue, {group: e.group})}, e.group),
       Attempt: e.attempt, 'Maximum attempts': e.attempts, Postponements: e.postponements || null, 'Workers lost': e.losses || null,
       Worker: ownerLink(e.worker), Priority: e.priority, 'Idempotency key': e.key,
-      Created: timestamp(e.created), Due: timestamp(e.due), Started: timestamp(e.started), Finished: timestamp(e.finished),
+      Created: timestamp(e.created), Ready: timestamp(e.due), Started: timestamp(e.started), Finished: timestamp(e.finished),
       Duration: e.started && e.finished && took(time(e.finished) - time(e.started)),
       'Handler timeout': e.handler_timeout_ms && exactDuration(e.handler_timeout_ms), 'Fencing token': e.fence, 'Trace context': e.traceparent}),
     attemptHistory(e), payload('Progress', e, 'progress'), payload('Result', e, 'result'),

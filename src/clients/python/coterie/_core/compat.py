@@ -71,8 +71,12 @@ def is_unsupported(error: Error, since: str) -> bool:
 
 
 def refuses_failure(error: Error) -> bool:
-    """Returns whether an older node has refused the `failure` in the result of a job run."""
-    return isinstance(error, BadArgument) and "'failure'" in str(error)
+    """Returns whether an older node has refused the `failure` in the result of a job run.
+
+    After an attempt without a response, that refusal is the cause of an Indeterminate.
+    """
+    refusal = error.__cause__ or error
+    return isinstance(refusal, BadArgument) and "'failure'" in str(refusal)
 
 
 def refusal_of_rewind(error: Error) -> Error:

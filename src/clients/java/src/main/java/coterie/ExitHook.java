@@ -100,7 +100,7 @@ final class ExitHook {
     long idleAt = System.nanoTime();
     // After a signal or System.exit(), the later threads can include some that never end.
     await((exiting.getName().equals(LAST_THREAD) ? deadline : idleAt) + Lifecycle.GRACE,
-        () -> onLoop(() -> !hasLaterThreads()));
+        () -> onLoop(() -> true) && !hasLaterThreads());
     // The lock holders have not been asked to finish yet, so that wait does not count for them.
     long lockDeadline = deadline + System.nanoTime() - idleAt;
     client.withoutNewHolders(() -> endAfterLocks(lockDeadline));

@@ -81,7 +81,7 @@ final class ResultSender {
         batch.forEach(pending -> write(queue, List.of(pending), () -> { }));
         then.run();
         return;
-      } else if (queue == null && OlderNodes.lacksField(failure.error(), "failure")) {
+      } else if (queue == null && OlderNodes.refusesFailure(failure.error())) {
         batch.get(0).fields().remove("failure");
         write(null, batch, then);
         return;

@@ -173,7 +173,7 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
   private void tell(Shift shift, String key, Result result, Runnable then) {
     transport.send(result.request(key).at(shift.exchange.node()).repeatedWhile(() -> !shift.down))
         .then((answer, error) -> transport.loop().post(() -> {
-          if (error != null && result.hasFailure() && OlderNodes.lacksField(error, "failure")) {
+          if (error != null && result.hasFailure() && OlderNodes.refusesFailure(error)) {
             tell(shift, key, result.withoutFailure(), then);
             return;
           }

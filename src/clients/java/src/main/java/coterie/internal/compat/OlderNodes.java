@@ -46,6 +46,14 @@ public final class OlderNodes {
         || error.getMessage().startsWith("unknown parameter or field '" + name + "'"));
   }
 
+  /**
+   * Returns whether the node has refused the failure in a run's result. After an attempt without a
+   * response, that refusal is the cause of an indeterminate outcome.
+   */
+  public static boolean refusesFailure(Problem error) {
+    return lacksField(error.getCause() instanceof Problem cause ? cause : error, "failure");
+  }
+
   /** Returns whether this is the error for a request that requires a newer node. */
   public static boolean isUnsupported(Problem error) {
     return error.is("unavailable") && error.getMessage().startsWith(UNSUPPORTED);
