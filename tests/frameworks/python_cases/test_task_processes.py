@@ -1,6 +1,7 @@
 """What a task finds in its process: event loops, stop signals, forks, hooks, logging and memory limits."""
 
 import asyncio
+import contextlib
 import gzip
 import http.server
 import json
@@ -11,7 +12,7 @@ import threading
 
 import pytest
 
-from coterie.tasks import TaskFailed, TaskWorker, _memory, task
+from coterie.tasks import TaskFailed, TaskWorker, _memory, _signals, task
 from shop import process_tasks
 from shop.pool_tasks import process_id
 from support import PATIENCE, read_until, until
@@ -132,6 +133,32 @@ def test_any_failure_after_the_stop_signal_is_an_interruption(start, queue, pool
 def test_a_program_that_fails_without_a_stop_signal_fails_its_task(queue):
     with TaskWorker(queue), pytest.raises(TaskFailed, match="CalledProcessError"):
         process_tasks.run_python.using(queue=queue).enqueue("exit(1)").get(PATIENCE)
+
+
+def test_a_task_that_signals_its_own_processes_is_not_requeued(start, queue):
+    worker = start("--pool=processes", setup="import coterie.tasks._child as child; child.SHUTDOWN_DELAY = 0.1")
+    result = process_tasks.run_python.using(queue=queue).enqueue("import os; os.killpg(0, 15)")
+    assert "is dead-lettered" in read_until(worker, result.id)
+
+
+@pytest.mark.parametrize("ending, state", [("return", "dead"), ("exit", "ready"), ("program", "ready")])
+def test_leaving_the_block_of_a_worker_is_not_a_stop_signal(queue, monkeypatch, ending, state):
+    running, worker = threading.Event(), TaskWorker(queue)
+    # The programs of earlier cases must not count if they end during this one.
+    monkeypatch.setattr(_signals, "_ended_programs", lambda: ending == "program" and running.is_set())
+
+    @task(queue=queue)
+    def fail_during_shutdown():
+        running.set()
+        until(lambda: worker._is_finishing)
+        raise ValueError
+
+    with contextlib.suppress(SystemExit), worker:
+        result = fail_during_shutdown.enqueue()
+        assert running.wait(PATIENCE)
+        if ending == "exit":
+            raise SystemExit
+    assert result.status().state == state
 
 
 @both_pools

@@ -36,6 +36,7 @@ from ._hooks import process_hooks
 from ._logs import LogForwarding
 from ._signals import WaitForStop, handling_stop_signals
 
+SHUTDOWN_DELAY = 5.0  # After a signal for all processes, the worker has this long to react.
 _OUTCOMES = ("done", "retry", "reject", "requeue", "postpone", "again", "failed", "back")
 
 
@@ -71,7 +72,8 @@ class RemoteTask(Delivery):
             raise error
 
     def _wait_for_stop(self, timeout: float) -> bool:
-        return bool(self._ask("wait_for_stop", timeout) or self._was_signalled)
+        """A signal alone proves no shutdown: the task may have sent it, e.g. with `kill 0`."""
+        return bool(self._ask("wait_for_stop", SHUTDOWN_DELAY if self._was_signalled else timeout))
 
     def _ask(self, *message: object) -> object:
         if self._process != os.getpid():

@@ -16,7 +16,6 @@ from typing import IO, Any, Callable, Iterator, cast
 from .. import BadArgument, Duration, Failure, Task
 from .._blocking.thread import start_handler
 from .._core.common.clock import monotonic
-from .._core.common.native import Latch
 from .._core.common.shapes import in_seconds
 from .._shared import location
 from ._channel import Channel
@@ -25,7 +24,7 @@ from ._execution import (
 from ._fork_server import ForkServer, read_number
 from ._logs import LogForwarding
 from ._memory import memory_of_group, private_memory
-from ._signals import SIGNAL_SPREAD
+from ._signals import SIGNAL_SPREAD, Shutdown
 
 # A revoked task has this long to end. The cluster waits 5 s before it delivers the entry again.
 KILL_AFTER = 2.0
@@ -75,7 +74,7 @@ class PoolRunner:
     """
 
     def __init__(self, pool: ProcessPool, server: ForkServer, logs: LogForwarding,
-                 stopping: Latch) -> None:
+                 stopping: Shutdown) -> None:
         self._pool = pool
         self._server = server
         self._logs = logs
@@ -110,7 +109,7 @@ class PoolRunner:
         if task._piece.is_settled:
             log.warning("%s has reported its outcome, but then %s", label(task), ending.message)
             return lambda task: None
-        if task._is_revoked() or self._stopping.is_set:
+        if task._is_revoked() or self._stopping.is_signalled:
             return interrupted(context, ending)
         return failed(context, handler.policy, ending)
 
@@ -147,7 +146,7 @@ def _failing_the_pool() -> Iterator[None]:
 class _Child:
     """Its methods raise OSError only if the fork server has failed or the child cannot start."""
 
-    def __init__(self, server: ForkServer, logs: LogForwarding, stopping: Latch) -> None:
+    def __init__(self, server: ForkServer, logs: LogForwarding, stopping: Shutdown) -> None:
         with contextlib.ExitStack() as cleanup:
             self._stack_file = cleanup.enter_context(_anonymous_file())
             ours, theirs = _socket_pair(cleanup)
@@ -232,7 +231,7 @@ class _Child:
         if kind == "progress":
             task.progress(value)
         elif kind == "wait_for_stop":
-            self._channel.send("reply", self._stopping.wait(value))
+            self._channel.send("reply", self._stopping.explains_failure(value))
         else:
             before_report()
             try:

@@ -9,11 +9,26 @@ import signal
 import threading
 from typing import Callable, Iterator
 
+from .._core.common.native import Latch
+
 _SIGNALS = (signal.SIGTERM, signal.SIGINT)
 SIGNAL_SPREAD = 1.0  # A service manager has this long to signal all processes of the worker.
 
-# It waits for at most the given seconds, and returns whether the worker has been asked to stop.
-WaitForStop = Callable[[float], bool]
+WaitForStop = Callable[[float], bool]  # It leads to `Shutdown.explains_failure`.
+
+
+class Shutdown(Latch):
+    """Is set when a worker begins to shut down, with or without a stop signal."""
+
+    is_signalled = False
+
+    def explains_failure(self, timeout: float) -> bool:
+        """Returns whether a task's failure is an interruption.
+
+        Pass 0 unless a signal may have reached the task. Otherwise, any shutdown within `timeout`
+        seconds counts, because a server that embeds the worker handles the signal itself.
+        """
+        return self.wait(timeout) if timeout else self.is_signalled
 
 
 def stop_check(wait_for_stop: WaitForStop) -> Callable[[], bool]:

@@ -12,7 +12,6 @@ from typing import Any, Callable, Coroutine, Iterable, Iterator, Sequence
 from .. import BadArgument, Closed, Duration, Error, Indeterminate, LockLost, Task, Timeout, Worker
 from .._blocking.thread import start_handler
 from .._core.common.clock import monotonic
-from .._core.common.native import Latch
 from .._core.common.shapes import in_seconds
 from .._core.transport.retries import Tries, passes
 from .._shared import cluster, middleware
@@ -29,6 +28,7 @@ from ._logs import LogForwarding
 from ._loops import run_on_loop, use_single_loop
 from ._pool import PoolFailed, PoolRunner, ProcessPool
 from ._schedules import declare_schedule, enqueue_run, job_name, scheduled_tasks
+from ._signals import Shutdown
 from ._slots import OpenHandler, Slot
 
 DEFAULT_CONCURRENCY = 4
@@ -42,8 +42,8 @@ class TaskWorker:
 
     `queues` defaults to the queues of all imported tasks, and each runs `concurrency` at once. With
     `schedules`, the worker also creates and serves the jobs of those queues' scheduled tasks.
-    Leaving the block stops new deliveries, and waits for the running tasks. A task that fails from
-    then on is requeued.
+    Leaving the block stops new deliveries, and waits for the running tasks. A task that fails after
+    `finish`, KeyboardInterrupt or SystemExit is requeued.
 
     With a `pool`, tasks run in child processes, which are copies of this process as it is when the
     block is entered. Otherwise, they run in threads. A thread that is stuck after its task's
@@ -71,7 +71,7 @@ class TaskWorker:
         self._streams: list[Worker[Any]] = []
         self._slots: list[Slot] = []
         self._supervisor: threading.Thread | None = None
-        self._stopping = Latch()
+        self._stopping = Shutdown()
         self._failure: BaseException | None = None
         # For each queue, these hold its stream, the session or connection in which it was last
         # declared, and its limit of attempts if a task has depended on that.
@@ -95,19 +95,26 @@ class TaskWorker:
                 while steps:
                     steps.pop(0)()
         except BaseException:
-            self.finish()
+            self._drain()
             self._supervisor = start_handler("coterie-supervisor", lambda: self._supervise([]))
             self.wait()
             raise
         self._supervisor = start_handler("coterie-supervisor", lambda: self._supervise(steps))
         return self
 
-    def __exit__(self, *error: object) -> None:
-        self.finish()
+    def __exit__(self, kind: object, error: object, trace: object) -> None:
+        if isinstance(error, (KeyboardInterrupt, SystemExit)):
+            self.finish()
+        else:
+            self._drain()
         self.wait()
 
     def finish(self) -> None:
         """Starts a graceful shutdown and returns immediately. A signal handler may call this."""
+        self._stopping.is_signalled = True
+        self._drain()
+
+    def _drain(self) -> None:
         self._stopping.set()
         for stream in self._streams:
             stream.finish()
@@ -268,7 +275,7 @@ class TaskWorker:
             if self._is_finishing:  # The stream may not know yet.
                 delivery.requeue()
             else:
-                execute(delivery, find_handler, run, self._stopping.wait)(delivery)
+                execute(delivery, find_handler, run, self._stopping.explains_failure)(delivery)
         except LockLost as error:
             log.warning("the outcome of %s was ignored: %s", label(delivery), error)
 
@@ -342,7 +349,7 @@ class TaskWorker:
         if isinstance(error, PoolFailed):
             error = Error(str(error))
         self._failure = self._failure or error
-        self.finish()
+        self._drain()
 
 
 def _is_temporary(error: BaseException) -> bool:
