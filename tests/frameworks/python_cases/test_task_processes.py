@@ -103,6 +103,17 @@ def test_hooks_enclose_the_tasks_of_each_process(start, queue, pool):
     assert [output.count(text) for text in ("process stops", "ZeroDivisionError", "process exits", "worker exits")] == [processes] * 3 + [1], output
 
 
+def test_a_child_keeps_the_objects_of_the_workers_exit_handlers(start, queue, tmp_path):
+    worker = start("--pool=processes", "--max-tasks-per-child=1", setup="""
+        import atexit, tempfile
+        atexit.register(tempfile.TemporaryDirectory(prefix="scratch", dir=".").cleanup)""")
+    for _ in range(2):
+        process_id.using(queue=queue).enqueue().get(PATIENCE)
+    assert list(tmp_path.glob("scratch*"))
+    stop(worker)
+    assert not list(tmp_path.glob("scratch*"))
+
+
 @both_pools
 def test_a_start_hook_that_fails_stops_the_worker_before_it_takes_a_task(start, queue, pool):
     result = process_id.using(queue=queue).enqueue()

@@ -19,7 +19,7 @@ import socket
 import sys
 import threading
 from operator import methodcaller
-from typing import Any, Callable, Sequence, cast
+from typing import Any, Callable, Iterator, Sequence, cast
 
 from .. import Closed, LockLost, Task
 from .._core.common.process import INHERITED
@@ -31,7 +31,7 @@ from .._shared import use_cluster_at
 from ..records import Delivery
 from ._channel import Channel
 from ._execution import Outcome
-from ._fork_server import flush_output
+from ._fork_server import exit_now, flush_output
 from ._hooks import process_hooks
 from ._logs import LogForwarding
 from ._signals import WaitForStop, handling_stop_signals
@@ -99,7 +99,6 @@ def serve_tasks(descriptors: Sequence[int], logs: LogForwarding,
     signal.signal(signal.SIGUSR2, signal.SIG_DFL)
     faulthandler.register(signal.SIGUSR2, stack_file, all_threads=False, chain=True)
     faulthandler.enable(stack_file, all_threads=False)
-    atexit._clear()  # The worker's exit handlers could delete what it still uses.
     channel, log_channel = map(_channel_at, sockets)
     logs.send_to(log_channel)
     use_cluster_at(channel.receive()[1])
@@ -112,9 +111,7 @@ def serve_tasks(descriptors: Sequence[int], logs: LogForwarding,
         if task:
             task._was_signalled = True
 
-    with handling_stop_signals(on_signal), contextlib.ExitStack() as cleanup:
-        cleanup.callback(_finish_reporting)
-        cleanup.enter_context(process_hooks())
+    with handling_stop_signals(on_signal), process_hooks():
         channel.send("ready")
         while task := tasks.get():
             outcome = execute(cast(Task, task), task._wait_for_stop)
@@ -130,12 +127,31 @@ def _channel_at(descriptor: int) -> Channel:
     return Channel(connection)
 
 
-def _finish_reporting() -> None:
+@contextlib.contextmanager
+def exiting_child() -> Iterator[None]:
+    """Runs the exit handlers that are registered inside the block, and then ends the process.
+
+    The worker's handlers could delete what it still uses, and so could their objects' finalizers
+    after atexit._clear(). Handlers run in reverse order, so the exit precedes those of the worker.
+    """
+    error = None
+
+    def finish_reporting() -> None:
+        try:
+            close_at_exit()
+            if sentry := sys.modules.get("sentry_sdk"):  # Its own handler belongs to the worker.
+                sentry.flush()
+            logging.shutdown()
+        finally:
+            exit_now(error)
+
+    atexit.register(finish_reporting)
+    try:
+        yield
+    except BaseException as raised:
+        error = raised
     atexit._run_exitfuncs()
-    close_at_exit()
-    if sentry := sys.modules.get("sentry_sdk"):  # It relies on an exit handler of the worker.
-        sentry.flush()
-    logging.shutdown()
+    finish_reporting()  # A task has cleared the handlers.
 
 
 def _listen(channel: Channel, tasks: queue.SimpleQueue[RemoteTask | None]) -> None:

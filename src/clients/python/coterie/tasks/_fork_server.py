@@ -87,21 +87,21 @@ def ending_forks() -> Iterator[None]:
         yield
     except BaseException as error:
         if os.getpid() != process:
-            _exit(error)
+            exit_now(error)
         raise
     if os.getpid() != process:
-        _exit(None)
+        exit_now(None)
 
 
 def _run_and_exit(main: Callable[[], None]) -> NoReturn:
     try:
         main()
     except BaseException as error:
-        _exit(error)
-    _exit(None)
+        exit_now(error)
+    exit_now(None)
 
 
-def _exit(error: BaseException | None) -> NoReturn:
+def exit_now(error: BaseException | None) -> NoReturn:
     """Exits as Python would, but without the exit handlers, which belong to the worker."""
     status = 1
     try:

@@ -16,7 +16,7 @@ from .._core.common.shapes import in_seconds
 from .._core.transport.retries import Tries, passes
 from .._shared import cluster, middleware
 from .._workarounds import needed_queue_attempts, raise_queue_attempts
-from ._child import serve_tasks
+from ._child import exiting_child, serve_tasks
 from ._definition import TaskFunction, registry
 from ._entries import prepare_queue
 from ._execution import (
@@ -287,6 +287,7 @@ class TaskWorker:
             except Error as error:
                 log.warning("cannot raise the attempts of queue %s: %s", name, error)
 
+    @exiting_child()
     def _serve_in_child(self, logs: LogForwarding, descriptors: Sequence[int]) -> None:
         try:
             serve_tasks(descriptors, logs, lambda delivery, wait_for_stop: execute(
