@@ -114,6 +114,22 @@ def test_a_child_keeps_the_objects_of_the_workers_exit_handlers(start, queue, tm
     assert not list(tmp_path.glob("scratch*"))
 
 
+def test_a_worker_exits_although_its_shared_loop_is_stuck(start):
+    worker = start(setup="""
+        import threading
+        from coterie.tasks import _hooks, on_process_start, on_process_stop
+        _hooks.STOP_TIME = 0.1
+
+        @on_process_start
+        async def share_loop():
+            pass
+
+        @on_process_stop
+        async def block():
+            threading.Event().wait()""")
+    assert "TimeoutError" in stop(worker)
+
+
 @both_pools
 def test_a_start_hook_that_fails_stops_the_worker_before_it_takes_a_task(start, queue, pool):
     result = process_id.using(queue=queue).enqueue()

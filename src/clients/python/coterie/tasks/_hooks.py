@@ -11,6 +11,8 @@ from ._loops import run_on_loop
 
 F = TypeVar("F", bound=Callable[[], object])
 
+STOP_TIME = 10.0
+
 start_hooks: list[Callable[[], object]] = []
 _stop_hooks: list[Callable[[], object]] = []
 
@@ -28,8 +30,8 @@ def on_process_start(function: F) -> F:
 def on_process_stop(function: F) -> F:
     """Registers a function or coroutine function to run in each process after its last task.
 
-    It does not run in a process that is killed, and a child has 10 s to exit. An exception is
-    logged. The function that was registered last runs first.
+    It does not run in a process that is killed. A child has 10 s to exit, and so has a coroutine on
+    a loop that threads share. An exception is logged. The last registered function runs first.
     """
     _stop_hooks.append(function)
     return function
@@ -42,11 +44,11 @@ def process_hooks() -> Iterator[None]:
     yield
     for function in reversed(_stop_hooks):
         try:
-            _call(function)
+            _call(function, STOP_TIME)
         except Exception:
             log.exception("the on_process_stop hook %r raised an exception", function)
 
 
-def _call(function: Callable[[], object]) -> None:
+def _call(function: Callable[[], object], timeout: float | None = None) -> None:
     if inspect.iscoroutine(result := function()):
-        run_on_loop(result)
+        run_on_loop(result, timeout)

@@ -72,10 +72,13 @@ def use_single_loop() -> None:
         start_handler("coterie-loop", serve)
 
 
-def run_on_loop(coroutine: Coroutine[Any, Any, object]) -> object:
-    """Blocks until the coroutine has ended, and returns its result."""
+def run_on_loop(coroutine: Coroutine[Any, Any, object], timeout: float | None = None) -> object:
+    """Blocks until the coroutine has ended, and returns its result.
+
+    `timeout` applies only to the single loop, in which another coroutine may be stuck.
+    """
     if single := _single.get():
-        return asyncio.run_coroutine_threadsafe(coroutine, single[0]).result()
+        return asyncio.run_coroutine_threadsafe(coroutine, single[0]).result(timeout)
     loops = _loops.get()
     while not (loop := next((one for one in loops if one.lock.acquire(blocking=False)), None)):
         loops.append(_Loop())
