@@ -13,7 +13,7 @@ from support import PATIENCE
 
 @pytest.fixture(scope="session")
 def local():
-    with LocalCluster(timeout=PATIENCE, managed=False) as cluster:
+    with LocalCluster(timeout=PATIENCE) as cluster:
         yield cluster
 
 

@@ -82,6 +82,11 @@ def test_the_fixtures_replace_the_settings_of_start(coterie_client, python, tmp_
     assert list(coterie_client.values.keys()) == ["aio", "child", "lifespan"] and not (tmp_path / "data").exists()
 
 
+def test_a_local_cluster_does_not_replace_the_settings_of_start(local, tmp_path):
+    with local.as_default(), coterie.start(data=str(tmp_path / "data"), bootstrap="single", bind="127.0.0.1:0", wait_for_stop=True):
+        assert (tmp_path / "data").exists()
+
+
 @pytest.mark.coterie(managed=True, timeout=PATIENCE)
 def test_start_uses_the_cluster_of_the_fixture(coterie_client):
     with coterie.start() as started:

@@ -9,7 +9,7 @@ import shutil
 import tempfile
 import time
 from pathlib import Path
-from typing import Any, Callable, Iterator, Mapping, Sequence, TypeVar
+from typing import Any, Callable, Iterator, Literal, Mapping, Sequence, TypeVar
 
 from .. import _shared
 from .._blocking.cluster import Cluster, connect
@@ -38,13 +38,13 @@ class LocalCluster:
     are ignored. `args` are additional options of `coterie run`. If a node exits, or the cluster is
     not ready within `timeout` seconds, the constructor raises Unavailable with the nodes' logs.
 
-    `env` and `as_default` also make `coterie.start` share the first node, whatever its settings.
-    The cluster keeps control of that node. With `managed=True`, this excludes calls that set `data`
-    themselves, and with `managed=False`, it excludes all calls.
+    With `managed=True`, `env` and `as_default` also make `coterie.start` share the first node,
+    unless the call sets `data` itself. With `managed="always"`, they do so whatever its settings.
+    The cluster keeps control of that node.
     """
 
     def __init__(self, nodes: int = 1, *, args: Sequence[str] = (),
-                 timeout: Duration = 60, managed: bool | None = None) -> None:
+                 timeout: Duration = 60, managed: bool | Literal["always"] = False) -> None:
         if nodes not in (1, 3, 5):
             raise BadArgument(f"invalid number of nodes {nodes!r}: use 1, 3 or 5")
         self._name, self._managed = f"test-{secrets.token_hex(8)}", managed
@@ -91,9 +91,9 @@ class LocalCluster:
         """A complete environment in which child processes and the CLI use these nodes."""
         env = {**_environment_without_settings(), "COTERIE_API": ",".join(self.addresses),
                "COTERIE_NODE": self.nodes[0].address}
-        if self._managed is None:
+        if self._managed == "always":
             env[TESTING] = "1"
-        if self._managed is not False:
+        if self._managed:
             env.update(COTERIE_NODE_DATA=self.nodes[0].address, COTERIE_NODE_CLUSTER=self._name,
                        COTERIE_NODE_BOOTSTRAP="single", COTERIE_NODE_BIND="127.0.0.1:0")
         return env

@@ -26,7 +26,7 @@ def _start_if_testing() -> None:
     if _is_testing() and _shared.has_node():
         with _starting:
             if not _shared.is_overridden():
-                local = LocalCluster()
+                local = LocalCluster(managed="always")
                 atexit.register(local.close)
                 _until_exit.enter_context(local.as_default())
 

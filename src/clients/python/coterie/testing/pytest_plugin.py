@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from typing import Iterator
+from typing import Any, Iterator
 
 import pytest
 
@@ -15,7 +15,7 @@ from ._cluster import LocalCluster
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
-        "markers", "coterie(nodes=1, args=(), timeout=60, managed=None): configure the "
+        "markers", "coterie(nodes=1, args=(), timeout=60, managed='always'): configure the "
         "coterie_cluster fixture")
 
 
@@ -26,7 +26,8 @@ def coterie_cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
     It has one node, unless the test has a marker such as `@pytest.mark.coterie(nodes=3)`.
     """
     marker = request.node.get_closest_marker("coterie") or pytest.mark.coterie
-    with LocalCluster(*marker.args, **marker.kwargs) as cluster, cluster.as_default():
+    options: dict[str, Any] = {"managed": "always", **marker.kwargs}
+    with LocalCluster(*marker.args, **options) as cluster, cluster.as_default():
         yield cluster
 
 
