@@ -6,6 +6,7 @@ import gzip
 import http.server
 import json
 import os
+import pathlib
 import signal
 import textwrap
 import threading
@@ -304,6 +305,12 @@ def test_memory_limits_count_programs_but_not_what_was_imported(start, queue):
     assert process_id.using(queue=queue).enqueue().get(PATIENCE) == child
     with pytest.raises(TaskFailed, match="memory limit of 100 MiB"):
         run_python.enqueue("import signal; data = b'x' * (60 << 20); signal.pause()").get(PATIENCE)
+
+
+def test_memory_is_measured_without_smaps_rollup(monkeypatch):
+    monkeypatch.setattr(_memory, "Path", lambda name: pathlib.Path(name.replace("rollup", "missing")))
+    data = b"x" * (8 << 20)
+    assert _memory.private_memory(os.getpid()) >= len(data)
 
 
 def test_a_program_that_is_starting_does_not_count_its_parent_again(python):

@@ -22,10 +22,10 @@ def memory_of_group(group: int) -> int:
 
 def private_memory(pid: int) -> int:
     """Returns the bytes that a process has written and shares with no other, or 0 if unknown."""
-    try:
-        return int(_PRIVATE.findall(Path(f"/proc/{pid}/smaps_rollup").read_bytes())[0]) << 10
-    except (OSError, IndexError):
-        return 0
+    for name in ("smaps_rollup", "smaps"):  # Linux before 4.14 has only the slower file.
+        with contextlib.suppress(OSError):
+            return sum(map(int, _PRIVATE.findall(Path(f"/proc/{pid}/{name}").read_bytes()))) << 10
+    return 0
 
 
 def _borrows_memory(pid: int) -> bool:
