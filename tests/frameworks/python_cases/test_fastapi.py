@@ -48,8 +48,9 @@ def processes_of(service):
     return sorted(found)
 
 
-def signal_all(service, number):
-    for pid in processes_of(service):
+def signal_all(service, number, known=()):
+    """A process has no environment in the middle of exec(), so those that may call it must be `known`."""
+    for pid in sorted({*processes_of(service), *known}):
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, number)
 
@@ -76,7 +77,7 @@ def test_a_deploy_that_signals_every_process_costs_no_task(python, storage, tmp_
             submit()
 
     # The old release's gzip runs until the deploy's signal kills it.
-    (stuck := tmp_path / "gzip").write_text(f"#!/bin/sh\necho >>{tmp_path}/started\nexec {shutil.which('sleep')} 1000\n")
+    (stuck := tmp_path / "gzip").write_text(f"#!/bin/sh\necho $$ >>{tmp_path}/started\nexec {shutil.which('sleep')} 1000\n")
     stuck.chmod(0o700)
     (started := tmp_path / "started").touch()
     names, deployed = [], threading.Event()
@@ -92,7 +93,7 @@ def test_a_deploy_that_signals_every_process_costs_no_task(python, storage, tmp_
         traffic = stack.enter_context(ThreadPoolExecutor()).submit(keep_submitting)
         stack.callback(deployed.set)
         until(lambda: started.read_text().count("\n") == 4 or traffic.done() and traffic.result())
-        signal_all(tmp_path, signal.SIGTERM)
+        signal_all(tmp_path, signal.SIGTERM, map(int, started.read_text().split()))
         for process in old:
             output = process.communicate(timeout=PATIENCE)[0]
             assert process.returncode in (0, -signal.SIGTERM), output

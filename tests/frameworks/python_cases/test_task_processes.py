@@ -203,8 +203,9 @@ def test_a_slot_takes_no_entry_while_its_child_is_busy(start, client, queue):
         return result.status().state == "ready"
 
     first, second = process_tasks.complete_and_read_line.using(queue=queue).enqueue(), process_id.using(queue=queue).enqueue()
-    worker = start("--pool=processes", "--max-tasks-per-child=1", ready="starting", setup="""
-        from coterie.tasks import on_process_start, on_process_stop
+    worker = start("--pool=processes", "--max-tasks-per-child=1", ready="starting", setup=f"""
+        from coterie.tasks import _pool, on_process_start, on_process_stop
+        _pool._EXIT_TIME = {PATIENCE}
         on_process_start(lambda: input("starting\\n"))
         on_process_stop(lambda: input("ending\\n"))""")
     assert is_held_back(first)
@@ -259,6 +260,7 @@ def test_the_handlers_of_the_worker_receive_each_record_once(start, queue, tmp_p
     until(lambda: results[-1].status().state == "dead")
     output = stop(worker)
     records = [json.loads(line) for line in (tmp_path / "records").read_text().splitlines()]
+    records = [one for one in records if one["name"] in ("shop", "coterie.tasks")]  # A slow client may warn.
     assert output.count("last words") == 1 and output.count("in log_and_fail") == 3 and len(records) == 8, output
     for number in range(3):
         line, failure = records[2 * number:2 * number + 2]
@@ -313,10 +315,25 @@ def test_memory_is_measured_without_smaps_rollup(monkeypatch):
     assert _memory.private_memory(os.getpid()) >= len(data)
 
 
-def test_a_program_that_is_starting_does_not_count_its_parent_again(python):
-    parent = python("-c", "import subprocess; data = b'x' * (60 << 20); print('starting')\nwhile True: subprocess.run(['true'])", start_new_session=True)
-    read_until(parent, "starting")
-    assert sum(_memory.memory_of_group(parent.pid) > 100 << 20 for _ in range(300)) < 5
+def test_a_program_that_is_starting_does_not_count_its_parent_again(python, tmp_path):
+    def members():
+        found = 0
+        for path in pathlib.Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                found += os.getpgid(int(path.name)) == parent.pid
+        return found
+
+    os.mkfifo(tmp_path / "fifo")  # Opening it blocks the program between vfork() and exec().
+    parent = python("-c", """if True:
+        import os
+        data = b"x" * (60 << 20)
+        os.posix_spawnp("true", ["true"], os.environ, file_actions=[(os.POSIX_SPAWN_OPEN, 0, "fifo", os.O_RDONLY, 0)])""",
+                    cwd=tmp_path, start_new_session=True)
+    try:
+        until(lambda: members() == 2)
+        until(lambda: 60 << 20 < _memory.memory_of_group(parent.pid) < 120 << 20)
+    finally:
+        os.killpg(parent.pid, signal.SIGKILL)
 
 
 @both_pools
