@@ -213,8 +213,10 @@ result<std::string> normalize_cron(std::string_view text) {
   if (parts.size() == 1 && parts[0].starts_with('@')) {
     for (const auto& [name, quartz] : macros)
       if (name == lowered(parts[0])) return std::string(quartz);
-    return refuse_at(parts[0],
-                     "this macro is not known: write @hourly, @daily, @weekly, @monthly, @yearly or five fields");
+    return refuse_at(
+        parts[0],
+        fmt::format("the schedule {} is not known: write @hourly, @daily, @weekly, @monthly, @yearly or five fields",
+                    parts[0]));
   }
   if (parts.size() < time_fields.size())
     return refuse_at(text,

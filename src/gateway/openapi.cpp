@@ -47,11 +47,14 @@ json schema_of(const shape& s) {
   return j;
 }
 
-json content_of(std::string_view type, const char* as_json = "application/json") {
-  if (type.empty()) return json::object();
-  if (type == "bytes") return member("application/octet-stream", json::object());
-  return type.starts_with("application/") ? member(type, json::object())
-                                          : member(as_json, member("schema", schema_of(type)));
+json content_of(std::string_view types, const char* as_json = "application/json") {
+  auto j = json::object();
+  for (const auto type : parts_of(types, ' '))
+    if (type == "bytes" || type.starts_with("application/"))
+      j[type == "bytes" ? "application/octet-stream" : std::string(type)] = json::object();
+    else
+      j[as_json] = member("schema", schema_of(type));
+  return j;
 }
 
 bool is_required(const route& r, std::string_view name) {
@@ -130,9 +133,16 @@ json operation_of(const route& r) {
     j["requestBody"] =
         member("content", content_of(r.body, r.body_goes_on ? "application/x-ndjson" : "application/json"));
   if (is_required(r, "body")) j["requestBody"]["required"] = true;
-  // Without a schema, a generated client would accept a list here, and the node would store it as one message.
-  if (r.answer == "added" && r.body == "bytes")
-    j["requestBody"]["content"]["application/octet-stream"]["schema"] = schema_of("string");
+  if (r.body.starts_with("bytes ")) {
+    // Generators choose the first JSON type.
+    auto content = content_of(parts_of(r.body, ' ').back(), batch_media_type);
+    content.update(j["requestBody"]["content"]);
+    j["requestBody"]["content"] = std::move(content);
+    j["requestBody"]["description"] = fmt::format(
+        "Send a list to `{}-batches` instead. Here, it becomes the message of one entry, unless it has the "
+        "media type {} or `batch=true`.",
+        r.path.substr(0, r.path.size() - 2), batch_media_type);
+  }
   j["responses"][fmt::to_string(r.status)] = success_of(r);
   if (r.method == "GET" && r.path == "values/")
     j["responses"]["304"] = {

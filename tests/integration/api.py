@@ -136,8 +136,6 @@ class door:
         if got.status < 400:
             known = {p["name"] for p in operation["parameters"]}
             assert set(options) <= known, f"{options} are taken, and not described"
-            if options.get("batch"):  # The body is that of the route for lists.
-                operation = door.described.operation(method, "/v1/" + path.replace("s/", "-batches/", 1))
             if isinstance(body, dict):
                 door.described.hold(body, operation["requestBody"]["content"]["application/json"]["schema"])
         return got

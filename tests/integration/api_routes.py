@@ -347,7 +347,9 @@ def described(a):
     after = next(p["schema"] for p in paths["/v1/journals/{name}"]["get"]["parameters"] if p["name"] == "after")
     check("a journal's position can be passed back", schemas["journal_page"]["properties"]["after"] in after["anyOf"], after)
     check("ETag is declared", all("ETag" in o["responses"]["200"]["headers"] for o in paths["/v1/values/{name}"].values()))
-    same("each operation has one kind of body", {len(o["requestBody"]["content"]) for p in paths.values() for o in p.values() if "requestBody" in o}, {1})
+    check("batches name their option", all("batch=true" in paths[f"/v1/{p}/{{name}}"]["post"]["requestBody"]["description"] for p in ("queues", "journals")))
+    same("the routes for lists take only plain JSON",
+         [list(paths[f"/v1/{p}-batches/{{name}}"]["post"]["requestBody"]["content"]) for p in ("queue", "journal")], [["application/json"]] * 2)
     made = subprocess.run([sys.executable, ROOT / "tools/api_reference"], input=json.dumps(document), capture_output=True, text=True, check=True).stdout
     check("the reference is made from it", made == (ROOT / "docs/reference/http-api.md").read_text(), "see tools/api_reference")
 

@@ -297,7 +297,7 @@ def resends(n: Node) -> None:
         same(f"{path}: a resend without a proof has a final outcome",
              [refused.code, refused.body["repeat"], "Coterie-Index" in refused.headers], ["indeterminate", "no", True])
         applied = resend(path, session["id"])
-        same(f"{path}: a known key needs no proof", resend(path, 0).body, {"ids": applied.body["ids"]})
+        same(f"{path}: a known key needs no proof", resend(path, 0).body["ids"], applied.body["ids"])
 
 
 def permissions(n: Node) -> None:

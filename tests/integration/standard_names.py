@@ -59,7 +59,8 @@ def queues(node: Node) -> None:
     node.check("queue set stores each option", wanted.items() <= options.items(), options)
     for command in ("queue add", "journal append"):
         added = [node.call(command, f"q t m --idempotency-key {key}") for key in "aab"]
-        node.check(f"{command} deduplicates", added[0] == added[1] != added[2], added)
+        is_reported = added[1].pop("duplicate", False)
+        node.check(f"{command} deduplicates", added[0] == added[1] != added[2] and is_reported == (command == "queue add"), added)
     words = node.cluster.command("a", *node.words("queue work", "q --concurrency 3"), "--", "sh", "-c", "exit 65")
     with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as worker:
         try:

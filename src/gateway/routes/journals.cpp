@@ -214,8 +214,8 @@ std::span<const route> journal_routes() {
   // clang-format off
   static constexpr route rows[] = {
       {.method = "POST", .path = "journals/", .needs = role::write, .serve = append,
-       .help = "Append one entry to a journal. The body is its message.",
-       .options = "type batch lock fence resent_after Idempotency-Key", .body = "bytes", .answer = "added",
+       .help = "Append one entry to a journal. The body is its message. For a list, use `journal-batches`.",
+       .options = "type batch lock fence resent_after Idempotency-Key", .body = "bytes journal_batch", .answer = "added",
        .status = 201, .most_body = most_batch_bytes, .session = session_use::optional},
       {.method = "POST", .path = "journal-batches/", .needs = role::write, .serve = append_batch,
        .help = "Append a list of entries to a journal atomically.",

@@ -157,10 +157,10 @@ std::span<const route> queue_routes() {
       {.method = "GET", .path = "queues/", .needs = role::read, .serve = show_queue,
        .help = "Get a queue's statistics and options.", .answer = "queue"},
       {.method = "POST", .path = "queues/", .needs = role::write, .serve = add_entries,
-       .help = "Add one entry to a queue. The body is its message.",
+       .help = "Add one entry to a queue. The body is its message. For a list, use `queue-batches`.",
        .options = "type group priority delay_ms not_before expires_ms handler_timeout_ms attempts binary batch resent_after "
                   "Idempotency-Key Traceparent Tracestate",
-       .body = "bytes", .answer = "added", .status = 201, .most_body = most_batch_bytes,
+       .body = "bytes queue_batch", .answer = "added", .status = 201, .most_body = most_batch_bytes,
        .session = session_use::optional},
       {.method = "POST", .path = "queue-batches/", .needs = role::write, .serve = add_batch,
        .help = "Add a list of entries to a queue atomically.",

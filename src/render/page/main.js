@@ -95,7 +95,7 @@ async function pollStatus() {
 function adoptToken() {
   const [, secret] = /^#token=(\w+)$/.exec(location.hash) ?? [];
   if (!secret) return;
-  history.replaceState(null, '', location.pathname);
+  window.history.replaceState(null, '', location.pathname);
   signIn(secret, true);
 }
 

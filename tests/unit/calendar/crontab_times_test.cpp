@@ -36,7 +36,7 @@ TEST_CASE("macros have the meaning that crontabs, Spring and BullMQ share") {
   CHECK(job_times(" @Weekly\t") == job_times("0 0 * * 0"));
   CHECK(job_times("@monthly") == job_times("0 0 1 * *"));
   CHECK(job_times("@annually") == job_times("0 0 1 1 *"));
-  says(refusal("@reboot"), "this macro is not known");
+  says(refusal("@reboot"), "@reboot is not known");
 }
 
 TEST_CASE("six fields may have a star in place of the question mark, unless a weekday is a number") {
