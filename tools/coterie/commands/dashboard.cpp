@@ -19,6 +19,7 @@
 #include "connection/remote.hpp"
 #include "net/control_place.hpp"
 #include "secure/tokens.hpp"
+#include "shell/output.hpp"
 #include "shell/process.hpp"
 #include "shell/text.hpp"
 
