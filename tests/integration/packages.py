@@ -62,6 +62,19 @@ class machine(clean_root):
         done = subprocess.run(command, env=ENVIRONMENT, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600, check=False)
         check(what, (done.returncode, done.stdout.strip()) == (0, expected), done.stdout[-1000:] + done.stderr[-2000:])
 
+    def follow_guide(self, page, language, files, script, expected):
+        """Saves the guide's first code blocks under these names. The script may use `run_worker`, which prints its first line."""
+        blocks = re.findall(rf"^```{language}\n(.*?)^```", (SOURCE / "docs/how-to" / page).read_text(), re.M | re.S)
+        for name, code in zip(files, blocks):
+            (self.home / name).write_text(code)
+        run_worker = 'run_worker() { "$@" > out & until [ -s out ]; do kill -0 $!; sleep 0.1; done; head -n 1 out; }'
+        self.prints(f"the first example of {page} runs", f"{run_worker}; {script}", expected)
+
+
+def add_mail(cli):
+    """Returns a background command that adds the guides' entry once the worker's node runs."""
+    return f"{{ until {cli} queue add mail welcome ann@example.com >&2; do sleep 0.2; done & }}"
+
 
 def check_usage_errors(folder):
     for words in (["--only", "rpm"], ["--only", "deb,"], ["--only"], ["--built", "missing"], ["--fast"], ["--url", "https://a/<b>"], ["one", "two"]):
@@ -76,7 +89,8 @@ def platform_wheel(packages: pathlib.Path) -> pathlib.Path:
 def check_checksums(packages):
     names = {p.name for p in packages.iterdir()} - {"SHA256SUMS"}
     jars = {name + suffix for name in (*JARS, JAR_BIN) for suffix in (".jar", "-sources.jar", "-javadoc.jar", ".pom")}
-    same("every package has the CLI's version", names, {f"{CLI}.tar.gz", WHEEL, platform_wheel(packages).name, NPM, NPM_BIN, *jars})
+    debian = {p.name for p in packages.glob(f"*_{VERSION}-1_*.deb")}  # They exist only in a DIRECTORY of the caller.
+    same("every package has the CLI's version", names, {f"{CLI}.tar.gz", WHEEL, platform_wheel(packages).name, NPM, NPM_BIN, *jars, *debian})
     same("no file exceeds PyPI's limit of 100 MB", [name for name in names if (packages / name).stat().st_size > 100e6], [])
     verified = run("sha256sum", "--check", "SHA256SUMS", cwd=packages, env=ENVIRONMENT)[1].splitlines()
     same("SHA256SUMS verifies every file", set(verified), {f"{name}: OK" for name in names})
@@ -180,6 +194,8 @@ def check_python(folder, packages):
     root.prints("Python passes its first test in three commands", "python3 -m venv venv >&2; "
                 "venv/bin/pip install --no-index --find-links /packages 'coterie[bin]' >&2; venv/bin/python -m unittest first_test", "")
     root.prints("the wheel provides the CLI", "PATH=~/venv/bin:$PATH bash cli.sh")
+    root.follow_guide("python-applications.md", "python", ["mail.py"], ". venv/bin/activate; coterie-worker mail --pool processes >&2 & "
+                      "python3 -c 'import mail; print(mail.send_welcome.enqueue(\"ada@example.org\").get(timeout=60))'", "sent to ada@example.org")
     root.install_tarball()
     use = "python -c 'import greetings; greetings.main()'"
     root.prints("the wheel runs a task", f"python3 -m venv a; . a/bin/activate; pip install --no-index /packages/{WHEEL} >&2; {use}")
@@ -201,6 +217,8 @@ def check_npm(folder, packages):
                 f"npm install --offline /packages/{NPM} /packages/{NPM_BIN}; node --test first_test.mjs >&2", "")
     root.prints("npx runs the CLI", "node /opt/npm/bin/npx-cli.js --offline coterie --version | cut -d ' ' -f 2", VERSION)
     root.prints("the npm package runs a worker", "node greetings.mjs")
+    root.follow_guide("nodejs-applications.md", "js", ["mail.mjs", "worker.mjs"],
+                      f"{add_mail('node_modules/.bin/coterie')}; run_worker node worker.mjs", "sent to ann@example.com")
     root.install_tarball()
     # npm cannot install from a repository's subdirectory, but pnpm can. It downloads TypeScript, so it runs outside the root.
     make_repository(folder / "origin")
@@ -222,6 +240,8 @@ def check_java(folder, packages):
     root.prints("Java passes its first test in one command",
                 f"{java} -ea -cp /packages/coterie-client-{VERSION}.jar:/packages/{JAR_BIN}.jar FirstTest.java", "")
     root.prints("the jar provides the CLI", f"{java} -jar /packages/{JAR_BIN}.jar --version | cut -d ' ' -f 2", VERSION)
+    root.follow_guide("java-applications.md", "java", ["Mailer.java"], f"{add_mail(f'{java} -jar /packages/{JAR_BIN}.jar')}; run_worker {java} "
+                      f"-cp /packages/coterie-client-{VERSION}.jar:/packages/{JAR_BIN}.jar Mailer.java", "sent to ann@example.com")
     jars = [*(f"/packages/{name}.jar" for name in (*JARS, JAR_BIN)), "/usr/share/java/spring3-core.jar", "/usr/share/java/spring3-context.jar"]
     must("javac", "--release", "17", "-cp", ":".join(f"{root.path}{jar}" for jar in jars), root.home / "Greetings.java")
     root.prints("the jars run a Spring cache", f"{java} -cp .:{':'.join(jars)} Greetings")
