@@ -63,7 +63,10 @@ void append_batch(exchange& x) {
 }
 
 void append(exchange& x) {
-  x.is_batch() ? append_batch(x) : append_items(x, {{x.query.text("type"), std::move(x.asked.body)}});
+  if (x.is_batch()) return append_batch(x);
+  std::vector<machine::journal_item> items;
+  items.push_back({x.query.text("type"), std::move(x.asked.body)});
+  append_items(x, std::move(items));
 }
 
 /// If the journal ends before the entry `visible` at this node, the node catches up and reads again.
