@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/shell_word.hpp"
 #include "kernel/leader/vote_report.hpp"
 #include "kernel/members/key_names.hpp"
 #include "kernel/members/non_voters.hpp"
@@ -34,15 +35,6 @@ void add_for(name_list names, wire::conditions& all, wire::condition_code code, 
 
 std::string staleness_text(std::optional<duration> age) {
   return age ? fmt::format("{} s old", std::chrono::ceil<std::chrono::seconds>(*age).count()) : "arbitrarily stale";
-}
-
-/// Quotes a word for a POSIX shell, if it needs that.
-std::string shell_word(std::string_view word) {
-  constexpr std::string_view plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,:/@";
-  if (word.find_first_not_of(plain) == std::string_view::npos) return std::string(word);
-  std::string quoted = "'";
-  for (const char c : word) quoted += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return quoted + "'";
 }
 
 std::string recover_command(const options& o, std::string_view new_directory) {

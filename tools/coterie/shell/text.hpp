@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/shell_word.hpp"
 #include "base/spelling.hpp"
 #include "settings/text_file.hpp"
 
@@ -46,7 +47,5 @@ class line_source {
 std::string cut(std::string_view, std::size_t size);
 /// Like cut(), but appends "..." if the text was longer.
 std::string beginning_of(const std::string&, std::size_t size);
-/// Returns the text as one word of a POSIX shell, in quotes if it needs them.
-std::string shell_word(std::string_view);
 
 }  // namespace coterie::command
