@@ -88,7 +88,9 @@ void node::on_cluster_call(const admitted_call& c, const wire::request& request)
                [&](const wire::remove_node& x) { remove(id, x.node, timeout); },
                [&](const wire::leave_cluster&) { ending.begin(id, end_wanted::leave, timeout); },
                [&](const wire::stop_node&) { ending.begin(id, end_wanted::stop, timeout); },
-               [&](const wire::announce_stop& x) { x.is_stopping ? ending.announce(id, timeout) : ending.resume(id); },
+               [&](const wire::announce_stop& x) {
+                 x.is_stopping ? ending.announce(id, timeout, x.keeps_serving) : ending.resume(id);
+               },
                [&](const wire::transfer_leadership& x) { handovers.begin(id, x.node, deadline); },
                [&](const wire::set_read_lease& x) { submit(c, machine::set_read_lease{x.lease}, respond_done()); },
                [&](const wire::set_lead_zone& x) {

@@ -52,18 +52,17 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
   all_.handovers.begin_stop();
 }
 
-void ending::announce(call_id id, duration timeout) {
+void ending::announce(call_id id, duration timeout, bool keeps_serving) {
   const auto is_peer = [this](const swim::member& m) { return m.info.id != ctx_.self && !is_gone(m.state); };
   if (now_ || std::ranges::none_of(all_.members.everybody(), is_peer)) return ctx_.reply(id, wire::done{});
-  // A reload must not take away a lock of the CLI or interrupt a runner, so such a node only gives up the lead,
-  // or the only vote.
-  if (const auto work = all_.services.pending(work_stage::active); work.leased || work.running) {
-    all_.handovers.hand_over();
-    answer_busy_announcement();
+  // A reload must not take away a lock of the CLI or interrupt a runner.
+  if (const auto work = all_.services.pending(work_stage::active); keeps_serving || work.leased || work.running) {
+    if (busy_) return busy_->calls.push_back(id);
+    const auto now = ctx_.now.steady;
     const auto patience = std::max(timeout, min_timeout);
-    all_.electorate.offer_vote_until(ctx_.now.steady + patience / 2);
-    busy_ = {id, ctx_.now.steady + patience};
-    if (!awaits_sole_vote()) answer_busy_announcement();
+    all_.electorate.offer_vote_until(now + patience / 2);
+    // There is only one attempt, because the cluster accepts no writes during a transfer of the leadership.
+    busy_ = {{id}, now + patience, hands_over() ? now + next_leader_within : now};
     return;
   }
   begin(id, end_wanted::stop, timeout);
@@ -72,8 +71,15 @@ void ending::announce(call_id id, duration timeout) {
 
 void ending::answer_busy_announcement() {
   if (!busy_) return;
-  ctx_.reply(std::exchange(busy_, std::nullopt)->call, wire::done{});
+  const auto answered = std::exchange(busy_, std::nullopt);
+  for (const auto call : answered->calls) ctx_.reply(call, wire::done{});
   all_.electorate.offer_vote_until(instant::min());
+}
+
+bool ending::busy_announcement_waits() {
+  const auto now = ctx_.now.steady;
+  const bool is_transferring = now < busy_->transfer_ends && all_.replica->leader() == ctx_.self;
+  return now < busy_->deadline && (is_transferring || awaits_sole_vote());
 }
 
 void ending::complete_announced_stop(call_id id, duration timeout) {
@@ -99,7 +105,7 @@ void ending::resume(call_id id) {
 
 // Drain, (leave the registry,) close the session, hand over leadership, go.
 bool ending::settle() {
-  if (busy_ && (ctx_.now.steady >= busy_->deadline || !awaits_sole_vote())) answer_busy_announcement();
+  if (busy_ && !busy_announcement_waits()) answer_busy_announcement();
   // A node that has announced its stop still votes, so it can be elected again.
   if (now_ && now_->done && now_->is_reversible) hands_over();
   if (!now_ || now_->done) return false;
@@ -155,10 +161,12 @@ bool ending::settle() {
 }
 
 // If all voters have only announced their stops, as during a reload of all machines, the leader stays.
-bool ending::hands_over() { return (!now_->is_reversible || has_staying_voter()) && all_.handovers.hand_over(); }
+bool ending::hands_over() {
+  return ((now_ && !now_->is_reversible) || has_staying_voter()) && all_.handovers.hand_over();
+}
 
 bool ending::has_staying_voter() const {
-  const auto stays = [this](node_id id) { return all_.members.lives(id); };
+  const auto stays = [this](node_id id) { return id != ctx_.self && all_.members.lives(id); };
   return all_.replica && std::ranges::any_of(all_.replica->core().conf().voters, stays);
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <vector>
 
 #include "kernel/context.hpp"
 #include "kernel/leader/electorate.hpp"
@@ -37,7 +38,8 @@ class ending {
 
   void begin(call_id, end_wanted, duration timeout);
   /// Begins a stop that does not halt the node. Either begin() completes that stop, or resume() reverses it.
-  void announce(call_id, duration timeout);
+  /// A node that keeps serving only hands over its leadership, or the only vote.
+  void announce(call_id, duration timeout, bool keeps_serving);
   void resume(call_id);
   /// True when this node has left: what members_ says of it is to be sent, then it is written down.
   bool settle();
@@ -55,11 +57,12 @@ class ending {
     instant deadline, drain_until, next_removal = instant::min();
     instant led_by_others = instant::min();  // at the latest, while it waits to hand its vote on
   };
-  /// An announcement by a node that keeps serving. It is answered when the node's vote has moved.
+  /// The announcements of a node that keeps serving. They are answered when its leadership or its vote has moved.
   struct busy_announcement {
-    call_id call;
-    instant deadline;
+    std::vector<call_id> calls;
+    instant deadline, transfer_ends;
   };
+  bool busy_announcement_waits();
   void answer_busy_announcement();
   void complete_announced_stop(call_id, duration timeout);
   void give_up_leaving();

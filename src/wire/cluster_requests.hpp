@@ -436,6 +436,7 @@ struct stop_node {
 /// `is_stopping` false, it reverses those steps. A node without other members has nothing to do.
 struct announce_stop {
   bool is_stopping = false;
+  bool keeps_serving = false;  ///< The node only hands over its leadership, or the only vote.
 
   using response_type = done;
   static constexpr operation traits() {

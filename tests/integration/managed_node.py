@@ -247,6 +247,30 @@ def reloading(folder):
           eventually(lambda: f"{other} stopped but can still vote" in str(told(witness, "status")), PATIENCE), told(witness, "status"))
 
 
+def exiting(folder):
+    machines = Machines(folder, wait_for_stop=None, linger="10m")
+    processes = machines.start()
+    leader = machines.leader()
+
+    def announce_exit(process):
+        print(f"exiting{'!' * 1000}\nexiting", file=process.process.stdin, flush=True)
+        check("the command answers an exiting process", eventually(lambda: {"type": "exiting"} in process.lines, PATIENCE), process.lines)
+
+    staying = machines.application(leader)
+    check("the command says that it accepts that line", staying.outcome().get("exiting"))
+    announce_exit(processes[leader])
+    same("the node leads while another process stays", told(folder / leader, "status")["leader"], leader)
+    staying.close()
+    status = told(folder / leader, "status")
+    check("it has handed over when that process has left", status["leader"] != leader, status)
+    check("but it keeps serving", cli(folder / leader, "kv", "put", "k", "v", "--json"))
+    second = machines.leader()
+    announce_exit(processes[second])
+    status = told(folder / second, "status")
+    check("the last process gets its answer after the handover", status["leader"] != second, status)
+    same("an unknown line gets no answer", processes[second].lines.count({"type": "exiting"}), 1)
+
+
 def identity(folder):
     if subprocess.run(["unshare", "--uts", "true"], capture_output=True).returncode != 0:
         return skip("the name follows the disk", "it needs a namespace with its own host name")
@@ -275,4 +299,4 @@ def non_voter(folder):
 
 if __name__ == "__main__":
     run_parts(development, racing_and_crashing, lingering, refusals, three_machines, external, production_and_development, context, root, reinstalled,
-              two_services, reloading, identity, non_voter)
+              two_services, reloading, exiting, identity, non_voter)

@@ -181,7 +181,7 @@ public final class Wiki implements AutoCloseable {
     var server =
         HttpServer.create(new InetSocketAddress(arguments[1], Integer.parseInt(arguments[2])), 0);
     var cluster = Coterie.node().client(Coterie.builder().startInBackground(true)).start();
-    // The server's threads never end, so only close() lets the node hand over before the JVM halts.
+    // The server's threads never end, so only close() lets the node announce a graceful stop.
     Runtime.getRuntime().addShutdownHook(new Thread(cluster::close));
     var wiki = new Wiki(cluster, arguments[0], title -> System.out.println("edited " + title));
     server.createContext("/health", http -> reply(http, wiki.healthy() ? 200 : 503, ""));

@@ -407,7 +407,10 @@ struct Request $C.variant("wire") {
       journal @211 :Text $C.name;
       rewind @220 :Bool;
     }
-    announceStop @214 :Bool $C.member("is_stopping");
+    announceStop :group {
+      isStopping @214 :Bool;
+      keepsServing @221 :Bool;
+    }
     clientExited @215 :Void;
     getInstanceState @216 :InstanceId $C.member("instance");
   }

@@ -32,6 +32,9 @@ public final class ManagedExit {
       useInHooks(cluster, worker, options.addresses(Kit.FOLDER.resolve(mode).toString()).connect());
     } else if (mode.equals("late")) {
       useAfterTheSession(cluster);
+    } else if (mode.equals("server")) {
+      new Thread(new Semaphore(0)::acquireUninterruptibly).start();
+      new ProcessBuilder("sh", "-c", "kill $PPID").start();
     } else if (mode.equals("closing")) {
       // The shutdown begins while close() is waiting for the node.
       new Thread(new FutureTask<>(() -> {

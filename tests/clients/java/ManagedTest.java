@@ -220,10 +220,13 @@ final class ManagedTest extends Kit {
     }
   }
 
-  @Test
-  void jvmWhoseLockHolderNeverFinishesDoesNotDetach() throws Exception {
-    assertTrue(exit("stuck", 143).stream().noneMatch(List.of("stopped", "last")::contains));
-    eventually(() -> nodeIn("stuck").isEmpty());
+  @ParameterizedTest
+  @ValueSource(strings = {"server", "stuck"})
+  void jvmWithAThreadThatNeverEndsWaitsForTheHandoverAndDoesNotDetach(String mode)
+      throws Exception {
+    assertEquals(List.of("handed over"), exit(mode, 143).stream()
+        .filter(List.of("handed over", "stopped", "last")::contains).toList());
+    eventually(() -> nodeIn(mode).isEmpty());
   }
 
   @Test
@@ -259,8 +262,13 @@ final class ManagedTest extends Kit {
     var log = FOLDER.resolve(mode + ".log");
     var builder = java(ManagedExit.class, mode);
     // The pause gives a JVM that does not wait the time to halt.
-    builder.environment().putAll(script("'" + System.getenv("COTERIE_BIN") + "' \"$@\"\n"
-        + "sleep 0.2; echo '{\"type\":\"log\",\"message\":\"last\"}'"));
+    builder.environment().putAll(script("""
+        late() { sleep 0.2; echo '{"type":"log","message":"'"$1"'"}'; }
+        '%s' "$@" | while read -r line; do
+          [ "$line" != '{"type":"exiting"}' ] || late 'handed over'
+          printf '%%s\\n' "$line"
+        done
+        late last""".formatted(System.getenv("COTERIE_BIN"))));
     run(builder.redirectOutput(log.toFile()), status);
     return Files.readAllLines(log);
   }

@@ -115,6 +115,30 @@ TEST_CASE("a node that holds a lock keeps it, and only hands over the lead") {
   CHECK(refusal(w.answers(held).list.back()) == std::nullopt);
 }
 
+TEST_CASE("a node that is asked to keep serving answers once it no longer leads") {
+  reloading_nodes w(3);
+  const auto first = *w.leader();
+  const wire::announce_stop announcement{.is_stopping = true, .keeps_serving = true};
+  const auto calls = {w.call(first, announcement), w.call(first, announcement)};
+  for (const auto call : calls) {
+    REQUIRE(w.run_until([&] { return !w.answers(call).list.empty(); }));
+    CHECK(w.leader() != first);
+  }
+  CHECK(w.writes(first));
+  CHECK(w.status(first).ready);
+}
+
+TEST_CASE("a node that keeps serving stays the leader if all other voters are stopping") {
+  reloading_nodes w(3);
+  const auto first = *w.leader();
+  for (const std::size_t i : {1, 2}) w.announce((first + i) % 3, true);
+  w.run(1s);
+  const auto term = w.status(first).term;
+  REQUIRE(is<wire::done>(w.ask(first, wire::announce_stop{.is_stopping = true, .keeps_serving = true})));
+  w.run(1s);
+  CHECK(w.status(first).term == term);
+}
+
 TEST_CASE("a node without peers keeps serving after an announcement") {
   reloading_nodes w(1);
   w.announce(0, true);

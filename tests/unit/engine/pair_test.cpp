@@ -163,7 +163,8 @@ TEST_CASE("a pair recovers from an interrupted transfer when both nodes run agai
 TEST_CASE("an announced stop transfers the only vote") {
   node_pair w;
   if (GENERATE(false, true)) REQUIRE(is<wire::lock_granted>(w.ask(w.voter, wire::acquire_lock{"l", "", {}})));
-  w.announce(w.voter, true);
+  const wire::announce_stop announcement{.is_stopping = true, .keeps_serving = GENERATE(false, true)};
+  REQUIRE(is<wire::done>(w.ask(w.voter, announcement)));
   w.kill(w.voter);
   CHECK(w.writes(w.standby));
 }

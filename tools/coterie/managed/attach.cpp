@@ -24,10 +24,11 @@ namespace coterie::command {
 namespace {
 
 constexpr ms starting_interval{10}, attached_interval{100};
-constexpr ms max_wait_for_stop{25'000}, max_wait_for_announcement{5'000};
+constexpr ms max_wait_for_stop{25'000}, max_wait_for_announcement{5'000}, handover_timeout{4'000};
 constexpr ms head_start{1'000};  // of the process whose request should run next
 
 constexpr std::string_view rewind_marker_name = "rewind";
+constexpr std::string_view exiting_line = "exiting";
 
 /// Marks a data directory that has no store yet, or that no application has used. Its default instance's cursors may
 /// describe another directory's files. Every process calls this before it can create the lock file or the store.
@@ -70,6 +71,7 @@ class attachment {
         describe_node(rules, version);
         const bool can_rewind = !version.starts_with("0.4.") && !version.starts_with("0.5.");
         (*ready)["rewind"] = can_rewind && exists(directory_ / rewind_marker_name);
+        (*ready)["exiting"] = true;
         start_deadline_ = deadline::max();
         return out_.add(json_text(*ready));
       }
@@ -84,7 +86,7 @@ class attachment {
       try {
         if (const auto exit = launcher_.take_exit(); exit && !exit->failure.empty()) log("error", exit->failure);
         if (launch_if_needed()) log("warn", "the node is not running, so it is being restarted");
-        if (!is_signalled_) updater_.update_when_due();
+        if (!is_signalled_ && !is_exiting_) updater_.update_when_due();
       } catch (const command_error& e) {
         log("error", e.what());
       }
@@ -96,11 +98,13 @@ class attachment {
     updater_.resign();
     claims_.withdraw(process_fingerprint);
     claims_.withdraw(process_signalled);
+    claims_.withdraw(process_exiting);
     users_.unlock();
     const bool stops_node = has_failed ? launcher_.has_launched() : request_.waits_for_stop == true;
     if (users_.is_deleted() || own_.order == 0 || (!stops_node && request_.waits_for_stop == false)) return;
     const lock_file node(directory_ / node_lock_name);
     const auto until = in(stops_node ? max_wait_for_stop : max_wait_for_announcement);
+    if (claims_.find(process_exiting)) hand_over_unless_used();
     while (!claims_.find(process_fingerprint) && !relay_.has_old_reader() &&
            (stops_node ? node.is_held() : claims_.find(node_use).has_value()) && in(ms(0)) < until) {
       if (stops_node) users_.set_flag(true);
@@ -129,6 +133,22 @@ class attachment {
     claims_.publish(process_order, own_.order);
     if (is_first) updater_.update_unused_node();
     return true;
+  }
+
+  /// Prepares the node to be killed if the remaining processes are all about to exit. It keeps serving them.
+  void hand_over_unless_used() try {
+    if (claims_.find(process_order) || relay_.has_old_reader() || launcher_.is_external()) return;
+    client(request_.settings.local_home / "control.sock")
+        .ask(wire::announce_stop{.is_stopping = true, .keeps_serving = true}, handover_timeout);
+  } catch (const command_error&) {  // A node that has gone does not lead.
+  }
+
+  void on_exiting() {
+    is_exiting_ = true;
+    claims_.publish(process_exiting);
+    updater_.resign();
+    if (request_.waits_for_stop != false) hand_over_unless_used();
+    out_.add(json_text({{"type", exiting_line}}));
   }
 
   /// A node that has announced its stop must first reverse that.
@@ -204,8 +224,19 @@ class attachment {
       claims_.publish(process_signalled);
       updater_.resign();
     }
-    std::array<char, 256> ignored;
-    return watched[0].revents == 0 || ::read(STDIN_FILENO, ignored.data(), ignored.size()) > 0;
+    return watched[0].revents == 0 || read_input();
+  }
+
+  /// Ignores unknown lines, and returns false at the end of standard input.
+  bool read_input() {
+    std::array<char, 256> buffer;
+    const auto count = ::read(STDIN_FILENO, buffer.data(), buffer.size());
+    if (count <= 0) return false;
+    for (const char c : std::string_view(buffer.data(), count)) {
+      if (c == '\n' && std::exchange(line_, {}) == exiting_line) on_exiting();
+      if (c != '\n' && line_.size() <= exiting_line.size()) line_ += c;
+    }
+    return true;
   }
 
   const node_request& request_;
@@ -221,7 +252,8 @@ class attachment {
   updater updater_{{request_, own_, claims_, launcher_, relay_, directory_, log_, [this] { launch_next_node(); }}};
   watchdog watchdog_;
   deadline start_deadline_, others_may_launch_ = in(head_start);
-  bool is_signalled_ = false;
+  std::string line_;  // The beginning of the current line of standard input.
+  bool is_signalled_ = false, is_exiting_ = false;
 };
 
 /// Reads the request, takes on the node's user, and checks that a node could run with the settings.

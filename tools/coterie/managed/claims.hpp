@@ -27,13 +27,14 @@ class claims {
  public:
   enum class fact : std::uint8_t {
     process_fingerprint,
-    process_order,      ///< The process may launch a node.
+    process_order,      ///< The process may launch a node, and is not about to exit.
     process_waits,      ///< It waits for the node to be updated. The value is its order.
     process_signalled,  ///< It has received SIGTERM or SIGINT.
     node_fingerprint,
     node_order,
     node_heartbeat,
-    node_use,  ///< The value is a `use`. Without it, the node is ready to be killed.
+    node_use,         ///< The value is a `use`. Without it, the node is ready to be killed.
+    process_exiting,  ///< It will exit without detaching.
   };
   enum use : std::uint8_t { serving, announcing_stop };
   static constexpr std::uint64_t max_value = (1ull << 56) - 1;

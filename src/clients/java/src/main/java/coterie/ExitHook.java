@@ -17,9 +17,9 @@ import java.util.stream.Stream;
  * the client. The JVM runs the application's hooks at the same time, so the client stays usable.
  *
  * <p>Every hook starts after the client. This one therefore detaches from a managed node only if no
- * such <em>later thread</em> is left, apart from daemon threads. Otherwise, the node notices the
- * exit by itself. If a handler is still running or a thread may still rely on a lock, the session
- * also stays open, until a node sees the process exit or the session expires.
+ * such <em>later thread</em> is left, apart from daemon threads. Otherwise, it only lets the node
+ * hand over its leadership. If a handler is still running or a thread may still rely on a lock, the
+ * session also stays open, until a node sees the process exit or the session expires.
  */
 final class ExitHook {
   private static final String NAME = Product.NAME + "-exit";
@@ -84,6 +84,8 @@ final class ExitHook {
     if (attachment != null
         && (isClosed || hasEndedSession && awaitOtherClients() && !hasLaterThreads())) {
       attachment.close();
+    } else if (attachment != null) {
+      attachment.announceExit();
     }
   }
 

@@ -22,6 +22,7 @@ public final class Attachment {
   /** The command's own limits come first, because its errors say more than a timeout here. */
   private static final long MARGIN = TimeUnit.SECONDS.toNanos(2);
   private static final long TIME_TO_EXIT = TimeUnit.SECONDS.toNanos(25) + MARGIN;
+  private static final long TIME_TO_HAND_OVER = TimeUnit.SECONDS.toNanos(5) + MARGIN;
   private static final int MAX_LINE = 256 << 10;
 
   private final Command command;
@@ -32,6 +33,8 @@ public final class Attachment {
   private Json ready;
   private Problem startError;
   private boolean closed;
+  /** The running command is ready, accepts the line `exiting`, and has not answered it yet. */
+  private boolean canHandOver;
 
   /**
    * Describes the command. `settings` is one line of JSON, `timeout` limits each start, and
@@ -92,11 +95,28 @@ public final class Attachment {
     }
   }
 
+  /**
+   * Reports that this process will exit without detaching. If no other process stays, this blocks
+   * until the node has handed over its leadership. The node keeps serving.
+   */
+  public synchronized void announceExit() {
+    if (canHandOver && send(process, "exiting\n".getBytes(StandardCharsets.UTF_8))) {
+      Threads.waitUntil(System.nanoTime() + TIME_TO_HAND_OVER, () -> !canHandOver,
+          left -> TimeUnit.NANOSECONDS.timedWait(this, left));
+    }
+  }
+
+  private synchronized void endHandover() {
+    canHandOver = false;
+    notifyAll();
+  }
+
   private void supervise() {
     for (int failures = 1;; failures++) {
       long startedAt = System.nanoTime();
       var run = new Run();
       var why = run.execute();
+      endHandover();
       if (failStart(why) || isClosed()) {
         return;
       }
@@ -137,6 +157,7 @@ public final class Attachment {
 
   private synchronized void onReady(Json line) {
     ready = line;
+    canHandOver = line.flag("exiting");
     notifyAll();
   }
 
@@ -156,6 +177,17 @@ public final class Attachment {
     builder.environment().compute("COTERIE_CALLER", (name, inherited) -> command.caller());
     process = builder.redirectErrorStream(true).start();
     return process;
+  }
+
+  /** Returns false if the command has already exited, in which case its output says why. */
+  private static boolean send(Process attached, byte[] line) {
+    try {
+      attached.getOutputStream().write(line);
+      attached.getOutputStream().flush();
+      return true;
+    } catch (IOException e) {
+      return false;
+    }
   }
 
   private static void closeInput(Process attached) {
@@ -202,7 +234,7 @@ public final class Attachment {
       if (attached == null) {
         return Problem.closed();
       }
-      sendSettings(attached);
+      send(attached, command.settings());
       try (var output = attached.getInputStream()) {
         for (var line = readLine(output); line != null; line = readLine(output)) {
           onLine(line);
@@ -217,16 +249,6 @@ public final class Attachment {
         attached.toHandle().destroyForcibly();
       }
       return error != null ? error : describeExit(attached.exitValue());
-    }
-
-    private void sendSettings(Process attached) {
-      try {
-        attached.getOutputStream().write(command.settings());
-        attached.getOutputStream().flush();
-      } catch (IOException e) {
-        // The command has already exited, and its output says why.
-        return;
-      }
     }
 
     private void onLine(byte[] bytes) {
@@ -244,6 +266,7 @@ public final class Attachment {
           wasReady = true;
           onReady(line);
         }
+        case "exiting" -> endHandover();
         default -> { }
       }
     }
