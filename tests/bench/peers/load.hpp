@@ -47,13 +47,11 @@ inline arguments parse(int argc, char** argv, const std::vector<std::string>& wh
   return a;
 }
 
-/// Latencies of the requests that ended after a fifth of the time, which warms up; or of all, for as long as it takes.
+/// Latencies of the requests that ended after a fifth of the time, which warms up.
 class measured {
  public:
   explicit measured(const arguments& a)
       : what_(a.what), in_flight_(a.in_flight), counted_(clock::now() + a.lasts / 5), end_(counted_ + a.lasts) {}
-  measured(std::string what, unsigned in_flight)
-      : what_(std::move(what)), in_flight_(in_flight), counted_(clock::now()), end_(clock::time_point::max()) {}
   bool over() const { return clock::now() >= end_; }
   clock::time_point end() const { return end_; }
   void done(clock::time_point begun) {

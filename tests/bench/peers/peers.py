@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Coterie beside etcd and NATS JetStream, in one run on this machine: tools/bench_peers.
 
-usage: peers.py COTERIE DRIVERS [--what append|read|kv|queue|invalidate|lock|failover|catchup] [--in-flight 1,64,256] [--seconds S]
-                [--rounds N] [--size BYTES] [--times N] [--state MIB] [--json]
+usage: peers.py COTERIE DRIVERS [--what append|read|kv|queue|invalidate|lock|failover] [--in-flight 1,64,256] [--seconds S]
+                [--rounds N] [--size BYTES] [--times N] [--json]
   COTERIE is the command; DRIVERS is the directory of peer_etcd and its like. What is not installed is left out, and said.
 Three servers of each on loopback, each system by itself, in turns; the median of the rounds. Each is driven by its own
 protocol from one client on one connection to the server that leads (read: to one that follows), so many requests under
@@ -31,13 +31,12 @@ def arguments():
     p = argparse.ArgumentParser(prog="tools/bench_peers", description="Coterie beside etcd and NATS JetStream, in one run.")
     p.add_argument("coterie")
     p.add_argument("drivers", type=pathlib.Path)
-    p.add_argument("--what", choices=["append", "read", "kv", "queue", "invalidate", "lock", "failover", "catchup"], default="append")
+    p.add_argument("--what", choices=["append", "read", "kv", "queue", "invalidate", "lock", "failover"], default="append")
     p.add_argument("--in-flight", default="", help="1,64,256 for append, 1,64 for read, kv and invalidate, 64 for queue; 8 clients that want one lock")
     p.add_argument("--seconds", type=float, default=5)
     p.add_argument("--rounds", type=int, default=3)
     p.add_argument("--size", type=int, default=200)
     p.add_argument("--times", type=int, default=6, help="how often a leader goes, of failover")
-    p.add_argument("--state", type=int, default=64, help="MiB that an empty server has to get, of catchup")
     p.add_argument("--json", action="store_true")
     return p.parse_args()
 
@@ -180,48 +179,9 @@ def run_etcd_failover(driver, a):
     return rows
 
 
-def run_etcd_catchup(driver, a):
-    """An empty server joins three that have so much, while eight puts are under way; and their latency before."""
-    def driven(what, endpoints, in_flight=8, number=a.seconds, **how):
-        return subprocess.Popen([str(driver), what, ",".join(endpoints), str(in_flight), str(number), str(a.size)],
-                                stdout=subprocess.PIPE, text=True, **how)
-
-    def done(process):
-        said, _ = process.communicate(timeout=900)
-        if process.returncode != 0:
-            sys.exit("etcd: no catch-up")
-        return said
-
-    with tempfile.TemporaryDirectory(prefix="coterie-peers.") as d:
-        folder = pathlib.Path(d)
-        commands, endpoints = etcd(folder)
-        with servers(commands, folder) as s:
-            done(driven("fill", endpoints, 16, a.state))
-            rows = [json.loads(done(driven("append", endpoints))) | {"what": "append before"}]
-            place, peer = (f"127.0.0.1:{p}" for p in free_ports(2))
-            leader = done(driven("leader", endpoints)).strip()
-            begun = time.monotonic()
-            done(driven("add", [leader, f"http://{peer}"]))
-            joins = list(commands[0])
-            for option, value in {"--name": "n3", "--data-dir": str(folder / "n3"), "--listen-client-urls": f"http://{place}",
-                                  "--advertise-client-urls": f"http://{place}", "--listen-peer-urls": f"http://{peer}",
-                                  "--initial-advertise-peer-urls": f"http://{peer}", "--initial-cluster-state": "existing"}.items():
-                joins[joins.index(option) + 1] = value
-            joins[joins.index("--initial-cluster") + 1] += f",n3=http://{peer}"
-            s.commands.append(joins)
-            s.processes.append(s.start(3))
-            puts = driven("meanwhile", endpoints, stdin=subprocess.PIPE)
-            done(driven("caught_up", [leader, place]))
-            took = time.monotonic() - begun
-            rows.append(json.loads(done(puts)))  # which ends with its input
-    rows.append({"what": "catch-up", "system": "etcd", "in_flight": 1, "p50_us": took * 1e6, "p99_us": took * 1e6, "ops_per_s": None})
-    return [{"cpu_us_per_op": None} | r for r in rows]
-
-
 def run_coterie(a, in_flight):
     words = [a.coterie, "--json", "bench", a.what, "--size", str(a.size)]
-    words += {"lock": ["--lasts", f"{a.seconds}s", "--clients", str(in_flight[-1])], "failover": ["--times", str(a.times)],
-              "catchup": ["--lasts", f"{a.seconds}s", "--state", str(a.state)]}.get(
+    words += {"lock": ["--lasts", f"{a.seconds}s", "--clients", str(in_flight[-1])], "failover": ["--times", str(a.times)]}.get(
         a.what, ["--lasts", f"{a.seconds}s", "--in-flight", ",".join(map(str, in_flight))])
     done = subprocess.run(words, capture_output=True, text=True, timeout=300 + 10 * a.seconds)
     if done.returncode != 0:
@@ -257,8 +217,6 @@ def main():
         for driver, make in present:
             if a.what == "failover":
                 rows += run_etcd_failover(driver, a)
-            elif a.what == "catchup":
-                rows += run_etcd_catchup(driver, a)
             else:
                 rows += run_peer(driver, make, in_flight, a)
         for r in rows:
@@ -275,8 +233,7 @@ def main():
         print(json.dumps({"floor": floor, "rounds": a.rounds, "rows": table}))
         return
     print(f"{a.size} bytes, 3 servers on this machine, median of {a.rounds} rounds; the floor: a round trip over loopback "
-          f"{floor['rtt_us']:.0f} us, an fdatasync with 3 processes at it {floor['fdatasync_us']:.0f} us"
-          + (f", a file of {a.state} MiB written and synced {floor['write_mib_per_s']:.0f} MiB/s" if a.what == "catchup" else ""))
+          f"{floor['rtt_us']:.0f} us, an fdatasync with 3 processes at it {floor['fdatasync_us']:.0f} us")
     print(f"{'WHAT':<34}{'SYSTEM':<12}{'IN FLIGHT':>10}{'PER SECOND':>12}{'P50':>14}{'P99':>14}{'CPU/OP':>10}")
     for what in dict.fromkeys(r["what"] for r in table):
         for n in sorted({r["in_flight"] for r in table}):
