@@ -101,6 +101,7 @@ final class QueuesTest extends Fixture {
     assertEquals(4, calls.get());
     var info = new WorkQueue.Info("q", 1, 2, 3, 4, Duration.ZERO, Optional.empty());
     assertEquals(List.of(2L, 3L, 4L), List.of(info.ready(), info.active(), info.dead()));
+    assertTrue(info.toString().contains("length=1, ready=2, active=3, dead=4,"));
     assertTrue(queue.aside().anyMatch(entry -> entry.error().equals(Optional.of("no"))));
     assertTrue(queue.retry(ids.get(0)) && queue.remove(ids.get(1)) && !queue.remove(ids.get(1)));
     var retried = queue.entry(ids.get(0)).orElseThrow();

@@ -97,6 +97,7 @@ def test_closing_a_worker_finishes_what_has_begun_and_requeues_the_rest(cluster,
     assert seen == (True, False, False)
     raises(coterie.LockLost, taken.__enter__)
     until(lambda: (info := queue.info()).due == info.ready == 4 and info.taken == info.active == 0)
+    assert "ready=4, blocked=0, delayed=0, active=0, dead=" in repr(queue.info())
     assert queue.info().totals == {"added": 5, "done": 1, "failed": 0, "expired": 0}
 
 

@@ -455,6 +455,11 @@ class QueueInfo:
     def dead(self) -> int:
         return self.aside
 
+    def __repr__(self) -> str:
+        states = dict(due="ready", behind="blocked", later="delayed", taken="active", aside="dead")
+        shown = (f"{states.get(name, name)}={value!r}" for name, value in vars(self).items())
+        return f"QueueInfo({', '.join(shown)})"
+
 
 @dataclass(frozen=True)
 class AddedEntry:

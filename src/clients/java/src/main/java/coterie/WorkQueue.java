@@ -123,6 +123,12 @@ public final class WorkQueue {
       return aside;
     }
 
+    @Override
+    public String toString() {
+      return "Info[name=%s, length=%s, ready=%s, active=%s, dead=%s, oldest=%s, warning=%s]"
+          .formatted(name, length, due, taken, aside, oldest, warning);
+    }
+
     static Info of(Json j) {
       return new Info(j.text("name"), j.number("length"), j.number("due"), j.number("taken"),
           j.number("aside"), Duration.ofMillis(j.number("oldest_ms")), j.optionalText("warning"));
