@@ -13,9 +13,9 @@ project('coterie', 'cpp',
 
 fs = import('fs')
 cpp = meson.get_compiler('cpp')
-# The last four have false alarms in std and fmt under g++ 12 with optimisation.
+# The last five have false alarms in std and fmt under g++ 12 with optimisation.
 add_project_arguments('-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wno-maybe-uninitialized', '-Wno-restrict',
-  '-Wno-stringop-overflow', '-Wno-array-bounds', language: 'cpp')
+  '-Wno-stringop-overflow', '-Wno-stringop-overread', '-Wno-array-bounds', language: 'cpp')
 
 # Hosts need it, too: coterie/abi.hpp. Meson has the option for g++ only.
 debug_containers = cpp.get_id() == 'gcc' and get_option('cpp_debugstl') ? ['-DCOTERIE_DEBUG_CONTAINERS'] : []
