@@ -19,11 +19,15 @@ export CCACHE_BASEDIR=$root
 boost_package=libboost-dev
 ! grep -qsx VERSION_CODENAME=bookworm /etc/os-release || boost_package=libboost1.81-dev
 
-# All tools configure build/ with these options, because a change of options recompiles everything. Warnings are errors
-# on the platform of CI. Other compilers and libraries have other warnings, which must not stop a user's build.
+# Warnings are errors on the platform of CI. Other compilers and libraries have other warnings, which must not stop a
+# user's build.
 werror=false
 ! grep -qsx VERSION_CODENAME=bookworm /etc/os-release || [ "$(uname -m)${CXX-}" != x86_64 ] || werror=true
 release_options=(-Dbuildtype=release -Doptimization=2 "-Dwerror=$werror")
+# The README's two commands create build/ with -O1, which compiles faster. They keep the options of an existing
+# directory, because a change recompiles everything.
+first_options=()
+[ -f "$build/build.ninja" ] || first_options=(-Dbuildtype=release -Doptimization=1 "-Dwerror=$werror")
 
 # The programs and libraries that the tools need, as Debian names them.
 command_packages=(g++ meson ninja-build pkg-config capnproto)
