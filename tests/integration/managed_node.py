@@ -264,7 +264,7 @@ def exiting(folder):
     status = told(folder / leader, "status")
     check("it has handed over when that process has left", status["leader"] != leader, status)
     check("but it keeps serving", cli(folder / leader, "kv", "put", "k", "v", "--json"))
-    second = machines.leader()
+    second = told(folder / leader, "status")["leader"]
     announce_exit(processes[second])
     status = told(folder / second, "status")
     check("the last process gets its answer after the handover", status["leader"] != second, status)
