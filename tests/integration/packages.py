@@ -254,7 +254,7 @@ def main():
     os.umask(0o022)
     with tempfile.TemporaryDirectory(prefix="coterie-packages-") as name:
         folder = pathlib.Path(name)
-        packages = pathlib.Path(sys.argv[1]) if sys.argv[1:] else folder / "packages"
+        packages = pathlib.Path(sys.argv[1]).resolve() if sys.argv[1:] else folder / "packages"
         if not sys.argv[1:]:
             must(SOURCE / "tools/package", *([] if PORTABLE else ["--built", BUILD]), "--url", "https://example.org/coterie",
                  "--only", "tarball,python,npm,java,python-bin,npm-bin,java-bin", packages, seconds=5400)
