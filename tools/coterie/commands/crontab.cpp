@@ -14,6 +14,7 @@
 #include <fmt/ranges.h>
 
 #include "base/hash.hpp"
+#include "base/shell_word.hpp"
 #include "calendar/crontab_times.hpp"
 
 namespace coterie::command {
@@ -104,13 +105,6 @@ bool is_bourne_shell(std::string_view path) {
 }
 
 // ---- commands ------------------------------------------------------------------------------------------------------
-
-/// In single quotes, where nothing has a meaning.
-std::string in_single_quotes(std::string_view s) {
-  std::string r = "'";
-  for (const char c : s) r += c == '\'' ? "'\\''" : std::string(1, c);
-  return r + "'";
-}
 
 struct command_text {
   std::string command, input;
