@@ -24,7 +24,7 @@ namespace coterie::command {
 namespace {
 
 constexpr ms starting_interval{10}, attached_interval{100};
-constexpr ms max_wait_for_stop{25'000}, max_wait_for_announcement{5'000}, handover_timeout{4'000};
+constexpr ms max_wait_for_stop{25'000}, max_wait_for_announcement{5'000};
 constexpr ms head_start{1'000};  // of the process whose request should run next
 
 constexpr std::string_view rewind_marker_name = "rewind";
@@ -139,7 +139,7 @@ class attachment {
   void hand_over_unless_used() try {
     if (claims_.find(process_order) || relay_.has_old_reader() || launcher_.is_external()) return;
     client(request_.settings.local_home / "control.sock")
-        .ask(wire::announce_stop{.is_stopping = true, .keeps_serving = true}, handover_timeout);
+        .ask(wire::announce_stop{.is_stopping = true, .keeps_serving = true}, announcement_timeout);
   } catch (const command_error&) {  // A node that has gone does not lead.
   }
 

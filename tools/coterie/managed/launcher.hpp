@@ -17,6 +17,8 @@ namespace coterie::command {
 inline constexpr const char* request_id_variable = "COTERIE_REQUEST_ID";
 /// The node's process writes these lines to its standard output. Any other text is the reason for a failure.
 inline constexpr std::string_view started_line = "started\n", stopped_line = "stopped\n";
+/// The node gets this long to hand over its leadership when its stop is announced.
+inline constexpr std::chrono::milliseconds announcement_timeout{4'000};
 
 class launcher {
  public:

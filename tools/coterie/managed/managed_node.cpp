@@ -19,7 +19,6 @@ namespace coterie::command {
 
 namespace {
 
-constexpr ms announcement_timeout{4'000};
 // A container that still runs after this long was not ending, so a node that lingers longer serves again.
 constexpr ms max_announcement{10'000};
 // A service manager signals its processes one by one, and each needs a moment to publish that.

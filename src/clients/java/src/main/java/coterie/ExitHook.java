@@ -81,10 +81,12 @@ final class ExitHook {
       // The application is closing the client, possibly on a thread that does not delay the halt.
       isClosed = e.code().equals("client_closed");
     }
-    if (attachment != null
-        && (isClosed || hasEndedSession && awaitOtherClients() && !hasLaterThreads())) {
+    if (attachment == null) {
+      return;
+    }
+    if (isClosed || hasEndedSession && awaitOtherClients() && !hasLaterThreads()) {
       attachment.close();
-    } else if (attachment != null) {
+    } else {
       attachment.announceExit();
     }
   }
