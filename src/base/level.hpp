@@ -11,7 +11,7 @@ namespace coterie {
 /// Also the protocol version that nodes tell each other (docs/internals/protocol.md, Versions).
 using feature_level = std::uint16_t;
 
-inline constexpr feature_level first_level = 1, newest_level = 6;
+inline constexpr feature_level first_level = 1, newest_level = 7;
 
 /// The first level that has each feature. Code compares with these names, never with a number.
 namespace level_with {
@@ -123,6 +123,19 @@ inline constexpr feature_level attempt_history = 6;
 inline constexpr feature_level existence_conditions = 6;
 /// A job run records the instance that runs it.
 inline constexpr feature_level run_instances = 6;
+
+/// Data directories have stored format 10.
+inline constexpr feature_level format_10 = 7;
+/// A handler timeout counts only if the worker was still alive afterwards.
+inline constexpr feature_level confirmed_timeouts = 7;
+/// A queue adds a notice to another queue when an entry is dead-lettered or expires.
+inline constexpr feature_level failure_notices = 7;
+/// A worker can replace the handler timeout and the number of attempts of an entry that it has received.
+inline constexpr feature_level delivery_options = 7;
+/// A job run that ignores an explicit cancellation is aborted.
+inline constexpr feature_level aborted_cancellations = 7;
+/// Replacing a job keeps its next time unless its schedule changes.
+inline constexpr feature_level kept_next_times = 7;
 }  // namespace level_with
 
 }  // namespace coterie
