@@ -18,7 +18,7 @@ from ._core.common.codec import Codec
 from ._core.services.index_feed import IndexProgress, IndexRebuild
 from ._core.services.plugins import Plugins, PluginSet
 from ._files import atomic_read, atomic_write
-from ._outcomes import Failure, FailureCause, Handled, PastAttempt
+from ._outcomes import Failure, FailureCause, FailureNotice, Handled, PastAttempt
 from .errors import (
     BadArgument, Busy, Closed, Error, Exists, Indeterminate, Limit, LockLost, NotAllowed, NotFound,
     OtherRevision, StartFailed, Timeout, Unavailable)
@@ -37,14 +37,15 @@ __all__ = [
     "Busy", "Cache", "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster",
     "Codec", "Committed", "Complete", "Config", "Consumer", "DueRun", "Duration", "Enqueue",
     "Entries", "Entry", "EntryFilter", "EntryState", "EntryStatus", "Error", "Event", "Exists",
-    "Failure", "FailureCause", "Gap", "Guard", "Handled", "HealthCondition", "Hold", "Holder",
-    "IfCurrent", "Indeterminate", "Index", "IndexFeed", "IndexProgress", "IndexRebuild", "Instance",
-    "InstanceInfo", "InstanceState", "Invalidated", "Invalidation", "Job", "Jobs", "Journal",
-    "Leader", "Limit", "Listed", "LoadingCache", "LocalJob", "LockInfo", "LockLost", "Member",
-    "MemberChange", "MemberEvent", "MemberRole", "MemberSnapshot", "MemberState", "Message",
-    "Missed", "NewEntry", "NewTask", "NotAllowed", "NotFound", "OtherRevision", "Page",
-    "PastAttempt", "PastRun", "PluginSet", "Plugins", "Put", "Question", "Queue", "QueueControls",
-    "QueueEntry", "QueueInfo", "QueueOptions", "Remove", "RemovePrefix", "Removed", "Reset", "Run",
-    "RunOutput", "Scheduled", "StartFailed", "Status", "Step", "Subscription", "Task", "Timeout",
-    "Token", "Touch", "Unavailable", "Value", "Values", "Verified", "Watch", "Work", "Worker",
-    "WorkerInfo", "aio", "atomic_read", "atomic_write", "connect", "start"]
+    "Failure", "FailureCause", "FailureNotice", "Gap", "Guard", "Handled", "HealthCondition",
+    "Hold", "Holder", "IfCurrent", "Indeterminate", "Index", "IndexFeed", "IndexProgress",
+    "IndexRebuild", "Instance", "InstanceInfo", "InstanceState", "Invalidated", "Invalidation",
+    "Job", "Jobs", "Journal", "Leader", "Limit", "Listed", "LoadingCache", "LocalJob", "LockInfo",
+    "LockLost", "Member", "MemberChange", "MemberEvent", "MemberRole", "MemberSnapshot",
+    "MemberState", "Message", "Missed", "NewEntry", "NewTask", "NotAllowed", "NotFound",
+    "OtherRevision", "Page", "PastAttempt", "PastRun", "PluginSet", "Plugins", "Put", "Question",
+    "Queue", "QueueControls", "QueueEntry", "QueueInfo", "QueueOptions", "Remove", "RemovePrefix",
+    "Removed", "Reset", "Run", "RunOutput", "Scheduled", "StartFailed", "Status", "Step",
+    "Subscription", "Task", "Timeout", "Token", "Touch", "Unavailable", "Value", "Values",
+    "Verified", "Watch", "Work", "Worker", "WorkerInfo", "aio", "atomic_read", "atomic_write",
+    "connect", "start"]

@@ -342,7 +342,10 @@ class EntryFilter:
 
 @dataclass(frozen=True)
 class QueueControls:
-    """The settings of `Queue.pause` and `Queue.set_controls`. A value of 0 means "off"."""
+    """The settings of `Queue.pause` and `Queue.set_controls`. A value of 0 or "" means "off".
+
+    `on_failure` is None if the node is older than 0.7.0.
+    """
 
     paused: bool
     max_concurrency: int
@@ -350,6 +353,7 @@ class QueueControls:
     rate_period: float
     handler_timeout: float
     result_ttl: float
+    on_failure: Optional[str] = None
 
 
 @dataclass(frozen=True)

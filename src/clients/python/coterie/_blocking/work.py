@@ -120,6 +120,14 @@ class Task(Work, Delivery):
     def _is_revoked(self) -> bool:
         return self._piece.is_revoked()
 
+    def _has_timed_out(self) -> bool:
+        return self._piece.has_timed_out
+
+    def _set_options(self, handler_timeout: Duration | None, attempts: int) -> None:
+        task = aio.Task(self._piece)
+        self._thread.run(lambda: task._set_options(handler_timeout, attempts))
+        vars(self).update(handler_timeout=task.handler_timeout, attempts=task.attempts)
+
     def _withhold_slots(self, count: int) -> None:
         feed = cast(DeliveryFeed, self._piece._worker)
         with contextlib.suppress(Closed):

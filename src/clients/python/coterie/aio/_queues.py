@@ -164,20 +164,26 @@ class Queue(NamedService):
     async def set_controls(self, *, max_concurrency: int | None = None,
                            rate_limit: int | None = None, rate_period: Duration | None = None,
                            handler_timeout: Duration | None = None,
-                           result_ttl: Duration | None = None) -> None:
+                           result_ttl: Duration | None = None,
+                           on_failure: str | None = None) -> None:
         """Changes the given controls and keeps the others. A value of 0 switches a control off.
 
         Across the cluster, at most `max_concurrency` entries are active, and at most `rate_limit`
         are delivered in any `rate_period`. After `handler_timeout`, a handler is asked to stop and
         its attempt fails. Finished entries and their results are kept for `result_ttl`.
+
+        `on_failure` names another queue, or is "" for none. That queue receives a FailureNotice for
+        each entry that is dead-lettered or expires. It raises Unavailable below feature level 7.
         """
         await self._control({
             "max_concurrency": max_concurrency, "rate_limit": rate_limit,
             "rate_period_ms": ms(rate_period), "handler_timeout_ms": ms(handler_timeout),
-            "result_ttl_ms": ms(result_ttl)}, self._client.startup.declare)
+            "result_ttl_ms": ms(result_ttl), "on_failure": on_failure},
+            self._client.startup.declare)
 
     async def _control(self, changes: Json, send: Callable[[Request], Awaitable[object]]) -> None:
-        with requires("queue controls"):
+        with (requires("queue controls") if changes.get("on_failure") is None
+              else requires("failure notices (on_failure)", since="0.7.0")):
             await send(Request("PATCH", "queues", self.name, body=encoded(changes)))
 
     async def entries(self, filter: EntryFilter = EntryFilter()) -> AsyncIterator[EntryStatus]:

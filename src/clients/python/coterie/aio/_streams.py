@@ -74,6 +74,8 @@ class Worker(Watch[T]):
     """
 
     _feed: WorkFeed
+    _logs_timeouts = property(lambda self: self._feed.logs_timeouts,
+                              lambda self, logs: setattr(self._feed, "logs_timeouts", logs))
 
     def finish(self) -> None:
         """Starts a graceful shutdown of the worker and returns immediately.

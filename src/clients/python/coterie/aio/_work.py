@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from typing import Any, TypeVar
 
+from .._core.common.shapes import in_seconds, ms
 from .._core.common.waiting import Interruption
+from .._core.compat import requires
 from .._core.services.handling import begin_handling, end_handling, leave_block
 from .._core.services.progress import Progress
 from .._core.services.work import Piece
 from .._core.session import handlers
+from .._core.transport.http import Request
 from .._outcomes import Failure
 from ..errors import BadArgument
 from ..records import Asked, Delivery, DueRun, Duration, Entries
@@ -128,6 +131,23 @@ class Task(Work, Delivery):
         level 6, this is a `retry` with that backoff, which does use an attempt.
         """
         await self._piece.settle("postpone", reason, delay or 0)
+
+    def _has_timed_out(self) -> bool:
+        """Returns whether the cluster has reported a handler timeout. It is thread-safe."""
+        return self._piece.has_timed_out
+
+    async def _set_options(self, handler_timeout: Duration | None, attempts: int) -> None:
+        """Replaces the entry's own options for good. None and 0 select the queue's values.
+
+        Raises LockLost if the delivery has ended, and Unavailable below feature level 7.
+        """
+        query = {"id": self.id, "fence": self.fence, "handler_timeout_ms": ms(handler_timeout),
+                 "attempts": attempts}
+        with requires("changing the options of a delivery", since="0.7.0"):
+            await self._piece._worker.transport.call(
+                Request("PUT", "deliveries", self.queue, query, is_idempotent=True))
+        vars(self).update(handler_timeout=in_seconds(handler_timeout) or None,
+                          attempts=attempts or None)
 
 
 class Run(Work, DueRun):

@@ -120,6 +120,7 @@ class Piece:
         self.is_settled = False
         self.may_see_stop = False  # otherwise a handler that returns has completed its work
         self.is_stopped_by_node = False
+        self.has_timed_out = False
         self.outcome: Outcome | None = None
         self.middleware = worker.client.middleware
         self.closes_client = False  # its handler is blocked until the client has closed
@@ -168,6 +169,11 @@ class Piece:
 
     def halt(self) -> None:
         self._worker._halt(self)
+
+    def on_timeout(self) -> None:
+        if not self.has_timed_out and self._worker.logs_timeouts:
+            log.warning("the handler for %s has timed out, and is asked to stop", self._label())
+        self.has_timed_out = True
 
     def on_closing(self, client: object) -> None:
         """Notes that this piece's handler is about to wait for `client` to close."""
@@ -272,6 +278,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
     def __init__(self, client: Client, request: Request, stays_at_node: bool = False) -> None:
         super().__init__(client, request)
         self.name = request.name
+        self.logs_timeouts = True
         self._stays_at_node = stays_at_node
         self.last_gap: Gap | None = None  # The latest gap that the application has received.
         self._stream: StreamShift | None = None

@@ -31,6 +31,9 @@ class WorkItem(Protocol):
     is_settled: bool
     is_stopped_by_node: bool
 
+    def on_timeout(self) -> None:
+        """Notes that the item's handler timeout has passed."""
+
     def may_have_started(self) -> bool:
         """Returns whether the application may have begun to process the item."""
 

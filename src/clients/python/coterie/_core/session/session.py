@@ -238,6 +238,8 @@ class Session:
         self.is_active, self.is_node_active = state["active"], state["node_active"]
         for held in list(self.holds):
             held.on_state()
+        for ticket in self.pieces.keys() & state.get("timed_out", ()):
+            self.pieces[ticket].on_timeout()
         for ticket in self.stopped_tickets & self.pieces.keys():
             self.pieces[ticket].is_stopped_by_node = True
             self.pieces[ticket].halt()
