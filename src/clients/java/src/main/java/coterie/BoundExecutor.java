@@ -85,15 +85,14 @@ final class BoundExecutor extends AbstractExecutorService implements Client.Part
   }
 
   @Override
-  public void end() {
-    if (!awaitOtherThreads()) {
-      abort();
-      awaitOtherThreads();
-    }
+  public synchronized boolean awaitIdle(long deadline) {
+    int own = running.contains(Thread.currentThread()) ? 1 : 0;
+    return Threads.waitOn(this, deadline, () -> threads == own);
   }
 
   /** Interrupts the running tasks and cancels the others, because the drain time has elapsed. */
-  void abort() {
+  @Override
+  public void interrupt() {
     var dropped = interruptAll();
     if (!dropped.isEmpty()) {
       // Cancelling may run the application's code, which must stay off the loop.
@@ -157,11 +156,5 @@ final class BoundExecutor extends AbstractExecutorService implements Client.Part
     waiting.clear();
     running.forEach(Thread::interrupt);
     return dropped;
-  }
-
-  private synchronized boolean awaitOtherThreads() {
-    int own = running.contains(Thread.currentThread()) ? 1 : 0;
-    return Threads.waitOn(this, System.nanoTime() + Threads.nanos(client.drain()),
-        () -> threads == own);
   }
 }

@@ -19,6 +19,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
@@ -45,8 +46,10 @@ final class Client {
   private final Map<String, Long> visible = Collections.synchronizedMap(new LruMap<>(10_000));
   private final Readiness readiness;
   private final Startup startup = new Startup(this);
+  private final Stragglers stragglers;
   private final ExitHook exitHook;
   private volatile Instance.State state = Instance.State.ACTIVE;
+  private volatile OptionalLong givenDeadline = OptionalLong.empty();
   private Dispatcher dispatcher;
   /** The number of calls of `withoutNewHolders` in progress. */
   private int lockDrains;
@@ -58,8 +61,16 @@ final class Client {
     /** Begins to end, without waiting. */
     default void beginToEnd() { }
 
-    /** Ends, and waits for that. */
-    void end();
+    /** Blocks until no callback but the caller is running, or returns false at the deadline. */
+    default boolean awaitIdle(long deadline) {
+      return true;
+    }
+
+    /** Interrupts the callbacks that awaitIdle() has waited for in vain. */
+    default void interrupt() { }
+
+    /** Ends whatever has no deadline, and waits for that. */
+    default void end() { }
 
     /** Handlers that finish may still need holds, and take new ones. */
     default boolean endsLast() {
@@ -82,6 +93,7 @@ final class Client {
     calls = new Calls(transport.loop(), sessions, settings.interruptible());
     producer = new Producer(transport, sessions);
     readiness = new Readiness(settings.drainDelay());
+    stragglers = new Stragglers(transport.loop());
     exitHook = settings.hasExitHook() ? new ExitHook(this, attachment) : null;
     transport.loop().onRecovery(() -> parts(Worker.class).forEach(Worker::recover));
     setExitHookInstalled(true);
@@ -119,6 +131,10 @@ final class Client {
     return startup;
   }
 
+  Stragglers stragglers() {
+    return stragglers;
+  }
+
   Readiness readiness() {
     return readiness;
   }
@@ -134,6 +150,16 @@ final class Client {
 
   Duration drain() {
     return settings.drain();
+  }
+
+  /** Returns the deadline of a drain that begins now, and for which the caller gives no time. */
+  long defaultDeadline() {
+    return System.nanoTime() + Threads.nanos(drain());
+  }
+
+  /** Returns the deadline of close(Duration), once that has begun to drain. */
+  OptionalLong givenDeadline() {
+    return givenDeadline;
   }
 
   boolean startsInBackground() {
@@ -276,31 +302,37 @@ final class Client {
         }), remaining -> Thread.sleep(20));
   }
 
-  void close() {
+  /** `time` is null if the caller has given none. */
+  void close(Duration time) {
     readiness.close();
-    long deadline = System.nanoTime() + Threads.nanos(drain());
+    long deadline = System.nanoTime() + Threads.nanos(time == null ? drain() : time);
     List<Part> some;
     synchronized (this) {
       if (closing) {
         return;
       }
       closing = true;
+      givenDeadline = time == null ? OptionalLong.empty() : OptionalLong.of(deadline);
       some = parts.stream().filter(part -> !part.endsLast()).toList();
     }
-    end(some);
     var closer = Thread.currentThread();
+    Predicate<HeldLock> isAwaited = lock -> time != null
+        || attachment != null && lock.owner() != closer && ExitHook.isRunning(lock.owner());
+    transport.loop().post(
+        () -> parts(HeldLock.class).stream().filter(isAwaited).forEach(HeldLock::signalEnding));
+    end(some, deadline);
     withoutNewHolders(() -> {
       // A lock that was granted after the drain would be taken from its holder at once.
-      drainLocks(deadline, lock -> attachment != null && lock.owner() != closer
-          && ExitHook.isRunning(lock.owner()),
+      drainLocks(deadline, isAwaited,
           () -> parts(SessionLock.class).forEach(SessionLock::failWaiter));
       synchronized (this) {
         closed = true;
       }
     });
-    end(parts(Part.class).stream().filter(Part::endsLast).toList());
+    end(parts(Part.class).stream().filter(Part::endsLast).toList(), deadline);
     transport.loop().post(sessions::end);
     try {
+      startup.discardDeferred();
       closeEndedSessions();
     } finally {
       transport.loop().close(drain());
@@ -310,6 +342,11 @@ final class Client {
       // If the JVM begins to exit before this point, the hook waits for the node's handover.
       setExitHookInstalled(false);
     }
+  }
+
+  /** Ends one part, whose callbacks get the default drain time. */
+  void end(Part part) {
+    end(List.of(part), defaultDeadline());
   }
 
   /** Blocks until the sessions that have ended are closed in the cluster. */
@@ -335,8 +372,13 @@ final class Client {
     }
   }
 
-  private static void end(List<Part> some) {
+  /** Callbacks that outlast the deadline are interrupted, and then get the default drain time. */
+  private void end(List<Part> some, long deadline) {
     some.forEach(Part::beginToEnd);
+    var busy = some.stream().filter(part -> !part.awaitIdle(deadline)).toList();
+    busy.forEach(Part::interrupt);
+    long limit = defaultDeadline();
     some.forEach(Part::end);
+    busy.forEach(part -> part.awaitIdle(limit));
   }
 }

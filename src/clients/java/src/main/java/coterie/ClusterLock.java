@@ -8,7 +8,8 @@ import java.util.concurrent.locks.Lock;
  *
  * <p>If the lock was lost, {@code unlock()} logs a warning instead of throwing. To detect the loss,
  * call {@link #isHeldByCurrentThread()} before you unlock. Re-entering a lost lock throws
- * {@link LockLostException}.
+ * {@link LockLostException}. A passivation takes the lock after its drain time without interrupting
+ * the thread, so long critical sections must check {@link Hold#ending}.
  */
 public interface ClusterLock extends Lock {
   /** Returns whether the current thread has acquired this lock and has not lost it. */

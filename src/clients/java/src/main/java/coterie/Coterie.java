@@ -268,16 +268,29 @@ public final class Coterie implements AutoCloseable {
   }
 
   /**
-   * Shuts down the client and blocks until its sockets and threads are closed. After the
-   * {@link Builder#drainDelay}, workers and listeners stop. A client from {@link #start()} gives
-   * other threads the {@link Builder#drain} time to release the locks that they have acquired.
-   * Locks that are still held are then signalled as lost, and closing the session frees them.
-   * Pending calls fail. A client from {@link #start()} then detaches from its node, and the last
-   * one waits until the node has handed over its leadership.
+   * Closes the client like {@link #close(Duration)}, with the {@link Builder#drain} time. However,
+   * it waits for locks only in a client from {@link #start()}, and only for those that other
+   * running threads have acquired.
    */
   @Override
   public void close() {
-    client.close();
+    client.close(null);
+  }
+
+  /**
+   * Shuts down the client and blocks until its sockets and threads are closed. After the
+   * {@link Builder#drainDelay}, it takes no more work, and sets {@link Hold#ending} on its locks
+   * and leaderships. Their holders, and all handlers, listeners and bound tasks, have {@code drain}
+   * to finish. Callbacks that are still running are then asked to stop, and are interrupted.
+   *
+   * <p>The client keeps its session, work and locks until all handlers have returned, however long
+   * that takes, and logs what it is waiting for. Locks that are still held are then signalled as
+   * lost, and closing the session frees them. Pending calls fail. A client from {@link #start()}
+   * then detaches from its node, and the last one waits until the node has handed over its
+   * leadership.
+   */
+  public void close(Duration drain) {
+    client.close(Objects.requireNonNull(drain, "drain"));
   }
 
   /**
@@ -349,7 +362,9 @@ public final class Coterie implements AutoCloseable {
 
     /**
      * Sets how long {@code close()} and passivation wait for running callbacks before they
-     * interrupt them, and how long they wait for locks to be released (default: 10 s).
+     * interrupt them, and how long they wait for locks to be released (default: 10 s). A time that
+     * you pass to {@link Coterie#close(Duration)} or {@link Instance#passivate(Duration)} overrides
+     * it.
      */
     public Builder drain(Duration span) {
       toFinish = span;
@@ -481,6 +496,7 @@ public final class Coterie implements AutoCloseable {
      * {@code putJob}, {@code configure}, {@code setControls} and {@link Instance#register} return,
      * and take effect once there is a quorum. The instance then also runs its local jobs and
      * accepts requests, if its node last knew it as active. Other calls still need a quorum.
+     * Closing the client discards the calls that are still deferred, and logs each of them.
      */
     public Builder startInBackground(boolean enabled) {
       startInBackground = enabled;

@@ -150,7 +150,7 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
   @Override
   public void close() {
     cancel();
-    end();
+    client.end(this);
   }
 
   @Override
@@ -161,15 +161,15 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
   }
 
   @Override
-  public synchronized void end() {
-    if (caller != Thread.currentThread() && !awaitIdle() && caller != null) {
-      caller.interrupt();
-      awaitIdle();
-    }
+  public synchronized boolean awaitIdle(long deadline) {
+    return caller == Thread.currentThread() || Threads.waitOn(this, deadline, () -> !running);
   }
 
-  private boolean awaitIdle() {
-    return Threads.waitOn(this, System.nanoTime() + Threads.nanos(client.drain()), () -> !running);
+  @Override
+  public synchronized void interrupt() {
+    if (caller != null) {
+      caller.interrupt();
+    }
   }
 
   private synchronized void offer(T event) {

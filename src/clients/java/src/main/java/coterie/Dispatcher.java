@@ -1,13 +1,14 @@
 package coterie;
 
 import coterie.internal.Json;
+import coterie.internal.Log;
 import coterie.internal.Problem;
+import coterie.internal.compat.OlderNodes;
 import coterie.internal.session.Session;
 import coterie.internal.session.Write;
 import coterie.internal.transport.Failure;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
-import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
@@ -33,8 +34,6 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
   private final Set<Registration> counted = new LinkedHashSet<>();
   private final Set<Registration> changes = new LinkedHashSet<>();
   private final Map<Object, WorkItem> deliveries = new HashMap<>();
-  /** The entries that the cluster has requeued, although their handlers are still running. */
-  private final Map<WorkItem, Registration> overdue = new HashMap<>();
   private Write lastChange;
   private long lastChangeIndex;
   private boolean changing;
@@ -68,7 +67,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
   public void onState() {
     var state = session.state();
     state.stop().stream().map(deliveries::get).filter(Objects::nonNull)
-        .forEach(WorkItem::onStopRequest);
+        .forEach(this::stop);
     if (!state.stop().isEmpty()) {
       members.forEach(member -> member.worker.requeueStopped());
     }
@@ -78,11 +77,8 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
 
   @Override
   public void onPoll(Json response) {
-    if (response.flag("ends_overdue_work")) {
-      findOverdue(Set.copyOf(response.list("tickets")));
-    }
     var work = response.objects("work", Function.identity());
-    work.forEach(this::deliver);
+    work.stream().filter(line -> !OlderNodes.isOverdueEntryNotice(line)).forEach(this::deliver);
     if (members.isEmpty() && deliveries.isEmpty() && work.isEmpty()
         && response.number("index") >= lastChangeIndex) {
       session.leave(this);
@@ -105,21 +101,19 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
 
   @Override
   public void report(WorkItem item, Result result, Runnable then) {
-    Optional.ofNullable(overdue.remove(item)).ifPresent(this::schedule);
     results.send(item, result, () -> {
       deliveries.remove(item.ticket());
       then.run();
     });
   }
 
-  private void findOverdue(Set<?> tickets) {
-    for (var member : List.copyOf(counted)) {
-      member.worker.running()
-          .filter(item -> member.target().isQueue() && !tickets.contains(item.ticket())
-              && deliveries.get(item.ticket()) == item && !item.lease().isValid())
-          .filter(item -> overdue.putIfAbsent(item, member) == null)
-          .forEach(item -> schedule(member));
+  private void stop(WorkItem item) {
+    if (session.state().timedOut().contains(item.ticket()) && !item.hasTimedOut()) {
+      item.onTimedOut();
+      transport.threads().execute(() -> Log.warn("the handler of " + item.name().orElseThrow()
+          + " timed out: it is asked to stop, and its attempt counts as failed", null));
     }
+    item.onStopRequest();
   }
 
   private void deliver(Json line) {
@@ -129,10 +123,10 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     }
     // A renewal may have brought the stop request before the poll brought the delivery.
     if (session.state().stop().contains(item.ticket())) {
-      item.onStopRequest();
+      stop(item);
     }
-    var worker = membersFor(Registration.Target.of(line)).filter(member -> slots(member) > 0)
-        .map(member -> member.worker).max(Comparator.comparingInt(Worker::freeSlots));
+    var worker = membersFor(Registration.Target.of(line)).map(member -> member.worker)
+        .max(Comparator.comparingInt(Worker::freeSlots));
     if (worker.isPresent() && session.state().active() && !item.wasAskedToStop()) {
       worker.get().offer(item);
       worker.get().advance();
@@ -144,11 +138,6 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
   private Stream<Registration> membersFor(Registration.Target target) {
     return counted.stream()
         .filter(member -> member.target().equals(target) && !member.isStopping());
-  }
-
-  /** Returns the part of the member's concurrency that the cluster may fill. */
-  private int slots(Registration member) {
-    return member.worker.concurrency() - Collections.frequency(overdue.values(), member);
   }
 
   private void schedule(Registration member) {
@@ -167,7 +156,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     changes.remove(member);
     boolean stays = !member.isStopping();
     boolean adds = counted.add(member) && stays;
-    long concurrency = membersFor(member.target()).mapToLong(this::slots).sum();
+    long concurrency = membersFor(member.target()).mapToLong(one -> one.worker.concurrency()).sum();
     lastChange = session.write(member.target().request(concurrency), null, (response, failure) -> {
       if (session.isValid()) {
         lastChangeIndex = Math.max(lastChangeIndex, failure == null ? response.index() : 0);

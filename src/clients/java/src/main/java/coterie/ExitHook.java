@@ -77,6 +77,10 @@ final class ExitHook {
     boolean isClosed = false;
     try {
       endSession();
+      // The loop fails this wait when close() ends it.
+      client.givenDeadline()
+          .ifPresent(deadline -> await(deadline + Lifecycle.GRACE, () -> onLoop(() -> false)));
+      client.startup().discardDeferred();
     } catch (CoterieException e) {
       // The application is closing the client, possibly on a thread that does not delay the halt.
       isClosed = e.code().equals("client_closed");
@@ -93,7 +97,7 @@ final class ExitHook {
 
   private void endSession() {
     client.readiness().close();
-    long deadline = System.nanoTime() + Threads.nanos(client.drain());
+    long deadline = client.defaultDeadline();
     var workers = client.parts(Worker.class);
     workers.forEach(Worker::beginToEnd);
     if (!await(deadline + Lifecycle.GRACE,
@@ -115,6 +119,10 @@ final class ExitHook {
 
   private void endAfterLocks(long deadline) {
     client.drainLocks(deadline, ExitHook::mayBeReleased);
+    if (client.givenDeadline().isPresent()) {
+      // The application is closing the client, and has given the holders a time of its own.
+      return;
+    }
     // These locks are reported as lost, but stay taken for as long as their holders keep them.
     var overdue = client.parts(SessionLock.class).stream()
         .filter(lock -> lock.isHeld() && mayBeInUse(lock)).toList();

@@ -38,8 +38,20 @@ public final class IndexFeed implements AutoCloseable {
     }
 
     @Override
-    public void end() {
-      close();
+    public boolean awaitIdle(long deadline) {
+      synchronized (lock) {
+        return runner == Thread.currentThread()
+            || Threads.waitOn(lock, deadline, () -> progress.state() == State.STOPPED);
+      }
+    }
+
+    @Override
+    public void interrupt() {
+      synchronized (lock) {
+        if (runner != null) {
+          runner.interrupt();
+        }
+      }
     }
   };
 
@@ -164,16 +176,7 @@ public final class IndexFeed implements AutoCloseable {
    */
   @Override
   public void close() {
-    update(stop::set);
-    synchronized (lock) {
-      BooleanSupplier isOver = () -> progress.state() == State.STOPPED;
-      if (runner == Thread.currentThread() || await(Threads.nanos(client.drain()), isOver)) {
-        return;
-      } else if (runner != null) {
-        runner.interrupt();
-      }
-      await(Threads.nanos(client.drain()), isOver);
-    }
+    client.end(part);
   }
 
   private void run() {

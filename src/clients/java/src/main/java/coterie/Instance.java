@@ -136,9 +136,9 @@ public final class Instance {
    * it throws {@link RejectedExecutionException}, whose cause has the code {@code passive}. It runs
    * 64 tasks at once, and rejects tasks with the code {@code limit} while 10,000 are waiting.
    *
-   * <p>Passivation and {@link Coterie#close} give accepted tasks the {@link Coterie.Builder#drain}
-   * time, and then interrupt or cancel them. An idle executor has no threads, so it need not be
-   * shut down. Submitting blocks until a named instance has learned its state from the cluster.
+   * <p>Passivation and {@link Coterie#close} give accepted tasks their drain time, and then
+   * interrupt or cancel them. An idle executor has no threads, so it need not be shut down.
+   * Submitting blocks until a named instance has learned its state from the cluster.
    */
   public ExecutorService boundExecutor() {
     presence.start();
@@ -158,8 +158,9 @@ public final class Instance {
   /**
    * Passivates all processes of this instance, and blocks until this client has drained. Running
    * handlers and the holders of locks have up to {@link Coterie.Builder#drain} to finish. The
-   * client then stops the handlers and gives up its locks. A named instance stays passive across
-   * restarts. This method calls {@link #register} and can fail in the same way.
+   * client then stops the handlers and gives up its locks. A queue handler that ignores this keeps
+   * its entry, even after this method has returned, and the client logs it. A named instance stays
+   * passive across restarts. This method calls {@link #register} and can fail in the same way.
    */
   public void passivate() {
     passivate(client.drain());

@@ -3,6 +3,7 @@ package coterie;
 import coterie.internal.Loop;
 import coterie.internal.session.Session;
 import coterie.internal.transport.Transport;
+import java.util.Optional;
 
 /** Counts the validity of a hold or of a piece of work down. Once lost, it is lost for good. */
 final class Lease {
@@ -37,6 +38,11 @@ final class Lease {
 
   Signal lost() {
     return lost;
+  }
+
+  /** Returns the session that the lease was granted to, unless that has ended. */
+  Optional<Session> validSession() {
+    return Optional.ofNullable(session).filter(Session::isValid);
   }
 
   synchronized boolean isValid() {

@@ -184,7 +184,7 @@ final class Lifecycle implements Sessions.Observer {
       enter(Instance.State.PASSIVE);
     } else {
       workers().forEach(Worker::interruptHandlers);
-      executors.forEach(BoundExecutor::abort);
+      executors.forEach(BoundExecutor::interrupt);
       stepStartedAt = System.nanoTime();
       revoked = true;
       timer.setIn(0);

@@ -3,6 +3,7 @@ package coterie;
 import coterie.internal.Json;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 
 /**
  * A queue's statistics, controls and workers.
@@ -15,10 +16,20 @@ public record QueueDetails(WorkQueue.Info info, long finished, Controls controls
   public record Controls(boolean paused, long maxConcurrency, long rateLimit, Duration ratePeriod,
       Duration handlerTimeout, Duration resultTtl) {
     static Controls of(Json j) {
-      return new Controls(j.flag("paused"), j.number("max_concurrency"), j.number("rate_limit"),
-          Duration.ofMillis(j.number("rate_period_ms")),
+      var controls = new Controls(j.flag("paused"), j.number("max_concurrency"),
+          j.number("rate_limit"), Duration.ofMillis(j.number("rate_period_ms")),
           Duration.ofMillis(j.number("handler_timeout_ms")),
           Duration.ofMillis(j.number("result_ttl_ms")));
+      return Extensions.attach(controls, j, QueueControls.ON_FAILURE);
+    }
+
+    /**
+     * Returns the queue that receives the failure notices, if there is one. It is not a record
+     * component, so {@code equals} and {@code toString} ignore it.
+     */
+    public Optional<String> onFailure() {
+      return Extensions.of(this).optionalText(QueueControls.ON_FAILURE)
+          .filter(queue -> !queue.isEmpty());
     }
   }
 

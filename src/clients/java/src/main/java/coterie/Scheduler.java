@@ -151,7 +151,7 @@ public final class Scheduler {
    */
   public boolean scheduleJob(String id, JobConfig config) {
     var request = putting(id, config).header("If-None-Match", "*");
-    if (client.startup().defers(request)) {
+    if (client.startup().defers("the definition of job " + id, request)) {
       return false;
     }
     var answer = calls.callUnless("exists", request);
@@ -167,12 +167,14 @@ public final class Scheduler {
 
   /**
    * Creates or replaces a job. Replacing a job does not cause a scheduled run to be skipped or
-   * executed twice. Returns false if an identical job already existed, or if
-   * {@link Coterie.Builder#startInBackground} defers the call.
+   * executed twice, and the job keeps its next time unless its schedule has changed. Returns false
+   * if an identical job already existed, or if {@link Coterie.Builder#startInBackground} defers the
+   * call.
    */
   public boolean putJob(String id, JobConfig config) {
     var request = putting(id, config);
-    return !client.startup().defers(request) && calls.json(request).flag("changed");
+    return !client.startup().defers("the definition of job " + id, request)
+        && calls.json(request).flag("changed");
   }
 
   /** Removes the job and its run history. Does nothing if the job does not exist. */
@@ -230,7 +232,11 @@ public final class Scheduler {
     calls.call(new Request("POST", "runs", id).exactlyOnce());
   }
 
-  /** Asks the job's current runs to stop, and returns how many runs were affected. */
+  /**
+   * Asks the job's current runs to stop, and returns how many runs were affected. Unless the job
+   * has {@link JobConfig#rerunIfLost}, a run that has not returned after two seconds is recorded as
+   * {@code aborted}, and later runs can overlap with its handler.
+   */
   public int cancelRuns(String id) {
     client.startup().awaitDeferred();
     return (int) calls.json(new Request("DELETE", "runs", id).exactlyOnce()).number("count");

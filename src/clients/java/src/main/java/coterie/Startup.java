@@ -1,5 +1,6 @@
 package coterie;
 
+import coterie.internal.Log;
 import coterie.internal.Problem;
 import coterie.internal.Promise;
 import coterie.internal.compat.OlderNodes;
@@ -24,8 +25,10 @@ final class Startup {
       "timeout", "indeterminate", "session_ended", "bad_answer");
 
   private final Client client;
-  private final Deque<Request> deferred = new ArrayDeque<>();
+  private final Deque<Declaration> deferred = new ArrayDeque<>();
   private final Set<Promise<Void>> waiters = new HashSet<>();
+
+  private record Declaration(String subject, Request request) { }
 
   Startup(Client client) {
     this.client = client;
@@ -38,9 +41,10 @@ final class Startup {
 
   /**
    * Keeps an idempotent write for later and returns true if the client is alone. Otherwise, it
-   * returns false once the caller may send the write itself.
+   * returns false once the caller may send the write itself. `subject` names it in logs.
    */
-  boolean defers(Request declaration) {
+  boolean defers(String subject, Request request) {
+    var declaration = new Declaration(subject, request);
     boolean isDeferred = client.startsInBackground() && decide(result -> {
       Consumer<Boolean> then =
           isAlone -> result.complete(isAlone && !result.isDone() && defer(declaration));
@@ -70,6 +74,16 @@ final class Startup {
     }
   }
 
+  /** Drops the deferred writes, and logs each of them before it returns. */
+  void discardDeferred() {
+    List<Declaration> discarded = client.calls().onLoop(result -> {
+      result.complete(List.copyOf(deferred));
+      deferred.clear();
+    });
+    discarded.forEach(declaration -> Log.warnEvenAtExit("the client is shutting down, and discards "
+        + declaration.subject() + ", which it had deferred because there was no quorum"));
+  }
+
   private boolean decide(Consumer<Promise<Boolean>> task) {
     return client.calls().await(client.calls().start(task));
   }
@@ -86,7 +100,7 @@ final class Startup {
         isAlone.accept(failure != null && failure.kind() != Failure.Kind.FINAL));
   }
 
-  private boolean defer(Request declaration) {
+  private boolean defer(Declaration declaration) {
     if (deferred.size() >= MAX_DEFERRED) {
       return false;
     }
@@ -101,19 +115,25 @@ final class Startup {
     if (deferred.isEmpty()) {
       List.copyOf(waiters).forEach(waiter -> waiter.complete(null));
     } else {
-      client.sessions().send(deferred.peek().copy()).then((response, error) -> onOutcome(error));
+      var next = deferred.peek();
+      client.sessions().send(next.request().copy())
+          .then((response, error) -> onOutcome(next, error));
     }
   }
 
-  private void onOutcome(Problem error) {
+  private void onOutcome(Declaration sent, Problem error) {
+    if (deferred.peek() != sent || error != null && error.is("client_closed")) {
+      return;
+    }
     var loop = client.transport().loop();
     if (error != null && TEMPORARY.contains(error.code()) && !OlderNodes.isUnsupported(error)) {
       loop.timer(this::sendNext).setIn(TimeUnit.SECONDS.toNanos(1));
       return;
     }
-    var request = deferred.remove();
-    if (error != null && !error.is("exists") && !error.is("client_closed")) {
-      loop.reporter().report(request + ", which was deferred at startup, has failed", error);
+    deferred.remove();
+    if (error != null && !error.is("exists")) {
+      loop.reporter()
+          .report("cannot store " + sent.subject() + ", which was deferred at startup", error);
     }
     sendNext();
   }

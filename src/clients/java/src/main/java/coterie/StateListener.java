@@ -46,8 +46,8 @@ final class StateListener implements Subscription, Client.Part {
     return caller == Thread.currentThread();
   }
 
-  /** Waits until all events are delivered, unless the listener itself is the caller. */
-  synchronized boolean awaitIdle(long deadline) {
+  @Override
+  public synchronized boolean awaitIdle(long deadline) {
     return isCaller() || Threads.waitOn(this, deadline, () -> !running);
   }
 
@@ -63,17 +63,19 @@ final class StateListener implements Subscription, Client.Part {
 
   @Override
   public void close() {
-    end();
+    client.end(this);
   }
 
   @Override
-  public synchronized void end() {
+  public synchronized void beginToEnd() {
     ended.set();
     client.remove(this);
-    long drain = Threads.nanos(client.drain());
-    if (!awaitIdle(System.nanoTime() + drain) && caller != null) {
+  }
+
+  @Override
+  public synchronized void interrupt() {
+    if (caller != null) {
       caller.interrupt();
-      awaitIdle(System.nanoTime() + drain);
     }
   }
 

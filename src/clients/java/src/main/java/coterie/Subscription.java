@@ -23,7 +23,7 @@ public interface Subscription extends AutoCloseable {
    * <p>Callbacks that outlast {@link Coterie.Builder#drain} are asked to stop and are interrupted.
    * For a listener, this method then waits up to one more drain period. For a worker, it waits
    * until all handlers have returned, so that their items are not delivered to another worker
-   * meanwhile.
+   * meanwhile, and logs what it is waiting for.
    */
   @Override
   void close();

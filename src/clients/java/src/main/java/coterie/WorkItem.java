@@ -2,6 +2,7 @@ package coterie;
 
 import coterie.internal.Json;
 import java.time.Duration;
+import java.util.Optional;
 
 /** A queue entry, job run, request, journal batch or gap, until its result has been reported. */
 final class WorkItem {
@@ -13,6 +14,7 @@ final class WorkItem {
   private long startedAt;
   private boolean started;
   private volatile boolean stoppedByCluster;
+  private volatile boolean timedOut;
   private volatile boolean closesClient;
   private volatile boolean dispatched;
   private volatile boolean returned;
@@ -48,6 +50,15 @@ final class WorkItem {
     return line.asMap().get("ticket");
   }
 
+  /** Returns how logs refer to this item, if it is a queue entry or a job run. */
+  Optional<String> name() {
+    if (line.has("run")) {
+      return Optional.of("run of job " + line.object("run").text("job"));
+    }
+    return Optional.of(line.object("entry")).filter(entry -> line.has("entry"))
+        .map(entry -> "entry " + entry.text("id") + " of queue " + entry.text("queue"));
+  }
+
   boolean isGap() {
     return line.text("type").equals("gap");
   }
@@ -76,12 +87,21 @@ final class WorkItem {
     return stoppedByCluster;
   }
 
+  void onTimedOut() {
+    timedOut = true;
+  }
+
+  boolean hasTimedOut() {
+    return timedOut;
+  }
+
   /**
-   * Returns whether the cluster has cancelled this delivery or timed it out. A failure then uses no
-   * further attempt, and shows where the handler was stuck.
+   * Returns whether to report this failure although the handler was asked to stop. After a
+   * cancellation or a timeout, it uses no further attempt, and shows where the handler was stuck.
+   * After a timeout, it also sets the backoff.
    */
-  boolean isOutcomeIgnored() {
-    return stoppedByCluster && origin instanceof Dispatcher;
+  boolean keepsFailure(Result result) {
+    return timedOut || result.hasFailure() && stoppedByCluster && origin instanceof Dispatcher;
   }
 
   /** A started run is never handed back, because another node would start it again. */

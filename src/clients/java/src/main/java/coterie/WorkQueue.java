@@ -270,7 +270,7 @@ public final class WorkQueue {
    *     than the first
    */
   public void configure(QueueOptions options) {
-    declare(new Request("PUT", "queues", name).json(options.members()).exactlyOnce());
+    declare("options", new Request("PUT", "queues", name).json(options.members()).exactlyOnce());
   }
 
   /** Stops deliveries cluster-wide. Running handlers continue, and entries can still be added. */
@@ -285,7 +285,11 @@ public final class WorkQueue {
 
   /** Changes the given controls cluster-wide. {@link #configure} does not reset them. */
   public void setControls(QueueControls controls) {
-    declare(control(controls.members()));
+    var request = control(controls.members());
+    if (controls.members().containsKey(QueueControls.ON_FAILURE)) {
+      request.requiring("failure notices", OlderNodes.FAILURE_NOTICES_VERSION);
+    }
+    declare("controls", request);
   }
 
   /** Returns the entries in all states. See {@link #entries(EntryFilter)}. */
@@ -453,8 +457,8 @@ public final class WorkQueue {
     return Request.get("entry", name).requiring("looking up queue entries").option("id", id);
   }
 
-  private void declare(Request request) {
-    if (!client.startup().defers(request)) {
+  private void declare(String what, Request request) {
+    if (!client.startup().defers("the " + what + " of queue " + name, request)) {
       calls.call(request);
     }
   }

@@ -21,7 +21,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
-import java.util.stream.Stream;
 
 /** Runs a handler for the items that its supply delivers. Its state belongs to the loop. */
 final class Worker implements Subscription, Client.Part {
@@ -119,10 +118,6 @@ final class Worker implements Subscription, Client.Part {
     return atATime - running.size() - waiting.size();
   }
 
-  Stream<WorkItem> running() {
-    return running.stream();
-  }
-
   boolean isReady() {
     return ready.isDone();
   }
@@ -188,7 +183,10 @@ final class Worker implements Subscription, Client.Part {
   }
 
   void interruptHandlers() {
-    running.forEach(WorkItem::interrupt);
+    for (var item : running) {
+      item.interrupt();
+      client.stragglers().add(item, item.name().orElse(request.toString()));
+    }
   }
 
   @Override
@@ -253,10 +251,14 @@ final class Worker implements Subscription, Client.Part {
   }
 
   private void stopTaking() {
+    var given = client.givenDeadline();
+    // The time that the caller gives to close() also applies to a drain that has already begun.
+    if (!closing || given.isPresent() && !impatient) {
+      drain.setAt(given.orElse(client.defaultDeadline()));
+    }
     if (!closing) {
       closing = true;
       ready.fail(Problem.closed());
-      drain.setIn(Threads.nanos(client.drain()));
       supply.stop();
       advance();
     }
@@ -265,8 +267,6 @@ final class Worker implements Subscription, Client.Part {
   private void onDrained() {
     // Closing the stream or session would give running work to another worker.
     if (impatient && !running.stream().allMatch(WorkItem::waitsForClose)) {
-      transport.threads().execute(() -> Log.warn("close() is still waiting for a handler for "
-          + request + " that is ignoring its stop signal", null));
       drain.setIn(EventStream.SILENCE);
       return;
     }
@@ -301,11 +301,12 @@ final class Worker implements Subscription, Client.Part {
       // A failure after a stop is none.
       boolean interrupted = begins && !lease.isValid()
           && (result.is("back") || result.is("again") && result.upto() == null)
-          && !(result.hasFailure() && item.isOutcomeIgnored());
+          && !item.keepsFailure(result);
       var said = interrupted ? item.resultOfInterruption()
           : item.line().has("run") ? result.withFailure() : result;
       transport.loop().post(() -> {
         running.remove(item);
+        client.stragglers().remove(item);
         if (impatient) {
           // The result needs time to reach the node.
           drain.setIn(EventStream.PATIENCE);

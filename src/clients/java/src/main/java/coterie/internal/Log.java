@@ -10,6 +10,26 @@ public final class Log {
     System.getLogger(Product.NAME).log(Level.WARNING, what, why);
   }
 
+  /**
+   * Logs a warning about a shutdown. While the JVM exits, it also goes to standard error, because
+   * logging frameworks close their outputs in shutdown hooks of their own.
+   */
+  public static void warnEvenAtExit(String what) {
+    if (isExiting()) {
+      System.err.println(Product.NAME + ": " + what);
+    }
+    write("warn", what);
+  }
+
+  private static boolean isExiting() {
+    try {
+      Runtime.getRuntime().removeShutdownHook(Thread.currentThread());
+      return false;
+    } catch (IllegalStateException | SecurityException e) {
+      return e instanceof IllegalStateException;
+    }
+  }
+
   /** Logs a message at one of the node's levels, and drops it if the application's logger fails. */
   static void write(String level, String message) {
     try {

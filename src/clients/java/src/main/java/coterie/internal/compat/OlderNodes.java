@@ -1,5 +1,6 @@
 package coterie.internal.compat;
 
+import coterie.internal.Json;
 import coterie.internal.Problem;
 import java.util.Optional;
 
@@ -8,6 +9,7 @@ public final class OlderNodes {
   public static final String SESSIONS_VERSION = "0.4.0";
   public static final String INSTANCES_VERSION = "0.5.0";
   public static final String INDEX_FEEDS_VERSION = "0.6.0";
+  public static final String FAILURE_NOTICES_VERSION = "0.7.0";
   private static final String UNSUPPORTED = "the node does not support ";
 
   private OlderNodes() { }
@@ -52,6 +54,15 @@ public final class OlderNodes {
    */
   public static boolean refusesFailure(Problem error) {
     return lacksField(error.getCause() instanceof Problem cause ? cause : error, "failure");
+  }
+
+  /**
+   * Returns whether a delivery is the notice with which a node of 0.6.0 offers to requeue an
+   * overdue queue entry. Any reply would give the entry to a second worker.
+   */
+  public static boolean isOverdueEntryNotice(Json delivery) {
+    return delivery.has("run") && delivery.text("runner").isEmpty()
+        && !delivery.text("ticket").startsWith("0.");
   }
 
   /** Returns whether this is the error for a request that requires a newer node. */

@@ -24,8 +24,8 @@ import java.util.function.Function;
 
 /**
  * One open client session: its validity, renewals, poll and latest state. See
- * docs/reference/session-protocol.md. Other threads may only call isValid(), reachesQuorum() and
- * sign().
+ * docs/reference/session-protocol.md. Other threads may only call id(), isValid(),
+ * reachesQuorum() and sign().
  */
 public final class Session {
   /**
@@ -36,6 +36,7 @@ public final class Session {
 
   private final Transport transport;
   private final Sessions owner;
+  private final long id;
   private final String handle;
   private final long ttl;
   private final WriteWindow window;
@@ -52,17 +53,18 @@ public final class Session {
 
   /**
    * A snapshot. `locks` maps each request to its fencing token, which is 0 while it waits.
+   * `timedOut` has the tickets in `stop` whose handler timeout has passed.
    * `fromActiveNode` is false if the reporting node is passive or has not stated its own state.
    */
-  public record State(long index, Map<Long, Long> locks, Set<Object> stop, boolean active,
-      boolean fromActiveNode) {
+  public record State(long index, Map<Long, Long> locks, Set<Object> stop, Set<Object> timedOut,
+      boolean active, boolean fromActiveNode) {
     static State of(Json j) {
       var locks = new HashMap<Long, Long>();
       for (var lock : j.objects("locks", Function.identity())) {
         locks.put(lock.number("request"), lock.number("fence"));
       }
-      return new State(j.number("index"), locks, Set.copyOf(j.list("stop")), j.flag("active"),
-          j.flag("node_active"));
+      return new State(j.number("index"), locks, Set.copyOf(j.list("stop")),
+          Set.copyOf(j.list("timed_out")), j.flag("active"), j.flag("node_active"));
     }
   }
 
@@ -85,17 +87,23 @@ public final class Session {
   Session(Transport transport, Sessions owner, Json opened, long sentAt) {
     this.transport = transport;
     this.owner = owner;
+    id = opened.number("id");
     handle = opened.text("handle");
     ttl = TimeUnit.MILLISECONDS.toNanos(opened.number("ttl_ms"));
     window = new WriteWindow(opened.number("window"));
-    state = new State(0, Map.of(), Set.of(), opened.flag("active"), false);
-    highestIndex = opened.number("id");
+    state = new State(0, Map.of(), Set.of(), Set.of(), opened.flag("active"), false);
+    highestIndex = id;
     renewal = new Renewal(transport);
     poll = new Poll(transport);
     expiry = transport.loop().timer(this::onExpiry);
     validUntil = sentAt + TimeUnit.MILLISECONDS.toNanos(opened.number("valid_ms"));
     expiry.setIn(0);
     renewal.startIn(sentAt + ttl / 3 - Clock.now());
+  }
+
+  /** Returns the public id, by which operators refer to the session. */
+  public long id() {
+    return id;
   }
 
   /** Reads the clock. Once the result has been false, it stays false. */
