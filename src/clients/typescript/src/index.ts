@@ -4,6 +4,7 @@ export { connect } from "./services/cluster.js";
 export { start } from "./managed/start.js";
 export { CoterieError, Postpone, Reject, Retry } from "./common/errors.js";
 export { atomicRead, atomicWrite } from "./common/files.js";
+export { failureNotice } from "./services/failure-notice.js";
 
 export type * from "./services/admin.js";
 export type * from "./services/cache-types.js";
@@ -14,6 +15,7 @@ export type { Config } from "./services/config.js";
 export type { DataFolder, SharedFolder } from "./services/directories.js";
 export type { ErrorCode, Repeat } from "./common/errors.js";
 export type { Failure, FailureCause } from "./common/failure.js";
+export type { FailureNotice } from "./services/failure-notice.js";
 export type { Feed } from "./transport/feed.js";
 export type { Hold } from "./services/hold.js";
 export type { SessionOptions } from "./session/identity.js";

@@ -5,8 +5,9 @@ import type { Fallbacks, Subject } from "./fallbacks.js";
 
 /** Nodes before 0.4.0 refuse these fields of a queue entry. */
 const NEW_FIELDS = ["binary", "handlerTimeoutMs", "traceparent"] as const;
-/** The refusal of a field or parameter of version 0.5.0 by a node of 0.4.0. */
-const LACKS_LATEST = /^unknown parameter or field '(attempts|exists|not_before|view|watch)'/;
+/** The refusal of a later version's field or parameter by a node of 0.4.0 or later. */
+const LACKS_LATEST =
+  /^unknown parameter or field '(attempts|exists|not_before|on_failure|view|watch)'/;
 /** Before 0.6.0, only this wording shows a low level. A forming cluster names no node. */
 const LOW_LEVEL = /until all nodes run a version(?!.*upgrade the other nodes)/;
 /** The default of the queue setting `longestPauseMs`. */

@@ -169,6 +169,11 @@ export interface QueueControls {
   handlerTimeoutMs: number;
   /** How long finished entries and their results are kept. */
   resultTtlMs: number;
+  /**
+   * The name of the queue that gets a notice whenever an entry is dead-lettered or expires, or ""
+   * for none. Read a notice with `failureNotice`. This control requires version 0.7.0.
+   */
+  onFailure?: string;
 }
 
 /** A node or client session that processes a queue's entries. */

@@ -34,7 +34,10 @@ const ENTRY_FIELDS = [
   "traceparent", "attempts",
 ] as const;
 const ADD = [...CALL, ...ENTRY_FIELDS];
-const CONTROLS = ["maxConcurrency", "rateLimit", "ratePeriodMs", "handlerTimeoutMs", "resultTtlMs"];
+const CONTROLS = [
+  "maxConcurrency", "rateLimit", "ratePeriodMs", "handlerTimeoutMs", "resultTtlMs", "onFailure",
+];
+const ON_FAILURE = { feature: "'onFailure' on a queue", since: "0.7.0" } as const;
 const ENTRY = { method: "GET", path: "entry", returns: ["state"] } as const;
 const COUNTED = { returns: ["count"] };
 const FINAL_STATES: EntryState[] = ["dead", "completed", "cancelled", "expired"];
@@ -221,7 +224,8 @@ export class Queue {
   async setControls(controls: Partial<QueueControls>, options: CallOptions = {}): Promise<void> {
     rejectUnknown("queue.setControls", controls, CONTROLS);
     const request = this.#controlRequest("queue.setControls", controls, options);
-    await this.#sessions.startup.declare(request, options);
+    const needs = controls.onFailure === undefined ? undefined : ON_FAILURE;
+    await this.#sessions.startup.declare({ ...request, ...needs }, options);
   }
 
   /**
