@@ -52,10 +52,10 @@ class Exchange:
             self.send(f"HTTP/1.1 {status} X\r\n{head}Content-Length: {len(text)}\r\n\r\n{text}")
         return self.drop() if is_last else self
 
-    def state(self, index, locks=(), work=()):
-        return self.respond(index=index, locks=locks, stop=[], active=True, node_active=True,
+    def state(self, index, locks=(), work=(), stop=(), **more):
+        return self.respond(index=index, locks=locks, stop=stop, active=True, node_active=True,
                             valid_ms=VALID * 1000, work=work,
-                            tickets=[one["ticket"] for one in work])
+                            tickets=[one["ticket"] for one in work], **more)
 
     def stream(self, *lines):
         return self.send("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n").say(*lines)

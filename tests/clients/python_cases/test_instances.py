@@ -130,6 +130,18 @@ def test_a_local_job_stops_with_its_instance_and_can_be_replaced(cluster):
         until(lambda: not cluster._inner._client.part(local_jobs.local_jobs))
 
 
+def test_a_replaced_local_job_neither_repeats_nor_shifts_its_times(folder):
+    def replace(every):
+        cluster.jobs.schedule_local("job", lambda run: times.append(run.scheduled), every=every)
+
+    times, interval = [], timedelta(seconds=0.1)
+    with coterie.connect(folder / "none.sock", sessions=False) as cluster:
+        replace(3600)
+        until(lambda: replace(interval) or len(times) >= 4)
+    assert times == sorted(set(times))
+    assert not any((one - times[0]) % interval for one in times)
+
+
 def test_a_cron_job_runs_from_fetched_times_and_reports_when_they_run_out(node, monkeypatch):
     def page(delay, step):
         first = job_times.now() + timedelta(seconds=delay)

@@ -152,3 +152,34 @@ def test_a_long_backoff_raises_only_the_default_maximum(node, backoff, maximum, 
     beside(node.cluster.queue("q").configure, coterie.QueueOptions(None, backoff, maximum))
     node.open()
     assert node.next("PUT queues").json.get("longest_pause_ms") == sent
+
+
+def test_a_delivery_gets_new_options_or_names_the_version_that_it_needs(node):
+    [task] = node.deliver(1)
+    setting = beside(task._set_options, timedelta(seconds=2), 3)
+    node.next("PUT deliveries").drop()
+    query = node.next("PUT deliveries").respond().query
+    setting.result(PATIENCE)
+    assert [query[key] for key in ("id", "fence", "handler_timeout_ms", "attempts")] == [
+        "1", "1", "2000", "3"]
+    setting = beside(task._set_options, None, 0)
+    node.next("PUT deliveries").respond(404, required_level=7)
+    raises(coterie.Unavailable, setting.result, PATIENCE).match("0.7.0")
+    assert (task.handler_timeout, task.attempts) == (2, 3)
+
+
+@pytest.mark.parametrize("logs", [True, False])
+def test_a_worker_can_leave_the_logging_of_timeouts_to_its_user(node, caplog, logs):
+    slow, cancelled = node.deliver(2)
+    node.worker._logs_timeouts = logs
+    node.next("POST session/poll").state(12, stop=["1", "2"], timed_out=["1"])
+    assert slow.stop.wait(PATIENCE) and cancelled.stop.wait(PATIENCE)
+    assert (slow._has_timed_out(), cancelled._has_timed_out()) == (True, False)
+    assert caplog.text.count("timed out") == logs
+
+
+@pytest.mark.parametrize("type, message", [("mail", "{}"), ("coterie.failure", "{}"),
+                                           ("coterie.failure", "[]"), ("coterie.failure", "text")])
+def test_an_ordinary_entry_is_not_a_failure_notice(type, message):
+    entry = coterie.QueueEntry(7, "q", datetime.now(), type, message, None, None, 4, 1, None, None)
+    raises(coterie.BadArgument, coterie.FailureNotice.of, entry).match("entry 7 of queue q")

@@ -18,18 +18,18 @@ from ._core.common.codec import Codec
 from ._core.services.index_feed import IndexProgress, IndexRebuild
 from ._core.services.plugins import Plugins, PluginSet
 from ._files import atomic_read, atomic_write
-from ._outcomes import Failure, FailureCause, FailureNotice, Handled, PastAttempt
+from ._outcomes import Failure, FailureCause, Handled, PastAttempt
 from .errors import (
     BadArgument, Busy, Closed, Error, Exists, Indeterminate, Limit, LockLost, NotAllowed, NotFound,
     OtherRevision, StartFailed, Timeout, Unavailable)
 from .records import (
     Add, AddedEntry, Answer, Append, Asked, BrokenLink, CacheStats, Change, Committed, Complete,
     Consumer, DueRun, Duration, Enqueue, Entries, Entry, EntryFilter, EntryState, EntryStatus,
-    Event, Gap, Guard, HealthCondition, Holder, IfCurrent, InstanceInfo, InstanceState, Invalidated,
-    Invalidation, Job, Leader, Listed, LockInfo, Member, MemberChange, MemberEvent, MemberRole,
-    MemberSnapshot, MemberState, Message, Missed, NewEntry, NewTask, Page, PastRun, Put,
-    QueueControls, QueueEntry, QueueInfo, QueueOptions, Remove, RemovePrefix, Removed, Reset,
-    RunOutput, Scheduled, Status, Step, Token, Touch, Value, Verified, WorkerInfo)
+    Event, FailureNotice, Gap, Guard, HealthCondition, Holder, IfCurrent, InstanceInfo,
+    InstanceState, Invalidated, Invalidation, Job, Leader, Listed, LockInfo, Member, MemberChange,
+    MemberEvent, MemberRole, MemberSnapshot, MemberState, Message, Missed, NewEntry, NewTask, Page,
+    PastRun, Put, QueueControls, QueueEntry, QueueInfo, QueueOptions, Remove, RemovePrefix, Removed,
+    Reset, RunOutput, Scheduled, Status, Step, Token, Touch, Value, Verified, WorkerInfo)
 
 __version__ = "0.7.0"
 __all__ = [

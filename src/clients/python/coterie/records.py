@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Literal, Optional, Sequence, Union
 
 from ._outcomes import Failure, PastAttempt
+from .errors import BadArgument
 
 # An argument that is a duration takes a number of seconds or a timedelta.
 Duration = Union[float, timedelta]
@@ -282,6 +284,35 @@ class Delivery(QueueEntry):
 
     attempts: Optional[int] = None
     postponements: Optional[int] = None
+
+
+@dataclass(frozen=True)
+class FailureNotice:
+    """Reports that the entry `id` of `queue` was dead-lettered or has expired.
+
+    The cluster adds it to the queue that the control `on_failure` names. `group` is "" for an entry
+    without a group. Read the entry's type and message with `Queue.entry`.
+    """
+
+    queue: str
+    id: int
+    cause: Literal["failed", "rejected", "timed_out", "lost", "expired"]
+    attempt: int
+    group: str
+    error: str
+
+    @classmethod
+    def of(cls, entry: QueueEntry) -> FailureNotice:
+        """Returns the notice in a queue entry. Raises BadArgument if the entry is not a notice."""
+        problem = f"entry {entry.id} of queue {entry.queue} is not a failure notice"
+        if entry.type != "coterie.failure":
+            raise BadArgument(f"{problem}: its type is {entry.type!r}, not 'coterie.failure'")
+        try:
+            notice = json.loads(entry.body)
+            return cls(notice["queue"], int(notice["id"]), notice["cause"], int(notice["attempt"]),
+                       notice["group"], notice["error"])
+        except (ValueError, TypeError, KeyError) as error:
+            raise BadArgument(f"{problem}: its message is malformed ({error!r})") from error
 
 
 EntryState = Literal[

@@ -8,6 +8,7 @@ from typing import Any, Callable, Generator, Iterable, Literal, Mapping, cast
 from .. import aio
 from .._core.common.codec import Codec
 from .._core.common.runtime import ErrorHandler
+from .._core.common.shapes import ms
 from .._core.managed.caller import calling_file
 from .._core.services import holders, values
 from .._core.services.cache_feed import MAX_STALENESS
@@ -356,16 +357,22 @@ class Cluster(Facade[aio.Cluster]):
     def _directory(self, kind: Literal["data", "shared"], folder: str | None) -> Path:
         return self._thread.run(lambda: locate(self._inner._client, kind, folder)).prepare()
 
-    def close(self) -> None:
+    def close(self, drain: Duration | None = None) -> None:
         """Closes all workers and watches, releases all locks, and disconnects.
 
-        This method first waits for work items that are being processed. A client from `start` then
-        sets `ending` on the locks of other threads, and waits for their release until 10 s have
-        passed. If a lock is still held, the client sets its `lost` event and releases it. Later
-        calls raise Closed. If you use `Instance.ready`, all of this follows the drain delay.
+        `drain` gives running handlers and lock holders that many seconds to finish, and sets
+        `ending` on the locks at once. The client does not wait for a lock whose `with` block
+        encloses this call. Without `drain`, handlers have the client's timeout. A client from
+        `start` then sets `ending` on the locks of other threads, and waits until 10 s have passed.
+
+        When the time is up, the client sets `stop` on the remaining work. It keeps its session and
+        locks until those handlers have returned, and then sets `lost` on the remaining locks.
+
+        If you use `Instance.ready`, all of this follows the drain delay. Later calls raise Closed.
         """
+        ms(drain)  # This raises BadArgument for an invalid duration.
         with holders.calling_from_thread():
-            self._thread.stop(self._inner.close)
+            self._thread.stop(lambda: self._inner.close(drain))
 
     def __enter__(self) -> Cluster:
         return self

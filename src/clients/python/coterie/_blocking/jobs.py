@@ -64,9 +64,11 @@ class Jobs(Facade[aio.Jobs]):
     ) -> LocalJob:
         """Calls `handler` on a schedule, in a thread of this process. See `put` for the schedule.
 
-        The job replaces this client's local job with the same id, and registers the instance. Runs
-        are skipped while the previous run is in progress or the instance is passive. They have no
-        retries, their `fence` is 0, and their exceptions are logged. A named instance runs nothing
+        The job replaces this client's local job with the same id, and keeps its next time unless
+        the schedule has changed. It also registers the instance.
+
+        Runs are skipped while the previous run is in progress or the instance is passive. They have
+        no retries, their `fence` is 0, and their exceptions are logged. A named instance waits
         until it has learned its state from the cluster, or has started alone with `start_offline`.
 
         The job keeps running while no node is reachable. For `cron`, the client keeps the times of

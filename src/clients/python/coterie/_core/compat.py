@@ -79,6 +79,15 @@ def refuses_failure(error: Error) -> bool:
     return isinstance(refusal, BadArgument) and "'failure'" in str(refusal)
 
 
+def without_overdue_entries(work: list[Json]) -> list[Json]:
+    """Removes the notices with which a node of 0.6.0 offers to requeue a drain's running entries.
+
+    A reply would give such an entry to a second worker. The ticket of a run begins with "0.".
+    """
+    return [one for one in work
+            if "entry" in one or one["runner"] or one["ticket"].startswith("0.")]
+
+
 def refusal_of_rewind(error: Error) -> Error:
     """Converts an older node's refusal of `rewind` into that of any node but the managed one."""
     if isinstance(error, BadArgument) and "unknown parameter or field 'rewind'" in str(error):

@@ -258,15 +258,21 @@ class Cluster(Service):
     async def _directory(self, kind: Literal["data", "shared"], folder: str | None) -> Path:
         return await asyncio.to_thread((await locate(self._client, kind, folder)).prepare)
 
-    async def close(self) -> None:
+    async def close(self, drain: Duration | None = None) -> None:
         """Closes all workers and watches, releases all locks, and disconnects.
 
-        This method first waits for work items that are being processed. A client from `start` then
-        sets `ending` on the locks of other tasks, and waits for their release until 10 s have
-        passed. If a lock is still held, the client sets its `lost` event and releases it. Later
-        calls raise Closed. If you use `Instance.ready`, all of this follows the drain delay.
+        `drain` gives running handlers and lock holders that many seconds to finish, and sets
+        `ending` on the locks at once. The client does not wait for a lock whose `async with` block
+        encloses this call. Without `drain`, handlers have the client's timeout. A client from
+        `start` then sets `ending` on the locks of other tasks, and waits until 10 s have passed.
+
+        When the time is up, the client sets `stop` on the remaining work. It keeps its session and
+        locks until those handlers have returned, and then sets `lost` on the remaining locks.
+
+        If you use `Instance.ready`, all of this follows the drain delay. Later calls raise Closed.
         """
-        await self._client.close()
+        ms(drain)  # This raises BadArgument for an invalid duration.
+        await self._client.close(in_seconds(drain))
 
     async def __aenter__(self) -> Cluster:
         return self

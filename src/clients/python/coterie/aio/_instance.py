@@ -107,7 +107,8 @@ class Instance(InstanceFacts):
         """Stops taking locks, job runs and queue entries, and waits until this client has drained.
 
         The client sets the `ending` event of its locks, and gives their holders and running
-        handlers `drain` seconds to finish. It then sets `lost` and `stop` on whatever remains.
+        handlers `drain` seconds to finish. It then sets `lost` and `stop` on whatever remains. A
+        handler that ignores `stop` keeps its queue entry, and a warning names it.
 
         This applies to all processes that share the instance's name. A named instance stays passive
         after a restart. If you use `ready`, passivation begins with the drain delay.

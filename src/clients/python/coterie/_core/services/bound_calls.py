@@ -5,7 +5,6 @@ from __future__ import annotations
 import itertools
 
 from ...errors import Closed, Unavailable
-from ..common.runtime import log
 from ..common.waiting import Bell, Signal
 from ..session import handlers
 from .client import Client
@@ -28,6 +27,10 @@ class BoundCall:
         self.closes_client = False  # The function is blocked until the client has closed.
         self._calls = calls
         self._ticket = ticket
+        calls.client.work.add(self)
+
+    def describe(self) -> str:
+        return "a bound function"
 
     def begin(self) -> None:
         """Raises Unavailable if it is too late to start. Call it in the function's own context."""
@@ -78,12 +81,5 @@ class BoundCalls:
         return call
 
     async def _drain(self) -> None:
-        """Waits as a closing worker does: it sets `stop` after the timeout, and keeps waiting."""
-        def have_returned() -> bool:
-            return all(call.closes_client or not call.is_taken for call in self.out.values())
-
-        if not await self.bell.until(have_returned, self.client.transport.timeout):
-            log.warning("cannot close the client yet: a bound function is still running")
-            for call in self.out.values():
-                call.halt()
-            await self.bell.until(have_returned)
+        await self.bell.until(
+            lambda: all(call.closes_client or not call.is_taken for call in self.out.values()))

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import functools
+import math
 import secrets
 import weakref
 from typing import Any, AsyncIterator, Awaitable, Callable, Generator, Protocol, TypeVar, cast
@@ -13,6 +15,8 @@ from ..common.runtime import Runtime
 from ..common.shapes import Json, parse
 from ..managed.attachment import Attachment
 from ..session import handlers
+from ..session.drains import Drain
+from ..session.holdings import WorkItem
 from ..session.lifecycle import Lifecycle
 from ..session.options import SessionOptions
 from ..session.sessions import Sessions
@@ -67,6 +71,8 @@ class Client:
         self.workers: set[Callable[[], Awaitable[None]]] = set()
         self.streams: set[Callable[[], Awaitable[None]]] = set()
         self.holders = holders.Holders()
+        self.work: weakref.WeakSet[WorkItem] = weakref.WeakSet()
+        self.deadline: float | None = None  # It replaces the grace period of closing workers.
         self.spawn, self.check_open = runtime.spawn, runtime.check_open
         self.is_inherited = runtime.is_inherited
         self._attachment: Attachment | None = None
@@ -163,11 +169,12 @@ class Client:
         self.sessions.has_managed_node = True
         weakref.finalize(self, attachment.detach).atexit = False
 
-    async def close(self) -> None:
+    async def close(self, drain: float | None = None) -> None:
         if not self.is_inherited():
             for piece in handlers.of_caller():
                 piece.on_closing(self)
-            self._closing = self._closing or asyncio.ensure_future(self._close(holders.caller()))
+            self._closing = self._closing or asyncio.ensure_future(
+                self._close(holders.caller(), drain))
             await asyncio.shield(self._closing)
 
     async def close_session_at_exit(self, closer: object) -> None:
@@ -183,6 +190,7 @@ class Client:
                                timeout=EXIT_DRAIN)
         if not self._attachment or await self.holders.drain_for_exit(closer, end):
             self.sessions.is_exiting = True
+            self.startup.discard()
             await self.sessions.close()
 
     def has_open_session(self) -> bool:
@@ -202,18 +210,40 @@ class Client:
         if self._attachment:
             self._attachment.detach()
 
-    async def _close(self, closer: object) -> None:
+    async def _close(self, closer: object, drain: float | None) -> None:
+        self.deadline = None if drain is None else math.inf  # The drain delay comes first.
         await self.lifecycle.close()
-        end = monotonic() + holders.DRAIN
-        await self._close_all(self.workers)
-        if self._attachment:
-            await self.holders.drain(closer, end)
+        if drain is None:  # Locks have their own time, and are left alone while handlers run.
+            end = monotonic() + holders.DRAIN
+            await self._close_workers(self.transport.timeout, list)
+            if self._attachment:
+                await self.holders.drain(lambda: self.holders.in_use(closer), end)
+        else:
+            self.deadline = monotonic() + drain
+            locks = functools.partial(self.holders.releasable, closer)
+            await self._close_workers(drain, locks)
+            await self.holders.drain(locks, self.deadline)
         self.holders.close()
         await self._close_all(self.workers, self.streams)
+        self.startup.discard()
         await self.sessions.close()
         await self.transport.close()
         if self._attachment:
             await self._attachment.close()
+
+    async def _close_workers(self, seconds: float, locks: Callable[[], list[holders.Lock]]) -> None:
+        """Returns when all handlers have returned, however long they ignore the deadline."""
+        def running() -> list[WorkItem]:
+            return [one for one in self.work if not one.is_settled and not one.closes_client]
+
+        async def enforce_deadline() -> None:
+            drain = Drain(self.lifecycle.bell, running, locks)
+            await drain.run(seconds)
+            await drain.await_stop("closing the client", self.sessions.latest)
+
+        enforcing = self.spawn(enforce_deadline())
+        await self._close_all(self.workers)
+        enforcing.cancel()
 
     @staticmethod
     async def _close_all(*groups: set[Callable[[], Awaitable[None]]]) -> None:

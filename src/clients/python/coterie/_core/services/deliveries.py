@@ -10,8 +10,8 @@ from typing import Literal, NamedTuple, Protocol
 
 from ...errors import Error, Indeterminate, LockLost
 from ..common.shapes import Json, encoded
-from ..compat import refuses_failure
-from ..session.holdings import WorkItem
+from ..compat import refuses_failure, without_overdue_entries
+from ..session.holdings import SessionWorkItem
 from ..session.session import Session
 from ..transport.http import Path, Request
 from ..transport.retries import Tries, is_committed, passes
@@ -37,10 +37,7 @@ class Taker(Protocol):
     def slots(self) -> int:
         """Returns the part of the worker's concurrency that the cluster may fill."""
 
-    def find_overdue(self, tickets: set[str]) -> None:
-        """Withholds the slots of the stopped handlers whose deliveries are not among these."""
-
-    def deliver(self, work: Json) -> WorkItem:
+    def deliver(self, work: Json) -> SessionWorkItem:
         """Passes a delivery to the worker."""
 
 
@@ -129,15 +126,11 @@ class Deliveries:
         return bool(self._registered or self._session.pieces) or self._drained_at < self._changed_at
 
     def on_poll(self, response: Json) -> None:
-        if response.get("ends_overdue_work"):
-            tickets = set(response["tickets"])
-            for shifts in self._shifts.values():
-                for shift in shifts:
-                    shift.find_overdue(tickets)
-        for work in response["work"]:
+        deliveries = without_overdue_entries(response["work"])
+        for work in deliveries:
             if work["ticket"] not in self._session.pieces:
                 self._route(work)
-        if not response["work"]:
+        if not deliveries:
             self._drained_at = max(self._drained_at, response["index"])
 
     def _route(self, work: Json) -> None:

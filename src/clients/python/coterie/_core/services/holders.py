@@ -8,14 +8,15 @@ import sys
 import threading
 import weakref
 from contextvars import ContextVar
-from typing import Any, Iterator, Protocol
+from typing import Any, Callable, Iterator, Protocol
 
 from ...errors import Closed
 from ..common import native
 from ..common.clock import monotonic
 from ..common.waiting import Bell, Signal
+from ..session.holdings import Hold
 
-DRAIN = 10.0  # When the client closes, holders have this long to release their locks.
+DRAIN = 10.0  # Holders have this long to release their locks, unless the caller of `close` chooses.
 GRACE = 2.0  # At exit, they then have this long to react to `lost`.
 POLL_INTERVAL = 0.02  # Nothing notifies the event loop when a thread ends.
 
@@ -51,10 +52,12 @@ def _is_running(holder: Any) -> bool:
     return holder is not None and not (holder.done() if asyncio.isfuture(holder) else holder.dead)
 
 
-class Lock(Protocol):
+class Lock(Hold, Protocol):
     holder: object
-    ending: Signal
     lost: Signal
+
+    def is_entered_by(self, holder: object) -> bool:
+        """Returns whether `holder` uses the lock in a `with` block."""
 
     def lose(self, reason: str) -> None:
         """Notifies the holder that the lock is lost."""
@@ -92,10 +95,15 @@ class Holders:
         return [lock for lock in self._listed()
                 if lock.holder is not closer and _is_running(lock.holder)]
 
-    async def drain(self, closer: object, end: float) -> list[Lock]:
-        """Asks for the release of the locks in use, and returns those that remain at `end`."""
+    def releasable(self, closer: object) -> list[Lock]:
+        """Returns the held locks, other than those whose `with` block `closer` is in."""
+        return [lock for lock in self._listed()
+                if not lock.lost.is_set() and not lock.is_entered_by(closer)]
+
+    async def drain(self, awaited: Callable[[], list[Lock]], end: float) -> list[Lock]:
+        """Asks for the release of the awaited locks, and returns those that remain at `end`."""
         self._is_draining = True
-        while locks := [lock for lock in self.in_use(closer) if not lock.lost.is_set()]:
+        while locks := [lock for lock in awaited() if not lock.lost.is_set()]:
             for lock in locks:
                 lock.ending._set()
             if monotonic() >= end:
@@ -105,7 +113,7 @@ class Holders:
 
     async def drain_for_exit(self, closer: object, end: float) -> bool:
         """Also reports the remaining locks as lost. Returns whether no lock is in use any more."""
-        overdue = set(await self.drain(closer, end))
+        overdue = set(await self.drain(lambda: self.in_use(closer), end))
         for lock in overdue:
             lock.lose("the process is exiting")
         end = monotonic() + GRACE

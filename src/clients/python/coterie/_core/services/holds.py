@@ -45,6 +45,9 @@ class Held:
                                "call lock() or campaign() again for each `with`")
         self.holder = holder
 
+    def is_entered_by(self, holder: object) -> bool:
+        return self.holder is holder and self._entered.locked()
+
     def valid_for(self) -> float:
         raise NotImplementedError
 

@@ -39,15 +39,20 @@ class LocalJobFeed(WorkFeed):
         self.history: tuple[PastRun, ...] = ()  # Any thread may read it.
         self._after = now()  # All times up to this one have been run or skipped.
         self._knows_state = False
-        if schedule["every_ms"] and not schedule["begin"]:
-            schedule["begin"] = rfc3339(self._after)
+        self._schedule = schedule
+        self._begin: str | None = schedule["begin"]
+        if schedule["every_ms"] and not self._begin:
+            self._begin = rfc3339(self._after)
         if schedule["at"]:
             self._after = min(self._after, time_of(schedule["at"]) - timedelta(seconds=1))
-        self._times = times_of(client, id, schedule)
 
     async def _keep_reading(self) -> None:
-        await self._times.open(self._after)
         jobs, shift = self.client.part(local_jobs), _LocalShift()
+        previous = jobs.get(self._id)
+        if previous and not previous._is_closed and previous._schedule == self._schedule:
+            self._begin, self._after = previous._begin, previous._after
+        self._times = times_of(self.client, self._id, {**self._schedule, "begin": self._begin})
+        await self._times.open(self._after)
         replaced, jobs[self._id] = jobs.get(self._id), self
         self._shifts.append(shift)
         self.client.lifecycle.shifts.add(shift)
@@ -59,6 +64,8 @@ class LocalJobFeed(WorkFeed):
         try:
             if replaced:
                 await replaced._drain()
+                if replaced._schedule == self._schedule:
+                    self._after = max(self._after, replaced._after)
             # Other instances cannot start passive, so their jobs also start without a quorum.
             may_be_passive = options.instance or options.follow_node
             await self._bell.until(lambda: self._knows_state or lifecycle.is_known,
@@ -66,6 +73,8 @@ class LocalJobFeed(WorkFeed):
             while scheduled := await self._next_time():
                 if self.client.lifecycle.may_start_work() and not self._is_closed:
                     await self._execute(shift, scheduled)
+                if self._is_closed:
+                    break  # If the run has not begun, a replacement of this job executes it.
                 self._after = max(scheduled, now())
         finally:
             lifecycle.workers.discard(self._bell)
@@ -107,6 +116,7 @@ class LocalJobFeed(WorkFeed):
 
     def _on_outcome(self, piece: Piece, outcome: Outcome) -> None:
         if piece.has_begun:
+            self._after = max(piece.record.scheduled, now())
             took = monotonic() - piece.since
             run = PastRun(piece.record.scheduled, now() - timedelta(seconds=took), took,
                           _OUTCOMES.get(outcome.what, "aborted"), 1, 0, 0, None,

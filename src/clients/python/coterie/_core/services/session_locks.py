@@ -100,6 +100,7 @@ class SessionHeld(holds.Held):
         self._session.holds.discard(self)
         if self.ending.is_set():  # A drain or `revoke` may be waiting.
             self._client.runtime.on_loop(self._session.bell.ring)
+            self._client.runtime.on_loop(self._client.lifecycle.on_progress)
         self._client.streams.discard(self._close)
 
     def let_go(self) -> bool:

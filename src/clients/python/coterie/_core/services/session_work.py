@@ -38,18 +38,10 @@ class SessionShift(Shift):
         self.unsettled = 0
         self._feed = feed
         self._session = session
-        self._overdue: set[str] = set()  # The cluster has requeued the entries of these tickets.
         self._unregistering: asyncio.Task[None] | None = None
 
     def slots(self) -> int:
-        return max(self.concurrency - len(self._overdue) - self._feed.withheld, 0)
-
-    def find_overdue(self, tickets: set[str]) -> None:
-        for ticket in self.out.keys() - tickets - self._overdue:
-            piece = self.out[ticket]
-            if self.source.kind == "queues" and not piece.is_settled and piece.stop.is_set():
-                self._overdue.add(ticket)
-                deliveries_of(self._session).update(self.source)
+        return max(self.concurrency - self._feed.withheld, 0)
 
     def deliver(self, work: Json) -> Piece:
         piece = Piece(self._feed, self, work, self._session.validity)
@@ -69,9 +61,6 @@ class SessionShift(Shift):
         else:
             result.update(pause_ms=outcome.pause_ms, failure=outcome.failure)
         self.unsettled -= 1
-        if piece.ticket in self._overdue:
-            self._overdue.remove(piece.ticket)
-            deliveries_of(self._session).update(self.source)
         return deliveries_of(self._session).report(self.source, result)
 
     def unregister(self) -> asyncio.Task[None]:
@@ -161,6 +150,11 @@ class DeliveryFeed(SessionFeed):
     def _may_take(self) -> bool:
         return self.client.lifecycle.may_start_work()
 
+    def _on_ready(self) -> None:
+        if self._stream:
+            self.client.lifecycle.shifts.add(self._stream)
+        super()._on_ready()
+
     async def _run(self) -> None:
         self.client.lifecycle.workers.add(self._bell)
         try:
@@ -171,8 +165,6 @@ class DeliveryFeed(SessionFeed):
     async def _work_in(self, session: Session, tries: Tries) -> None:
         shift = SessionShift(self, session, self._source, self._free_slots())
         self._shifts.append(shift)
-        if self._stream:
-            self.client.lifecycle.shifts.add(self._stream)
         taking_over = self.client.spawn(self._take_over_slots(shift, session))
         try:
             await deliveries_of(session).add(shift, tries)
@@ -224,7 +216,7 @@ class DeliveryFeed(SessionFeed):
         try:
             await session.until(lambda: reading.done() or not session.is_active)
             if self._stream:
-                await self._end_shift(self._stream)
+                await self._end_shift(self._stream, is_passivating=True)
             return not reading.done() or reading.result().heard
         finally:
             if reading.cancel():

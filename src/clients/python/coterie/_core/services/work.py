@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 from dataclasses import dataclass
 from typing import Any, Awaitable, Union
 
@@ -17,6 +18,7 @@ from ..common.validity import Timeline, Validity
 from ..common.waiting import Signal
 from ..compat import refuses_failure
 from ..session import handlers
+from ..session.drains import warn_about
 from ..transport.connections import Connection
 from ..transport.http import Path, Request
 from .client import Client
@@ -130,6 +132,7 @@ class Piece:
         self._is_requeued = False
         self._claims: list[str] = []  # "begin" and "recall" come from any thread. The first wins.
         shift.out[self.ticket] = self
+        worker.client.work.add(self)
 
     def _has_run_out(self) -> bool:
         return not self.is_settled and self.validity is not None and self.validity.is_over()
@@ -214,11 +217,18 @@ class Piece:
                         self._worker.name, failure)
         return is_failure
 
+    def describe(self) -> str:
+        if isinstance(self.record, QueueEntry):
+            return f"entry {self.record.id} of queue {self.record.queue}"
+        if isinstance(self.record, DueRun):
+            return f"run of job {self.record.job}"
+        kind = "batch of journal" if isinstance(self.record, Entries) else "request on channel"
+        return f"{kind} {self._worker.name}"
+
     def _label(self) -> str:
         if not isinstance(entry := self.record, QueueEntry):
             return str(self._worker.name)
-        return (f"entry {entry.id} of queue {entry.queue} (type {entry.type!r}, attempt "
-                f"{entry.attempt})")
+        return f"{self.describe()} (type {entry.type!r}, attempt {entry.attempt})"
 
     async def interrupt(self, error: BaseException | Failure | None) -> None:
         """Reports that the handler has ended because of `stop`.
@@ -405,6 +415,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
 
     async def _drain(self) -> None:
         self.finish()
+        self._bell.ring()  # The client may have set a deadline.
         assert self._closing
         await asyncio.wait([self._closing])
 
@@ -417,7 +428,14 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
             self.client.workers.discard(self._drain)
             await super().close()
 
-    async def _end_shift(self, shift: Shift) -> None:
+    async def _end_shift(self, shift: Shift, is_passivating: bool = False) -> None:
+        """Stops the deliveries, and waits for the handlers and their results."""
+        def stop_time() -> float:
+            if client.deadline is not None:
+                return client.deadline
+            # The drain of a passivation asks the handlers to stop at its own deadline.
+            return math.inf if is_passivating and not client.lifecycle.is_active else grace_end
+
         def is_through() -> bool:
             return not shift.out or (shift.is_over and all(
                 piece.is_settled or not piece.has_begun for piece in shift.out.values()))
@@ -435,12 +453,17 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         for piece in recalled:
             if not piece.is_settled:
                 piece.send(Outcome("back"))
-        if not await self._bell.until(is_through, self.transport.timeout):
+        client, grace_end = self.client, monotonic() + self.transport.timeout
+        while not is_through() and (end := stop_time()) > monotonic():
+            await self._bell.until(lambda: is_through() or stop_time() != end, end - monotonic())
+        if not is_through():
             for piece in list(shift.out.values()):
                 self._halt(piece)
             # Closing the stream would give running work to another worker.
             if not await self._bell.until(handlers_have_ended, self.transport.patience):
-                log.warning("cannot close worker %s yet: a handler is ignoring `stop`", self.name)
+                if not client.lifecycle.is_closed:  # A closing client logs one warning for all.
+                    warn_about(shift.out.values(), f"closing worker {self.name}",
+                               client.sessions.latest)
                 await self._bell.until(handlers_have_ended)
             await self._bell.until(is_through, self.transport.patience)
         # Work that was on its way is handed back meanwhile.

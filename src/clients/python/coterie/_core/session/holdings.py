@@ -30,9 +30,10 @@ class WorkItem(Protocol):
     is_taken: bool
     is_settled: bool
     is_stopped_by_node: bool
+    closes_client: bool
 
-    def on_timeout(self) -> None:
-        """Notes that the item's handler timeout has passed."""
+    def describe(self) -> str:
+        """Returns the name of the item for a log message."""
 
     def may_have_started(self) -> bool:
         """Returns whether the application may have begun to process the item."""
@@ -42,6 +43,11 @@ class WorkItem(Protocol):
 
     def on_closing(self, client: object) -> None:
         """Notes that the item's handler is about to wait for `client` to close."""
+
+
+class SessionWorkItem(WorkItem, Protocol):
+    def on_timeout(self) -> None:
+        """Notes that the item's handler timeout has passed."""
 
 
 class WorkSource(Protocol):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections import deque
 from typing import Awaitable, Callable
 
@@ -14,13 +13,13 @@ from ..common.shapes import encoded, in_seconds, ms
 from ..common.waiting import Bell
 from ..transport.http import Request
 from . import handlers
+from .drains import Drain
 from .holdings import Hold, WorkItem, WorkSource
 from .session import Session
 from .sessions import Sessions
 from .startup import may_start_alone
 
 DRAIN = 30.0  # Handlers and lock holders have this long to finish, unless the caller chooses.
-GRACE = 2.0  # Handlers have this long to react to `stop`.
 LISTENER_TIME = 5.0  # A state change waits this long for the listeners.
 MAX_EVENTS = 1_000  # A blocked listener misses the oldest events beyond this number.
 
@@ -116,9 +115,9 @@ class Lifecycle:
             self._transition = session.runtime.spawn(self._follow())
 
     def on_progress(self) -> None:
-        """Wakes a drain after a change in `shifts` or `holds`."""
-        if self._transition and self.sessions.latest:
-            self.sessions.latest.bell.ring()
+        """Wakes a drain after a work item or a hold has ended."""
+        if self._transition:
+            self.bell.ring()
 
     async def activate(self) -> None:
         await self._set_passive(False)
@@ -169,8 +168,7 @@ class Lifecycle:
     async def _become_passive(self) -> None:
         await self._enter("passivating")
         assert self.sessions.latest
-        with contextlib.suppress(Unavailable):  # An ended session holds nothing.
-            await self._drain(self.sessions.latest)
+        await self._drain(self.sessions.latest)
         await self._enter("passive")
 
     async def _enter(self, state: InstanceState) -> None:
@@ -182,25 +180,24 @@ class Lifecycle:
 
     async def _drain(self, session: Session) -> None:
         def running() -> list[WorkItem]:
-            groups = session.pieces, *(shift.out for shift in self.shifts)
-            return [one for group in groups for one in group.values() if one not in self._callers]
+            # An ended session never confirms a result.
+            work: list[WorkItem] = [one for one in session.pieces.values()
+                                    if session.is_valid() or not one.is_settled]
+            work += [one for shift in self.shifts for one in shift.out.values()]
+            return [one for one in work if one not in self._callers]
 
         def holds() -> list[Hold]:
             return [*session.holds, *self.holds]
 
-        for held in holds():
-            held.ending._set()
         for piece in running():
             if not piece.is_taken:
                 piece.halt()
-        await session.until(lambda: self.is_active or not (holds() or running()), self._drain_time)
-        if self.is_active:
-            return
-        for piece in running():
-            piece.halt()
-        self.sessions.has_stopped_handlers = True
-        await asyncio.gather(*(held.revoke() for held in holds()))
-        await session.until(lambda: not running(), GRACE)
+        drain = Drain(self.bell, running, holds, lambda: self.is_active)
+        await drain.run(self._drain_time)
+        if not self.is_active:
+            self.sessions.has_stopped_handlers = True
+            await asyncio.gather(*(held.revoke() for held in holds()))
+            await drain.await_stop("the drain of the passive instance", session)
 
 
 class StateEvents:

@@ -19,7 +19,7 @@ from ..transport.nodes import Node
 from ..transport.replies import NotSent
 from ..transport.retries import Tries, is_committed, passes
 from ..transport.transport import Transport
-from .holdings import Receiver, SessionHold, WorkItem
+from .holdings import Receiver, SessionHold, SessionWorkItem
 from .window import Window, Write
 
 T = TypeVar("T")
@@ -53,10 +53,10 @@ class Session:
         self.lock_waiters = 0
         self.holds: set[SessionHold] = set()
         self.cursors: set[tuple[str, str]] = set()  # The journals and consumers that are in use.
-        self.pieces: dict[str, WorkItem] = {}  # These deliveries have no confirmed result.
+        self.pieces: dict[str, SessionWorkItem] = {}  # These deliveries have no confirmed result.
         self.receiver: Receiver | None = None
         self.end_reason = "the client could not renew its session in time"
-        self._id = opened["id"]
+        self.id = opened["id"]
         self._handle: str = opened["handle"]
         self._renewal_period: float = opened["ttl_ms"] / 3000
         self._renewed = sent
@@ -125,7 +125,7 @@ class Session:
     def lapse(self, reason: str) -> None:
         if not self._has_ended:
             log.warning("session %s has ended, and any locks, work items and ephemeral keys that "
-                        "it held are lost: %s", self._id, reason)
+                        "it held are lost: %s", self.id, reason)
             self.end(reason, LAPSE_GRACE)
 
     async def _close_after_end(self) -> None:

@@ -5,10 +5,12 @@ See "Start without a quorum" in docs/reference/session-protocol.md.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections import deque
 
-from ...errors import Closed, Error, Exists, Indeterminate, Unavailable
+from ...errors import Error, Exists, Indeterminate, Unavailable
+from ..common.runtime import log
 from ..common.shapes import Json
 from ..common.waiting import Bell
 from ..transport.http import Path, Request
@@ -25,6 +27,7 @@ class Startup:
         self._transport = sessions.transport
         self._runtime = sessions.transport.runtime
         self._deferred: deque[Request] = deque()
+        self._sender: asyncio.Task[None] | None = None
         self._bell = Bell()
 
     async def declare(self, request: Request) -> Json | None:
@@ -33,7 +36,7 @@ class Startup:
             self._deferred.append(request)
             if len(self._deferred) == 1:
                 self._runtime.keep_until_closed()
-                self._runtime.spawn(self._send_deferred())
+                self._sender = self._runtime.spawn(self._send_deferred())
             return None
         return await self.write(request)
 
@@ -43,6 +46,17 @@ class Startup:
                 lambda: not self._deferred, Tries(self._transport).left()):
             raise Unavailable("no node accepted the writes deferred at startup within the timeout")
         return (await self._sessions.write(request)).json
+
+    def discard(self) -> None:
+        """Gives up the deferred writes because the client is closing."""
+        if self._sender:
+            self._sender.cancel()
+        while self._deferred:
+            request = self._deferred.popleft()
+            log.warning("the client is closing, and discards the deferred declaration of %s %s, "
+                        "which the cluster has not confirmed",
+                        "job" if request.route == "jobs" else "queue", request.name)
+        self._bell.ring()
 
     async def _is_alone(self) -> bool:
         sessions, transport = self._sessions, self._transport
@@ -64,7 +78,7 @@ class Startup:
                         passes(error) or isinstance(error, Indeterminate)):
                     await self._runtime.pause(RETRY_DELAY)
                     continue
-                if not isinstance(error, (Closed, Exists)):
+                if not isinstance(error, Exists):
                     self._runtime.report(Error(
                         f"{request.method} {request.route}/{request.name!s}, which was deferred at "
                         f"startup, has failed: {error}", {**error.problem, "code": error.code}),
