@@ -1,7 +1,7 @@
-"""What tasks and the Django back ends do in place of the primitives of feature level 6.
+"""What tasks and the Django back ends do in place of the primitives of feature levels 6 and 7.
 
-This module serves clusters below that level, and task entries without their own `attempts`, such
-as those that version 0.4.0 wrote. The queue's limit applies to such an entry, and below level 6 a
+Below level 7, a worker cannot change an entry's `attempts`, and some entries have none, such as
+those that version 0.4.0 wrote. The queue's limit applies to such an entry, and below level 6 a
 postponement counts as an attempt too. Workers therefore raise that limit, start each error with the
 number of real attempts, and enforce the retry limit themselves. A crash or a timeout replaces the
 error, and the queue's own count applies from then on.
@@ -19,8 +19,8 @@ from typing import Callable, TypeVar, Union
 from ._blocking.cluster import Cluster
 from ._core.common.clock import monotonic
 from ._core.common.fallbacks import Fallback
-from ._core.compat import BelowLevel6
-from .errors import OtherRevision
+from ._core.compat import BelowLevel6, is_unsupported, lacks_route
+from .errors import Error, OtherRevision
 from .records import Add, Committed, Delivery, EntryStatus, Put, Remove
 
 T = TypeVar("T")
@@ -30,6 +30,8 @@ UNLIMITED_ATTEMPTS = 1_000_000
 
 _BELOW_LEVEL_6 = Fallback("the cluster is below feature level 6", "tasks count their attempts in "
                           "their errors, and Django's incr and session saves retry on conflicts")
+_BELOW_LEVEL_7 = Fallback("the cluster is below feature level 7, which needs version 0.7.0",
+                          "tasks keep the timeout and the attempts that their producers stored")
 _COUNTED_ERROR = re.compile(r"\[attempts: ([0-9]{1,7})\] (.*)", re.DOTALL)
 _CONFLICT_TIMEOUT = 30
 _MAX_CONFLICT_BACKOFF = 0.1
@@ -43,6 +45,24 @@ def at_level_6(client: Cluster, write: Callable[[], T], otherwise: Callable[[], 
             return write()
         fallbacks.begin(_BELOW_LEVEL_6)
     return otherwise()
+
+
+def at_level_7(client: Cluster, write: Callable[[], None]) -> None:
+    """Calls `write`, unless the cluster refuses it or has recently refused another."""
+    fallbacks = client._inner._client.transport.fallbacks
+    if _BELOW_LEVEL_7 not in fallbacks:
+        try:
+            write()
+        except Error as error:
+            if not lacks_level_7(error):
+                raise
+            fallbacks.begin(_BELOW_LEVEL_7)
+
+
+def lacks_level_7(error: Error) -> bool:
+    """Returns whether a request was refused by an older node or by a proxy for such nodes."""
+    cause = error.__cause__
+    return lacks_route(error) or isinstance(cause, Error) and is_unsupported(cause, "0.7.0")
 
 
 # ---- instead of attempts for each entry and postponements
@@ -72,9 +92,14 @@ def postponements(delivery: Delivery) -> int:
     return (delivery.postponements or 0) + delivery.attempt - current_attempt(delivery)
 
 
-def has_timed_out(entry: Entry) -> bool:
+def follows_timeout(entry: Entry) -> bool:
     """Returns whether the cluster ended the previous attempt because of its handler timeout."""
     return (entry.error or "").startswith("the handler timed out")
+
+
+def can_have_attempts(delivery: Delivery) -> bool:
+    """Returns False if the queue counts, or has counted, a postponement as an attempt."""
+    return delivery.postponements is not None and current_attempt(delivery) == delivery.attempt
 
 
 def needed_queue_attempts(delivery: Delivery, retries: int) -> int:

@@ -27,7 +27,7 @@ from .._core.services.failures import traceback_of
 from .._workarounds import current_attempt, last_failure
 from ..tasks._entries import add_entry, parse_message, to_json
 from ..tasks._execution import (
-    UNKNOWN_TASK, Handler, RetryPolicy, RunCoroutine, UnstorableResult, log, result_json)
+    UNKNOWN_TASK, Handler, RetryPolicy, RunCoroutine, UnstorableResult, is_final, log, result_json)
 
 _STATUS_BY_STATE = {
     "active": TaskResultStatus.RUNNING, "completed": TaskResultStatus.SUCCESSFUL,
@@ -61,7 +61,7 @@ class CoterieBackend(BaseTaskBackend):
             "run_after": run_after and run_after.isoformat(),
             "enqueued_at": timezone.now().isoformat()}})
         entry = add_entry(
-            task.queue_name, task.module_path, to_json(message), self._policy.retries,
+            task.queue_name, task.module_path, to_json(message), self._policy.attempts,
             priority=_queue_priority(task.priority),
             not_before=run_after and run_after.astimezone())  # It is naive without USE_TZ.
         result = self._ready_result(task, f"{task.queue_name}:{entry}", message)
@@ -124,11 +124,13 @@ class CoterieBackend(BaseTaskBackend):
             value = task.func(*leading, *result.args, **result.kwargs)
             stored = result_json(run_coroutine(value) if inspect.iscoroutine(value) else value,
                                  normalize_json)
+            if context.delivery._has_timed_out():
+                raise TimeoutError("the task returned after the queue's handler timeout")
         except UnstorableResult as unstorable:
             fail(unstorable.error)
             raise
         except BaseException as error:
-            if not (context._was_interrupted() or self._policy.allows_retry(context, error)):
+            if is_final(context, self._policy, error):
                 fail(error)
             raise
         finish(json.loads(stored), status=TaskResultStatus.SUCCESSFUL)

@@ -12,7 +12,7 @@ from django.apps import apps
 from django.utils.module_loading import module_has_submodule
 
 from ..tasks import TaskContext, TaskWorker
-from ..tasks._definition import registry
+from ..tasks._definition import task_queues
 from ..tasks._execution import Handler, Outcome, log
 
 _HAS_DJANGO_TASKS = django.VERSION >= (6, 0)
@@ -27,8 +27,7 @@ def discover_queues() -> set[str]:
         # This package's own `tasks` module cannot be imported before Django 6.0.
         if app.name != __package__ and module_has_submodule(app.module, "tasks"):
             import_module(f"{app.name}.tasks")
-    queues = {function.queue for function in registry.values()}
-    return queues | (configured_queues() if _HAS_DJANGO_TASKS else set())
+    return task_queues() | (configured_queues() if _HAS_DJANGO_TASKS else set())
 
 
 class DjangoWorker(TaskWorker):

@@ -9,11 +9,11 @@ from ._definition import TaskFunction, task
 from ._execution import TaskContext, current_task, running_task
 from ._hooks import on_process_start, on_process_stop
 from ._pool import ProcessPool
-from ._results import TaskFailed, TaskResult
+from ._results import FailedTask, TaskFailed, TaskResult
 from ._worker import TaskWorker
 
-__all__ = ["ProcessPool", "TaskContext", "TaskFailed", "TaskFunction", "TaskResult", "TaskWorker",
-           "cluster", "configure", "current_task", "lifespan", "on_process_start",
+__all__ = ["FailedTask", "ProcessPool", "TaskContext", "TaskFailed", "TaskFunction", "TaskResult",
+           "TaskWorker", "cluster", "configure", "current_task", "lifespan", "on_process_start",
            "on_process_stop", "running_task", "task"]
 
 isolate_django_tests()  # A project can use tasks without the application coterie.django.

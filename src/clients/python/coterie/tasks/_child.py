@@ -2,7 +2,8 @@
 
 The worker sends ("start", Location), ("run", Delivery), ("stop", is_revoked) and ("reply", value).
 The child sends ("ready",), ("progress", text) and ("finished", Outcome). It waits for a reply to
-("report", Outcome), by which a task reports its own outcome, and to ("wait_for_stop", seconds).
+("report", Outcome), by which a task reports its own outcome, to ("wait_for_stop", seconds), and to
+("has_timed_out", None).
 """
 
 from __future__ import annotations
@@ -86,6 +87,10 @@ class RemoteTask(Delivery):
 
     def _is_revoked(self) -> bool:
         return self._was_revoked
+
+    def _has_timed_out(self) -> bool:
+        """Asks the worker, because its "stop" message can be up to a poll interval late."""
+        return bool(self._ask("has_timed_out", None))
 
 
 def serve_tasks(descriptors: Sequence[int], logs: LogForwarding,

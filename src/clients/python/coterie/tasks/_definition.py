@@ -12,11 +12,12 @@ from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generic, TypeVar, overload
 from uuid import UUID
 
-from .. import BadArgument, Duration, Exists, Indeterminate, Unavailable
+from .. import BadArgument, Duration, Exists, Indeterminate, NewTask, Unavailable
+from .._core.common.shapes import parse
 from .._core.services.queue_codec import key_text
 from ._entries import add_entry, to_json
 from ._execution import Handler, RetryPolicy, RunCoroutine, TaskContext, result_json
-from ._results import TaskResult
+from ._results import FailedTask, TaskResult
 
 R = TypeVar("R")
 T = TypeVar("T")
@@ -39,7 +40,8 @@ class TaskFunction(Generic[P, R]):
     """A function that `task` has decorated. Calling it runs it directly, without a cluster."""
 
     def __init__(self, function: Callable[P, R], name: str, queue: str, policy: RetryPolicy,
-                 schedule: dict[str, Any], entry_options: dict[str, Any]) -> None:
+                 schedule: dict[str, Any], entry_options: dict[str, Any],
+                 on_failure: TaskFunction[..., Any] | None = None) -> None:
         functools.update_wrapper(self, function)
         self.name = name
         self.queue = queue
@@ -49,6 +51,7 @@ class TaskFunction(Generic[P, R]):
         self._policy = policy
         self._schedule = schedule
         self._entry_options = entry_options
+        self._on_failure = on_failure
         self._database: str | None = None
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -95,12 +98,20 @@ class TaskFunction(Generic[P, R]):
         message = self._message(args, kwargs)
         transaction.on_commit(lambda: self._add(message), using=self._database)
 
+    def entry(self, /, *args: P.args, **kwargs: P.kwargs) -> NewTask:
+        """Returns a call of the function as an entry for the queue `self.queue`, without adding it.
+
+        Pass it to Enqueue in a transaction, or to `Queue.add_all`. It has the options of `using`.
+        Raises TypeError if the arguments do not fit the function or are not JSON-serializable.
+        """
+        return self._entry(self._message(args, kwargs))
+
     def using(self, *, delay: Duration | None = None, at: datetime | None = None,
               queue: str | None = None, priority: int | None = None,
               key: str | int | UUID | None = None, group: str | None = None,
               expires: Duration | None = None, traceparent: str | None = None,
               database: str | None = None) -> TaskFunction[P, R]:
-        """Returns a copy whose `enqueue` uses these options. See `Queue.add` for their meaning.
+        """Returns a copy whose `enqueue` and `entry` use these options, which `Queue.add` explains.
 
         `at` is the entry's `not_before`: a timezone-aware alternative to `delay`. `database` is the
         alias of the Django database whose transaction `enqueue_on_commit` waits for.
@@ -124,8 +135,11 @@ class TaskFunction(Generic[P, R]):
             raise TypeError(f"invalid arguments for task {self.name}: {error}; convert UUIDs, "
                             "decimals and dates to strings, and pass a model's id") from None
 
+    def _entry(self, message: str) -> NewTask:
+        return NewTask(message, self.name, attempts=self._policy.attempts, **self._entry_options)
+
     def _add(self, message: str) -> TaskResult[Any]:
-        id = add_entry(self.queue, self.name, message, self._policy.retries, **self._entry_options)
+        id = add_entry(self.queue, self.name, message, self._policy.attempts, **self._entry_options)
         result: TaskResult[Any] = TaskResult(f"{self.queue}:{id}")
         if key := self._entry_options.get("key"):
             self._check_key(key, result)
@@ -149,11 +163,32 @@ class TaskFunction(Generic[P, R]):
         except TypeError as error:
             raise TypeError(f"invalid arguments for task {self.name}: {error}") from None
 
+    def _check_hook(self, hook: object) -> None:
+        """Finds a hook's mistakes at import, instead of after a failure in production."""
+        if not isinstance(hook, TaskFunction) or hook._on_failure:
+            raise BadArgument(f"invalid on_failure for task {self.name}: pass a function that is "
+                              "decorated with @task and has no on_failure itself")
+        parameters = self._signature.parameters.values()
+        named = [one for one in parameters if one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD)]
+        bind = hook._signature.bind if len(named) == len(parameters) else (
+            hook._signature.bind_partial)
+        try:
+            for positional in ([one for one in named if one.kind != one.KEYWORD_ONLY],
+                               [one for one in named if one.kind == one.POSITIONAL_ONLY]):
+                bind(None, *positional, **{one.name: None for one in named[len(positional):]})
+        except TypeError as error:
+            raise TypeError(f"invalid on_failure for task {self.name}: {hook.name} must take a "
+                            f"FailedTask and then the task's parameters ({error})") from None
+
     def _handler(self, run_coroutine: RunCoroutine) -> Handler:
         def call(context: TaskContext, message: dict[str, Any]) -> str:
-            value = self._function(*message["args"], **message["kwargs"])
+            failed = message.get("failed_task")
+            leading = [parse(FailedTask, failed)] if failed else []
+            value = function(*leading, *message["args"], **message["kwargs"])
             return result_json(run_coroutine(value) if inspect.iscoroutine(value) else value)
-        return Handler(call, self._policy)
+
+        function: Callable[..., R] = self._function
+        return Handler(call, self._policy, self._entry_options.get("handler_timeout"))
 
 
 @overload
@@ -167,6 +202,7 @@ def task(*, name: str | None = ..., queue: str = ..., retries: int = ..., backof
          retry_on: type[BaseException] | tuple[type[BaseException], ...] = ...,
          priority: int | None = ..., timeout: Duration | None = ..., cron: str | None = ...,
          zone: str | tzinfo | None = ..., every: Duration | None = ...,
+         on_failure: TaskFunction[..., Any] | None = ...,
          ) -> Callable[[Callable[P, R]], TaskFunction[P, R]]:
     ...
 
@@ -175,13 +211,18 @@ def task(function: Any = None, /, *, name: str | None = None, queue: str = "defa
          retries: int = 0, backoff: Duration = 10, max_backoff: Duration = 3600,
          retry_on: type[BaseException] | tuple[type[BaseException], ...] = Exception,
          priority: int | None = None, timeout: Duration | None = None, cron: str | None = None,
-         zone: str | tzinfo | None = None, every: Duration | None = None) -> Any:
+         zone: str | tzinfo | None = None, every: Duration | None = None,
+         on_failure: TaskFunction[..., Any] | None = None) -> Any:
     """Makes a function or coroutine function a background task, which runs at least once.
 
     `name` identifies the task in its `queue`, and defaults to MODULE.FUNCTION. An exception of the
     class `retry_on` causes up to `retries` more attempts. The wait doubles from `backoff` to
     `max_backoff`. An attempt fails after `timeout` seconds: a coroutine is then cancelled, and a
-    process of a ProcessPool is killed, but a thread is only asked to stop.
+    process of a ProcessPool is killed, but a thread is only asked to stop. The worker's definition
+    of these options applies, even to calls that were enqueued under another one.
+
+    `on_failure` is a task that the workers enqueue after this one was dead-lettered or has expired.
+    It receives a FailedTask, followed by the failed call's arguments. It needs feature level 7.
 
     With `cron` (in `zone` or UTC) or the interval `every`, the workers also enqueue the task on
     that schedule, without arguments.
@@ -197,7 +238,9 @@ def task(function: Any = None, /, *, name: str | None = None, queue: str = "defa
 
     def register(function: Callable[P, R]) -> TaskFunction[P, R]:
         defined = TaskFunction(function, name or _path_of(function), queue, policy, schedule,
-                               _given(priority=priority, handler_timeout=timeout))
+                               _given(priority=priority, handler_timeout=timeout), on_failure)
+        if on_failure is not None:
+            defined._check_hook(on_failure)
         if schedule:
             defined._check_arguments((), {})
         earlier = registry.get(defined.name)
@@ -208,6 +251,12 @@ def task(function: Any = None, /, *, name: str | None = None, queue: str = "defa
         return defined
 
     return register if function is None else register(function)
+
+
+def task_queues() -> set[str]:
+    """Returns the queues of all imported tasks, including those to which `using` sends a hook."""
+    return {one.queue for function in registry.values()
+            for one in (function, function._on_failure) if one}
 
 
 def _given(**options: Any) -> dict[str, Any]:

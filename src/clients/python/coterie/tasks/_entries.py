@@ -1,7 +1,8 @@
 """How tasks are stored in a queue.
 
 An entry's type is the task's name, and its message is a JSON object with "args" and "kwargs". Its
-`attempts` are the task's retries plus one.
+`attempts` are the task's retries plus one. The call of an `on_failure` hook also has the member
+"failed_task", with the fields of FailedTask.
 """
 
 from __future__ import annotations
@@ -16,16 +17,17 @@ from .._shared import cluster
 from .._workarounds import UNLIMITED_ATTEMPTS, at_level_6
 
 RESULT_TTL = 24 * 3600
+MAX_MESSAGE = 1 << 20
 
 # With an attempt count, these stay below the 1,000 bytes that a queue keeps of an error.
 _MAX_SUMMARY = 250
 _MAX_TRACEBACK = 700
 
 
-def add_entry(queue: str, name: str, message: str, retries: int, **options: Any) -> int:
+def add_entry(queue: str, name: str, message: str, attempts: int, **options: Any) -> int:
     client = cluster()
     add = functools.partial(client.queue(queue).add, message, type=name, **options)
-    return at_level_6(client, lambda: add(attempts=min(retries + 1, UNLIMITED_ATTEMPTS)), add)
+    return at_level_6(client, lambda: add(attempts=attempts), add)
 
 
 def prepare_queue(queue: Queue) -> None:

@@ -10,13 +10,14 @@ from dataclasses import dataclass, field
 from operator import methodcaller
 from typing import Any, Callable, Coroutine, Optional, Sequence
 
-from .. import BadArgument, Duration, Failure, Handled, Task
+from .. import BadArgument, Duration, Failure, Handled, QueueEntry, Task
 from .._core.common.clock import monotonic
 from .._core.common.middleware import Hooks, enter_handle_hooks
 from .._core.common.shapes import in_seconds
 from .._core.services.failures import failure_of, traceback_of
 from .._workarounds import (
-    counted_error, current_attempt, has_timed_out, last_failure, postponements)
+    UNLIMITED_ATTEMPTS, counted_error, current_attempt, follows_timeout, last_failure,
+    postponements)
 from ._entries import describe, parse_message, to_json
 from ._fork_server import ending_forks
 from ._signals import WaitForStop, stop_check
@@ -83,6 +84,10 @@ class RetryPolicy:
             raise BadArgument(f"invalid retry_on {self.retry_on!r}: use an exception class or a "
                               "tuple of them")
 
+    @property
+    def attempts(self) -> int:
+        return min(self.retries + 1, UNLIMITED_ATTEMPTS)
+
     def allows_retry(self, context: TaskContext, error: BaseException | Failure) -> bool:
         """A Failure stands for the death of the task's process, which `retry_on` does not cover."""
         retries = min(self.retries, (context.delivery.attempts or self.retries + 1) - 1)
@@ -103,6 +108,7 @@ class Handler:
 
     call: Callable[[TaskContext, dict[str, Any]], str]
     policy: RetryPolicy
+    timeout: Duration | None = None
 
 
 # It reports the end of an attempt to the cluster. A child can send it to its worker.
@@ -110,6 +116,10 @@ Outcome = Callable[[Task], object]
 FindHandler = Callable[[str, dict[str, Any]], Optional[Handler]]
 Runner = Callable[[TaskContext, Handler, dict[str, Any]], Outcome]
 RunCoroutine = Callable[[Coroutine[Any, Any, object]], object]
+
+# It has the tasks that run in this process by the `id` of their delivery. The thread that removes
+# one logs its outcome: either the task's own thread, or the supervisor if that one is stuck.
+_running: dict[int, tuple[TaskContext, RetryPolicy]] = {}
 
 
 class UnstorableResult(Exception):
@@ -161,7 +171,7 @@ def execute(delivery: Task, find_handler: FindHandler, run: Runner,
     handler = find_handler(delivery.type, message)
     if handler is None:
         return _postpone(context)
-    if has_timed_out(delivery) and context.attempt > handler.policy.retries + 1:
+    if follows_timeout(delivery) and context.attempt > handler.policy.retries + 1:
         return _dead_letter(context, *last_failure(delivery))
     return run(context, handler, message)
 
@@ -171,6 +181,7 @@ def run_task(context: TaskContext, handler: Handler, message: dict[str, Any],
     """Runs the task in this thread, and logs and returns its outcome."""
     started, token = monotonic(), _current.set(context)
     hooks, result, unstorable = Hooks(), "null", None
+    _running[id(context.delivery)] = context, handler.policy
     try:
         hooks = enter_handle_hooks(middleware, context.delivery)
         with ending_forks():
@@ -182,6 +193,11 @@ def run_task(context: TaskContext, handler: Handler, message: dict[str, Any],
         error = hooks.leave(Handled("done", result), None)
     finally:
         _current.reset(token)
+        was_taken_over = not take_over(context.delivery)
+    if was_taken_over:
+        return methodcaller("requeue")
+    if context.delivery._has_timed_out():
+        return timed_out(context, handler.policy, error)
     if error is None:
         log.info("%s returned after %.3f s", label(context.delivery), monotonic() - started)
         return methodcaller("done", result)
@@ -190,6 +206,35 @@ def run_task(context: TaskContext, handler: Handler, message: dict[str, Any],
     if context._was_interrupted():
         return interrupted(context, error)
     return failed(context, handler.policy, error)
+
+
+def take_over(delivery: Task) -> tuple[TaskContext, RetryPolicy] | None:
+    """Makes the caller responsible for a running task's outcome. Returns None if it is too late."""
+    return _running.pop(id(delivery), None)
+
+
+def is_last_attempt(delivery: Task) -> bool:
+    """Returns whether the cluster dead-letters the entry if this attempt fails."""
+    return delivery.attempts is not None and delivery.attempt >= delivery.attempts
+
+
+def is_final(context: TaskContext, policy: RetryPolicy, error: BaseException) -> bool:
+    """Returns whether an attempt that ends with this exception dead-letters its task."""
+    if context.delivery._has_timed_out():
+        return is_last_attempt(context.delivery)
+    return not (context._was_interrupted() or policy.allows_retry(context, error))
+
+
+def timed_out(context: TaskContext, policy: RetryPolicy, error: BaseException | Failure | None,
+              min_delay: float = 0) -> Outcome:
+    """The cluster fails the attempt whatever its outcome, but uses the backoff and the failure."""
+    delay = max(policy.delay_after(context.attempt), min_delay)
+    if is_last_attempt(context.delivery):
+        _log(logging.ERROR, context, "is dead-lettered because it timed out", error)
+    else:
+        _log(logging.WARNING, context, f"timed out, and is retried in {delay:.1f} s", error)
+    return methodcaller("retry", "the task timed out", backoff=delay,
+                        error=None if error is None else failure_of(error))
 
 
 def interrupted(context: TaskContext, error: BaseException | Failure) -> Outcome:
@@ -206,11 +251,16 @@ def failed(context: TaskContext, policy: RetryPolicy, error: BaseException | Fai
     return methodcaller("retry", reason, backoff=delay, error=failure_of(error))
 
 
+def postponement_delay(delivery: Task) -> float | None:
+    """Returns None once the entry has waited long enough for a worker with newer code."""
+    count = postponements(delivery)
+    return min(1 << count, MAX_POSTPONEMENT_DELAY) if count < MAX_POSTPONEMENTS else None
+
+
 def _postpone(context: TaskContext) -> Outcome:
-    delivery, count = context.delivery, postponements(context.delivery)
-    if count >= MAX_POSTPONEMENTS:
+    delivery = context.delivery
+    if (delay := postponement_delay(delivery)) is None:
         return _dead_letter(context, context.attempt - 1, UNKNOWN_TASK)
-    delay = min(1 << count, MAX_POSTPONEMENT_DELAY)
     log.warning("%s is postponed by %d s: %s", label(delivery), delay, UNKNOWN_TASK)
     return methodcaller("postpone", delay,
                         counted_error(delivery, context.attempt - 1, UNKNOWN_TASK))
@@ -223,7 +273,7 @@ def _dead_letter(context: TaskContext, attempts: int, reason: str,
     _log(logging.ERROR, context, f"is dead-lettered{summary}", error)
     failure = None if error is None else failure_of(error)
     # After its last attempt, an entry's history should say "failed" rather than "rejected".
-    if failure and delivery.attempt == delivery.attempts:
+    if failure and is_last_attempt(delivery):
         return methodcaller("retry", reason, error=failure)
     return methodcaller("reject", counted_error(delivery, attempts, reason), error=failure)
 
@@ -242,5 +292,5 @@ def _log(level: int, context: TaskContext, text: str,
         log.handle(record)
 
 
-def label(delivery: Task) -> str:
-    return f"task {delivery.type} ({delivery.queue}:{delivery.id})"
+def label(entry: QueueEntry) -> str:
+    return f"task {entry.type} ({entry.queue}:{entry.id})"

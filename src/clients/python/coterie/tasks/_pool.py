@@ -10,7 +10,7 @@ import signal
 import socket
 import tempfile
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import IO, Any, Callable, Iterator, cast
 
 from .. import BadArgument, Duration, Failure, Task
@@ -20,7 +20,7 @@ from .._core.common.shapes import in_seconds
 from .._shared import location
 from ._channel import Channel
 from ._execution import (
-    POLL_INTERVAL, Handler, Outcome, TaskContext, failed, interrupted, label, log)
+    POLL_INTERVAL, Handler, Outcome, TaskContext, failed, interrupted, label, log, timed_out)
 from ._fork_server import ForkServer, read_number
 from ._logs import LogForwarding
 from ._memory import memory_of_group, private_memory
@@ -109,6 +109,8 @@ class PoolRunner:
         if task._piece.is_settled:
             log.warning("%s has reported its outcome, but then %s", label(task), ending.message)
             return lambda task: None
+        if task._has_timed_out():
+            return timed_out(context, handler.policy, ending)
         if task._is_revoked() or self._stopping.is_signalled:
             return interrupted(context, ending)
         return failed(context, handler.policy, ending)
@@ -184,7 +186,8 @@ class _Child:
         """
         self.tasks += 1
         try:
-            self._channel.send("run", task._piece.record)
+            self._channel.send("run", replace(task._piece.record, attempts=task.attempts,
+                                              handler_timeout=task.handler_timeout))
             if not isinstance(ending := self._serve(task, pool, before_report), str):
                 return ending
             self._kill()
@@ -214,7 +217,8 @@ class _Child:
                 notified = state
                 self._channel.send("stop", is_revoked)
             if now >= kill_at:
-                return "it kept running after its timeout, its cancellation or its session's end"
+                return "it kept running after " + (
+                    "its timeout" if task._has_timed_out() else "its cancellation or session end")
             if now - started >= time_limit:
                 return f"it exceeded the time limit of {time_limit:g} s"
             if now >= measure_at:
@@ -232,6 +236,8 @@ class _Child:
             task.progress(value)
         elif kind == "wait_for_stop":
             self._channel.send("reply", self._stopping.explains_failure(value))
+        elif kind == "has_timed_out":
+            self._channel.send("reply", task._has_timed_out())
         else:
             before_report()
             try:

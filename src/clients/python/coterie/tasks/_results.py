@@ -1,10 +1,11 @@
-"""The producer's handle for an enqueued task."""
+"""The producer's handle for an enqueued task, and the descriptions of its failure."""
 
 from __future__ import annotations
 
 import asyncio
 import json
-from typing import Any, Awaitable, Generator, Generic, TypeVar, cast
+from dataclasses import dataclass
+from typing import Any, Awaitable, Generator, Generic, Literal, TypeVar, cast
 
 from .. import BadArgument, Duration, EntryStatus, Error, Failure, Limit
 from .._shared import cluster
@@ -21,6 +22,21 @@ class TaskFailed(Error):
     """
 
     failure: Failure | None = None
+
+
+@dataclass(frozen=True)
+class FailedTask:
+    """The first argument of an `on_failure` hook. `TaskResult(id).status()` has further details.
+
+    `cause` is "failed" after the last attempt, "rejected" after an error that is not retried,
+    "timed_out", "lost" after five crashes of its workers, or "expired".
+    """
+
+    id: str
+    name: str
+    cause: Literal["failed", "rejected", "timed_out", "lost", "expired"]
+    attempt: int
+    error: str
 
 
 class TaskResult(Generic[R]):

@@ -7,15 +7,17 @@ import math
 import sys
 import threading
 import traceback
+from operator import methodcaller
 from typing import Any, Callable, ContextManager
 
-from .. import Error, LockLost, Task, Work, Worker
+from .. import Error, Failure, LockLost, Task, Work, Worker
 from .._blocking.thread import start_handler
 from .._core.common.clock import monotonic
 from .._shared import cluster
-from ._execution import label, log
+from ._execution import Outcome, is_last_attempt, label, log, take_over, timed_out
 
-STUCK_AFTER = 5.0  # The cluster also gives a handler this long to return after its timeout.
+_GRACE = 5.0  # The cluster accepts an outcome, and thus a backoff, for this long after a timeout.
+STUCK_AFTER = _GRACE - 1
 _LOOKUP_INTERVAL = 1.0
 _THREAD_NAME = "coterie-task"
 
@@ -83,16 +85,32 @@ class Slot:
         self._check_at = monotonic() + _LOOKUP_INTERVAL
         if task is not self._logged:
             self._logged = task
-            log.error("%s is stuck: it has timed out, was cancelled or has lost its session, but "
-                      "still runs. Only a process pool can kill it.\n%s",
-                      label(task), self._stack())
-        if _is_still_active(task):
-            return False
+            if retry := self._log_stuck(task):
+                return self._abandon(task, retry)
+        return not _is_still_active(task) and self._abandon(task, methodcaller("requeue"))
+
+    def _log_stuck(self, task: Task) -> Outcome | None:
+        """Returns the outcome of a timeout if it is a retry, whose backoff must arrive in time.
+
+        That backoff blocks the entry's group for the rest of the grace period. Any other outcome
+        would release the group early.
+        """
+        cause = "has timed out" if task._has_timed_out() else "was cancelled or lost its session"
+        stack = self._stack()
+        log.error("%s is stuck: it %s, but still runs. Only a process pool can kill it.\n%s",
+                  label(task), cause, stack)
+        if not (task._has_timed_out() and (running := take_over(task))):
+            return None
+        failure = Failure("coterie.tasks.TaskFailed", "the task's thread is stuck", stack)
+        outcome = timed_out(*running, failure, min_delay=_GRACE - STUCK_AFTER)
+        return None if is_last_attempt(task) else outcome
+
+    def _abandon(self, task: Task, outcome: Outcome) -> bool:
         with self._lock:
             self.is_abandoned = self._item is task
         if self.is_abandoned:
             with contextlib.suppress(Error):
-                task.requeue()
+                outcome(task)
         return self.is_abandoned
 
     def replacement(self) -> Slot:

@@ -7,21 +7,24 @@ import functools
 import inspect
 import threading
 import time
+from operator import methodcaller
 from typing import Any, Callable, Coroutine, Iterable, Iterator, Sequence
 
 from .. import BadArgument, Closed, Duration, Error, Indeterminate, LockLost, Task, Timeout, Worker
 from .._blocking.thread import start_handler
 from .._core.common.clock import monotonic
-from .._core.common.shapes import in_seconds
+from .._core.common.shapes import in_seconds, ms
 from .._core.transport.retries import Tries, passes
 from .._shared import cluster, middleware
-from .._workarounds import needed_queue_attempts, raise_queue_attempts
+from .._workarounds import (
+    at_level_7, can_have_attempts, needed_queue_attempts, raise_queue_attempts)
 from ._child import exiting_child, serve_tasks
-from ._definition import TaskFunction, registry
+from ._definition import TaskFunction, registry, task_queues
 from ._entries import prepare_queue
 from ._execution import (
     POLL_INTERVAL, Handler, Outcome, Runner, TaskContext, cancellable, execute, label, log,
     run_task)
+from ._failures import FailureHooks
 from ._fork_server import ForkServer
 from ._hooks import process_hooks, start_hooks
 from ._logs import LogForwarding
@@ -42,6 +45,9 @@ class TaskWorker:
 
     `queues` defaults to the queues of all imported tasks, and each runs `concurrency` at once. With
     `schedules`, the worker also creates and serves the jobs of those queues' scheduled tasks.
+    If a task has `on_failure`, it also sends each queue's failure notices to QUEUE.task-failures,
+    and consumes them.
+
     Leaving the block stops new deliveries, and waits for the running tasks. A task that fails after
     `finish`, KeyboardInterrupt or SystemExit is requeued.
 
@@ -78,6 +84,7 @@ class TaskWorker:
         self._queue_streams: dict[str, Worker[Task]] = {}
         self._declared_in: dict[str, object] = {}
         self._queue_attempts: dict[str, int] = {}
+        self._failure_hooks: dict[str, FailureHooks] = {}  # It has the queues that send notices.
         self._declaring = threading.Lock()
 
     def __enter__(self) -> TaskWorker:
@@ -86,7 +93,8 @@ class TaskWorker:
         steps: list[Callable[[], None]] = [self._await_session, self._run_start_hooks]
         steps += [functools.partial(self._start_schedule, function)
                   for function in self._scheduled_tasks(self.queues)]
-        steps += [functools.partial(self._start_queue, name) for name in self.queues]
+        steps += [functools.partial(start, name) for name in self.queues
+                  for start in (self._start_failure_hooks, self._start_queue)]
         self._middleware = middleware()
         if self._pool:  # This precedes the first use of the client, which starts threads.
             self._start_fork_server(self._pool)
@@ -139,12 +147,14 @@ class TaskWorker:
     def wait_until_idle(self, timeout: Duration = 60) -> None:
         """Blocks until no task in the worker's queues is ready or running. It is meant for tests.
 
-        It does not wait for delays or retry backoffs. Raises Timeout after `timeout` seconds.
+        It also waits for `on_failure` hooks, but not for delays or retry backoffs. Raises Timeout
+        after `timeout` seconds.
         """
         timeout = in_seconds(timeout)
         deadline, earlier_totals = monotonic() + timeout, None
         while True:
-            queues = [cluster().queue(name).info() for name in self.queues]
+            names = [*self.queues, *(one.target for one in list(self._failure_hooks.values()))]
+            queues = [cluster().queue(name).info() for name in names]
             busy = [queue.name for queue in queues if queue.due or queue.taken]
             # A task may have added another to a queue that was already read, so read them twice.
             totals = None if busy else [queue.totals for queue in queues]
@@ -157,7 +167,7 @@ class TaskWorker:
             time.sleep(_IDLE_POLL_INTERVAL)
 
     def _default_queues(self) -> set[str]:
-        return {function.queue for function in registry.values()}
+        return task_queues()
 
     def _find_handler(self, name: str, message: dict[str, Any]) -> Handler | None:
         return registry[name]._handler(self._run_coroutine) if name in registry else None
@@ -210,10 +220,21 @@ class TaskWorker:
             except PoolFailed as error:
                 raise Error(str(error)) from None
 
+    def _start_failure_hooks(self, name: str) -> None:
+        """This precedes the first delivery, at which an entry can already expire."""
+        hooks = FailureHooks(cluster(), name, self._find_handler)
+        if hooks.declare():
+            self._start(cluster().queue(hooks.target).work(),
+                        lambda: contextlib.nullcontext(hooks.handle), 1)
+            self._failure_hooks[name] = hooks
+        if hooks.are_defined:
+            start_handler("coterie-failures", lambda: hooks.keep_declared(self._stopping))
+
     def _start_queue(self, name: str) -> None:
         queue = cluster().queue(name)
         prepare_queue(queue)
         stream = queue.work(self._concurrency)
+        stream._logs_timeouts = False
         self._declared_in[name] = stream._feed.latest_shift()
         self._queue_streams[name] = stream
         self._start(stream, self._open_task_handler, int(self._concurrency))
@@ -266,16 +287,24 @@ class TaskWorker:
 
     def _execute(self, run: Runner, delivery: Task) -> None:
         def find_handler(name: str, message: dict[str, Any]) -> Handler | None:
-            handler = self._find_handler(name, message)
-            self._allow_attempts(delivery, handler.policy.retries if handler else 0)
+            if not (handler := self._find_handler(name, message)):
+                self._allow_attempts(delivery, 0)
             return handler
+
+        def run_as_defined(context: TaskContext, handler: Handler,
+                           message: dict[str, Any]) -> Outcome:
+            if not _apply_definition(delivery, handler):
+                return methodcaller("requeue")
+            self._allow_attempts(delivery, handler.policy.retries)
+            return run(context, handler, message)
 
         self._declare_again(delivery.queue)  # Otherwise, this task's result might not be kept.
         try:
             if self._is_finishing:  # The stream may not know yet.
                 delivery.requeue()
             else:
-                execute(delivery, find_handler, run, self._stopping.explains_failure)(delivery)
+                execute(delivery, find_handler, run_as_defined,
+                        self._stopping.explains_failure)(delivery)
         except LockLost as error:
             log.warning("the outcome of %s was ignored: %s", label(delivery), error)
 
@@ -336,6 +365,8 @@ class TaskWorker:
                 if shift is not self._declared_in[name]:
                     self._queue_attempts.pop(name, None)
                     prepare_queue(cluster().queue(name))
+                    if hooks := self._failure_hooks.get(name):
+                        hooks.declare()
                     for function in self._scheduled_tasks([name]):
                         declare_schedule(function, replace=False)
                     self._declared_in[name] = shift
@@ -351,6 +382,23 @@ class TaskWorker:
             error = Error(str(error))
         self._failure = self._failure or error
         self._drain()
+
+
+def _apply_definition(delivery: Task, handler: Handler) -> bool:
+    """Stores the task's timeout and attempts in its entry. Returns False if it must not start."""
+    attempts = handler.policy.attempts if can_have_attempts(delivery) else 0
+    try:
+        if (ms(handler.timeout or 0), attempts) == (ms(delivery.handler_timeout or 0),
+                                                    delivery.attempts or 0):
+            return True
+        at_level_7(cluster(), lambda: delivery._set_options(handler.timeout, attempts))
+    except LockLost:
+        return False
+    except Error as error:
+        log.warning("cannot apply the timeout and retries of %s: %s", label(delivery), error)
+        if _is_temporary(error):
+            return False
+    return not delivery._is_revoked()  # The earlier timeout may have passed, and is withdrawn.
 
 
 def _is_temporary(error: BaseException) -> bool:
