@@ -16,14 +16,20 @@ from wire import FOREVER_MS, FRAMES, Connection, Reply, Request, headers_in, hol
 
 OPEN, RENEW, POLL, CLOSE = "POST sessions", "POST session/renew", "POST session/poll", "POST session/close"
 ACQUIRE, RELEASE, REGISTER, RESULTS = "POST session/locks", "DELETE session/locks", "PUT session/queues", "POST session/entries"
+RUN_RESULT = "POST session/runs"
 GET, PUT, ADD, APPEND, BATCH = "GET values", "PUT values", "POST queues", "POST journals", "POST batch"
 STATUS, PUBLISH, INVALIDATE, LEASES = "GET status", "POST messages", "DELETE caches", "POST leases/caches"
 EPOCH = "2026-01-01T00:00:00Z"
 
 
-def delivery(ticket: str) -> dict[str, Any]:
-    """Returns the delivery of an entry of the queue q, whose message is its ticket."""
-    return {"ticket": ticket, "entry": {"queue": "q", "id": 1, "message": ticket, "attempt": 1, "fence": "1", "created": EPOCH}}
+def delivery(ticket: str, queue: str = "q", entry: int = 1) -> dict[str, Any]:
+    """Returns the delivery of a queue entry whose message is its ticket."""
+    return {"ticket": ticket, "entry": {"queue": queue, "id": entry, "message": ticket, "attempt": 1, "fence": "1", "created": EPOCH}}
+
+
+def run_delivery(ticket: str, job: str, runner: str) -> dict[str, Any]:
+    """Returns the delivery of a job run. With an empty `runner`, it is an overdue notice."""
+    return {"ticket": ticket, "runner": runner, "run": {"job": job, "scheduled": EPOCH, "attempt": 1, "fence": "1", "params": {}}}
 
 
 def entries_of(add: Request) -> list[dict[str, Any]]:
@@ -59,7 +65,8 @@ class ScriptedNode:
             OPEN: self.open, RENEW: self.renew, POLL: self.poll, BATCH: self.unpack, GET: echo, PUT: ok(revision=1), ADD: accept_entries,
             APPEND: ok(ids=[1]), ACQUIRE: ok(fence="7"), RELEASE: ok(released=True),
             STATUS: ok(node="n", cluster="c", ready=True, quorum=True, state="active"),
-            **dict.fromkeys([CLOSE, REGISTER, RESULTS, PUBLISH, INVALIDATE, "PATCH session", "PUT session/runners", "POST results"], ok())}.items()}
+            **dict.fromkeys([CLOSE, REGISTER, RESULTS, RUN_RESULT, PUBLISH, INVALIDATE, "PATCH session", "PUT session/runners", "DELETE session/runners",
+                             "POST results"], ok())}.items()}
         self.listener = socket.socket(socket.AF_INET if tcp else socket.AF_UNIX)
         self.listener.bind(("127.0.0.1", 0) if tcp else str(self.folder / "api.sock"))
         self.listener.listen(128)
@@ -131,6 +138,13 @@ class ScriptedNode:
         self.set_state(*arguments, **fields)
         return self.wait(POLL, lambda poll: f"version {self.version}" in poll.json["known"])
 
+    def deliver(self, *items: dict[str, Any]) -> None:
+        """Adds these deliveries to the next response of a poll, and keeps the state."""
+        with self.changed:
+            self.work += items
+            self.version += 1
+            self.changed.notify_all()
+
     def end_session(self, handle: str | None) -> None:
         with self.changed:
             self.ended.add(handle)
@@ -140,7 +154,8 @@ class ScriptedNode:
 
     def results(self) -> dict[str, str]:
         """Returns the outcome that the client has reported for each ticket."""
-        reported = [result for request in self.seen(RESULTS) for result in request.json["results"]] + [one.json for one in self.seen("POST results")]
+        reported = [result for request in self.seen(RESULTS) for result in request.json["results"]]
+        reported += [one.json for one in self.seen("POST results") + self.seen(RUN_RESULT)]
         return {result["ticket"]: result.get("what") for result in reported}
 
     def wait_result(self, ticket: str) -> str:

@@ -107,8 +107,9 @@ class Testbed:
         """Starts a separate application process with these environment variables."""
         language = language or self.language
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("COTERIE_")}
-        self.drivers.append(Driver(language, self.commands[language], self.folder / "drivers.log", inherited | variables))
-        return self.drivers[-1]
+        driver = Driver(language, self.commands[language], self.folder / "drivers.log", inherited | variables)
+        self.drivers.append(driver)
+        return driver
 
     def connect(self, nodes: str = "a", *, tcp: bool = False, driver: Driver | None = None, language: str | None = None, **options: Any) -> Remote:
         """Creates a client, by default in a process that all scenarios share. An option of None selects the library's default.
@@ -120,8 +121,9 @@ class Testbed:
             self.shared[language] = self.spawn(language)
         addresses = [f"http://127.0.0.1:{self.ports[node]}" if tcp else str(self.folder / node) for node in nodes]
         defaults = {"addresses": addresses, "token": self.token if tcp else None, "timeout": TIMEOUT - 10, "session_ttl": 600}
-        self.clients.append((driver or self.shared[language]).begin("connect", **defaults | options).take())
-        return self.clients[-1]
+        client: Remote = (driver or self.shared[language]).begin("connect", **defaults | options).take()
+        self.clients.append(client)
+        return client
 
     @contextlib.contextmanager
     def case(self, title: str) -> Iterator[None]:

@@ -9,6 +9,7 @@ import coterie.Election;
 import coterie.EntryFailure;
 import coterie.EntryFilter;
 import coterie.EntryStatus;
+import coterie.FailureNotice;
 import coterie.Handler;
 import coterie.Hold;
 import coterie.IndexFeed;
@@ -51,6 +52,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
@@ -59,6 +61,8 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.logging.Logger;
+import java.util.logging.SimpleFormatter;
 import java.util.stream.Collectors;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
@@ -69,6 +73,8 @@ public final class Driver {
   private static final Map<Long, Future<?>> CALLS = new ConcurrentHashMap<>();
   private static final ExecutorService THREADS = Executors.newCachedThreadPool();
   private static final AtomicLong LAST_WORK_ID = new AtomicLong();
+  private static final Logger LOGGER = Logger.getLogger("coterie");
+  private static final List<String> LOGGED = new CopyOnWriteArrayList<>();
 
   private final Json r;
   private final String name;
@@ -153,6 +159,7 @@ public final class Driver {
   }
 
   public static void main(String[] arguments) {
+    LOGGER.setFilter(record -> LOGGED.add(new SimpleFormatter().format(record)));
     new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).lines()
         .forEach(line -> THREADS.execute(new Driver(Json.parse(bytes(line)))::execute));
     THREADS.shutdownNow();
@@ -204,6 +211,7 @@ public final class Driver {
           .set("plugin", r.has("plugin") ? r.object("plugin").asTexts() : null)
           .set("linger", Duration.ofSeconds(1)).set("wait-for-stop", false)
           .client(startOptions()).start());
+      case "logged" -> LOGGED.stream().filter(line -> line.contains(r.text("containing"))).toList();
       case "node" -> c.status().node();
       case "members" -> c.members().stream().map(Member::name).toList();
 
@@ -243,6 +251,8 @@ public final class Driver {
       case "schedule" -> {
         var job = JobConfig.forJobRunnerKey(r.text("runner")).cron(r.text("cron"))
             .withParameters(r.object("params").asMap()).tags(r.object("tags").asTexts());
+        job = r.optionalText("on_overlap").map(policy -> policy.toUpperCase(Locale.ROOT))
+            .map(JobConfig.Overlap::valueOf).map(job::onOverlap).orElse(job);
         yield c.scheduler().putJob(name, r.flag("at_most_once") ? job : job.rerunIfLost());
       }
       case "history" ->
@@ -301,6 +311,11 @@ public final class Driver {
       case "dead_letters" -> c.queue(name).deadLetters()
           .map(dead -> List.of(dead.message(), orNull(dead.error()))).toList();
       case "work" -> keep(c.queue(name).work((int) r.number("concurrency"), this::handleEntry));
+      case "failure_notice" -> {
+        var notice = FailureNotice.of(((Work) target).delivery());
+        yield Map.of("queue", notice.queue(), "id", notice.id(), "cause", notice.cause(),
+            "attempt", notice.attempt(), "group", notice.group(), "error", notice.error());
+      }
       case "stopped" -> ((Work) target).stop().isSet();
       case "controls" -> describe(c.queue(name).details().get().controls());
       case "workers" -> c.queue(name).details().get().workers().stream()
@@ -345,11 +360,7 @@ public final class Driver {
           c.questions().askInstances(name, bytes(r.text("message")), seconds("wait").get()).stream()
               .map(one -> List.of(orNull(one.instance()), one.answer().node(), one.answer().text()))
               .toList();
-      case "schedule_local" -> keep(new LocalJob(c, name, c.scheduler().scheduleLocal(
-          name, JobConfig.local().every(seconds("every").get()), run -> {
-            emit(run.job());
-            return Result.done();
-          })));
+      case "schedule_local" -> keep(scheduleLocal());
       case "outcomes" -> {
         var job = (LocalJob) target;
         yield job.client().scheduler().localHistory(job.id(), 100).stream()
@@ -367,7 +378,13 @@ public final class Driver {
   /** Executes an operation that has no result. */
   private void run(String op) throws Exception {
     switch (op) {
-      case "close", "release" -> ((AutoCloseable) target).close();
+      case "close", "release" -> {
+        if (r.has("drain")) {
+          c.close(seconds("drain").get());
+        } else {
+          ((AutoCloseable) target).close();
+        }
+      }
       case "together" -> r.objects("calls", Driver::new)
           .forEach(call -> CALLS.put(call.r.number("id"), call.begin()));
       case "abort" -> CALLS.get(r.number("call")).cancel(true);
@@ -411,7 +428,8 @@ public final class Driver {
     // The other clients also give handlers 30 seconds when the instance becomes passive.
     var builder = Coterie.builder().addresses(r.texts("addresses").toArray(String[]::new))
         .tags(r.object("tags").asTexts()).followNode(r.flag("follow_node"))
-        .drain(Duration.ofSeconds(30)).localCachesOnly(r.flag("local_caches_only"))
+        .drain(seconds("grace").orElse(Duration.ofSeconds(30)))
+        .localCachesOnly(r.flag("local_caches_only"))
         .middleware(r.texts("middleware").stream().map(one -> new Layer(one, this::emit))
             .toArray(Middleware[]::new));
     seconds("drain_delay").ifPresent(builder::drainDelay);
@@ -480,6 +498,7 @@ public final class Driver {
     r.optionalText("group").ifPresent(item::group);
     r.optionalText("traceparent").ifPresent(item::traceparent);
     seconds("delay").ifPresent(item::delay);
+    seconds("expires").ifPresent(item::expires);
     r.time("not_before").ifPresent(item::notBefore);
     seconds("handler_timeout").ifPresent(item::handlerTimeout);
     r.optionalText("attempts").map(Integer::valueOf).ifPresent(item::attempts);
@@ -499,6 +518,7 @@ public final class Driver {
     seconds("rate_period").ifPresent(controls::ratePeriod);
     seconds("handler_timeout").ifPresent(controls::handlerTimeout);
     seconds("result_ttl").ifPresent(controls::resultTtl);
+    r.optionalText("on_failure").ifPresent(controls::onFailure);
     return controls;
   }
 
@@ -562,6 +582,20 @@ public final class Driver {
     return pairs;
   }
 
+  private LocalJob scheduleLocal() {
+    if (OBJECTS.get(r.number("replaces")) instanceof LocalJob previous) {
+      previous.close();
+    }
+    var config = JobConfig.local().every(seconds("every").get());
+    return new LocalJob(c, name, c.scheduler().scheduleLocal(name, config, run -> {
+      if (r.flag("announce")) {
+        return handle(run.stop(), null, Map.of());
+      }
+      emit(run.job());
+      return Result.done();
+    }));
+  }
+
   private void onState(Instance.State state) {
     if (lowerCase(state).equals(r.text("block"))) {
       announce(r.number("id"), null, null, Map.of()).join();
@@ -572,14 +606,27 @@ public final class Driver {
 
   private void runBound() throws Exception {
     try {
-      c.instance().boundExecutor()
-          .submit(() -> announce(r.number("target"), null, null, Map.of()).get()).get();
+      c.instance().boundExecutor().submit(() -> {
+        try {
+          return announce(r.number("target"), null, null, Map.of()).get();
+        } catch (InterruptedException e) {
+          if (r.flag("until_stop")) {
+            return null;
+          }
+          throw e;
+        }
+      }).get();
     } catch (RejectedExecutionException e) {
       throw (CoterieException) e.getCause();
     }
   }
 
   private Result handleEntry(WorkQueue.Work work) throws Exception {
+    if (r.has("block_ms")) {
+      emit(work.message());
+      Thread.sleep(r.number("block_ms"));
+      return Result.done();
+    }
     return handle(work.stop(), work, Map.of("message", work.message(),
         "hex", HexFormat.of().formatHex(work.bytes()), "traceparent", orNull(work.traceparent()),
         "attempt", work.entry().attempt(), "fence", Long.toUnsignedString(work.entry().fence())));
@@ -592,6 +639,7 @@ public final class Driver {
     return switch (end.text("outcome")) {
       case "retry" -> Result.retry(end.text("reason"), Duration.ofMillis(1));
       case "reject" -> Result.reject(end.text("reason"));
+      case "requeue" -> Result.requeue();
       case "postpone" ->
           Result.postpone(Duration.ofSeconds(end.number("delay")), end.text("reason"));
       case "throw" -> throw new Exception(end.text("reason"), new Exception(end.text("cause")));
@@ -698,7 +746,7 @@ public final class Driver {
     return Map.of("paused", controls.paused(), "max_concurrency", controls.maxConcurrency(),
         "rate_limit", controls.rateLimit(), "rate_period", controls.ratePeriod().toSeconds(),
         "handler_timeout", controls.handlerTimeout().toSeconds(),
-        "result_ttl", controls.resultTtl().toSeconds());
+        "result_ttl", controls.resultTtl().toSeconds(), "on_failure", controls.onFailure());
   }
 
   private static List<String> messages(List<Journal.Entry> entries) {

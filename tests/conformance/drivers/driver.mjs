@@ -3,11 +3,13 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 
 import {
-  atomicRead, atomicWrite, connect, CoterieError, Postpone, Reject, Retry, start,
+  atomicRead, atomicWrite, connect, CoterieError, failureNotice, Postpone, Reject, Retry, start,
 } from "coterie";
 
 const objects = new Map();
 const calls = new Map();
+const gracePeriods = new WeakMap();
+const logged = [];
 let lastWorkId = 0;
 
 const send = (line) => console.log(JSON.stringify(line));
@@ -16,6 +18,7 @@ const date = (text) => (text === undefined ? undefined : new Date(text));
 const aborted = async (signal) => void (signal.aborted || (await once(signal, "abort")));
 const messages = (entries) => entries.map((entry) => entry.message);
 const instancesOf = (items) => items.map((item) => item.instance ?? null);
+const graceOf = (client) => ({ graceMs: gracePeriods.get(client) });
 const keepHold = (r, hold) => ({ ...keep(r, hold), fence: hold.fence });
 const filterOf = ({ states, failed, group, type, search, newest_first: newestFirst }) =>
   Object.fromEntries(Object.entries({ states, failed, group, type, search, newestFirst })
@@ -81,7 +84,12 @@ function middlewareOf(r, name) {
 
 function handler(r, describe) {
   return async (item, { signal, doneUpTo, progress, setResult }) => {
+    if (r.block_ms) {
+      send({ stream: r.id, event: item.message });
+      return void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, r.block_ms);
+    }
     const end = await announce(r.id, { item, signal, progress }, describe(item));
+    if (end.outcome === "requeue") signal.throwIfAborted();
     if (end.result !== undefined) setResult(end.result);
     if (end.outcome === "partial") doneUpTo(end.last);
     if (end.outcome === "reject") throw new Reject(end.reason);
@@ -143,7 +151,7 @@ function describeControls({ controls: c }) {
   return {
     paused: c.paused, max_concurrency: c.maxConcurrency, rate_limit: c.rateLimit,
     rate_period: c.ratePeriodMs / 1000, handler_timeout: c.handlerTimeoutMs / 1000,
-    result_ttl: c.resultTtlMs / 1000,
+    result_ttl: c.resultTtlMs / 1000, on_failure: c.onFailure,
   };
 }
 
@@ -178,15 +186,34 @@ async function openCache(c, r) {
   return keep(r, await c.loadingCache(r.name, load, options));
 }
 
-const OPERATIONS = {
-  connect: async (_, r) => keep(r, await connect({
+async function openClient(_, r) {
+  const client = await connect({
     addresses: r.addresses, token: r.token, timeoutMs: ms(r.timeout), application: r.application,
     instance: r.instance, tags: r.tags, advertise: r.advertise, sessionTtlMs: ms(r.session_ttl),
     followNode: r.follow_node, sessions: r.sessions, drainDelayMs: ms(r.drain_delay),
     localCachesOnly: r.local_caches_only, lazyConnect: r.start_offline,
     onError: r.on_error && ((error) => send({ stream: r.id, event: error.message })),
     middleware: r.middleware?.map((name) => middlewareOf(r, name)),
-  })),
+  });
+  gracePeriods.set(client, ms(r.grace));
+  return keep(r, client);
+}
+
+async function scheduleLocal(c, r) {
+  const handle = async ({ job }, { signal }) =>
+    void (r.announce ? await announce(r.id, { signal }) : send({ stream: r.id, event: job }));
+  return keep(r, await c.jobs.scheduleLocal(r.name, { everyMs: ms(r.every) }, handle, graceOf(c)));
+}
+
+function runBound(c, r) {
+  return c.instance.run(async ({ signal }) => {
+    const finished = announce(r.target);
+    await (r.until_stop ? aborted(signal) : finished);
+  }, graceOf(c));
+}
+
+const OPERATIONS = {
+  connect: openClient,
   start: async (_, r) => keep(r, await start({
     name: r.name, data: r.data, bind: r.bind, seeds: r.seeds, linger: 1_000, waitForStop: false,
     plugin: r.plugin,
@@ -195,7 +222,10 @@ const OPERATIONS = {
       lazyConnect: r.start_offline,
     },
   })),
-  close: (closable) => closable.close?.() ?? closable.return?.().then(() => null),
+  close: (closable, r) => (r.drain === undefined
+    ? closable.close?.() ?? closable.return?.().then(() => null)
+    : closable.close({ drainMs: ms(r.drain) })),
+  logged: (_, r) => logged.filter((line) => line.includes(r.containing)),
   together(_, r) {
     for (const call of r.calls) {
       calls.set(call.id, new AbortController());
@@ -255,7 +285,7 @@ const OPERATIONS = {
   add: (c, r) => c.queue(r.name).add(r.message ?? Buffer.from(r.hex, "hex"), {
     key: r.key, type: r.type, group: r.group, delayMs: ms(r.delay), notBefore: date(r.not_before),
     handlerTimeoutMs: ms(r.handler_timeout), traceparent: r.traceparent, attempts: r.attempts,
-    signal: r.signal,
+    expiresMs: ms(r.expires), signal: r.signal,
   }),
   async add_if_absent(c, { name, message, key }) {
     const { id, duplicate } = await c.queue(name).addIfAbsent(message, { key });
@@ -269,6 +299,7 @@ const OPERATIONS = {
   set_controls: (c, r) => c.queue(r.name).setControls({
     maxConcurrency: r.max_concurrency, rateLimit: r.rate_limit, ratePeriodMs: ms(r.rate_period),
     handlerTimeoutMs: ms(r.handler_timeout), resultTtlMs: ms(r.result_ttl),
+    onFailure: r.on_failure,
   }),
   controls: async (c, r) => describeControls(await c.queue(r.name).info()),
   workers: async (c, r) => (await c.queue(r.name).info()).workers
@@ -286,7 +317,8 @@ const OPERATIONS = {
   dead_letters: async (c, r) =>
     (await collect(c.queue(r.name).deadLetters())).map((entry) => [entry.message, entry.error]),
   work: async (c, r) => keep(r, await c.queue(r.name).work(
-    handler(r, describeDelivery), { concurrency: r.concurrency })),
+    handler(r, describeDelivery), { concurrency: r.concurrency, ...graceOf(c) })),
+  failure_notice: ({ item }) => failureNotice(item),
   progress: (item, r) => item.progress(r.text),
   stopped: (item) => item.signal.aborted,
   await_stop: (item) => aborted(item.signal),
@@ -307,15 +339,15 @@ const OPERATIONS = {
   wait_current: (feed, r) => feed.waitCurrent({ timeoutMs: ms(r.timeout) }),
   wait_visible: (c, r) => c.journal(r.name).waitVisible({ timeoutMs: ms(r.timeout) }),
 
-  schedule: async (c, { name, runner, cron, params, tags, at_most_once: isOnce }) =>
-    (await c.jobs.put(name, { runner, cron, params, tags, rerunIfLost: !isOnce })).changed,
+  schedule: async (c, { name, runner, cron, params, tags, ...r }) => (await c.jobs.put(name, {
+    runner, cron, params, tags, rerunIfLost: !r.at_most_once, onOverlap: r.on_overlap,
+  })).changed,
   run_job: (c, r) => c.jobs.run(r.name),
   cancel_job: (c, r) => c.jobs.cancel(r.name),
   history: async (c, r) => (await c.jobs.history(r.name)).flatMap((run) => run.outcome ?? []),
   runner: async (c, r) => keep(r, await c.jobs.runner(
-    r.name, handler(r, ({ job, params, fence }) => ({ job, params, fence })))),
-  schedule_local: async (c, r) => keep(r, await c.jobs.scheduleLocal(
-    r.name, { everyMs: ms(r.every) }, ({ job }) => send({ stream: r.id, event: job }))),
+    r.name, handler(r, ({ job, params, fence }) => ({ job, params, fence })), graceOf(c))),
+  schedule_local: scheduleLocal,
   outcomes: (job) => job.history().map((run) => run.outcome),
   run_instances: async (c, r) => instancesOf(await c.jobs.history(r.name)),
   job_instance: async (c, r) => (await c.jobs.get(r.name)).instance,
@@ -359,7 +391,7 @@ const OPERATIONS = {
   ready: (c) => c.instance.ready(),
   accepting_requests: (c) => c.instance.acceptingRequests(),
   owners: (c, r) => Promise.all(r.keys.map((key) => c.instance.ownerOf(key))),
-  run_bound: (c, r) => c.instance.run(async () => void await announce(r.target)),
+  run_bound: runBound,
   instances: async (c, r) => describeInstances(await c.instances(r.application)),
   watch_instances: (c, r) => forward(r, c.watchInstances(r.application), describeInstances),
 
@@ -377,4 +409,5 @@ async function execute(r) {
   }
 }
 
+process.on("warning", ({ message, detail = "" }) => logged.push(`${message}\n${detail}`));
 createInterface({ input: process.stdin }).on("line", (text) => execute(JSON.parse(text)));

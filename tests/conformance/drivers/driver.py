@@ -7,9 +7,11 @@ import datetime
 import inspect
 import itertools
 import json
+import logging
 import queue
 import sys
 import threading
+import time
 import traceback
 import types
 from concurrent.futures import ThreadPoolExecutor
@@ -27,6 +29,14 @@ async_ids = set()  # These requests, and those for the objects that they create,
 class Request(types.SimpleNamespace):
     def __getattr__(self, missing):
         return None
+
+
+class Log(logging.StreamHandler):
+    lines = []
+
+    def emit(self, record):
+        self.lines.append(self.format(record))
+        super().emit(record)
 
 
 def send(**line):
@@ -100,9 +110,13 @@ def throw(end):
 def work(r, worker, describe):
     def handle(item):
         with item:
+            if r.block_ms:
+                send(stream=r.id, event=item.message)
+                return time.sleep(r.block_ms / 1000)
             end = announce(r.id, describe(item), item)
             {"done": lambda: item.done(end.result or ""), "retry": lambda: item.retry(end.reason, backoff=0.001), "reject": lambda: item.reject(end.reason),
-             "partial": lambda: item.done_upto(end.last), "postpone": lambda: item.postpone(end.delay, end.reason), "throw": lambda: throw(end)}[end.outcome]()
+             "partial": lambda: item.done_upto(end.last), "postpone": lambda: item.postpone(end.delay, end.reason), "throw": lambda: throw(end),
+             "requeue": item.requeue}[end.outcome]()
 
     return consume(r, worker, handle)
 
@@ -192,6 +206,13 @@ def run_bound(c, r):
         executor.submit(announce, r.target, {}).result()
 
 
+def schedule_local(c, r):
+    def handle(run):
+        announce(r.id, {}, run) if r.announce else send(stream=r.id, event=run.job)
+
+    return keep(r, c.jobs.schedule_local(r.name, handle, every=r.every))
+
+
 def on_state(c, r):
     return keep(r, c.instance.on_state(lambda state: announce(r.id, {}) if state == r.block else send(stream=r.id, event=state)))
 
@@ -251,7 +272,8 @@ def burst(c, r):
 OPERATIONS = {
     "connect": lambda _, r: keep(r, connect(r, coterie)),
     "start": start,
-    "close": lambda closable, r: closable.close(),
+    "close": lambda closable, r: closable.close(**pick(r, "drain")),
+    "logged": lambda _, r: [line for line in Log.lines if r.containing in line],
     "node": lambda c, r: c.status().node,
     "members": lambda c, r: [member.name for member in c.members()],
     "data_directory": lambda c, r: str(c.data_directory(r.folder)),
@@ -290,12 +312,13 @@ OPERATIONS = {
     "release": lambda hold, r: hold.release(),
 
     "add": lambda c, r: c.queue(r.name).add(bytes.fromhex(r.hex) if r.hex else r.message, not_before=not_before(r),
-                                            **pick(r, "key", "type", "group", "delay", "handler_timeout", "traceparent", "attempts")),
+                                            **pick(r, "key", "type", "group", "delay", "expires", "handler_timeout", "traceparent", "attempts")),
     "add_if_absent": lambda c, r: list(vars(c.queue(r.name).add_if_absent(r.message, key=r.key)).values()),
     "add_all": lambda c, r: c.queue(r.name).add_all([new_task(message, r) for message in r.messages]),
     "pause": lambda c, r: c.queue(r.name).pause(),
     "resume": lambda c, r: c.queue(r.name).resume(),
-    "set_controls": lambda c, r: c.queue(r.name).set_controls(**pick(r, "max_concurrency", "rate_limit", "rate_period", "handler_timeout", "result_ttl")),
+    "set_controls": lambda c, r: c.queue(r.name).set_controls(
+        **pick(r, "max_concurrency", "rate_limit", "rate_period", "handler_timeout", "result_ttl", "on_failure")),
     "controls": lambda c, r: vars(c.queue(r.name).info().controls),
     "workers": lambda c, r: [[one.concurrency, one.active, one.stopping] for one in c.queue(r.name).info().workers],
     "entries": lambda c, r: [status.id for status in c.queue(r.name).entries(entry_filter(r))],
@@ -310,6 +333,7 @@ OPERATIONS = {
     "dead_letters": lambda c, r: [[entry.message, entry.error] for entry in c.queue(r.name).dead_letters()],
     "work": lambda c, r: work(r, c.queue(r.name).work(r.concurrency), describe_task),
     "progress": lambda item, r: item.work.progress(r.text),
+    "failure_notice": lambda item, r: dataclasses.asdict(coterie.FailureNotice.of(item.work)),
     "stopped": lambda item, r: item.stop.is_set(),
     "await_stop": lambda item, r: item.stop.wait(),
     "finish": lambda item, r: item.outcomes.put(r),
@@ -327,14 +351,15 @@ OPERATIONS = {
     "index_progress": lambda feed, r: vars(feed.progress()),
     "wait_current": lambda feed, r: feed.wait_current(r.timeout),
 
-    "schedule": lambda c, r: c.jobs.put(r.name, runner=r.runner, cron=r.cron, params=r.params, tags=r.tags, rerun_if_lost=not r.at_most_once).changed,
+    "schedule": lambda c, r: c.jobs.put(r.name, runner=r.runner, cron=r.cron, params=r.params, tags=r.tags, rerun_if_lost=not r.at_most_once,
+                                        on_overlap=r.on_overlap).changed,
     "run_job": lambda c, r: c.jobs.run(r.name),
     "cancel_job": lambda c, r: c.jobs.cancel(r.name),
     "history": lambda c, r: [run.outcome for run in c.jobs.history(r.name) if run.outcome],
     "job_instance": lambda c, r: c.jobs.get(r.name).instance,
     "run_instances": lambda c, r: [run.instance for run in c.jobs.history(r.name)],
     "runner": lambda c, r: work(r, c.jobs.runner(r.name), lambda run: {"job": run.job, "params": run.params, "fence": str(run.fence)}),
-    "schedule_local": lambda c, r: keep(r, c.jobs.schedule_local(r.name, lambda run: send(stream=r.id, event=run.job), every=r.every)),
+    "schedule_local": schedule_local,
     "outcomes": lambda job, r: [run.outcome for run in job.history()],
 
     "publish": lambda c, r: c.channel(r.name).publish(r.message),
@@ -407,6 +432,7 @@ def execute(r):
         send(id=r.id, result=OPERATIONS[r.op](objects.get(r.target), r))
 
 
+logging.getLogger("coterie").addHandler(Log(sys.stderr))
 spawn(event_loop.run_forever)
 for text in sys.stdin:
     spawn(execute, Request(**json.loads(text)))

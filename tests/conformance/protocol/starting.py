@@ -1,11 +1,11 @@
-"""A client that starts without a quorum, and the end of a drain."""
+"""A client that starts without a quorum."""
 
 import time
 
 from expect import NO_EFFECT, becomes, equal, fails
 from remote import Remote
 from rules import rule
-from scripted_node import OPEN, POLL, REGISTER, ScriptedNode
+from scripted_node import OPEN, ScriptedNode
 from wire import Reply, Request, ok, refuse, when
 
 STATE, SCHEDULE, TRIGGER, CONTROL = "GET instances", "PUT jobs", "POST runs", "PATCH queues"
@@ -102,6 +102,15 @@ def deferred(node: ScriptedNode) -> None:
     equal(schedule(client, "later"), True)
 
 
+@rule(SECTION, "Closing logs each declaration that it discards")
+def discarded(node: ScriptedNode) -> None:
+    client, names = without_quorum(node, ACTIVE, timeout=2), ("unsent.job", "unsent.queue")
+    schedule(client, names[0])
+    client.set_controls(name=names[1], result_ttl=60)
+    client.close()
+    becomes(lambda: [sum("discard" in line for line in client.logged(containing=name)) for name in names], [1, 1])
+
+
 @rule(SECTION, "A later call does not overtake a deferred write", slow=True)
 def order(node: ScriptedNode) -> None:
     client = without_quorum(node, ACTIVE)
@@ -114,57 +123,3 @@ def order(node: ScriptedNode) -> None:
     equal(node.seen(TRIGGER), [])
     node.on(SCHEDULE, ok(id="job", version=1, changed=True, next=None))
     triggering.take()
-
-
-@rule("Overdue work", "Polls report the stop request from the end of the drain until the activation")
-def stop_request(node: ScriptedNode) -> None:
-    def says(poll: Request) -> str:
-        return poll.headers["coterie-handlers-stopped"]
-
-    client = node.connect()
-    worker = client.work(name="q", concurrency=1, ignore_stop=True)
-    node.publish(2, work="a")
-    task = worker.take()
-    began, passivating = time.monotonic(), client.begin("passivate", drain=2)
-    node.wait("PATCH session")
-    node.set_state(10, active=False)
-    assert node.wait(POLL, lambda poll: says(poll) == "true").arrived - began >= 2
-    passivating.take()
-    node.publish(11)
-    node.wait(POLL, lambda poll: poll.json["after"] == 11 and says(poll) == "false")
-    task.finish(outcome="done")
-
-
-@rule("Overdue work", "The handler of a requeued entry keeps its slot until it returns", {"only slot": 1, "one of two": 2})
-def overdue_slot(node: ScriptedNode, concurrency: int) -> None:
-    def accept(request: Request) -> None:
-        accepted.append(int(request.query["concurrency"]))
-        ok()(request)
-
-    def registered() -> int:
-        return accepted[-1]
-
-    accepted: list[int] = []
-    node.on(REGISTER, accept)
-    client = node.connect()
-    worker = client.work(name="q", concurrency=concurrency, ignore_stop=True)
-    node.publish(2, work="a")
-    task = worker.take()
-    passivating = client.begin("passivate", drain=0)
-    node.wait("PATCH session")
-    node.set_state(10, active=False, ends_overdue_work=True)
-    passivating.take()
-    equal(registered(), concurrency)
-    node.on(REGISTER, refuse("passive"))
-    node.work.clear()
-    node.publish(11, active=False, ends_overdue_work=True)
-    node.wait(REGISTER, count=2, concurrency=str(concurrency - 1))
-    node.on(REGISTER, accept)
-    becomes(registered, concurrency - 1)
-
-    node.publish(12, work="b", ends_overdue_work=True)
-    if concurrency > 1:
-        worker.take().finish(outcome="done")
-    equal((node.wait_result("b"), registered()), ("done" if concurrency > 1 else "requeue", concurrency - 1))
-    task.finish(outcome="done")
-    becomes(registered, concurrency)

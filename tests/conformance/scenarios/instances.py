@@ -4,6 +4,7 @@ import time
 
 from catalog import scenario
 from expect import becomes, equal, fails
+from nodes import eventually
 from testbed import Testbed
 from workload import trigger_job
 
@@ -83,6 +84,18 @@ def local_jobs(bed: Testbed) -> None:
         running.take()
     clients[0].activate()
     equal((standby.take(2), running.events.empty()), (["sweep"] * 2, True))
+
+
+@scenario("Instances", "Replacing a local job keeps its next time unless its schedule has changed")
+def replaced_local_job(bed: Testbed) -> None:
+    def replace() -> bool:
+        nonlocal job
+        job = client.schedule_local(name="replaced", every=2, replaces=job)
+        return bool(eventually(lambda: not job.events.empty(), 0.5))
+
+    client = bed.connect()
+    job = client.schedule_local(name="replaced", every=3600)
+    becomes(replace)  # If each replacement restarted the interval, or the first time were kept, the job would never run.
 
 
 @scenario("Instances", "The first node's data and shared directories")

@@ -1,4 +1,4 @@
-"""Handlers that ignore the stop request of a passivation."""
+"""Runs that ignore their stop request, and handlers that block. endings.py covers the stop requests of queue entries."""
 
 from catalog import scenario
 from expect import becomes, equal
@@ -6,28 +6,63 @@ from testbed import Testbed
 from workload import trigger_job
 
 
-@scenario("Instances", "Passivation frees the job and the entry of handlers that ignore it")
+@scenario("Instances", "Passivation aborts a run that ignores it, and leaves an entry with its handler")
 def stuck_handlers(bed: Testbed) -> None:
-    stuck, other, name = bed.connect(session_ttl=6), bed.connect("b"), "overdue"
+    stuck, other, name = bed.connect(), bed.connect("b"), "overdue"
     runner, worker = stuck.runner(name=name, ignore_stop=True), stuck.work(name=name, concurrency=1, ignore_stop=True)
     trigger_job(other, name, name, at_most_once=True)
     other.add(name=name, message="")
     run, task = runner.take(), worker.take()
-    successors = other.runner(name=name), other.work(name=name, concurrency=1)
+    next_runner, next_worker = other.runner(name=name), other.work(name=name, concurrency=1)
     stuck.passivate(drain=0)
     becomes(lambda: other.history(name=name), ["aborted"])
     other.run_job(name=name)
-    next_run, next_task = (one.take() for one in successors)
-    equal(next_task.attempt, task.attempt)
-    stuck.activate()
-    becomes(lambda: sum(concurrency for concurrency, _, _ in other.workers(name=name)), 1)
-
+    next_runner.take().finish(outcome="done")
     for late in (run, task):
         late.finish(outcome="done")
-    becomes(lambda: sum(concurrency for concurrency, _, _ in other.workers(name=name)), 2)
-    runner.close()
-    worker.close()
-    equal(len(other.entries(name=name)), 1)
-    for item in (next_run, next_task):
-        item.finish(outcome="done")
-    becomes(lambda: other.history(name=name), ["success", "aborted"])
+    becomes(lambda: (other.history(name=name), other.entries(name=name)), (["success", "aborted"], []))
+    assert next_worker.events.empty()
+
+
+@scenario("Jobs", "A run that ignores its cancellation is aborted, except with cancel_running or rerun_if_lost")
+def ignored_cancellation(bed: Testbed) -> None:
+    client = bed.connect()
+    jobs = {"ignoring.replaced": {"at_most_once": True, "on_overlap": "cancel_running"}, "ignoring.repeatable": {"on_overlap": "queue_one"},
+            "ignoring.plain": {"at_most_once": True}}
+    replaced, repeatable, plain = jobs
+    runners, hung = {}, {}
+    for name, options in jobs.items():
+        runners[name] = bed.connect().runner(name=name, concurrency=2, ignore_stop=True)
+        trigger_job(client, name, name, **options)
+        hung[name] = runners[name].take()
+    client.cancel_job(name=repeatable)
+    for name in (replaced, repeatable):
+        client.run_job(name=name)
+        hung[name].await_stop()
+
+    # This run is asked to stop last, so its abort proves that the grace period of the others has passed too.
+    client.cancel_job(name=plain)
+    becomes(lambda: client.history(name=plain), ["aborted"])
+    client.run_job(name=plain)
+    runners[plain].take().finish(outcome="done")
+    hung[plain].finish(outcome="done")
+    runners[plain].close()
+    equal(client.history(name=plain), ["success", "aborted"])
+
+    for name in (replaced, repeatable):
+        equal((name, client.history(name=name), runners[name].events.empty()), (name, [], True))
+        hung[name].finish(outcome="done")
+        runners[name].take().finish(outcome="done")
+        becomes(lambda: client.history(name=name), ["success", "success"])
+
+
+@scenario("Sessions", "A backlog of short blocking handlers does not cost the session")
+def blocking_backlog(bed: Testbed) -> None:
+    # The handlers together block for longer than the TTL.
+    client, other, name = bed.connect(session_ttl=6), bed.connect("b"), "backlog"
+    messages = [str(number) for number in range(70)]
+    other.add_all(name=name, messages=messages)
+    hold, worker = client.lock(name=name), client.work(name=name, concurrency=len(messages), block_ms=100)
+    equal(sorted(worker.take(len(messages)), key=int), messages)
+    becomes(lambda: other.entries(name=name), [])
+    equal((hold.held(), worker.events.empty()), (True, True))

@@ -32,7 +32,8 @@ def controls(bed: Testbed) -> None:
     worker = client.work(name=name, concurrency=3)
     for message in "123":
         client.add(name=name, message=message)
-    equal(client.controls(name=name), {"paused": True, "max_concurrency": 1, "rate_limit": 2, "rate_period": HOUR, "handler_timeout": HOUR, "result_ttl": 60})
+    equal(client.controls(name=name),
+          {"paused": True, "max_concurrency": 1, "rate_limit": 2, "rate_period": HOUR, "handler_timeout": HOUR, "result_ttl": 60, "on_failure": ""})
     equal(client.workers(name=name), [[3, 0, 0]])
     changes = (lambda: client.resume(name=name), lambda: client.set_controls(name=name, max_concurrency=0),
                lambda: client.set_controls(name=name, rate_limit=0))
@@ -41,6 +42,18 @@ def controls(bed: Testbed) -> None:
         equal(client.workers(name=name), [[3, active, 0]])
     for task in worker.take(3):
         task.finish(outcome="done")
+
+
+@scenario("Queues", "Set, keep and clear the target of failure notices")
+def failure_target(bed: Testbed) -> None:
+    client, name, target = bed.connect(), "noticed", "noticed.failures"
+    client.set_controls(name=name, on_failure=target)
+    client.set_controls(name=name, result_ttl=HOUR)
+    equal(client.controls(name=name)["on_failure"], target)
+    with fails("bad_argument"):
+        client.set_controls(name=target, on_failure=name)
+    client.set_controls(name=name, on_failure="")
+    equal(client.controls(name=name)["on_failure"], "")
 
 
 @scenario("Queues", "A retry prefers another worker")
