@@ -181,7 +181,7 @@ final class JobsTest extends Fixture {
       assertTrue(ending.ended().await(LONG) && ending.failure().isEmpty());
       assertEquals(List.of(), jobs.localHistory("unknown", 1));
     }
-    var times = LocalJob.Definition.of("ends", config).timesAfter(begin).orElseThrow();
+    var times = LocalJob.Definition.of("ends", config, null).timesAfter(begin).orElseThrow();
     assertEquals(LongStream.rangeClosed(1, 9).mapToObj(n -> 100 * n).toList(),
         times.stream().map(time -> time.toEpochMilli() - begin.toEpochMilli()).toList());
   }
@@ -200,6 +200,24 @@ final class JobsTest extends Fixture {
       long time = next(times);
       assertTrue(time > last && (time - first) % 100 == 0);
       last = time;
+    }
+  }
+
+  @Test
+  void rescheduledLocalJobKeepsItsTimesUnlessItsScheduleChanges() throws Exception {
+    try (var client = offline()) {
+      var jobs = client.scheduler();
+      var times = new ArrayList<Long>();
+      jobs.scheduleLocal("j", JobConfig.local().every(Duration.ofDays(1)), run -> null).close();
+      for (int release = 0; release < 4; release++) {
+        var runs = new LinkedBlockingQueue<Instant>();
+        var config = JobConfig.local().every(Duration.ofMillis(200)).withParameter("n", release);
+        try (var job = jobs.scheduleLocal("j", config,
+            run -> Result.done("" + runs.add(run.scheduled())))) {
+          times.add(next(runs).toEpochMilli());
+        }
+      }
+      assertEquals(1, times.stream().map(time -> time % 200).distinct().count());
     }
   }
 

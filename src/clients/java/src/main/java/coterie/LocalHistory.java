@@ -11,7 +11,7 @@ import java.util.Map;
 
 /** The most recent runs of a client's local jobs. This class is thread-safe. */
 final class LocalHistory {
-  private static final int MAX_JOBS = 1000;
+  static final int MAX_JOBS = 1000;
   private static final int MAX_RUNS = 100;
   private static final int MAX_MESSAGE_BYTES = 255;
 

@@ -51,9 +51,11 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
   private boolean running;
   private boolean stopped;
 
-  /** A job's id, its schedule fields and its parameters. */
-  record Definition(String id, Map<String, Object> schedule, Map<String, Object> parameters) {
-    static Definition of(String id, JobConfig config) {
+  /** A job's id, its schedule fields as given and as completed, and its parameters. */
+  record Definition(String id, Map<String, Object> given, Map<String, Object> schedule,
+      Map<String, Object> parameters) {
+    /** `previous` is the last definition with this id, or null. */
+    static Definition of(String id, JobConfig config, Definition previous) {
       var schedule = new HashMap<>(config.members());
       var parameters = Json.parse(Request.utf8(Json.write(schedule))).object("params").asMap();
       schedule.remove("params");
@@ -63,11 +65,14 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
               + ": start with JobConfig.local(), and set only a schedule and parameters");
         }
       }
-      // A fixed start keeps the interval's phase from one request to the next.
-      if (schedule.get("every_ms") instanceof Duration interval) {
+      var given = Map.copyOf(schedule);
+      // A fixed start keeps the interval's phase from one request or definition to the next.
+      if (previous != null && previous.given.equals(given)) {
+        schedule.putAll(previous.schedule);
+      } else if (schedule.get("every_ms") instanceof Duration interval) {
         schedule.putIfAbsent("begin", now().plusMillis(interval.toMillis()));
       }
-      return new Definition(id, schedule, parameters);
+      return new Definition(id, given, schedule, parameters);
     }
 
     /**

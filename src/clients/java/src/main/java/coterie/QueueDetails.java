@@ -3,7 +3,6 @@ package coterie;
 import coterie.internal.Json;
 import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 
 /**
  * A queue's statistics, controls and workers.
@@ -24,12 +23,11 @@ public record QueueDetails(WorkQueue.Info info, long finished, Controls controls
     }
 
     /**
-     * Returns the queue that receives the failure notices, if there is one. It is not a record
+     * Returns the queue that receives the failure notices, or an empty string. It is not a record
      * component, so {@code equals} and {@code toString} ignore it.
      */
-    public Optional<String> onFailure() {
-      return Extensions.of(this).optionalText(QueueControls.ON_FAILURE)
-          .filter(queue -> !queue.isEmpty());
+    public String onFailure() {
+      return Extensions.of(this).text(QueueControls.ON_FAILURE);
     }
   }
 

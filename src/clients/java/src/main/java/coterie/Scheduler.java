@@ -4,6 +4,7 @@ import coterie.internal.Json;
 import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -24,6 +25,8 @@ public final class Scheduler {
   private final Calls calls;
   private final Instance instance;
   private final Registry<String> localJobs = new Registry<>();
+  private final Map<String, LocalJob.Definition> lastDefinitions =
+      Collections.synchronizedMap(new LruMap<>(LocalHistory.MAX_JOBS));
   private final LocalHistory localHistory;
   private final Registry<String> runners = new Registry<>();
 
@@ -112,7 +115,8 @@ public final class Scheduler {
   /**
    * Runs the handler in this client on the schedule of a {@link JobConfig#local()} configuration,
    * until the subscription is closed or the schedule ends. The job needs no quorum. It has no
-   * retries, its fencing token is 0, and its results go to {@link #localHistory}.
+   * retries, its fencing token is 0, and its results go to {@link #localHistory}. To replace it,
+   * close it and schedule its id again. It then keeps its times unless its schedule has changed.
    *
    * <p>An interval or a single time needs no node. A node computes the times of a cron schedule a
    * day ahead, but at most 3,600 of them. If they run out during an outage, the job pauses and
@@ -129,11 +133,13 @@ public final class Scheduler {
    */
   public Subscription scheduleLocal(String id, JobConfig config, Handler<Run> handler) {
     Objects.requireNonNull(handler);
-    var job = LocalJob.Definition.of(id, config);
+    var job = LocalJob.Definition.of(id, config, lastDefinitions.get(id));
     instance.registerInBackground();
-    return localJobs.add(id, () -> Worker.start(client, new Request("POST", "schedule", id), 1,
-        worker -> new LocalJob(worker, instance.lifecycle(), job, localHistory),
+    var started = localJobs.add(id, () -> Worker.start(client, new Request("POST", "schedule", id),
+        1, worker -> new LocalJob(worker, instance.lifecycle(), job, localHistory),
         (line, stop) -> handler.handle(Run.of(line.object("run"), stop))));
+    lastDefinitions.put(id, job);
+    return started;
   }
 
   /**
