@@ -98,9 +98,6 @@ final class ManagedTest extends Kit {
           held.close();
           hasEnded.acquireUninterruptibly();
         }
-
-        @Override
-        public void end() { }
       });
       var waiter = beside(() -> {
         try {

@@ -131,8 +131,7 @@ final class QueuesTest extends Fixture {
 
   @Test
   void constructedWorkItemIsUsableButIsNoDelivery() {
-    var work = new WorkQueue.Work(new WorkQueue.Entry(1, Instant.EPOCH, "", "ff",
-        Optional.empty(), Optional.empty(), 4, 1, 1, Optional.empty()), null);
+    var work = constructed("", "ff");
     work.progress("ignored");
     assertArrayEquals(new byte[] {'f', 'f'}, work.bytes());
     assertEquals(Optional.empty(), work.traceparent());
@@ -236,6 +235,40 @@ final class QueuesTest extends Fixture {
     assertEquals(List.of("stopped requeue"), results(report));
     assertFalse(stop.isSet());
     mock.hasEnded = true;
+  }
+
+  @Test
+  void retryAfterATimeoutKeepsItsBackoff() throws Exception {
+    var started = new CompletableFuture<Void>();
+    beside(() -> named.queue("q").work(1, work -> {
+      started.complete(null);
+      work.stop().await();
+      return Result.retry("slow", LONG);
+    }));
+    mock.expect("PUT", "session/queues").commit(2, "{}");
+    mock.deliver("a");
+    done(started);
+    mock.setState(3, "'stop':['a'],'timed_out':['a']");
+    assertEquals(List.of(Map.of("ticket", "a", "what", "retry", "message", "slow", "pause_ms",
+        LONG.toMillis())), mock.expect("POST", "session/entries").first().json().list("results"));
+    mock.hasEnded = true;
+  }
+
+  @Test
+  void onlyAWellFormedNoticeIsParsed() {
+    var notice = "{'queue':'q','id':17,'cause':'lost','attempt':3,'group':'g','error':'e','new':1}";
+    assertEquals(new FailureNotice("q", 17, "lost", 3, "g", "e"),
+        FailureNotice.of(constructed("coterie.failure", notice)));
+    fails("bad_argument", () -> FailureNotice.of(constructed("mail", notice)));
+    for (var message : List.of("", "[]", "{}", notice.replace("17", "'x'"))) {
+      fails("bad_argument", () -> FailureNotice.of(constructed("coterie.failure", message)));
+    }
+  }
+
+  private static WorkQueue.Work constructed(String type, String message) {
+    return new WorkQueue.Work(new WorkQueue.Entry(1, Instant.EPOCH, type,
+        message.replace('\'', '"'), Optional.empty(), Optional.empty(), 4, 1, 1, Optional.empty()),
+        null);
   }
 
   // An add waits for room until its timeout. On a slow machine, it may time out in another way.
