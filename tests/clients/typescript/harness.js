@@ -102,7 +102,7 @@ export async function warningsOf(action) {
   const [warnings, { emitWarning }] = [[], process];
   process.emitWarning = (...words) => warnings.push(words);
   try {
-    await action();
+    await action(warnings);
   } finally {
     process.emitWarning = emitWarning;
   }

@@ -52,6 +52,13 @@ await test("validity counts from the send, and `valid` reads the clock", async (
   assert(!held.valid && held.lost.aborted);
 });
 
+await test("a lapse with punctual timers does not blame the event loop", async (use) => {
+  const routes = { "POST session/locks": committed({ fence: "7" }) };
+  const node = await mockNode(use, routes, { valid_ms: 1_000 });
+  const held = await (await node.connect()).lock("l");
+  assert.match((await aborted(held.lost)).message, /not renewed in time$/);
+});
+
 await test("a renewal's recurring error reaches onError once", async (use) => {
   const refuse = (call) => ((skippedMs += 1_000), call.send(429, {}, "Too Many Requests"));
   const node = await mockNode(use, { [RENEW]: refuse }, { ttl_ms: 30 });
@@ -83,11 +90,13 @@ await test("work does not start after a lapse during a blocked event loop", asyn
     started.push(id);
     skippedMs += TTL_MS;
     throw await aborted(signal);
-  }, { concurrency: 2, onError: (error) => errors.push(error.code) });
+  }, { concurrency: 2, onError: (error) => errors.push(error) });
   const work = { ...state(11), work: [delivery(1), delivery(2)], tickets: ["t1", "t2"] };
   node.routes[POLL] = (call) => call.handle === "h1" && call.reply(work);
   await eventually(() => node.seen("PUT session/queues").at(-1).handle === "h2");
-  assert.deepEqual([started, errors, node.results()], [[1], ["lock_lost"], {}]);
+  const codes = errors.map(({ code }) => code);
+  assert.deepEqual([started, codes, node.results()], [[1], ["lock_lost"], {}]);
+  assert.match(errors[0].message, /event loop was blocked.* sessionTtlMs, which is 600000$/);
 });
 
 await test("with lazyConnect, a worker and a feed outlast the call timeout", async (use) => {

@@ -6,7 +6,6 @@ import { jsonCodec, type Codec } from "../common/codec.js";
 import { CoterieError, messageOf, unless } from "../common/errors.js";
 import { CALL, checkInteger, FEED, rejectUnknown, WAIT, warnUnknown } from "../common/options.js";
 import type { CallOptions, FeedOptions, Status } from "../common/types.js";
-import { now } from "../common/waiting.js";
 import { Fallbacks } from "../compat/fallbacks.js";
 import type { Credentials } from "../transport/address.js";
 import { controlDirectories, discover } from "../transport/discovery.js";
@@ -66,8 +65,9 @@ export interface ConnectOptions extends SessionOptions {
    * background. Without addresses, `connect` must still discover a running node.
    *
    * If the client gets no first session within 10 s, `jobs.put`, `configure`, `setControls` and
-   * `instance.register` resolve, and take effect once there is a quorum. A named instance then also
-   * runs its local jobs and accepts requests, if its node last knew it as active.
+   * `instance.register` resolve, and take effect once there is a quorum. Until then, `close`
+   * discards them with a warning. A named instance also runs its local jobs and accepts requests,
+   * if its node last knew it as active.
    */
   lazyConnect?: boolean | undefined;
   /**
@@ -368,23 +368,20 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Shuts down all workers gracefully, cancels feeds and pending calls, and closes all sockets and
-   * timers. If you still hold a lock, its `lost` signal is aborted. The lock is released
-   * automatically if you do not release it within one second. The session then ends, which deletes
-   * its ephemeral keys. Finally, a client from `start` detaches from its node.
+   * Shuts the client down gracefully. Workers stop accepting work, and running handlers have
+   * `drainMs` to finish before their signals abort. Locks and leaderships get the same time, which
+   * their `ending` signal announces. Without `drainMs`, each worker's `graceMs` applies, and the
+   * client does not wait for locks. If the application reports its health with `instance.ready()`,
+   * the drain delay comes first.
    *
-   * If the application reports its health with `instance.ready()`, the drain delay comes first.
-   * With `drainMs`, the client first aborts the `ending` signal of its locks, and gives their
-   * holders that long to release them.
+   * The client keeps its session, entries and locks until all handlers have returned, and a process
+   * warning names those that ignore their signal. It then cancels feeds and pending calls, and
+   * aborts the `lost` signal of each remaining lock, which it releases a second later. Finally, the
+   * session ends, which deletes its ephemeral keys, and a client from `start` leaves its node.
    */
   close(options?: { drainMs?: number | undefined }): Promise<void> {
     checkInteger("drainMs", options?.drainMs, 0);
-    const { lifecycle } = this.#sessions;
-    const close = (): Promise<void> => {
-      const deadline = now() + (options?.drainMs ?? 0);
-      return this.#transport.close((why) => lifecycle.drainUntil(deadline, why));
-    };
-    return this.#transport.closing.aborted ? close() : lifecycle.leave(close);
+    return this.#sessions.lifecycle.close(options?.drainMs);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

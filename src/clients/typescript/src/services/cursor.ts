@@ -2,6 +2,7 @@
 import {
   CoterieError, hasCode, ignore, indeterminate, messageOf, unless,
 } from "../common/errors.js";
+import { turnToStart } from "../common/handlers.js";
 import {
   backoffMs, onAbort, pause, Scope, Silence, within, type CallLimits,
 } from "../common/waiting.js";
@@ -236,9 +237,12 @@ export class CursorWorker implements WorkLoop {
     if (skipped !== undefined) return skipped;
     if (page.next === null) this.#pauseMs = undefined;
     const last = page.items.at(-1)?.id;
-    if (last === undefined || !this.#cursor.session.isValid() || signal.aborted) return position;
+    if (last === undefined) return position;
+    await turnToStart();
+    if (!this.#cursor.session.isValid() || signal.aborted) return position;
     this.#stop = new Scope();
-    const result = await perform(this.#trade, { entries: page.items }, this.#stop, this.#report);
+    const batch = { entries: page.items };
+    const result = await perform(transport, this.#trade, batch, this.#stop, this.#report);
     this.#stop = undefined;
     if (result.what === "done") return last;
     this.#pauseMs = result.pauseMs ?? RETRY_PAUSE_MS;

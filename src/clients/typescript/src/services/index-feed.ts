@@ -1,6 +1,7 @@
 // Keeps a local index up to date from a journal. The node decides when it must be rebuilt.
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, isOutage, messageOf, Unsupported } from "../common/errors.js";
+import { turnToStart } from "../common/handlers.js";
 import { CALL, rejectUnknown } from "../common/options.js";
 import type { CallOptions } from "../common/types.js";
 import { Condition, now, Scope } from "../common/waiting.js";
@@ -193,6 +194,8 @@ export class IndexFeed implements AsyncDisposable {
     const requested = this.#requested;
     const step = await this.#nextStep(requested > this.#served ? undefined : this.#position);
     if (!step) return;
+    await turnToStart();
+    if (this.#stop.aborted) return;
     const { items, after, behind, rebuild } = step;
     if (rebuild) {
       if (this.#wasRebuilt && requested === this.#served) {
@@ -232,7 +235,8 @@ export class IndexFeed implements AsyncDisposable {
 
   async #invoke<T>(name: string, method: () => T): Promise<Awaited<T>> {
     try {
-      return await method();
+      const handler = { source: { journal: this.#journal }, stop: this.#stop };
+      return await this.#transport.handlers.run(handler, method);
     } catch (cause) {
       this.#mustAsk = true;
       throw failure(`the index's method ${name} failed: ${messageOf(cause)}`, cause);

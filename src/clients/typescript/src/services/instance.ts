@@ -24,7 +24,10 @@ export interface PassivateOptions extends CallOptions {
 }
 
 export interface RunOptions extends CallOptions {
-  /** How long `close()` waits for the function before it aborts its signal. Defaults to 10 s. */
+  /**
+   * How long `close()` without `drainMs` waits for the function before it aborts its signal.
+   * Defaults to 10 s.
+   */
   graceMs?: number | undefined;
 }
 
@@ -137,7 +140,7 @@ export class Instance {
       });
     }
     transport.closing.throwIfAborted();
-    if (lifecycle.isActive) return runBound(this.#sessions, work, options.graceMs);
+    if (lifecycle.isActive) return runBound(transport, work, options.graceMs);
     const message = `cannot run the function: this instance is ${lifecycle.state}`;
     throw new CoterieError("passive", message, { repeat: "safe" });
   }
@@ -173,7 +176,8 @@ export class Instance {
   /**
    * Passivates all clients with this instance name, and resolves when this client has drained its
    * queue and job handlers and given up its locks. `timeoutMs` limits neither the drain delay nor
-   * the drain.
+   * the drain. The call waits only two seconds for a handler that ignores its signal. That handler
+   * keeps its queue entry until it returns, and a process warning names it.
    */
   async passivate(options: PassivateOptions = {}): Promise<void> {
     rejectUnknown("instance.passivate", options, [...CALL, "drainMs"]);

@@ -104,8 +104,9 @@ export class Jobs {
   }
 
   /**
-   * Asks the job's current runs to stop. Throws a `CoterieError` with the code `not_found` for an
-   * unknown job.
+   * Asks the job's current runs to stop. Unless the job has `rerunIfLost`, a run that continues for
+   * two seconds is recorded as aborted, and later runs can then overlap with its handler. Throws a
+   * `CoterieError` with the code `not_found` for an unknown job.
    */
   cancel(id: string, options: CallOptions = {}): Promise<void> {
     warnUnknown("jobs.cancel", options, CALL);
@@ -174,10 +175,10 @@ export class Jobs {
 
   /**
    * Calls `handler` on a schedule, in this process only. The job replaces this client's local job
-   * with the same id, and registers the instance. Runs are skipped while the previous run is in
-   * progress or the instance is passive. They have no retries, and their `fence` is "0". A named
-   * instance runs nothing until its first session has reported its state, or it has started alone
-   * with `lazyConnect`.
+   * with the same id, whose next time it keeps unless the schedule has changed. It also registers
+   * the instance. Runs are skipped while the previous run is in progress or the instance is
+   * passive. They have no retries, and their `fence` is "0". A named instance runs nothing until
+   * its first session has reported its state, or it has started alone with `lazyConnect`.
    *
    * Only a cron schedule needs a node, of version 0.4.0 or later. The job fetches the times of the
    * next day in advance (at least 100, at most 10,000). If an outage outlasts them, `onError`

@@ -1,9 +1,9 @@
 // A job that this client keeps and runs itself.
-import { CoterieError, ignore, messageOf } from "../common/errors.js";
-import { later, now, pause, Scope } from "../common/waiting.js";
+import { CoterieError, messageOf } from "../common/errors.js";
+import { awaitWithGrace, turnToStart } from "../common/handlers.js";
+import { now, pause, Scope } from "../common/waiting.js";
 import type { Report } from "../common/work-loop.js";
 import type { Sessions } from "../session/sessions.js";
-import { runBound } from "./bound-work.js";
 import type { DueRun } from "./job-types.js";
 import type { Timetable } from "./timetable.js";
 import { reporterOf, type WorkContext, type WorkerOptions } from "./worker.js";
@@ -38,6 +38,8 @@ export class LocalJob implements AsyncDisposable {
   readonly #report: Report;
   readonly #closing = new Scope();
   readonly #history: LocalRun[] = [];
+  /** The job's next time is the first one after this. */
+  #from: number;
   #stop: Scope | undefined;
 
   /** @internal The first run waits until the job that this one replaces has closed. */
@@ -45,9 +47,13 @@ export class LocalJob implements AsyncDisposable {
     this.#sessions = sessions;
     this.#job = job;
     this.#report = reporterOf(job.options);
-    const close = (): Promise<void> => this.close();
+    this.#from = job.timetable.start;
+    const close = (graceMs?: number): Promise<void> => this.#close(graceMs);
     sessions.transport.workers.add(close);
-    const following = Promise.resolve(replaced?.close()).then(() => this.#follow());
+    const following = Promise.resolve(replaced?.close()).then(() => {
+      if (replaced) this.#keepNextTime(replaced);
+      return this.#follow();
+    });
     this.done = following.catch((error: unknown) => {
       if (!this.#closing.signal.aborted) throw error;
     }).finally(() => {
@@ -64,16 +70,26 @@ export class LocalJob implements AsyncDisposable {
   }
 
   /** Removes the job and waits for its handler. Do not await this inside the handler. */
-  async close(): Promise<void> {
-    const why = new CoterieError("closed", "the local job is closed");
-    this.#closing.abort(why);
-    const grace = later(this.#job.options.graceMs ?? 10_000, () => this.#stop?.abort(why));
-    await this.done.catch(ignore);
-    clearTimeout(grace);
+  close(): Promise<void> {
+    return this.#close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  #close(graceMs = this.#job.options.graceMs): Promise<void> {
+    const why = new CoterieError("closed", "the local job is closed");
+    this.#closing.abort(why);
+    return awaitWithGrace(this.done, () => this.#stop?.abort(why), graceMs);
+  }
+
+  /** Continues the schedule of the job that this one replaces, unless it has changed. */
+  #keepNextTime(replaced: LocalJob): void {
+    const [own, previous] = [this.#job.timetable, replaced.#job.timetable];
+    if (own.key === undefined || own.key !== previous.key) return;
+    own.start = previous.start;
+    this.#from = replaced.#from;
   }
 
   async #follow(): Promise<void> {
@@ -81,21 +97,23 @@ export class LocalJob implements AsyncDisposable {
     const { lifecycle } = this.#sessions;
     const { timetable } = this.#job;
     await lifecycle.changed.until(() => lifecycle.isKnown, Infinity, signal);
-    let from = timetable.start;
-    for (let due; (due = await timetable.after(from, signal)) !== undefined; ) {
+    for (let due; (due = await timetable.after(this.#from, signal)) !== undefined; ) {
       // Short pauses notice a change of the wall clock.
       await pause(Math.min(due - Date.now(), 1_000), signal);
       if (Date.now() < due) continue;
+      await turnToStart();
       // A run that a state listener has scheduled must wait for the activation, not be skipped.
       await lifecycle.changed.until(() => lifecycle.state !== "activating", Infinity, signal);
+      signal.throwIfAborted();
       const isPassive = !lifecycle.isActive || this.#sessions.current?.state.active === false;
       if (!isPassive) await this.#run(due);
-      from = Math.max(Date.now(), due);
+      this.#from = Math.max(Date.now(), due);
     }
   }
 
   async #run(due: number): Promise<void> {
-    const { id: job, handler, options } = this.#job;
+    const { id: job, handler } = this.#job;
+    const source = { job, attempt: 1 };
     const stop = (this.#stop = new Scope());
     const [scheduled, started, startedAt] = [new Date(due).toJSON(), new Date().toJSON(), now()];
     const record = (outcome: LocalRun["outcome"], text: string): void => {
@@ -105,12 +123,12 @@ export class LocalJob implements AsyncDisposable {
     };
     try {
       const run = { job, scheduled, attempt: 1, fence: "0", params: {} };
-      const result =
-        await runBound(this.#sessions, (context) => handler(run, context), options.graceMs, stop);
+      const result = await this.#sessions.transport.handlers
+        .run({ source, stop }, () => handler(run, { signal: stop.signal }));
       record("success", typeof result === "string" ? result : "");
     } catch (error) {
       record(stop.aborted ? "aborted" : "failed", messageOf(error));
-      if (!stop.aborted) this.#report(error, { job, attempt: 1 });
+      if (!stop.aborted) this.#report(error, source);
     }
     this.#stop = undefined;
   }

@@ -3,9 +3,9 @@ import { ignore } from "../common/errors.js";
 import { Scope, within } from "../common/waiting.js";
 import type { Report, WorkLoop } from "../common/work-loop.js";
 import { isFinal, Pacing } from "../transport/transport.js";
-import type { Participant } from "../session/lifecycle.js";
+import { STOP_MS, type Participant } from "../session/lifecycle.js";
 import type { Sessions } from "../session/sessions.js";
-import { sessionConnector, STOP_MS } from "./session-worker.js";
+import { sessionConnector } from "./session-worker.js";
 import type { Trade } from "./shift.js";
 import { streamConnector, type Connector } from "./worker.js";
 
@@ -60,8 +60,7 @@ class RunnerWithLocalJobs implements WorkLoop, Participant {
     return within(this.#localEnd, drainMs);
   }
 
-  surrender(why: Error): Promise<void> {
-    this.#local?.stopAll(why);
+  surrender(): Promise<void> {
     return within(this.#localEnd, STOP_MS);
   }
 

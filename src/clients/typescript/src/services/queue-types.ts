@@ -164,7 +164,7 @@ export interface QueueControls {
   ratePeriodMs: number;
   /**
    * How long a handler may run before its signal aborts and the attempt fails. Five seconds after
-   * that, the entry is retried even if the handler is still running.
+   * its worker has learned of that, the entry is retried even if the handler is still running.
    */
   handlerTimeoutMs: number;
   /** How long finished entries and their results are kept. */

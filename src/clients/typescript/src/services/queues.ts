@@ -363,7 +363,7 @@ export class Queue {
     return this.#order("DELETE", id, options);
   }
 
-  /** Deletes the queue and all its entries. Fails if the queue still has workers. */
+  /** Deletes the queue and its entries. Fails if it has workers, or is a queue's `onFailure`. */
   async drop(options: CallOptions = {}): Promise<void> {
     warnUnknown("queue.drop", options, CALL);
     await this.#sessions.write({ method: "DELETE", path: "queues", name: this.name }, options);

@@ -1,19 +1,17 @@
 // Runs the handlers of one queue worker or job runner for the lifetime of one session.
 import { CoterieError, hasCode, ignore, messageOf, unavailable } from "../common/errors.js";
+import { nameOf, turnToStart } from "../common/handlers.js";
 import { Condition, now, Scope, Silence, within, type CallLimits } from "../common/waiting.js";
 import type { Report, WorkLoop } from "../common/work-loop.js";
 import { Handover } from "../compat/handover.js";
-import type { Lifecycle, Participant } from "../session/lifecycle.js";
+import { STOP_MS, type Lifecycle, type Participant } from "../session/lifecycle.js";
 import {
   registrationOf, type Outcome, type Receiver, type Registration, type WorkKind,
 } from "../session/registration.js";
 import type { Delivery, Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
 import { MAX_PAUSE_MS, perform, type Shift, type Trade } from "./shift.js";
-import { streamConnector, type ConnectLimits, type Connector } from "./worker.js";
-
-/** How long a passivation waits for the handlers that it has asked to stop. */
-export const STOP_MS = 2_000;
+import { streamConnector, WARNING, type ConnectLimits, type Connector } from "./worker.js";
 
 const OUTCOMES = {
   done: "done", again: "retry", failed: "reject", back: "requeue", lost: "lost",
@@ -33,7 +31,9 @@ interface Task {
   delivery: Delivery;
   stop: Scope;
   startedAt: number;
-  isReported: boolean;
+  isReported?: true;
+  hasTimedOut?: true;
+  isCancelledRun?: true;
 }
 
 class SessionWorker<W> implements WorkLoop, Receiver, Participant {
@@ -47,12 +47,10 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   readonly #report: Report;
   /** The deliveries whose handlers have not returned. */
   readonly #tasks = new Set<Task>();
-  /** Those of them that the cluster has requeued. It no longer counts their slots as occupied. */
-  readonly #overdue = new Set<Task>();
   readonly #changed = new Condition();
-  /** The number of deliveries whose results are not committed. */
-  #unsettled = 0;
-  /** The number of those deliveries that wait to be started. */
+  /** The deliveries whose results are not committed. */
+  readonly #unsettled = new Set<Task>();
+  /** The number of those deliveries that wait for the worker or the instance to start. */
   #deferred = 0;
   /** Deliveries can arrive before the registration is confirmed. They wait for `run`. */
   #isRunning = false;
@@ -76,11 +74,11 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   }
 
   get concurrency(): number {
-    return Math.max(this.#concurrency - (this.#predecessor?.load ?? 0) - this.#overdue.size, 0);
+    return Math.max(this.#concurrency - (this.#predecessor?.load ?? 0), 0);
   }
 
   get load(): number {
-    return this.#tasks.size - this.#overdue.size;
+    return this.#tasks.size;
   }
 
   /**
@@ -90,7 +88,7 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   async register({ signal, timeoutMs = Infinity }: CallLimits): Promise<void> {
     this.#registration.receivers.add(this);
     this.#predecessor?.changed.subscribe(() => {
-      this.#updateConcurrency();
+      if (!this.#isOver) this.#registration.update().catch(ignore);
       this.#changed.notify();
     });
     const registered = new Promise((resolve, reject) => {
@@ -119,9 +117,11 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
       () => this.#lifecycle.participants.delete(this),
     ];
     this.#lifecycle.participants.add(this);
+    // A cancelled run may hang forever, which must not keep the runner out of the next session.
+    const isLeftBehind = (task: Task): unknown => task.isCancelledRun && !this.#leaving;
     this.#isRunning = true;
     this.#changed.notify();
-    await this.#changed.until(() => this.#isOver && this.#unsettled === 0);
+    await this.#changed.until(() => this.#isOver && [...this.#unsettled].every(isLeftBehind));
     await this.#leaving;
     for (const cleanup of cleanups) cleanup();
     if (session.ended.aborted) throw lostWork(session);
@@ -140,16 +140,16 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   }
 
   receive(delivery: Delivery): void {
-    void this.#handle({ delivery, stop: new Scope(), startedAt: now(), isReported: false });
+    void this.#handle({ delivery, stop: new Scope(), startedAt: now() });
   }
 
   drain(_: Error, drainMs: number): Promise<unknown> {
-    const isIdle = (): boolean => this.#unsettled === this.#deferred && !this.#predecessor?.load;
+    const isIdle = (): boolean =>
+      this.#unsettled.size === this.#deferred && !this.#predecessor?.load;
     return this.#changed.until(isIdle, drainMs);
   }
 
   async surrender(why: Error): Promise<void> {
-    this.stopAll(why);
     await this.drain(why, STOP_MS);
     if (this.#session.endsOverdueWork) return;
     // A node before 0.6.0 leaves it to the client to free the jobs of the remaining runs.
@@ -163,25 +163,27 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     return this.#leaving !== undefined || this.#session.ended.aborted;
   }
 
-  #updateConcurrency(): void {
-    if (!this.#isOver) this.#registration.update().catch(ignore);
-  }
-
   #applyState(): void {
     const { ended, state } = this.#session;
     if (ended.aborted) this.stopAll(lostWork(this.#session));
-    for (const { delivery, stop } of state.stop.size > 0 ? this.#tasks : []) {
+    // A handler that has blocked the event loop returns before its timeout is noticed.
+    for (const task of state.timedOut.size > 0 ? this.#unsettled : []) this.#noteTimeout(task);
+    for (const task of state.stop.size > 0 ? this.#tasks : []) {
+      const { delivery, stop, hasTimedOut } = task;
       if (!state.stop.has(delivery.ticket)) continue;
-      stop.abort(new CoterieError("closed", "the cluster asked this handler to stop"));
-    }
-    for (const task of this.#session.endsOverdueWork ? this.#tasks : []) {
-      const { delivery, stop } = task;
-      if (!delivery.entry || !stop.aborted || this.#overdue.has(task)) continue;
-      if (this.#session.awaitsResult(delivery)) continue;
-      this.#overdue.add(task);
-      this.#updateConcurrency();
+      if (delivery.run) task.isCancelledRun = true;
+      const why = hasTimedOut ? "the handler timed out" : "the cluster asked this handler to stop";
+      stop.abort(new CoterieError("closed", why));
     }
     this.#changed.notify();
+  }
+
+  #noteTimeout(task: Task): void {
+    const { ticket, entry } = task.delivery;
+    if (!entry || task.hasTimedOut || !this.#session.state.timedOut.has(ticket)) return;
+    task.hasTimedOut = true;
+    process.emitWarning(`the handler for ${nameOf(entry)} timed out, so its attempt has failed: ` +
+      "raise handlerTimeoutMs if it needs more time", WARNING);
   }
 
   /** Unregisters the worker, and polls until no delivery for it can be on its way. */
@@ -203,17 +205,18 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   }
 
   async #handle(task: Task): Promise<void> {
-    ++this.#unsettled;
+    this.#unsettled.add(task);
     this.#tasks.add(task);
+    this.#noteTimeout(task);
     const outcome = await this.#execute(task);
     this.#tasks.delete(task);
-    if (this.#overdue.delete(task)) this.#updateConcurrency();
     await this.#settle(task, outcome);
-    --this.#unsettled;
+    this.#unsettled.delete(task);
     this.#changed.notify();
   }
 
-  async #execute({ delivery, stop }: Task): Promise<Outcome> {
+  async #execute(task: Task): Promise<Outcome> {
+    const { delivery, stop } = task;
     const session = this.#session;
     const isCancelled = (): boolean => session.state.stop.has(delivery.ticket);
     const isRefused = (): boolean => this.#isOver || !session.state.active ||
@@ -223,22 +226,24 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     await this.#changed.until(() =>
       isRefused() || (this.#isRunning && this.#lifecycle.state === "active"));
     --this.#deferred;
+    if (!isRefused()) await turnToStart();
     // A cancelled run is not requeued, because another runner would then start it.
     if (delivery.run && isCancelled()) return { what: "reject", stopped: true };
     if (!session.isValid() || isRefused()) return { what: "requeue" };
 
     session.started.add(delivery.ticket);
-    const result = await perform(this.#trade, delivery as W, stop, this.#report);
+    task.startedAt = now();
+    const result = await perform(session.transport, this.#trade, delivery as W, stop, this.#report);
     const stopped = isCancelled();
     let what: Outcome["what"] = OUTCOMES[result.what];
     if (what === "requeue" && this.#trade.startsOnce) what = stopped ? "reject" : "lost";
-    // After a timeout, the cluster ignores the outcome, but keeps the failure of a retry.
-    if (what === "requeue" && stopped && result.failure) what = "retry";
+    // After a timeout, the cluster ignores the outcome, but uses a retry's failure and backoff.
+    if (what === "requeue" && stopped && (result.failure || task.hasTimedOut)) what = "retry";
     const failure = what === "requeue" ? undefined : result.failure;
     // One invalid field would make the node refuse the results of other handlers in the same batch.
     let { message } = result;
     if (typeof message === "string") message = Buffer.from(message).toString();
-    const pauseMs = Math.min(result.pauseMs ?? NaN, MAX_PAUSE_MS);
+    const pauseMs = what === "requeue" ? NaN : Math.min(result.pauseMs ?? NaN, MAX_PAUSE_MS);
     return { what, message, failure, stopped, pauseMs: pauseMs >= 0 ? pauseMs : undefined };
   }
 
@@ -250,7 +255,8 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
       await this.#registration.report(task.delivery, { tookMs, ...outcome });
     } catch (error) {
       const isLate = task.stop.aborted && hasCode(error, "not_found");
-      if (!isLate && !hasCode(error, "session_ended", "indeterminate")) this.#report(error);
+      if (isLate) this.#session.started.delete(task.delivery.ticket);
+      else if (!hasCode(error, "session_ended", "indeterminate")) this.#report(error);
     }
   }
 }

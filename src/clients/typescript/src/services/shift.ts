@@ -1,6 +1,7 @@
 // One stream of work at one node: its tickets, their handlers and their results.
 import { CoterieError, hasCode, messageOf, Postpone, Reject, Retry } from "../common/errors.js";
 import { failureOf, type Failure } from "../common/failure.js";
+import { turnToStart } from "../common/handlers.js";
 import type { Data } from "../common/types.js";
 import { Condition, onAbort, pause, Scope, type Signal } from "../common/waiting.js";
 import { hexOf, type Request } from "../common/wire.js";
@@ -42,7 +43,7 @@ export interface Trade<W> {
   most?: number;
   /** Calls the handler, and notes in `result` what the node is told beside the outcome. */
   perform(work: W, stop: Scope, result: Omit<Result, "what">): Promise<void>;
-  /** Identifies the work in the report of its handler's error. */
+  /** Identifies the work in errors and warnings. */
   sourceOf(work: W): WorkSource;
   /** Returns whether the result for this work may be a postponement. */
   acceptsPostponement?(work: W): boolean;
@@ -63,14 +64,16 @@ export class Fatal extends Error {}
 
 /** Calls the handler, and converts its return or its error into a result. */
 export async function perform<W>(
+  { handlers }: Transport,
   trade: Trade<W>,
   work: W,
   stop: Scope,
   report: Report,
 ): Promise<Result> {
   const result: Omit<Result, "what"> = {};
+  const source = trade.sourceOf(work);
   try {
-    await trade.perform(work, stop, result);
+    await handlers.run({ source, stop }, () => trade.perform(work, stop, result));
     return { what: "done", ...result };
   } catch (error) {
     result.message = messageOf(error).slice(0, 1_000);
@@ -83,9 +86,9 @@ export async function perform<W>(
     const isFailure = !(error instanceof Retry) && (!stop.aborted || error !== stop.reason);
     if (isFailure && trade.acceptsFailure?.(work)) result.failure = failureOf(error);
     if (error instanceof Reject) return { ...result, what: "failed" };
+    if (error instanceof Retry) result.pauseMs = error.pauseMs;
     if (stop.aborted) return { ...result, what: "back" };
-    if (error instanceof Retry) return { ...result, what: "again", pauseMs: error.pauseMs };
-    report(error, trade.sourceOf(work));
+    if (!(error instanceof Retry)) report(error, source);
     return { ...result, what: "again" };
   }
 }
@@ -209,16 +212,17 @@ export class Shift<W> {
     const piece: Piece = { stop, isTimed: line.validMs !== undefined };
     ++this.#load;
     this.#pieces.set(line.ticket, piece);
+    await turnToStart();
     this.#validity.check();
     const begins = !this.#hasEnough && !stop.aborted;
     const result: Result = begins
-      ? await perform(this.#trade, line, stop, this.#report)
+      ? await perform(this.#transport, this.#trade, line, stop, this.#report)
       : { what: "back" };
-    if (begins && result.what === "back" && this.#trade.startsOnce) {
+    if ((begins || piece.isStoppedByNode) && result.what === "back" && this.#trade.startsOnce) {
       // A node of 0.3.0 refuses `lost`. The stream is then closed, which has the same effect.
       result.what = piece.isStoppedByNode ? "failed" : "lost";
     }
-    if (result.what === "back") delete result.failure;
+    if (result.what === "back") result.failure = result.pauseMs = undefined;
     this.#pieces.delete(line.ticket);
     await this.#enoughTold;
     await this.#tell(line.ticket, result);

@@ -30,8 +30,10 @@ export type Schedule = Pick<
 
 /** @internal All times are in milliseconds since the epoch. */
 export interface Timetable {
-  /** The job's first time is later than this. */
-  readonly start: number;
+  /** Equal for equal recurring schedules. A single run has none. */
+  readonly key?: string;
+  /** The job's first time is later than this, and an interval without `begin` counts from it. */
+  start: number;
   /** Returns the first time later than `from`, or `undefined` if the schedule has ended. */
   after(from: number, signal: Signal): number | undefined | Promise<number | undefined>;
 }
@@ -67,17 +69,22 @@ function excludedDays(except: readonly string[] = []): Set<string | undefined> {
   return new Set(except);
 }
 
+function keyOf(schedule: Schedule): string {
+  return JSON.stringify(schedule, Object.keys(schedule).sort());
+}
+
 function intervalOf(schedule: Schedule): Timetable {
   const everyMs = Math.ceil(numberOf(schedule.everyMs) ?? NaN);
   checkInteger("everyMs", everyMs, MIN_INTERVAL_MS);
-  const start = Date.now();
-  const first = timeOf("begin", schedule.begin) ?? start;
+  const begin = timeOf("begin", schedule.begin);
   const end = timeOf("end", schedule.end) ?? Infinity;
   const excluded = excludedDays(schedule.except);
-  if (schedule.begin && end <= first) throw invalid("'end' must be later than 'begin'");
+  if (begin !== undefined && end <= begin) throw invalid("'end' must be later than 'begin'");
   return {
-    start,
+    key: keyOf(schedule),
+    start: Date.now(),
     after(from) {
+      const first = begin ?? this.start;
       for (let days = 0; days < MAX_EXCLUDED_DAYS; ++days) {
         const time = first + Math.max(Math.floor((from - first) / everyMs) + 1, 0) * everyMs;
         if (time >= end) break;
@@ -91,7 +98,8 @@ function intervalOf(schedule: Schedule): Timetable {
 }
 
 class CronTimetable implements Timetable {
-  readonly start = Date.now();
+  readonly key: string;
+  start = Date.now();
   readonly #transport: Transport;
   readonly #schedule: Schedule;
   readonly #onExhausted: () => void;
@@ -104,6 +112,7 @@ class CronTimetable implements Timetable {
   #failure: Error | undefined;
 
   constructor(transport: Transport, schedule: Schedule, onExhausted: () => void) {
+    this.key = keyOf(schedule);
     this.#transport = transport;
     this.#schedule = structuredClone(schedule);
     this.#onExhausted = onExhausted;

@@ -2,14 +2,16 @@
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, hasCode, ignore, messageOf } from "../common/errors.js";
 import { warnWithStack } from "../common/failure.js";
+import { awaitWithGrace } from "../common/handlers.js";
 import type { CallOptions } from "../common/types.js";
-import { later, Scope, type CallLimits, type Signal } from "../common/waiting.js";
+import { Scope, type CallLimits, type Signal } from "../common/waiting.js";
 import type { Report, WorkLoop, WorkSource } from "../common/work-loop.js";
 import { preferQuorum } from "../transport/quorum.js";
 import { isFinal, openStream, Pacing, type Transport } from "../transport/transport.js";
 import { Fatal, Shift, type Trade, type WorkLine } from "./shift.js";
 
-const WARNING = "CoterieWorker";
+/** @internal The type of the process warnings of workers. */
+export const WARNING = "CoterieWorker";
 
 export interface WorkContext {
   /**
@@ -24,7 +26,7 @@ export interface WorkContext {
 export interface WorkerOptions extends CallOptions {
   /**
    * How long `close()` lets running handlers continue before it asks them to stop through their
-   * `signal`. Defaults to 10 seconds.
+   * `signal`. Defaults to 10 seconds. The client's `close({ drainMs })` overrides it.
    */
   graceMs?: number | undefined;
   /**
@@ -95,7 +97,7 @@ export class Worker implements AsyncDisposable {
   ) {
     this.#report = reporterOf(options);
     this.#options = options;
-    const close = (): Promise<void> => this.close();
+    const close = (graceMs?: number): Promise<void> => (this.#closed ??= this.#close(graceMs));
     transport.workers.add(close);
     this.done = run(this).finally(() => transport.workers.delete(close));
     this.done.catch(this.#report);
@@ -134,13 +136,11 @@ export class Worker implements AsyncDisposable {
     return this.close();
   }
 
-  async #close(): Promise<void> {
+  #close(graceMs = this.#options.graceMs): Promise<void> {
     const why = new CoterieError("closed", "the worker is closed");
     this.#closing.abort(why);
     this.#shift?.finish();
-    const grace = later(this.#options.graceMs ?? 10_000, () => this.#shift?.stopAll(why));
-    await this.done.catch(ignore);
-    clearTimeout(grace);
+    return awaitWithGrace(this.done, () => this.#shift?.stopAll(why), graceMs);
   }
 
   async #run(first: WorkLoop | undefined, connect: Connector): Promise<void> {

@@ -8,6 +8,7 @@ import {
   Condition, later, now, pause, Scope, within, type CallLimits, type Signal,
 } from "../common/waiting.js";
 import { toJson, type JsonRequest, type Request } from "../common/wire.js";
+import { isEntryNotice } from "../compat/notices.js";
 import { FailureStreak } from "../transport/background-errors.js";
 import { isProxyLimit } from "../transport/call.js";
 import type { Endpoint } from "../transport/endpoint.js";
@@ -37,7 +38,7 @@ export interface Grant {
 
 export interface Delivery {
   ticket: string;
-  entry?: { queue: string };
+  entry?: { queue: string; id: number };
   run?: { job: string };
   runner?: string;
 }
@@ -46,6 +47,8 @@ interface State {
   index: number;
   locks: { request: number; fence: string | null }[];
   stop: string[];
+  /** The tickets in `stop` whose handler timeout has passed. Nodes before 0.7.0 omit it. */
+  timedOut?: string[];
   active: boolean;
   nodeActive: boolean;
 }
@@ -85,12 +88,18 @@ export class Session {
   hasStoppedHandlers = (): boolean => false;
 
   /** The newest state. `locks` maps each lock request to its fencing token. */
-  state: { index: number; locks: Map<number, string | null>; stop: Set<string>; active: boolean };
+  state: {
+    index: number;
+    locks: Map<number, string | null>;
+    stop: Set<string>;
+    timedOut: Set<string>;
+    active: boolean;
+  };
   /** Whether the node that responded last is active. */
   nodeActive = true;
   /** Whether the latest poll has reached a node with a quorum. */
   hasQuorum = false;
-  /** Whether the node of the latest poll frees the work of handlers that ignore a passivation. */
+  /** Whether the node of the latest poll aborts the runs of handlers that ignore a passivation. */
   endsOverdueWork = false;
 
   readonly #grant: Grant;
@@ -101,6 +110,8 @@ export class Session {
   /** The log index of the latest write that has succeeded, or else that of the opening. */
   #writtenIndex: number;
   #timer: NodeJS.Timeout | undefined;
+  /** When the clock should next be read, and how late the reads since the last renewal were. */
+  #clock = { dueAt: Infinity, lateMs: 0 };
   #known: string[] = [];
   /** The index of the latest poll response that contained no work. */
   #drainedIndex = 0;
@@ -118,7 +129,8 @@ export class Session {
   /** `sentAt` is the lease time of the first attempt to open the session. */
   constructor(transport: Transport, grant: Grant, sentAt: number, process: string | undefined) {
     this.transport = transport;
-    this.state = { index: 0, locks: new Map(), stop: new Set(), active: grant.active };
+    const { active } = grant;
+    this.state = { index: 0, locks: new Map(), stop: new Set(), timedOut: new Set(), active };
     this.closed = new Promise((resolve) => (this.#onClosed = resolve));
     this.#grant = grant;
     this.#process = process;
@@ -127,6 +139,10 @@ export class Session {
     this.#writtenIndex = grant.id;
     this.#watchClock();
     this.#keepRenewing(sentAt).catch(ignore);
+  }
+
+  get id(): number {
+    return this.#grant.id;
   }
 
   /** Aborts with `session_ended` when the session lapses or is closed. */
@@ -143,11 +159,6 @@ export class Session {
     return !this.#sequence.isIdle;
   }
 
-  /** Returns whether the cluster still waited for the delivery's result at the latest poll. */
-  awaitsResult({ ticket }: Delivery): boolean {
-    return this.#known.includes(ticket);
-  }
-
   /** Reads the clock, and lets the session lapse if its validity has ended. */
   isValid(): boolean {
     if (leaseTime() >= this.#validUntil) this.lapse("it was not renewed in time");
@@ -159,7 +170,7 @@ export class Session {
     if (this.ended.aborted) return;
     clearTimeout(this.#timer);
     this.#timer = later(GRACE_MS, () => void this.close()).unref();
-    const message = `the client's session has ended: ${why}`;
+    const message = `the client's session has ended: ${why}${this.#explainExpiry()}`;
     this.#ended.abort(new CoterieError("session_ended", message, { repeat: "safe", cause }));
     this.changed.notify();
   }
@@ -315,6 +326,7 @@ export class Session {
     this.changed.notify();
     if (this.isValid() && sentAt + renewal.validMs > this.#validUntil) {
       this.#validUntil = sentAt + renewal.validMs;
+      this.#clock.lateMs = 0;
     }
     return renewal.nodeActive;
   }
@@ -325,19 +337,33 @@ export class Session {
     return headers;
   }
 
-  #accept({ index, locks, stop, active, nodeActive }: State): void {
+  #accept({ index, locks, stop, timedOut, active, nodeActive }: State): void {
     if (!this.isValid()) throw this.ended.reason;
     this.nodeActive = nodeActive;
     if (index < this.state.index) return;
     const fences = new Map(locks.map(({ request, fence }) => [request, fence]));
-    this.state = { index, locks: fences, stop: new Set(stop), active };
+    this.state = { index, locks: fences, stop: new Set(stop), timedOut: new Set(timedOut), active };
   }
 
   /** Timers do not count a suspend, so this reads the clock at least once per second. */
   #watchClock(): void {
     if (!this.isValid()) return;
-    const leftMs = Math.min(this.#validUntil - leaseTime(), 1_000);
+    const leftMs = Math.min(this.#validUntil - leaseTime(), this.#grant.ttlMs / 8, 1_000);
+    this.#clock = { dueAt: now() + leftMs, lateMs: this.#blockedMs() };
     this.#timer = later(leftMs, () => { this.#watchClock(); }).unref();
+  }
+
+  /** Returns how long timers could not fire since the last renewal. */
+  #blockedMs(): number {
+    return this.#clock.lateMs + Math.max(now() - this.#clock.dueAt, 0);
+  }
+
+  /** Returns an addition to the message of a lapse, if late timers have let the session expire. */
+  #explainExpiry(): string {
+    const [blockedMs, { ttlMs }] = [Math.round(this.#blockedMs()), this.#grant];
+    if (leaseTime() < this.#validUntil || blockedMs < ttlMs / 4) return "";
+    return `; the event loop was blocked, or the process was paused, for about ${blockedMs} ms: ` +
+      `move long computations to a worker thread, or raise sessionTtlMs, which is ${ttlMs}`;
   }
 
   #backOff(): Promise<void> {
@@ -395,9 +421,10 @@ export class Session {
     this.hasQuorum = true;
     this.#known = response.tickets;
     this.endsOverdueWork = response.endsOverdueWork ?? false;
-    if (response.work.length === 0) this.#drainedIndex = response.index;
+    const work = response.work.filter((delivery) => !isEntryNotice(delivery));
+    if (work.length === 0) this.#drainedIndex = response.index;
     this.changed.notify();
-    for (const delivery of response.work) this.onDelivery(delivery);
+    for (const delivery of work) this.onDelivery(delivery);
   }
 
   async #close(): Promise<void> {

@@ -71,7 +71,7 @@ export class Sessions {
   readonly transport: Transport;
   readonly identity: Identity;
   readonly pausing: Pausing;
-  readonly lifecycle = new Lifecycle();
+  readonly lifecycle: Lifecycle;
   readonly startup = new Startup(this);
   /** Aborts when the first session has opened. Whatever runs without one must then switch. */
   readonly fallback = new Scope();
@@ -84,6 +84,7 @@ export class Sessions {
     this.transport = transport;
     this.identity = identity;
     this.pausing = new Pausing(transport, identity);
+    this.lifecycle = new Lifecycle(transport);
     transport.onClose = () => this.#close();
     // Only a named instance can be passive before its first session.
     if (!identity.usesSessions || !identity.fields.named) this.lifecycle.markKnown();
@@ -309,6 +310,7 @@ export class Sessions {
   }
 
   async #close(): Promise<void> {
+    await this.startup.discard();
     await Promise.all(this.#unclosed().map(async (session) => {
       // Pending releases go first, because closing would apply their lock delays.
       await session.changed.until(() => !session.isWriting, GRACE_MS);

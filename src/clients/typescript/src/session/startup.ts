@@ -26,6 +26,10 @@ interface Sessions {
   write(request: Request, options: CallLimits): Promise<Answer>;
 }
 
+function nameOf({ method, path, name }: Request): string {
+  return `${method} ${path}/${String(name)}`;
+}
+
 export class Startup {
   /** Whether the first address is the client's managed node. */
   hasManagedNode = false;
@@ -92,19 +96,32 @@ export class Startup {
     }
   }
 
+  /** Warns about each write that is still deferred when the client closes. */
+  async discard(): Promise<void> {
+    if (this.#deferred.length === 0) return;
+    for (const request of this.#deferred.splice(0)) {
+      process.emitWarning(`close() has discarded ${nameOf(request)}, which was deferred at ` +
+        "startup, because no node with a quorum has confirmed it", "Coterie");
+    }
+    this.#changed.notify();
+    // Node.js prints warnings in the next tick, and the caller may exit at once.
+    await new Promise((resolve) => { process.nextTick(resolve); });
+  }
+
   async #sendDeferred(): Promise<void> {
     const { closed, errors } = this.#sessions.transport;
     for (let request; (request = this.#deferred[0]); ) {
       try {
         await this.#sessions.write(request, {});
       } catch (error) {
-        if (!closed.aborted && !isFinal(error) && !isCommitted(error)) {
+        if (closed.aborted) return;
+        if (!isFinal(error) && !isCommitted(error)) {
           await pause(RETRY_MS, closed).catch(ignore);
           continue;
         }
-        if (!closed.aborted && !hasCode(error, "exists")) {
-          const message = `${request.method} ${request.path}/${String(request.name)}, which was ` +
-            `deferred at startup, has failed: ${messageOf(error)}`;
+        if (!hasCode(error, "exists")) {
+          const message =
+            `${nameOf(request)}, which was deferred at startup, has failed: ${messageOf(error)}`;
           const code = error instanceof CoterieError ? error.code : "bad_argument";
           errors.reportFinal(new CoterieError(code, message, { cause: error }), message, "Coterie");
         }

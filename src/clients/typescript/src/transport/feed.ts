@@ -1,8 +1,11 @@
 // A stream that only reads, and goes on at any node. Each service says from where, and what its
 // lines mean.
 import { hasCode, ignore } from "../common/errors.js";
+import { SLICE_MS } from "../common/handlers.js";
 import type { FeedOptions } from "../common/types.js";
-import { onAbort, Scope, type Listening, type Priority, type Signal } from "../common/waiting.js";
+import {
+  nextTurn, now, onAbort, Scope, type Listening, type Priority, type Signal,
+} from "../common/waiting.js";
 import type { Request } from "../common/wire.js";
 import type { Endpoint } from "./endpoint.js";
 import { preferQuorum } from "./quorum.js";
@@ -87,10 +90,18 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
 
     async function* eventsOf({ endpoint, stream, first }: Opened<L>): AsyncGenerator<T, void> {
       let cause: unknown;
+      let turnedAt = now();
       try {
         for (let line: L | undefined = first; line; line = await stream.next(signal)) {
           signal.throwIfAborted();
-          yield* source.hear(line);
+          for (const event of source.hear(line)) {
+            yield event;
+            // Buffered events need no I/O, so a slow reader would otherwise block the event loop.
+            if (now() < turnedAt + SLICE_MS) continue;
+            // After I/O, the first immediate still runs before the timers.
+            await nextTurn().then(nextTurn);
+            turnedAt = now();
+          }
         }
       } catch (error) {
         if (signal.aborted || isFinal(error)) throw error;

@@ -3,6 +3,7 @@ import { inCurrentContext } from "../common/context.js";
 import {
   CoterieError, hasCode, ignore, isCommitted, unavailable, Unsupported,
 } from "../common/errors.js";
+import { Handlers } from "../common/handlers.js";
 import type { ReadOptions, Status } from "../common/types.js";
 import {
   backoffMs, hasTimeToRetry, now, pause, Scope, type CallLimits, type Priority, type Signal,
@@ -99,8 +100,10 @@ export class Transport {
   /** Starts a task that many callers share, so that it does not keep one caller's context. */
   readonly detach = inCurrentContext(<T>(task: () => T): T => task());
   readonly first: Endpoint;
-  /** What `close()` ends, in this order: handlers may hold locks. */
-  readonly workers = new Set<() => Promise<void>>();
+  readonly handlers = new Handlers();
+  /** Each function closes a worker, with the given grace period or else the worker's own. */
+  readonly workers = new Set<(graceMs?: number) => Promise<void>>();
+  /** Each function gives up a lock. They are called after the workers, whose handlers hold some. */
   readonly holds = new Set<() => Promise<void>>();
   /** Closes the client's sessions, after the workers and holds have ended. */
   onClose: (() => Promise<void>) | undefined;
@@ -266,11 +269,10 @@ export class Transport {
     return this.persist({ ...course, kind: "free" }, (turn) => openStream(request, turn));
   }
 
-  /** `drain` waits for the holders of locks, after the workers have ended. */
+  /** `drain` ends the workers and waits for the holders of locks, while calls still work. */
   async close(drain: (why: Error) => Promise<void>): Promise<void> {
     const why = new CoterieError("closed", "the client is closed");
     this.#closing.abort(why);
-    await Promise.allSettled([...this.workers].map((end) => end()));
     await drain(why);
     this.#closed.abort(why);
     await Promise.allSettled([...this.holds].map((end) => end()));
