@@ -279,7 +279,8 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// 1. The node fails its readiness check but keeps working until the drain delay has elapsed.
   /// 2. accepting_requests() becomes false. Running jobs and bound_executor() tasks have up to `drain` to finish.
   /// 3. The node loses its locks and asks the remaining jobs to stop. A job that is still running 2 s later is recorded
-  ///    as aborted, unless it has job_config::rerun_if_lost set.
+  ///    as aborted, unless it has job_config::rerun_if_lost set. Queue handlers are also asked to stop, and keep
+  ///    their entries until they return. The call waits for them for at most one session TTL.
   ///
   /// The call also waits up to 5 s until the on_state() callbacks have been notified of `passivating` and `passive`. If
   /// those callbacks can run only on the calling thread, this wait is limited to 100 ms.

@@ -54,7 +54,8 @@ struct queue_controls {
   ms rate_period{1'000};              ///< The period of the rate limit, at least 1 ms.
   /// A handler that runs for longer than this is asked to stop, its outcome is ignored, and the attempt counts as
   /// failed. If it has not returned 5 seconds later, the entry is retried regardless, so two handlers can then run for
-  /// the same entry. The late handler occupies a slot of its worker until it returns.
+  /// the same entry. The late handler occupies a slot of its worker until it returns. The entry of a worker that has
+  /// crashed is lost instead, which uses no attempt.
   ms handler_timeout{0};
   /// How long completed, cancelled and expired entries are kept with their results. Beyond a million such entries or
   /// 1 GiB, the oldest are evicted early.
@@ -418,7 +419,7 @@ class [[gnu::visibility("default")]] queue {
   /// Like info(), but also returns the queue's controls and workers.
   queue_details details() const;
   queue_details details(std::error_code&) const;
-  /// Returns the number of failed attempts since the queue last completed an entry. The read is linearizable.
+  /// Returns the number of failed or lost deliveries since the queue last completed an entry. The read is linearizable.
   std::uint64_t failure_streak() const;
   std::uint64_t failure_streak(std::error_code&) const;
   /// Returns up to `max` dead-lettered entries with ids greater than `after`, sorted by id. If fewer than `max` entries
@@ -441,7 +442,8 @@ class [[gnu::visibility("default")]] queue {
   bool remove(std::uint64_t id);
   bool remove(std::uint64_t id, std::error_code&);
   /// Deletes the queue with its entries and options. Returns false if it did not exist. The handle remains valid and
-  /// refers to a new, empty queue. Fails with errc::held if the queue has workers or entries in progress.
+  /// refers to a new, empty queue. Fails with errc::held if the queue has workers or entries in progress, or
+  /// receives the failure notices of another.
   bool drop();
   bool drop(std::error_code&);
 
@@ -455,6 +457,15 @@ class [[gnu::visibility("default")]] queue {
   /// if a duration is out of range.
   void set_controls(const queue_controls_update& update);
   void set_controls(const queue_controls_update& update, std::error_code&);
+  /// Names the queue that receives a notice whenever an entry of this one is dead-lettered or expires, and creates both
+  /// queues if necessary. An empty name switches the notices off. A notice has the type "coterie.failure" and a JSON
+  /// message (see docs/services/queues.md). Fails with errc::bad_argument if the notices would return to this queue,
+  /// and with errc::not_found below feature level 7.
+  void set_on_failure(std::string_view target);
+  void set_on_failure(std::string_view target, std::error_code&);
+  /// Returns the name of the queue that receives the failure notices, or an empty string. The read is linearizable.
+  std::string on_failure() const;
+  std::string on_failure(std::error_code&) const;
 
   /// Returns up to `max` matching entries, sorted by id. To read the next page, pass the id of the last returned entry
   /// as `after`, also with entry_filter::newest_first. If fewer than `max` entries are returned, this is the last page.
@@ -530,6 +541,8 @@ class [[gnu::visibility("default")]] queue {
   async_call<void> async_pause();
   async_call<void> async_resume();
   async_call<void> async_set_controls(const queue_controls_update& update);
+  async_call<void> async_set_on_failure(std::string_view target);
+  async_call<std::string> async_on_failure() const;
   async_call<std::vector<entry_status>> async_entries(const entry_filter& filter, std::uint64_t after, std::size_t max)
       const;
   async_call<std::optional<entry_status>> async_entry(std::uint64_t id) const;
@@ -581,6 +594,10 @@ class [[gnu::visibility("default")]] queue {
   auto async_set_controls(const queue_controls_update& update, auto token) {
     return async_set_controls(update)(std::move(token));
   }
+  auto async_set_on_failure(std::string_view target, auto token) {
+    return async_set_on_failure(target)(std::move(token));
+  }
+  auto async_on_failure(auto token) const { return async_on_failure()(std::move(token)); }
   auto async_entries(const entry_filter& filter, std::uint64_t after, std::size_t max, auto token) const {
     return async_entries(filter, after, max)(std::move(token));
   }

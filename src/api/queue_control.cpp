@@ -45,6 +45,16 @@ errand<void> update_controls(const std::string& name, const queue_controls_updat
       wire::control_queue{{name, {}, u.max_concurrency, u.rate_limit, u.rate_period, u.handler_timeout, u.result_ttl}});
 }
 
+errand<void> set_failure_target(const std::string& name, std::string_view target) {
+  return ordering(wire::control_queue{{.queue = name, .on_failure = std::string(target)}});
+}
+
+errand<std::string> read_failure_target(const std::string& name) {
+  return asking<std::string>(wire::list_queues{name}, [](const wire::queue_list& list) {
+    return list.queues.empty() ? std::string() : list.queues.front().controls.on_failure;
+  });
+}
+
 errand<std::vector<entry_status>> find_entries(const std::string& name, const entry_filter& filter, std::uint64_t after,
                                                std::size_t max) {
   using entries = std::vector<entry_status>;
@@ -152,6 +162,24 @@ void queue::set_controls(const queue_controls_update& update, std::error_code& e
 }
 async_call<void> queue::async_set_controls(const queue_controls_update& update) {
   return not_waiting(core_, detail::update_controls(name_, update));
+}
+
+void queue::set_on_failure(std::string_view target) {
+  or_throw(core_->calls.wait_for(detail::set_failure_target(name_, target)));
+}
+void queue::set_on_failure(std::string_view target, std::error_code& ec) {
+  or_code(core_->calls.wait_for(detail::set_failure_target(name_, target)), ec);
+}
+async_call<void> queue::async_set_on_failure(std::string_view target) {
+  return not_waiting(core_, detail::set_failure_target(name_, target));
+}
+
+std::string queue::on_failure() const { return or_throw(core_->calls.wait_for(detail::read_failure_target(name_))); }
+std::string queue::on_failure(std::error_code& ec) const {
+  return or_code(core_->calls.wait_for(detail::read_failure_target(name_)), ec);
+}
+async_call<std::string> queue::async_on_failure() const {
+  return not_waiting(core_, detail::read_failure_target(name_));
 }
 
 std::vector<entry_status> queue::entries(const entry_filter& filter, std::uint64_t after, std::size_t max) const {

@@ -57,9 +57,11 @@ enum class planted_bug : std::uint8_t {
   paused_schedule,       ///< machine: an outage postpones an entry's not_before time
   moving_past,           ///< machine: an entry does not record when its events happened, so an outage moves them
   unchecked_founders,    ///< swim: an expected founder promises a ballot of other nodes than it sees
+  requeuing_drain,       ///< engine: a drain requeues the entry of a client's handler that is still running
+  dropped_notice,        ///< machine: a failure notice is discarded if its target is full
 };
 
-inline constexpr std::array<std::string_view, 47> planted_bug_names{"none",
+inline constexpr std::array<std::string_view, 49> planted_bug_names{"none",
                                                                     "double_vote",
                                                                     "commit_old_term",
                                                                     "early_ack",
@@ -105,6 +107,8 @@ inline constexpr std::array<std::string_view, 47> planted_bug_names{"none",
                                                                     "endless_cancel",
                                                                     "paused_schedule",
                                                                     "moving_past",
-                                                                    "unchecked_founders"};
+                                                                    "unchecked_founders",
+                                                                    "requeuing_drain",
+                                                                    "dropped_notice"};
 
 }  // namespace coterie

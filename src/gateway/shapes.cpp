@@ -344,8 +344,8 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"session_state",
      "A session's state at a log index. A renewal adds `valid_ms`, and a poll adds `tickets`, `work` and "
      "`ends_overdue_work`.",
-     "index:integer active:boolean node_active:boolean locks:[session_lock] stop:[string] valid_ms?:integer "
-     "tickets?:[string] work?:[delivery] ends_overdue_work?:boolean"},
+     "index:integer active:boolean node_active:boolean locks:[session_lock] stop:[string] timed_out?:[string] "
+     "valid_ms?:integer tickets?:[string] work?:[delivery] ends_overdue_work?:boolean"},
     {"session_patch", "A change of state. `passive` applies to the whole instance, and `paused` to this session.",
      "passive?:boolean paused?:boolean"},
     {"session_close", "The tickets of the deliveries that have started. Without the list, all count as started.",

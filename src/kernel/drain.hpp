@@ -4,8 +4,12 @@
 #include <cstdint>
 
 #include "base/result.hpp"
+#include "base/time.hpp"
 
 namespace coterie::engine {
+
+/// The time from the request to stop until a job run that ignores it counts as aborted.
+inline constexpr duration run_grace = std::chrono::seconds(2);
 
 /// Activation enters the first two stages in order, and passivation the next four, some of which it may skip.
 enum class work_stage : std::uint8_t {

@@ -89,6 +89,8 @@ struct limits {
   milliseconds removal_keep{10'000};
   /// A handler that timed out has this long to stop before its entry is retried regardless.
   milliseconds stop_grace{5'000};
+  /// A queue delivers nothing while this many of its failure notices wait for room in their target.
+  std::size_t waiting_notices = 1'000;
   /// How long a retry waits for a worker that makes no progress.
   milliseconds retry_patience{30'000};
 

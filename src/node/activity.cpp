@@ -12,7 +12,6 @@ namespace coterie::engine {
 namespace {
 using enum wire::node_phase;
 constexpr std::size_t max_changes = 64;
-constexpr duration grace = 2s;  // from the request to stop until a run counts as aborted
 constexpr duration look_period = 50ms;
 constexpr duration words_patience = 1s;
 constexpr duration own_patience = 10s;                          // for an activation that nobody asked for
@@ -134,7 +133,7 @@ bool activity::settled() {
 bool activity::put_down() {
   const auto now = ctx_.now.steady;
   if (now >= drain_until_ && stop_until_ == never) {
-    stop_until_ = now + grace;
+    stop_until_ = now + run_grace;
     services_.enter(work_stage::interrupted);
   }
   if (now >= stop_until_) services_.enter(work_stage::abandoned);

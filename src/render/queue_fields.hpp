@@ -26,6 +26,8 @@ inline constexpr field<machine::queue_controls> queue_control_fields[] = {
     {"rate_period_ms", &machine::queue_controls::rate_period, "the period of the rate limit"},
     {"handler_timeout_ms", &machine::queue_controls::handler_timeout, "how long a handler may process an entry"},
     {"result_ttl_ms", &machine::queue_controls::result_ttl, "how long finished entries and their results are kept"},
+    {"on_failure", &machine::queue_controls::on_failure,
+     "the queue that receives a notice when an entry is dead-lettered or expires, or empty for none"},
 };
 
 /// An entry as a client adds it. A delivered entry has different fields (items.cpp).

@@ -81,6 +81,7 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"member_suspect", severity::notice, "node"},
     {"voter_restarting", severity::notice, "node"},
     {"sole_voter", severity::notice, "node"},
+    {"drain_waiting", severity::notice, "queue"},
     {"queue_without_workers", severity::notice, "queue"},
     {"queue_paused", severity::notice, "queue"},
     {"job_without_runner", severity::notice, "job"},

@@ -39,6 +39,19 @@ struct controlled_queue {
 
 }  // namespace
 
+TEST_CASE_METHOD(controlled_queue, "a rejected entry causes a notice in the queue that the application has named") {
+  CHECK(q.on_failure().empty());
+  CHECK(code_of([&] { q.set_on_failure("q"); }) == errc::bad_argument);
+  q.set_on_failure("failed");
+  CHECK(q.on_failure() == "failed");
+  const auto id = q.add({.message = "m"});
+  outcomes.put(work_result::reject("no"));
+  CHECK(q.wait(id, patience).state == entry_state::dead);
+  const auto notice = host.n.open_queue("failed").entries().at(0);
+  CHECK(notice.type == "coterie.failure");
+  CHECK(notice.message == R"({"queue":"q","id":1,"cause":"rejected","attempt":1,"group":"","error":"no"})");
+}
+
 TEST_CASE_METHOD(controlled_queue, "a producer waits for the result of an entry in a paused queue") {
   const std::string trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", raw("\xff\0z", 3);
   q.pause();

@@ -214,6 +214,8 @@ def queue_entries(a, b):
     same("the queue shows its worker", a("GET", "queues/pay").body["workers"], [{"name": "b", "concurrency": 1, "active": 1, "stopping": 0}])
     delivery = {"id": first, "fence": job["entry"]["fence"]}
     a("PUT", "progress/pay", "40%", **delivery)
+    a("PUT", "deliveries/pay", handler_timeout_ms=900_000, attempts=7, **delivery)
+    same("a worker replaces its entry's options", some(b("GET", "entry/pay", id=first).body, "handler_timeout_ms", "attempts"), [900_000, 7])
     same("a wait that expires returns the current state", some(b("GET", "entry/pay", id=first, wait_ms=1).body, "state", "worker", "progress"),
          ["active", "b", "40%"])
     step = {"then": [], "enqueue": [{"queue": "receipts", "message": "r"}], "append": [{"journal": "ledger", "message": "l"}],

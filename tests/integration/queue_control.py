@@ -77,7 +77,8 @@ def controls(n: Node) -> None:
     same("a queue is paused", n.json("queue pause mail"), {"queue": "mail", "paused": True})
     now = n.json("queue set mail --max-concurrency 0")
     same("set changes only what it names", [now["options"]["attempts"], now["controls"]],
-         [3, {"paused": True, "max_concurrency": 0, "rate_limit": 600, "rate_period_ms": 60_000, "handler_timeout_ms": 3_600_000, "result_ttl_ms": 7_200_000}])
+         [3, {"paused": True, "max_concurrency": 0, "rate_limit": 600, "rate_period_ms": 60_000, "handler_timeout_ms": 3_600_000, "result_ttl_ms": 7_200_000,
+              "on_failure": ""}])
     entry, = n.add("mail t m")
     worker = n.work("mail --concurrency 3", "echo log line")
     same("a paused queue has idle workers", eventually(lambda: n.json("queue show mail")["workers"], PATIENCE),
@@ -104,6 +105,27 @@ def dead_letters(n: Node) -> None:
     n.reject_all("hooks")
     same("remove --dead-letters lists them in order", n.json("queue remove hooks --dead-letters"), {"queue": "hooks", "removed": ids})
     same("both leave delayed entries alone", n.json("queue show hooks")["later"], 1)
+
+
+def failure_notices(n: Node) -> None:
+    n.out("queue set orders --on-failure orders.failures")
+    check("queue show names the target", "failure notices to orders.failures" in n.out("queue show orders"))
+    n.fails("queue set orders.failures --on-failure orders", 1, "would return to it")
+    n.fails("queue remove orders.failures --whole-queue", 1, "receives the failure notices of 'orders'")
+    n.out("queue set orders.failures --max-entries 1")
+    first, second = n.add("orders t - --group g", b"1\n2\n")
+    n.out("queue work orders --drain -- sh -c", r"""printf 'a "quote" \377'; exit 65""")
+    notice, = map(json.loads, n.entries("orders.failures", "message"))
+    same("a notice names the entry and the cause", {**notice, "error": notice["error"][:9]},
+         {"queue": "orders", "id": first, "cause": "rejected", "attempt": 1, "group": "g", "error": 'a "quote"'})
+    check("a waiting notice is reported", "1 failure notice for which the queue orders.failures has no room" in n.out("status"))
+    n.out("queue remove orders.failures", *map(str, n.entries("orders.failures")))
+    same("it arrives once there is room", [json.loads(m)["id"] for m in n.entries("orders.failures", "message")], [second])
+    same("the dead letters stay", n.entries("orders --state dead"), [first, second])
+    at = door(n.port, n.api("POST", "tokens/orders", {"role": "write", "names": ["orders"]}).body["token"])
+    same("naming a target needs permission to write to it",
+         [at("PATCH", "queues/orders", {"on_failure": target}).status for target in ("mail", "orders.other")], [403, 204])
+    same("an empty name switches the notices off", json.loads(n.out("queue set orders --json --on-failure", ""))["controls"]["on_failure"], "")
 
 
 def filters(n: Node) -> None:
@@ -326,7 +348,7 @@ def older_node(n: Node, program: str) -> None:
     dead_letters(n)
     for line in ("queue pause hooks", "queue entry hooks 1", "queue set hooks --rate-limit 1", "queue add hooks t m --handler-timeout 1s",
                  "queue retry hooks --all --type t", "queue remove hooks 1 --release-key", "queue work hooks --result -- true",
-                 "kv txn --put k v --enqueue hooks t m"):
+                 "kv txn --put k v --enqueue hooks t m", "queue set hooks --on-failure other"):
         n.fails(line, 1, "upgrade it")
 
 
@@ -336,9 +358,9 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         old, new = (Node(pathlib.Path(folder) / name) for name in ("old", "new"))
         try:
-            new.start(level=6)
-            for part in (controls, dead_letters, filters, bulk, concurrent_retries, mistakes, results, stopping, transactions,
-                         limits_and_backoff, absolute_times, resends, permissions):
+            new.start(level=7)
+            for part in (controls, dead_letters, failure_notices, filters, bulk, concurrent_retries, mistakes, results, stopping,
+                         transactions, limits_and_backoff, absolute_times, resends, permissions):
                 part(new)
             programs = released(folder, "coterie").values() if os.environ.get("COTERIE_RELEASED") else []
             if program := next((p for p in programs if b" 0.3." in subprocess.check_output([p, "--version"])), None):

@@ -1,8 +1,9 @@
-// Deliveries of one group's entries to a client session, with cancellation, handler timeouts and transactions
+// Deliveries of one group's entries to a client session, with cancellation, handler timeouts, drains and transactions
 // (docs/services/queues.md, docs/reference/session-protocol.md).
 //
 // A timeout or a grace period may end at any moment. A handler may ignore its stop, and its transaction may arrive at
-// any time and repeatedly. A poll that the client has abandoned may still be served. The session does not expire.
+// any time and repeatedly. A poll that the client has abandoned may still be served. The client may crash at any
+// moment. The model ends when its session then expires, which loses the active entry without counting an attempt.
 #include <bit>
 
 #include "variants.hpp"
@@ -22,6 +23,8 @@ enum class Fault {
   keeps_missed,
   trusts_old_poll,
   drops_stop,
+  requeuing_drain,
+  blind_timeout,
 };
 
 struct Model : NamedSteps {
@@ -34,12 +37,15 @@ struct Model : NamedSteps {
   struct State {
     uint8_t head, fences, entry_of[FENCES];  // the cluster
     Set active, detached, timed_out, cancelled, stop;
+    uint8_t is_confirmed;  // The worker was alive after the timeout of the active entry.
+    uint8_t is_drained, has_crashed;
     Set known, after, running, outcomes;  // the client
     Poll poll, abandoned;
     uint8_t has_response;
     Set delivered, response_stop;
     Set may_overlap;  // the history
     uint8_t effects[ENTRIES], was_cancelled[ENTRIES], late_effect;
+    uint8_t timed_out_dead, crash_counted;
   };
   Fault fault;
   Model(Fault f) : fault(f) {}
@@ -50,7 +56,8 @@ struct Model : NamedSteps {
     const bool is_cancelled = s.active & s.cancelled && fault != Fault::retries_cancelled;
     s.head += is_cancelled || (is_done && !(s.active & s.timed_out));
     s.stop &= fault == Fault::drops_stop ? 0 : s.detached;
-    s.active = 0;
+    s.crash_counted |= s.timed_out_dead && !is_cancelled;
+    s.active = s.is_confirmed = s.timed_out_dead = 0;
   }
   void detach(State& s, bool is_done) const {
     if (fault != Fault::frees_detached_slot) s.detached |= s.active;
@@ -68,7 +75,8 @@ struct Model : NamedSteps {
   }
 
   void cluster(const State& s, auto emit) {
-    if (State t = s; !s.active && s.head < ENTRIES && s.fences < FENCES && std::popcount(s.detached) < SLOTS) {
+    if (State t = s;
+        !s.active && !s.is_drained && s.head < ENTRIES && s.fences < FENCES && std::popcount(s.detached) < SLOTS) {
       t.entry_of[s.fences] = s.head;
       t.active = 1 << t.fences++;
       emit(t, step("the cluster makes delivery %d", s.fences));
@@ -92,8 +100,13 @@ struct Model : NamedSteps {
     if (s.active & ~s.timed_out) {
       t.timed_out |= s.active;
       t.stop |= s.active;
+      t.timed_out_dead = s.has_crashed;
       if (fault == Fault::omits_grace) detach(t, false);
       emit(t, step("the handler times out"));
+    } else if (!s.is_confirmed && fault != Fault::blind_timeout) {
+      // The confirmation may be committed after a crash, but the client must have seen the timeout.
+      t.is_confirmed = 1;
+      if (!s.timed_out_dead) emit(t, step("a poll that has seen the timeout confirms it"));
     } else {
       t.may_overlap |= s.active;
       detach(t, false);
@@ -160,8 +173,32 @@ struct Model : NamedSteps {
     emit(t, step("the client learns the current log index"));
   }
 
+  void instance(const State& s, auto emit) {
+    State t = s;
+    t.is_drained = !s.is_drained;
+    emit(t, s.is_drained ? step("the instance is activated") : step("a drain ends, and asks the handlers to stop"));
+    if (t = s; fault == Fault::requeuing_drain && s.is_drained && s.active & s.running & ~s.stop) {
+      end_active(t, false);
+      emit(t, step("the entry is requeued because its handler outlasts the drain"));
+    }
+    if (t = s; s.active & s.known & s.timed_out & ~s.cancelled) {
+      t.timed_out &= ~s.active;
+      t.stop &= ~s.active;
+      t.is_confirmed = 0;
+      emit(t, step("the worker replaces the timeout"));
+    }
+    // Only the cluster's view matters after a crash.
+    t = s;
+    t.has_crashed = 1;
+    t.known = t.after = t.running = t.outcomes = t.has_response = t.delivered = t.response_stop = 0;
+    t.poll = t.abandoned = {};
+    emit(t, step("the client crashes"));
+  }
+
   void next(const State& s, auto emit) {
     cluster(s, emit);
+    if (s.has_crashed) return;
+    instance(s, emit);
     for (int fence = 0; fence < s.fences; fence++) handler(s, fence, emit);
     polls(s, emit);
   }
@@ -181,6 +218,7 @@ struct Model : NamedSteps {
 
   const char* check(const State& s) {
     if (is_stuck(s)) return "a hung handler blocks its group forever";
+    if (s.crash_counted) return "a crash counts as a timeout";
     if (s.late_effect) return "a transaction commits after a cancellation or timeout";
     for (int entry = 0; entry < ENTRIES; entry++)
       if (s.effects[entry] != (entry < s.head && !s.was_cancelled[entry])) return "an effect is lost or repeated";
@@ -205,5 +243,7 @@ int main() {
       {"a delivery that the client missed stays detached", Fault::keeps_missed},
       {"a poll from before the detachment frees the slot", Fault::trusts_old_poll},
       {"the stop is dropped after the grace period", Fault::drops_stop},
+      {"a drain requeues the entry of a running handler", Fault::requeuing_drain},
+      {"a timeout counts without a sign of life", Fault::blind_timeout},
   });
 }

@@ -1,6 +1,7 @@
 #include "sim/dispatch_checker.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -12,7 +13,10 @@ dispatch_checker::dispatch_checker(world& w, committed_log& log, counters& marks
     : world_(w), log_(log), marks_(marks) {
   if (!w.has_controls() && !w.has_pipeline()) return;
   log.told.emplace_back([this](const committed_log::item& command) { after_command(command.came); });
-  log.jumped.emplace_back([this] { recent_.clear(); });
+  log.jumped.emplace_back([this] {
+    recent_.clear();
+    notices_.reset();
+  });
 }
 
 void dispatch_checker::after_command(const machine::applied& command) {
@@ -20,6 +24,7 @@ void dispatch_checker::after_command(const machine::applied& command) {
   for (const auto& event : command.happened)
     if (const auto* taken = get_if<machine::entry_taken>(&event))
       check_delivery(*queues.find(taken->queue), taken->card);
+  check_notices(command);
   for (const auto& [name, queue] : queues.all()) {
     if (queue.record().controls.rate_limit == 0) recent_.erase(name);
     check_timeouts(queue);
@@ -33,11 +38,36 @@ void dispatch_checker::after_command(const machine::applied& command) {
   }
 }
 
+// The workload has one target, to which it adds nothing itself, and never switches the notices off.
+void dispatch_checker::check_notices(const machine::applied& command) {
+  const auto& queues = queues_in(log_.state());
+  const machine::queue* target = nullptr;
+  std::uint64_t failures = 0, notices = 0;
+  for (const auto& event : command.happened)
+    if (const auto* dead = get_if<machine::entry_put_aside>(&event))
+      failures += !queues.find(dead->queue)->record().controls.on_failure.empty();
+  for (const auto& [name, queue] : queues.all()) {
+    const auto& record = queue.record();
+    const auto expired = record.totals.expired - std::exchange(expired_[name], record.totals.expired);
+    if (record.controls.on_failure.empty()) continue;
+    target = queues.find(record.controls.on_failure);
+    failures += expired;
+    notices += queue.notices().size();
+  }
+  if (notices != 0) marks_.add("world.notices_wait");
+  if (notices != 0 && machine::has_room(target->record(), 1, 0))
+    world_.watch.violation("a failure notice waits although its target has room");
+  if (target != nullptr) notices += target->record().totals.added;
+  if (const auto before = std::exchange(notices_, notices); before && notices - *before != failures)
+    world_.watch.violation(fmt::format("{} final failures have caused {} notices", failures, notices - *before));
+}
+
 void dispatch_checker::check_timeouts(const machine::queue& queue) {
   for (const auto& [id, card] : queue.lanes().in_memory()) {
     const auto timeout = std::max(card.details.handler_timeout, queue.record().controls.handler_timeout);
     const bool is_from_level_6 = card.due_stamp != wall_time();
     if (card.place != machine::entry_place::taken || timeout.count() == 0 || !is_from_level_6) continue;
+    if (card.details.unconfirmed_stop) continue;  // Its worker confirms the timeout, or its session ends.
     if (std::ranges::none_of(queue.deliveries().deadlines(), [entry = id](const auto& d) { return d.second == entry; }))
       world_.watch.violation(fmt::format("{}: the handler of entry {} has lost its timeout", queue.record().name, id));
   }

@@ -88,7 +88,8 @@ endforeach
 # Applications with client sessions freeze, retry and move between nodes.
 test('sim_clients', sim, args: ['--clients', '--seeds', '40', '--repeat-every', '10', '--marks', files('client_marks.txt')],
   suite: 'sim', timeout: 300)
-foreach bug : ['repeated_client_write', 'stale_renewal', 'silent_isolation', 'minority_confirmation', 'surviving_session']
+foreach bug : ['repeated_client_write', 'stale_renewal', 'silent_isolation', 'minority_confirmation', 'surviving_session',
+  'requeuing_drain']
   test('sim_finds_' + bug, sim, args: ['--clients', '--bug', bug, '--once', '--seeds', '200'],
     suite: bug == 'silent_isolation' ? ['sim', 'slow'] : 'sim', timeout: 300)
 endforeach
@@ -101,7 +102,7 @@ test('sim_pairs', sim, args: ['--pairs', '--reloads', '--seeds', '10', '--repeat
 test('sim_controls', sim, args: ['--queues', '--first', '1001', '--seeds', '7', '--repeat-every', '7', '--marks', files('control_marks.txt')],
   suite: 'sim', timeout: 300)
 test('sim_client_controls', sim, args: ['--clients', '--first', '1001', '--seeds', '7', '--repeat-every', '7'], suite: 'sim', timeout: 300)
-foreach bug, seed : {'endless_cancel': '1005', 'hasty_cancel': '1015', 'unfenced_transaction': '1002'}
+foreach bug, seed : {'dropped_notice': '1001', 'endless_cancel': '1005', 'hasty_cancel': '1015', 'unfenced_transaction': '1002'}
   test('sim_finds_' + bug, sim, args: ['--queues', '--bug', bug, '--once', '--first', seed, '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach
 # Every point of a durability boundary in every role.

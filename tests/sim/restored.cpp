@@ -145,6 +145,7 @@ class restored_cluster {
       if (const auto a = ask<wire::appended>(wire::add_entries{queue, {{"t", "after the restore"}}}))
         compare("the next id of " + queue, a->ids.front(), before.entry_id);
       if (world_.has_controls()) ask<wire::done>(without_limits(queue));
+      if (world_.has_controls()) ask<wire::done>(wire::control_queue{{.queue = queue, .on_failure = ""}});
       fence_ = 0;
       ask<wire::working>(wire::work_queue{queue});
       world_.run_while_not([this] { return fence_ != 0; }, restore_patience);

@@ -1,5 +1,6 @@
 // What a simulated application does with its session. It competes with the nodes for locks, queue entries and job runs.
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -41,6 +42,8 @@ void session_client::act(const operation& o) {
     write_keyed(r);
   } else if (how < 82) {
     take_new_cursor();
+  } else if (how < 88 && world_.has_queues()) {
+    session_->wants_drain = true;
   } else {
     for (auto count = 1 + r.below(3); count > 0; --count) increment();
   }
@@ -135,12 +138,34 @@ void session_client::start(const wire::delivered_entry& delivery) {
   if (is_stage(delivery.queue)) return start_stage(delivery);
   const auto handler = work_.queues.given(node_, delivery.queue, delivery.entry, session_->valid_until);
   session_->handlers.insert(handler);
-  later(random_.between(0s, random_.chance(0.1) ? 4s : 30ms), [this, id, handler, queue = delivery.queue] {
-    const bool is_done = random_.chance(0.8);
-    session_->handlers.erase(handler);
-    const auto outcome = is_done ? machine::work_outcome::done : machine::work_outcome::failed;
-    end_delivery(queue, {id.entry, id.fence, outcome, work_.queues.ended(handler, is_done)});
+  const bool drains = std::exchange(session_->wants_drain, false);
+  later(drains ? drain() : random_.between(0s, random_.chance(0.1) ? 4s : 30ms),
+        [this, id, handler, queue = delivery.queue] {
+          const bool is_done = random_.chance(0.8);
+          session_->handlers.erase(handler);
+          const auto outcome = is_done ? machine::work_outcome::done : machine::work_outcome::failed;
+          end_delivery(queue, {id.entry, id.fence, outcome, work_.queues.ended(handler, is_done)});
+        });
+}
+
+/// Drains the instance, and returns how long a handler runs that ignores the request to stop.
+duration session_client::drain() {
+  const auto stuck_for = session_->ttl + 2s;
+  write(wire::client_update{{.passive = true}}, [this, stuck_for](const reply&) {
+    later(random_.between(0s, 500ms), [this] { session_->handlers_stopped = true; });
+    later(stuck_for, [this] {
+      work_.clients.marks.add("world.client_drains");
+      session_->handlers_stopped = false;
+      write(wire::client_update{{.passive = false}});
+    });
   });
+  return stuck_for;
+}
+
+// Like a client of version 0.6.0, this one would also give up an entry if its node asked for that.
+void session_client::end_overdue(const wire::overdue_notice& notice) {
+  if (notice.id.entry == 0) return write(wire::write_for(notice));
+  write(wire::client_results{{notice.name, {{notice.id.entry, notice.id.fence, machine::work_outcome::handed_back}}}});
 }
 
 void session_client::start_stage(const wire::delivered_entry& delivery) {

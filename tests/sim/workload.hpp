@@ -184,6 +184,8 @@ class workload {
   // workload_controls.cpp
   void operate_queue(std::size_t node, const std::string& queue, rng&);
   void set_controls(std::size_t node, const std::string& queue, rng&);
+  void use_notices(std::size_t node, const std::string& queue);
+  void take_notices(std::size_t node);
   void lift_limits(std::size_t node);
   void list_entries(std::size_t node, const wire::list_entries&);
   void list_elsewhere(std::size_t node, const wire::list_entries&);

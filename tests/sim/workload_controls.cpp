@@ -9,6 +9,7 @@ namespace coterie::sim {
 namespace {
 // This queue never loses its result TTL, which would also end a wait.
 constexpr std::string_view awaited_queue = queue_names.front();
+constexpr const char* notice_queue = "notices";
 
 wire::entry_filter draw_filter(rng& r, std::uint64_t last_id) {
   wire::entry_filter filter{{last_id - std::min(last_id, 1 + r.below(30)), last_id + 1}};
@@ -44,6 +45,25 @@ void workload::set_controls(std::size_t node, const std::string& queue, rng& r) 
   change.result_ttl = wire::milliseconds(queue != awaited_queue && r.chance(0.3) ? 0 : 1 + r.below(4'000));
   if (is_stage(queue)) change.handler_timeout = wire::milliseconds(100 * r.below(8));
   world_.call(node, wire::control_queue{std::move(change)});
+  if (!is_stage(queue) && r.chance(0.5)) use_notices(node, queue);
+}
+
+// The target is small and has a worker only now and then, so that notices have to wait.
+void workload::use_notices(std::size_t node, const std::string& queue) {
+  world_.call(node, wire::set_queue{notice_queue, {.most_entries = 1}});
+  world_.call(node, wire::control_queue{{.queue = queue, .on_failure = notice_queue}});
+  take_notices(node);
+}
+
+void workload::take_notices(std::size_t node) {
+  call(node, wire::work_queue{notice_queue}, [this, node](auto, const wire::response& response, bool) {
+    if (const auto* working = get_if<wire::working>(&response))
+      on_node(node, 1s, [this, node, worker = working->worker] { world_.call(node, wire::end_work{worker}); });
+    if (const auto* given = get_if<wire::entry_given>(&response))
+      on_node(node, 20ms, [this, node, fence = given->entry.fence] {
+        world_.call(node, wire::end_entry{notice_queue, {.fence = fence}});
+      });
+  });
 }
 
 wire::control_queue without_limits(const std::string& queue) {
@@ -53,8 +73,12 @@ wire::control_queue without_limits(const std::string& queue) {
 void workload::lift_limits(std::size_t node) {
   for (const auto& [name, queue] : queues_in(log.state()).all()) {
     const auto& controls = queue.record().controls;
-    if (controls != machine::queue_controls{.result_ttl = controls.result_ttl})
+    if (controls != machine::queue_controls{.result_ttl = controls.result_ttl, .on_failure = controls.on_failure})
       on_node(node, 1ms, [this, node, request = without_limits(name)] { world_.call(node, request); });
+    if (name == notice_queue && queue.record().entries != 0) {
+      on_node(node, 1ms, [this, node] { take_notices(node); });
+      order_entry(node, {notice_queue, queue.record().aside.from});
+    }
     // The time of the log may have been set back by hours since the entry was added.
     const auto& scheduled = queue.record().scheduled;
     if (scheduled.count != 0 && machine::time_of_order(scheduled.from) > log.state().globals().last_stamp + 10s)

@@ -212,7 +212,7 @@ std::string workload::left_in_queues(const machine::machine& state) {
   if (queues_in(state).next_forget()) return "keys of entries are remembered still";
   for (std::size_t i = 0; i < world_.size(); ++i)
     for (const auto& queue : queues_in_use())
-      for (const char letter : {'F', 'L', 'P', 'T', 'd', 'p', 'r', 't'}) {
+      for (const char letter : {'F', 'L', 'P', 'T', 'd', 'n', 'p', 'r', 't'}) {
         auto [from, to] = machine::queue_keys(letter, queue);
         if (!world_.disk(i).range(engine::read{.id = {}, .from = std::move(from), .to = std::move(to)}).items.empty())
           return fmt::format("{} has rows '{}' of the empty queue {}", world_.name(i), letter, queue);

@@ -209,6 +209,7 @@ machine::limits world::limits() const {
   max.entries_per_change = set_.queue_cards;
   max.finished_entries = 3 * set_.queue_cards;
   max.stop_grace = 500ms;
+  max.waiting_notices = 3;
   return max;
 }
 

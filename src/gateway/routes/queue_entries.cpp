@@ -97,6 +97,13 @@ void put_progress(exchange& x) {
             [&x] { x.reply(); });
 }
 
+void put_delivery(exchange& x) {
+  x.execute(
+      wire::set_delivery{{x.name, x.query.number("id"), x.query.number("fence"),
+                          x.query.span("handler_timeout_ms").value_or(0ms), x.query.number<std::uint32_t>("attempts")}},
+      [&x] { x.reply(); });
+}
+
 }  // namespace
 
 std::span<const route> entry_routes() {
@@ -116,6 +123,9 @@ std::span<const route> entry_routes() {
        .help = "Set the progress of an active queue entry to the request body.", .options = "id fence",
        .required = "id fence",
        .body = "bytes", .status = 204},
+      {.method = "PUT", .path = "deliveries/", .needs = role::write, .serve = put_delivery,
+       .help = "Replace the handler timeout and the number of attempts of an active queue entry.",
+       .options = "id fence handler_timeout_ms attempts", .required = "id fence", .status = 204},
   };
   // clang-format on
   return rows;

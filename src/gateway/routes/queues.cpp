@@ -106,6 +106,8 @@ void control_queue(exchange& x) {
   if (a.has("paused")) change.paused = a.flag("paused");
   if (a.has("max_concurrency")) change.max_concurrency = a.number<std::uint32_t>("max_concurrency");
   if (a.has("rate_limit")) change.rate_limit = a.number<std::uint32_t>("rate_limit");
+  if (a.has("on_failure")) change.on_failure = a.text("on_failure");
+  if (change.on_failure && !change.on_failure->empty()) x.check_reach(*change.on_failure);
   x.execute(wire::control_queue{std::move(change)}, [&x] { x.reply(); });
 }
 
@@ -171,7 +173,7 @@ std::span<const route> queue_routes() {
        .body = "queue_options",
        .answer = "queue_options", .session = session_use::optional},
       {.method = "PATCH", .path = "queues/", .needs = role::write, .serve = control_queue,
-       .help = "Pause or resume a queue, or change its limits, handler timeout or result TTL.",
+       .help = "Pause or resume a queue, or change its limits, handler timeout, result TTL or failure target.",
        .body = "queue_controls", .status = 204, .session = session_use::optional},
       {.method = "DELETE", .path = "queue-keys/", .needs = role::write, .serve = release_key,
        .help = "Release an idempotency key of a queue, so that it can add an entry again.", .options = "key",

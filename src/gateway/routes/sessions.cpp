@@ -44,6 +44,7 @@ json json_of_state(const exchange& x, const wire::client_state& s) {
   j["active"] = s.active;
   j["node_active"] = !x.all.is_passive();
   j["stop"] = tickets_of(s.stop);
+  j["timed_out"] = tickets_of(s.timed_out);
   auto& locks = j["locks"] = json::array();
   for (const auto& l : s.locks) locks.push_back({{"request", l.request.value}, {"fence", fence_or_null(l.fence)}});
   return j;
@@ -197,7 +198,8 @@ void unregister_runner(exchange& x) { write_and_reply(x, wire::client_runner{x.n
 
 // The handler may have returned in the meantime, which is no error for the client.
 void end_overdue_work(exchange& x, const wire::overdue_notice& notice) {
-  if (notice.id.entry != 0) x.check_reach(notice.name);
+  // Nodes of version 0.6.0 also send notices for queue entries, but a live worker keeps its entry.
+  if (notice.id.entry != 0) return x.reply();
   x.ask_any(wire::write_for(notice), [&x](const wire::response& answer, bool) {
     const auto* f = get_if<failure>(&answer);
     f == nullptr || f->code == errc::not_found || f->code == errc::not_owner ? x.reply() : x.fail(*f);

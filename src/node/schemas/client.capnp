@@ -56,6 +56,7 @@ using import "/queues.capnp".QueueEnd;
 using import "/queues.capnp".QueueInfo;
 using import "/queues.capnp".QueueReleaseKey;
 using import "/queues.capnp".QueueSet;
+using import "/queues.capnp".QueueSetDelivery;
 using import "/queues.capnp".QueueWork;
 using import "/queues.capnp".SetProgress;
 using import "/queues.capnp".TellProgress;
@@ -413,6 +414,7 @@ struct Request $C.variant("wire") {
     }
     clientExited @215 :Void;
     getInstanceState @216 :InstanceId $C.member("instance");
+    setDelivery @222 :QueueSetDelivery $C.member("change");
   }
 }
 

@@ -19,6 +19,7 @@ using import "/jobs.capnp".ScheduleJob;
 using import "/journals.capnp".JournalItem;
 using import "/queues.capnp".QueueAdd;
 using import "/queues.capnp".QueueChange;
+using import "/queues.capnp".QueueConfirmStop;
 using import "/queues.capnp".QueueControl;
 using import "/queues.capnp".QueueEnd;
 using import "/queues.capnp".QueueLoad;
@@ -26,6 +27,7 @@ using import "/queues.capnp".QueueOrder;
 using import "/queues.capnp".QueueProgress;
 using import "/queues.capnp".QueueReleaseKey;
 using import "/queues.capnp".QueueSet;
+using import "/queues.capnp".QueueSetDelivery;
 using import "/queues.capnp".QueueWork;
 using import "/tokens.capnp".Token;
 using import "/transactions.capnp".KvStep;
@@ -222,6 +224,8 @@ struct Command $C.variant("machine") {
     queueProgress @112 :QueueProgress;
     queueChange @113 :QueueChange;
     queueReleaseKey @114 :QueueReleaseKey;
+    queueConfirmStop @116 :QueueConfirmStop;
+    queueSetDelivery @117 :QueueSetDelivery;
   }
 }
 

@@ -1,5 +1,5 @@
-// Frees the job runs and queue entries whose handlers outlast the drain of an inactive session, as node/activity.hpp
-// does for a node's own (docs/reference/session-protocol.md, "Overdue work").
+// Aborts the job runs of client sessions that ignore the end of a drain or an explicit cancellation, as
+// jobs/job_calls.hpp does for a node's own (docs/reference/session-protocol.md, "Overdue work").
 //
 // Only a write of the session itself can end its deliveries, and only the client can number such a write. So the node
 // that serves a poll sends the client a notice, and turns the client's reply into that write. Every node keeps its own
@@ -17,10 +17,7 @@ namespace coterie::engine {
 
 class client_drains {
  public:
-  /// The time from the stop request until a run counts as aborted, and between two notices for one delivery.
-  static constexpr duration grace = std::chrono::seconds(2);
-
-  /// Advances the timers of the polling session, and returns the notices that are due.
+  /// Advances the timers of the polling session, and returns the notices that are due. They repeat every run_grace.
   std::vector<wire::overdue_notice> on_poll(session_epoch, const wire::client_poll&, const machine::machine&,
                                             instant now);
   /// Forgets the timers of a session whose state has changed.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 #include "base/limit_kind.hpp"
 #include "services/clients/client_states.hpp"
@@ -166,6 +167,21 @@ void client_polls::on_read(const read_done& r) {
   set_timer(it->first, it->second, ctx_.now.steady + (is_missing ? catch_up_period : duration::zero()));
 }
 
+// A poll that has seen a handler timeout proves that the client was alive after it. If a command fails, the next poll
+// repeats it.
+void client_polls::confirm_stops(const poll& p) {
+  for (const auto& [name, q] : queues_in(replica_->machine()).all()) {
+    const auto* has = q.deliveries().find(p.header.session);
+    if (has == nullptr || has->stopping.empty()) continue;
+    machine::queue_confirm_stop confirmation{name, {}, p.request.after};
+    for (const auto& [fence, id] : has->stopping)
+      if (q.find_active(id, fence) != nullptr && q.awaits_confirmation(id, p.request.after))
+        confirmation.ids.push_back(id);
+    if (!confirmation.ids.empty())
+      std::ignore = outbox_.submit(nullptr, std::move(confirmation), ctx_.now.steady + ctx_.opt->call_timeout);
+  }
+}
+
 void client_polls::serve(call_id id, poll& p) {
   const auto now = ctx_.now.steady;
   const auto standing = standing_of(p.header, *replica_);
@@ -174,6 +190,7 @@ void client_polls::serve(call_id id, poll& p) {
     if (now < p.until + catch_up_patience) return set_timer(id, p, now + catch_up_period);
     return finish(id, failure{errc::unavailable, "this node is behind the rest of the cluster: use another node"});
   }
+  if (!std::exchange(p.has_confirmed_stops, true)) confirm_stops(p);
   auto work = select(p);
   if (p.overdue.empty()) p.overdue = drains_.on_poll(p.header.session, p.request, replica_->machine(), now);
   if (work.size == 0 && p.overdue.empty() && !has_news(p)) {

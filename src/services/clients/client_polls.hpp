@@ -41,6 +41,7 @@ class client_polls final : public disk_reader {
     entry_texts disk{};
     std::map<std::uint64_t, machine::entry_text> loaded{};
     int reads = 0;
+    bool has_confirmed_stops = false;
     std::vector<wire::overdue_notice> overdue{};
   };
   /// The deliveries that the client does not know yet, as far as they fit into one response.
@@ -55,6 +56,7 @@ class client_polls final : public disk_reader {
   void wake(session_epoch);
   void set_timer(call_id, poll&, instant);
   void serve(call_id, poll&);
+  void confirm_stops(const poll&);
   bool has_news(const poll&) const;
   selection select(const poll&) const;
   /// Returns false if the poll now waits for the disk.

@@ -21,7 +21,12 @@ wire::client_state state_of(session_epoch epoch, const replica& r) {
     if (run->cancelled) state.stop.push_back({0, run->fence});
   for (const auto& [name, q] : queues_in(m).all())
     if (const auto* has = q.deliveries().find(epoch))
-      for (const auto& [fence, id] : has->stopping) state.stop.push_back({id, fence});
+      for (const auto& [fence, id] : has->stopping) {
+        state.stop.push_back({id, fence});
+        const auto* card = q.find_active(id, fence);
+        if (card != nullptr && card->details.fate == machine::entry_fate::timed_out)
+          state.timed_out.push_back({id, fence});
+      }
   return state;
 }
 

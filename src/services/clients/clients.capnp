@@ -159,6 +159,7 @@ struct ClientState {
   entries @6 :List(DeliveredEntry);
   runs @7 :List(DeliveredRun);
   overdue @8 :List(OverdueNotice) $C.omitEmpty;
+  timedOut @9 :List(DeliveryId) $C.omitEmpty;
 }
 
 struct ClientInfo {

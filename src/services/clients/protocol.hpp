@@ -47,10 +47,10 @@ struct delivered_run {
   machine::job_params params;
 };
 
-/// Asks the client to reply with a write, which ends a delivery whose handler has outlasted the drain.
+/// Asks the client to reply with a write, which aborts a run that has ignored its stop request.
 struct overdue_notice {
   delivery_id id;
-  std::string name;  ///< The job or the queue.
+  std::string name;  ///< The job.
 };
 
 struct client_state {
@@ -63,6 +63,7 @@ struct client_state {
   std::vector<delivered_entry> entries{};
   std::vector<delivered_run> runs{};
   std::vector<overdue_notice> overdue{};
+  std::vector<delivery_id> timed_out{};  ///< The part of `stop` that handler timeouts have caused. Renewals set it too.
 
   std::size_t payload_size() const {
     std::size_t n = locks.size() * sizeof(client_lock) + overdue.size() * item_overhead;
@@ -310,8 +311,7 @@ struct request_list<T> : client_requests {};
 
 /// Returns the write that a client's reply to the notice stands for.
 inline request write_for(const overdue_notice& n) {
-  if (n.id.entry != 0) return client_results{{n.name, {{n.id.entry, n.id.fence, machine::work_outcome::handed_back}}}};
-  return client_finish{{n.name, n.id.fence, machine::outcome::aborted, "it went on after it was asked to stop", {}}};
+  return client_finish{{n.name, n.id.fence, machine::outcome::aborted, machine::ignored_stop, {}}};
 }
 
 }  // namespace coterie::wire

@@ -134,6 +134,7 @@ void put(JobRun::Builder b, const machine::job_run_record& v) {
   b.setByHand(v.by_hand);
   b.setFollows(v.follows);
   b.setCancelled(v.cancelled);
+  b.setCancelledExplicitly(v.cancelled_explicitly);
   b.setRetry(v.retry);
   b.setNotBefore(put_time(v.not_before));
   b.setOutput(v.output);
@@ -160,6 +161,7 @@ machine::job_run_record get(JobRun::Reader r) {
   v.by_hand = r.getByHand();
   v.follows = r.getFollows();
   v.cancelled = r.getCancelled();
+  v.cancelled_explicitly = r.getCancelledExplicitly();
   v.retry = r.getRetry();
   v.not_before = get_time(r.getNotBefore());
   v.output = r.getOutput();

@@ -126,6 +126,12 @@ instant job_calls::begin_of(const machine::run_claimed& c) const {
   return std::clamp(now + (c.begins - ctx_.now.wall), latest - trusted, latest);
 }
 
+void job_calls::tick() {
+  while (const auto fence = cancelled_.take_due(ctx_.now.steady))
+    if (const auto r = running_.extract(*fence)) give_up(*fence, r.mapped(), machine::ignored_stop, false);
+  start_pending();
+}
+
 void job_calls::start_pending() {
   if (pending_.empty() || pending_.begin()->first > ctx_.now.steady) return;
   if (!session_.valid()) return session_.hurry();
@@ -146,8 +152,10 @@ void job_calls::start_pending() {
 // One that waits to begin never does: it is over when its node has said so.
 void job_calls::on_cancelled(const machine::run_cancelled& c) {
   if (c.run.session != session_.epoch()) return;
-  if (const auto r = running_.find(c.run.fence); r != running_.end())
+  if (const auto r = running_.find(c.run.fence); r != running_.end()) {
+    cancelled_.add(replica_->machine(), c.run, ctx_.now.steady);
     return ctx_.reply(r->second.stream, wire::stop_job{c.run.job, c.run.fence}, false);
+  }
   if (std::erase_if(pending_, [&](const auto& p) { return p.second.run.fence == c.run.fence; }) != 0)
     hand_back(c.run, "it had not begun");
 }
@@ -253,11 +261,11 @@ void job_calls::ask_to_stop() {
   }
 }
 
-void job_calls::abort(const std::string& why) {
-  local_.abort(why);
+void job_calls::abort() {
+  local_.abort();
   std::erase_if(running_, [&](const auto& r) {
     if (is_repeated(r.second)) return false;
-    give_up(r.first, r.second, why, false);
+    give_up(r.first, r.second, machine::ignored_stop, false);
     return true;
   });
 }

@@ -3,6 +3,7 @@
 // (docs/services/jobs.md). That a scheduled time runs at most once rests on it.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <set>
@@ -13,6 +14,7 @@
 #include "kernel/log/replica.hpp"
 #include "kernel/members/session.hpp"
 #include "kernel/requests/outbox.hpp"
+#include "services/jobs/cancelled_runs.hpp"
 #include "services/jobs/local_jobs.hpp"
 
 namespace coterie::engine {
@@ -34,11 +36,13 @@ class job_calls final : public proposer {
   void on_finished(const machine::run_finished&);
   void on_session();  ///< a new epoch is open: tell it which runners are here
   void on_renewed() { start_pending(); }
-  /// Runs whose time has come.
-  void tick() { start_pending(); }
+  /// Starts the runs that are due, and aborts those that have ignored a cancellation.
+  void tick();
   /// How many runs begin here at once, when that is news to the log.
   void tell_places();
-  instant next_wake() const { return pending_.empty() || !session_.valid() ? never : pending_.begin()->first; }
+  instant next_wake() const {
+    return std::min(cancelled_.next_wake(), pending_.empty() || !session_.valid() ? never : pending_.begin()->first);
+  }
   void on_lapsed(session_epoch old);
   void on_ended(session_epoch e) { left_.erase(e); }
   /// A Close of a session of this process that was given up: it says which runs had begun.
@@ -53,7 +57,7 @@ class job_calls final : public proposer {
   void ask_to_stop();
   /// What still runs is recorded as aborted, and is not the cluster's any more. A run that is to be repeated stays
   /// until its code has ended: only then may another node begin it.
-  void abort(const std::string& why);
+  void abort();
   /// No end of a run is on its way to the log.
   bool has_told_all() const { return finishing_.empty() && local_.idle(); }
   bool idle() const { return running_.empty() && has_told_all(); }
@@ -97,6 +101,7 @@ class job_calls final : public proposer {
   std::map<std::uint64_t, run> running_;                  // by fence, of the present epoch
   std::map<std::uint64_t, bool> seen_;  // runs of the present epoch, not over in the log; true = it has begun
   std::map<session_epoch, std::vector<std::uint64_t>> left_;  // given up, not closed yet: what had begun there
+  cancelled_runs cancelled_;
   struct ending {
     call_id call;
     std::uint64_t fence = 0;

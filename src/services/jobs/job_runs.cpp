@@ -489,15 +489,16 @@ answer job_table::cancel(turn& t, map::iterator it) {
     for (auto& run : std::exchange(job.owed, {}))
       if (run.attempt == 0) pass_over(t, job, std::move(run), why);
   });
-  return done(n + stop_runs(t, it, why));
+  return done(n + stop_runs(t, it, why, t.level >= level_with::aborted_cancellations));
 }
 
-std::size_t job_table::stop_runs(turn& t, map::iterator it, const std::string& why) {
+std::size_t job_table::stop_runs(turn& t, map::iterator it, const std::string& why, bool explicitly) {
   std::vector<job_run_record> told;
   change(it, [&](job_record& job) {
     for (auto& run : job.running) {
-      if (run.cancelled) continue;
+      if (explicitly ? run.cancelled_explicitly : run.cancelled) continue;
       run.cancelled = true;
+      run.cancelled_explicitly = explicitly;
       run.message = why;
       told.push_back(run);
     }

@@ -233,6 +233,7 @@ struct JobRun $C.custom {  # H, job, run number: one line of a job's history
   apart @23 :Bool;  # it takes none of its node's places
   follows @24 :Bool;  # beside byHand: it comes after the success of another job
   instance @25 :Text;
+  cancelledExplicitly @26 :Bool;
 }
 
 struct JobOutput $C.custom {  # O, job, run number: what the newest runs printed

@@ -177,7 +177,7 @@ class job_table final : public service_state {
   answer pause(turn&, map::iterator);
   answer resume(turn&, map::iterator, const order_job&, const registry&);
   answer cancel(turn&, map::iterator);
-  std::size_t stop_runs(turn&, map::iterator, const std::string& why);
+  std::size_t stop_runs(turn&, map::iterator, const std::string& why, bool explicitly = false);
   void pass_over(turn&, job_record&, job_run_record, const std::string& why);
   void end_run(turn&, map::iterator, job_run_record ended);
   void add_to_history(turn&, job_record&, job_run_record&);

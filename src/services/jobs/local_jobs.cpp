@@ -75,8 +75,10 @@ machine::applied local_jobs::apply(machine::command_body body, bool of_session) 
   for (const auto& h : done.happened) {
     if (const auto* x = get_if<machine::run_claimed>(&h)) on_claimed(*x);
     if (const auto* x = get_if<machine::run_cancelled>(&h))
-      if (const auto r = running_.find(x->run.fence); r != running_.end())
+      if (const auto r = running_.find(x->run.fence); r != running_.end()) {
+        cancelled_.add(state_, x->run, ctx_.now.steady);
         ctx_.reply(r->second.stream, wire::stop_job{x->run.job, x->run.fence}, false);
+      }
   }
   keep(state_.take_writes());
   next_ = ctx_.now.steady;
@@ -99,7 +101,8 @@ void local_jobs::keep(std::vector<machine::write> writes) {
 }
 
 void local_jobs::tick() {
-  if (ctx_.now.steady < next_wake()) return;
+  while (const auto fence = cancelled_.take_due(ctx_.now.steady)) abort_run(*fence);
+  if (ctx_.now.steady < next_duty()) return;
   follow_clock();
   const auto now = look().now;
   auto due = state_.duties(look(), at_once);
@@ -153,9 +156,15 @@ void local_jobs::ask_to_stop() {
   }
 }
 
-void local_jobs::abort(const std::string& why) {
-  for (const auto& [fence, r] : std::exchange(running_, {}))
-    apply(machine::finish_run{r.job, fence, machine::outcome::aborted, why, ctx_.now.wall, {}}, true);
+void local_jobs::abort() {
+  while (!running_.empty()) abort_run(running_.begin()->first);
+}
+
+void local_jobs::abort_run(std::uint64_t fence) {
+  if (const auto r = running_.extract(fence))
+    apply(
+        machine::finish_run{r.mapped().job, fence, machine::outcome::aborted, machine::ignored_stop, ctx_.now.wall, {}},
+        true);
 }
 
 void local_jobs::close() {

@@ -3,6 +3,7 @@
 // this node's word.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <set>
@@ -12,6 +13,7 @@
 
 #include "kernel/context.hpp"
 #include "machine/machine.hpp"
+#include "services/jobs/cancelled_runs.hpp"
 #include "services/jobs/jobs.hpp"
 #include "services/jobs/protocol.hpp"
 
@@ -42,11 +44,11 @@ class local_jobs {
   void open();
   void ask_to_stop();
   /// What still runs is nobody's from now on.
-  void abort(const std::string& why);
+  void abort();
   bool idle() const { return running_.empty(); }
 
   void tick();
-  instant next_wake() const { return jobs_in(state_).all().empty() || closed_ ? never : next_; }
+  instant next_wake() const { return std::min(cancelled_.next_wake(), next_duty()); }
 
  private:
   struct run {
@@ -55,6 +57,8 @@ class local_jobs {
     bool told_to_stop = false;  // as the node takes no work: it may begin again later
   };
   void begin();
+  instant next_duty() const { return jobs_in(state_).all().empty() || closed_ ? never : next_; }
+  void abort_run(std::uint64_t fence);
   machine::outlook look() const;
   void follow_clock();
   machine::applied apply(machine::command_body, bool of_session = false);
@@ -74,6 +78,7 @@ class local_jobs {
   std::map<std::uint64_t, run> running_;      // by fence
   std::map<bytes, machine::record> on_disk_;  // histories and outputs: others have them on a disk
   std::set<std::string> resting_;             // paused as the node takes no work
+  cancelled_runs cancelled_;
   instant next_ = instant::min();
   bool closed_ = false;
 };

@@ -124,7 +124,7 @@ void job_service::enter(work_stage stage) {
   if (stage == activating) calls.open();
   if (stage == draining || stage == passive || stage == stopping) calls.close(refusal_in(stage).message);
   if (stage == interrupted || stage == stopping) calls.ask_to_stop();
-  if (stage == abandoned) calls.abort("it went on after it was asked to stop");
+  if (stage == abandoned) calls.abort();
 }
 
 pending_work job_service::pending(work_stage stage) const {

@@ -138,6 +138,7 @@ void add_fields(digest_builder& d, const job_run_record& r) {
   d.add(r.job, r.number, r.version, r.scheduled, r.attempt, r.coalesced, r.fence, r.session, r.node, r.claimed);
   d.add(r.started, r.took, r.what, r.message, r.by_hand, r.cancelled, r.retry, r.not_before, r.apart, r.follows);
   if (!r.instance.empty()) d.add(r.instance);
+  if (r.cancelled_explicitly) d.add('x');
 }
 
 void add_fields(digest_builder& d, const job_record& r) {

@@ -245,6 +245,7 @@ struct job_run_record {
   bool apart = false;        ///< it takes none of its node's places
   bool follows = false;      ///< beside by_hand: nobody asked for it, but the job that it runs after had a success
   std::string instance{};    ///< From level 6 on, this is APPLICATION/INSTANCE if a client session has the run.
+  bool cancelled_explicitly = false;  ///< From level 7 on, this is set if job_order::cancel has asked it to stop.
 
   static constexpr std::string_view key_classes = "H";
   bytes storage_key() const { return history_key(job, number); }
@@ -293,6 +294,9 @@ struct job_record {
 };
 
 std::optional<wall_time> last_success(const job_record&);
+
+/// The message of a run that was aborted after its grace period.
+inline constexpr const char* ignored_stop = "it went on after it was asked to stop";
 
 /// The text of the refusal of a job that would never run.
 inline constexpr const char* time_has_passed =

@@ -126,6 +126,13 @@ struct queue_checker {
          {std::pair("the period of a rate limit", c.rate_period), std::pair("the handler timeout", c.handler_timeout),
           std::pair("the result TTL", c.result_ttl)})
       if (const auto r = check_span(what, span.value_or(milliseconds(0)), max); !r) return r;
+    if (c.on_failure && !c.on_failure->empty())
+      if (const auto r = check_queue(*c.on_failure); !r) return r;
+    return check_queue(c.queue);
+  }
+  result<void> operator()(const queue_confirm_stop&) const { return {}; }
+  result<void> operator()(const queue_set_delivery& c) const {
+    if (const auto r = check_item({.handler_timeout = c.handler_timeout, .attempts = c.attempts}, max); !r) return r;
     return check_queue(c.queue);
   }
   result<void> operator()(const queue_tick&) const { return {}; }

@@ -28,6 +28,8 @@ struct stored_as<machine::queue_removal> : root<QueueRemoval> {
   static std::size_t size_of(const machine::queue_removal& v) { return 512 + 8 * v.ids.size(); }
 };
 template <>
+struct stored_as<machine::queue_notice> : root<QueueNotice> {};
+template <>
 struct stored_as<machine::filed_card> : root<FiledCard> {};
 template <>
 struct stored_as<machine::entry_text> : root<EntryText> {

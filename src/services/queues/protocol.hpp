@@ -34,8 +34,8 @@ struct entry_given {
   std::size_t payload_size() const { return entry.item.message.size(); }
 };
 
-/// The lease is over, the node stops or passivates, or the entry was cancelled or has timed out. No lock_renewed counts
-/// for this entry any more: at the last deadline another worker may get it.
+/// The lease is over, the node stops or passivates, or the entry was cancelled or has timed out. The handler should
+/// stop. If the lease is over or the node stops, another worker may get the entry at the last deadline.
 struct stop_entry {
   std::uint64_t fence = 0;
 };
@@ -69,7 +69,7 @@ struct queue_info {
   machine::queue_controls controls{};
   std::uint64_t finished = 0;          ///< Entries that are kept for the result TTL.
   std::vector<worker_info> workers{};  ///< The first 100; only when the queue was asked for by name.
-  std::uint64_t failure_streak = 0;    ///< The failed attempts since the last success.
+  std::uint64_t failure_streak = 0;    ///< The failed and lost deliveries since the last success.
 
   std::uint64_t length() const { return due + behind + later; }
 };
@@ -292,8 +292,17 @@ struct control_queue {
   machine::queue_control change;
 
   using response_type = done;
+  operation traits() const {
+    return {access_mode::write, prerequisite::log, change.traits().level, admitted::normally};
+  }
+};
+
+struct set_delivery {
+  machine::queue_set_delivery change;
+
+  using response_type = done;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, level_with::queue_control, admitted::normally};
+    return {access_mode::write, prerequisite::log, level_with::delivery_options, admitted::normally};
   }
 };
 
@@ -374,9 +383,10 @@ struct set_progress {
   std::size_t payload_size() const { return report.text.size(); }
 };
 
-using queue_requests = type_list<set_queue, drop_queue, add_entries, work_queue, add_credit, end_work, end_entry,
-                                 tell_progress, list_queues, list_aside, order_entry, control_queue, list_entries,
-                                 wait_entry, change_entries, release_queue_key, set_progress, get_entry_history>;
+using queue_requests =
+    type_list<set_queue, drop_queue, add_entries, work_queue, add_credit, end_work, end_entry, tell_progress,
+              list_queues, list_aside, order_entry, control_queue, list_entries, wait_entry, change_entries,
+              release_queue_key, set_progress, get_entry_history, set_delivery>;
 template <listed_in<queue_requests> T>
 struct request_list<T> : queue_requests {};
 

@@ -86,9 +86,14 @@ bool queue::load(turn& t, queue_load&& c) {
   return c.lane.place == entry_place::finished ? evict_finished(t, c) : lanes_.load(t, std::move(c));
 }
 
-bool queue::is_current(std::uint64_t id, std::uint64_t fence) const {
+const entry_card* queue::find_active(std::uint64_t id, std::uint64_t fence) const {
   const auto* c = lanes_.find(id);
-  return c != nullptr && c->place == entry_place::taken && c->fence == fence && c->details.fate == entry_fate::none;
+  return c != nullptr && c->place == entry_place::taken && c->fence == fence ? c : nullptr;
+}
+
+bool queue::is_current(std::uint64_t id, std::uint64_t fence) const {
+  const auto* c = find_active(id, fence);
+  return c != nullptr && c->details.fate == entry_fate::none;
 }
 
 bool queue::set_progress(const turn& t, const entry_progress& p) {
@@ -106,8 +111,11 @@ std::shared_ptr<const entry_text> queue::unsaved_text(std::uint64_t id) const {
 
 bool queue::end(turn& t, entry_end&& e) {
   if (end_detached(e.fence)) return true;
-  const auto* c = lanes_.find(e.id);
-  if (c == nullptr || c->place != entry_place::taken || c->session != t.session || c->fence != e.fence) return false;
+  const auto* c = find_active(e.id, e.fence);
+  if (c == nullptr || c->session != t.session) return false;
+  // Any outcome from a client shows that it is alive. A node reports these two also for a worker that has crashed.
+  const bool is_unfinished = e.what == work_outcome::lost || e.what == work_outcome::handed_back;
+  if (c->details.unconfirmed_stop && is_unfinished && !t.who.session(t.session)->is_client) withdraw_timeout(t, *c);
   end_delivery(t, *c, std::move(e));
   return true;
 }
@@ -129,7 +137,7 @@ void queue::end_session(turn& t, session_epoch session, const std::vector<std::u
     const auto& c = *lanes_.find(id);
     const bool is_lost = started == nullptr || std::ranges::binary_search(*started, c.fence);
     // The timeout was only a symptom of the crash, which another entry may have caused.
-    if (is_lost && c.details.fate == entry_fate::timed_out) set_fate(t, id, entry_fate::none);
+    if (is_lost || c.details.unconfirmed_stop) withdraw_timeout(t, c);
     end_delivery(t, c, {.what = is_lost ? work_outcome::lost : work_outcome::handed_back}, why);
   }
 }
@@ -137,8 +145,12 @@ void queue::end_session(turn& t, session_epoch session, const std::vector<std::u
 /// A cancellation or a timeout overrides the outcome that the worker reports.
 void queue::end_delivery(turn& t, const entry_card& c, entry_end&& e, std::string_view why_lost) {
   deliveries_.remove(c, deadline_of(c, t.max));
-  if (c.details.fate == entry_fate::timed_out)
-    e = {.what = work_outcome::failed, .message = c.error, .failure = std::move(e.failure)};
+  if (c.details.fate == entry_fate::timed_out) {
+    if (t.level < level_with::confirmed_timeouts || e.what != work_outcome::failed) e.pause.reset();
+    if (t.level >= level_with::confirmed_timeouts) ++lanes_.record.totals.timed_out;
+    e.what = work_outcome::failed;
+    e.message = c.error;
+  }
   const bool has_outcome = e.what != work_outcome::handed_back && e.what != work_outcome::lost;
   if (t.is_measured && has_outcome && c.details.started != wall_time())
     handler_time_.observe(t.lived - c.details.started);
@@ -183,15 +195,16 @@ void queue::succeed(turn& t, entry_card c, std::string result) {
 
 void queue::fail(turn& t, entry_card c, entry_end&& e) {
   const bool is_rejected = e.what == work_outcome::refused;
-  const auto outcome = is_rejected ? attempt_outcome::rejected : attempt_outcome::failed;
+  auto outcome = is_rejected ? attempt_outcome::rejected : attempt_outcome::failed;
+  if (c.details.fate == entry_fate::timed_out) outcome = attempt_outcome::timed_out;
   c.error = cut_text(e.message, t.max.error_bytes);
-  record_attempt(t, c, c.details.fate == entry_fate::timed_out ? attempt_outcome::timed_out : outcome,
-                 std::move(e.failure));
+  record_attempt(t, c, outcome, std::move(e.failure));
   c.details.fate = entry_fate::none;
+  c.details.unconfirmed_stop = {};
   ++lanes_.record.totals.failed;
   ++lanes_.record.failure_streak;
   const auto attempts = c.details.attempts != 0 ? c.details.attempts : record().options.attempts;
-  if (is_rejected || c.attempt >= attempts) return put_aside(t, std::move(c));
+  if (is_rejected || c.attempt >= attempts) return put_aside(t, std::move(c), outcome);
   const auto backoff = e.pause.value_or(pause_after(record().options, c.id, c.attempt));
   ++c.attempt;
   retry_after(t, std::move(c), backoff);
@@ -230,12 +243,31 @@ void queue::lose(turn& t, std::uint64_t id, std::string_view why) {
   auto& c = lanes_.give_back(id);
   c.error = why;
   record_attempt(t, c, attempt_outcome::lost, {});
+  ++lanes_.record.failure_streak;
   if (++c.losses < t.max.losses) return;
   c.error += fmt::format(", {} times", c.losses);
-  put_aside(t, lanes_.extract(id));
+  put_aside(t, lanes_.extract(id), attempt_outcome::lost);
 }
 
-void queue::put_aside(turn& t, entry_card c) {
+void queue::notify(const turn& t, const entry_card& c, std::string_view cause) {
+  if (record().controls.on_failure.empty()) return;
+  notices_.push({record().name, lanes_.tick(t), notice_message(record().name, c, cause)});
+}
+
+bool queue::pass_notices(turn& t, queue& target) {
+  const auto before = notices_.size();
+  for (; notices_.size() != 0; notices_.pop()) {
+    auto item = notices_.front();
+    if (has_room(target.record(), 1, bytes_of(item)))
+      target.add(t, ++t.globals.last_entry_id, std::move(item));
+    else if (t.max.bug != planted_bug::dropped_notice)
+      break;
+  }
+  return notices_.size() != before;
+}
+
+void queue::put_aside(turn& t, entry_card c, attempt_outcome cause) {
+  notify(t, c, attempt_outcome_names.at(static_cast<std::size_t>(cause)));
   c.session = {};
   c.details.failed_by.clear();
   if (t.level >= level_with::queue_control) c.details.decided = t.lived;
@@ -247,7 +279,10 @@ void queue::put_aside(turn& t, entry_card c) {
 void queue::finish(turn& t, entry_card c, entry_fate fate) {
   auto& r = lanes_.record;
   if (fate == entry_fate::cancelled) ++r.totals.cancelled;
-  if (fate == entry_fate::expired) ++r.totals.expired;
+  if (fate == entry_fate::expired) {
+    ++r.totals.expired;
+    notify(t, c, "expired");
+  }
   if (r.controls.result_ttl.count() == 0) return forget(t, c);
   --r.entries;
   r.bytes -= c.size;
@@ -319,6 +354,8 @@ void queue::index_deliveries(const limits& max) {
 
 // Each erased range slows down the store's reads until the next flush, so a small queue is erased row by row.
 void queue::erase_rows(turn& t) {
+  notices_.clear();
+  notices_.collect(record().name, t.data);
   const auto& cards = lanes_.in_memory();
   if (record().totals.added <= small_queue_entries && record().entries == cards.size() &&
       record().finished.count == 0) {
@@ -337,6 +374,7 @@ void queue::erase_rows(turn& t) {
 void queue::collect(std::vector<write>& out) {
   for (const auto& [id, text] : std::exchange(texts_, {})) out.emplace_back(put{*text});
   lanes_.collect(out);
+  notices_.collect(record().name, out);
   out.emplace_back(put{record()});
 }
 

@@ -38,7 +38,12 @@ std::string backlog_text(const machine::queue& queue, const wire::queue_info& q,
   return fmt::format("has an entry that has been ready for {} s: {}", whole_seconds(q.oldest), cause_of_backlog(q));
 }
 
-std::string limit_text(const machine::queue_record& r, const machine::machine& m) {
+std::string limit_text(const machine::queue& queue, const machine::machine& m) {
+  const auto& r = queue.record();
+  if (const auto waiting = queue.notices().size(); waiting != 0)
+    return fmt::format("{}has {} failure notice{} for which the queue {} has no room",
+                       waiting >= m.max().waiting_notices ? "delivers nothing, because it " : "", waiting,
+                       waiting == 1 ? "" : "s", r.controls.on_failure);
   if (std::ranges::any_of(r.lines, &machine::lane_record::blocked))
     return "has reached its limit of active groups: entries of new groups wait until other groups finish";
   const auto keys = queues_in(m).key_count(r.name), room = key_room(m, r.name);
@@ -59,6 +64,23 @@ std::string stall_text(const machine::queue& queue, wall_time lived) {
   return fmt::format("has only handlers that have been running for more than {} s", whole_seconds(limit));
 }
 
+/// Names the entries of the first worker that is passive but still has any.
+std::string drain_text(const machine::queue& queue, const machine::machine& m) {
+  constexpr std::size_t named = 3;
+  for (const auto& [epoch, has] : queue.deliveries().by_session()) {
+    const auto* session = m.session(epoch);
+    if (has.active.empty() || session == nullptr || session->active) continue;
+    std::vector<std::string> ids;
+    for (auto id = has.active.begin(); id != has.active.end() && ids.size() < named; ++id)
+      ids.push_back(std::to_string(*id));
+    return fmt::format("has the {} {} at the passive {} {}{}", ids.size() == 1 ? "entry" : "entries",
+                       wire::some_names(ids, has.active.size()), session->is_client ? "instance" : "node",
+                       queue.lanes().find(*has.active.begin())->details.worker,
+                       session->is_client ? fmt::format(" (session {})", epoch.value) : "");
+  }
+  return {};
+}
+
 /// A limit that stops the queue comes before its backlog, which more workers could not reduce.
 wire::conditions conditions_of_queue(const machine::queue& queue, const wire::queue_info& q, const replica& log) {
   wire::conditions all;
@@ -66,9 +88,9 @@ wire::conditions conditions_of_queue(const machine::queue& queue, const wire::qu
     if (!text.empty())
       all.push_back(wire::make_condition(code, fmt::format("the queue {} {}", q.name, text), remedy, {q.name}));
   };
-  add("queue_limit", limit_text(queue.record(), log.machine()), "see coterie queue list");
+  add("queue_limit", limit_text(queue, log.machine()), "see coterie queue list");
   if (q.failure_streak >= failures_for_warning && q.rate == 0 && q.length() + q.taken > 0)
-    add("queue_failing", fmt::format("has failed its last {} attempts", q.failure_streak),
+    add("queue_failing", fmt::format("has failed or lost its last {} deliveries", q.failure_streak),
         "read the errors with coterie queue entries NAME --failed, and fix the handler or its dependency");
   add("queue_backlog", backlog_text(queue, q, log.lived()), "see coterie queue list");
   add("queue_stalled", stall_text(queue, log.lived()),
@@ -76,6 +98,8 @@ wire::conditions conditions_of_queue(const machine::queue& queue, const wire::qu
   if (q.aside > 0)
     add("dead_letters", fmt::format("has {} dead letter{}", q.aside, q.aside == 1 ? "" : "s"),
         "read the errors with coterie queue show NAME, and then run coterie queue retry or coterie queue remove");
+  add("drain_waiting", drain_text(queue, log.machine()),
+      "wait for the handlers, or force the drain with coterie instance revoke SESSION or by stopping the node");
   if (q.length() > 0 && q.controls.paused)
     add("queue_paused", fmt::format("is paused, with {} waiting", q.length()), "run coterie queue resume NAME");
   else if (q.length() > 0 && q.places == 0)

@@ -15,7 +15,9 @@ void queue::control(const turn& t, const queue_control& c) {
          c.rate_limit.value_or(now.rate_limit),
          c.rate_period.value_or(now.rate_period),
          c.handler_timeout.value_or(now.handler_timeout),
-         c.result_ttl.value_or(now.result_ttl)};
+         c.result_ttl.value_or(now.result_ttl),
+         c.on_failure.value_or(now.on_failure)};
+  if (now.on_failure.empty()) notices_.clear();
   if (now.rate_limit == 0) lanes_.record.recent.clear();
   if (!c.handler_timeout) return;
   // Deliveries from before level 5 have no start time.
@@ -94,16 +96,26 @@ void queue::act_on(turn& t, entry_card c, entry_action action) {
   lanes_.arrive(t, std::move(c));
 }
 
-const entry_card& queue::set_fate(const turn& t, std::uint64_t id, entry_fate fate) {
+/// Changes an active entry in a way that may move its deadline.
+template <class Change>
+const entry_card& queue::change_delivery(const turn& t, std::uint64_t id, Change change) {
   auto& c = lanes_.change(id);
   deliveries_.remove(c, deadline_of(c, t.max));
-  c.details.fate = fate;
-  c.details.decided = t.lived;
-  c.details.decided_stamp = stamp_of_event(t);
-  c.details.keeps_timeout = fate == entry_fate::cancelled && t.level >= level_with::cancelled_timeouts &&
-                            t.max.bug != planted_bug::endless_cancel;
+  change(c.details);
   deliveries_.add(c, deadline_of(c, t.max));
   return c;
+}
+
+const entry_card& queue::set_fate(const turn& t, std::uint64_t id, entry_fate fate) {
+  return change_delivery(t, id, [&](entry_details& d) {
+    d.fate = fate;
+    d.decided = t.lived;
+    d.decided_stamp = stamp_of_event(t);
+    d.keeps_timeout = fate == entry_fate::cancelled && t.level >= level_with::cancelled_timeouts &&
+                      t.max.bug != planted_bug::endless_cancel;
+    const bool needs_confirmation = fate == entry_fate::timed_out && t.level >= level_with::confirmed_timeouts;
+    d.unconfirmed_stop = needs_confirmation ? t.index : log_index();
+  });
 }
 
 void queue::request_stop(turn& t, std::uint64_t id, entry_fate why) {
@@ -119,6 +131,7 @@ milliseconds queue::timeout_of(const entry_card& c) const {
 }
 
 std::optional<wall_time> queue::deadline_of(const entry_card& c, const limits& max) const {
+  if (c.details.unconfirmed_stop) return std::nullopt;
   if (c.details.fate == entry_fate::timed_out) return elapsed_at(c.details.decided, max.stop_grace);
   if (timeout_of(c).count() == 0) return std::nullopt;
   const auto timeout = elapsed_at(c.details.started, timeout_of(c));
@@ -137,11 +150,41 @@ void queue::enforce_timeouts(turn& t) {
       detach(t, c);
       end_delivery(t, c, {});
     } else {
-      ++lanes_.record.totals.timed_out;
+      if (t.level < level_with::confirmed_timeouts) ++lanes_.record.totals.timed_out;
       c.error = fmt::format("the handler timed out after {} ms", timeout_of(c).count());
       request_stop(t, c.id, entry_fate::timed_out);
     }
   }
+}
+
+bool queue::awaits_confirmation(std::uint64_t id, log_index seen) const {
+  const auto* c = lanes_.find(id);
+  return c != nullptr && c->details.unconfirmed_stop && c->details.unconfirmed_stop <= seen;
+}
+
+void queue::confirm_stop(const turn& t, std::uint64_t id, log_index seen) {
+  if (!awaits_confirmation(id, seen)) return;
+  change_delivery(t, id, [&](entry_details& d) {
+    d.unconfirmed_stop = {};
+    d.decided = t.lived;
+  });
+}
+
+void queue::withdraw_timeout(const turn& t, const entry_card& c) {
+  if (c.details.fate != entry_fate::timed_out) return;
+  lanes_.change(c.id).error.clear();
+  set_fate(t, c.id, entry_fate::none);
+}
+
+bool queue::set_delivery(const turn& t, const queue_set_delivery& change) {
+  const auto* c = find_active(change.id, change.fence);
+  if (c == nullptr || c->details.fate == entry_fate::cancelled) return false;
+  withdraw_timeout(t, *c);
+  change_delivery(t, c->id, [&](entry_details& d) {
+    d.handler_timeout = change.handler_timeout;
+    d.attempts = change.attempts;
+  });
+  return true;
 }
 
 std::optional<wall_time> queue::next_tick(const limits& max) const {

@@ -154,6 +154,7 @@ bool queue::may_deliver(const turn& t) {
   auto& r = lanes_.record;
   const auto& limit = r.controls;
   if (limit.paused || (limit.max_concurrency != 0 && deliveries_.active() >= limit.max_concurrency)) return false;
+  if (notices_.size() >= t.max.waiting_notices) return false;
   if (limit.rate_limit == 0) return true;
   std::erase_if(r.recent, [&](const rate_bucket& b) { return elapsed_at(b.last, limit.rate_period) <= t.lived; });
   std::uint64_t delivered = 0;

@@ -84,7 +84,8 @@ void queue_work::end(call_id id, const wire::end_entry& e) {
 }
 
 void queue_work::finish(const std::string& name, queue& q, holding& h, machine::entry_end end) {
-  if (h.until != never) deadlines_.erase({h.until, name, h.card.fence});
+  clear_deadline(name, h);
+  h.stays = false;
   if (h.is == holding::stage::runs) --q.running;
   h.is = holding::stage::ended;
   end.id = h.card.id;
@@ -119,10 +120,16 @@ bool queue_work::cancel(call_id id) {
 }
 
 /// Its worker was told of each renewal so far.
-void queue_work::keep_until_deadline(const std::string& name, holding& h) {
-  if (h.is != holding::stage::runs || h.until != never) return;
+void queue_work::keep_until_deadline(const std::string& name, holding& h, bool stays) {
+  if (h.is != holding::stage::runs || (h.until != never && !h.stays)) return;
+  clear_deadline(name, h);
+  h.stays = stays;
   h.until = ctx_.opt->bug == planted_bug::eager_worker ? ctx_.now.steady : session_.validity().steady;
   deadlines_.emplace(h.until, name, h.card.fence);
+}
+
+void queue_work::clear_deadline(const std::string& name, holding& h) {
+  if (h.until != never) deadlines_.erase({std::exchange(h.until, never), name, h.card.fence});
 }
 
 void queue_work::tick() {
@@ -130,6 +137,13 @@ void queue_work::tick() {
     const auto [until, name, fence] = *deadlines_.begin();
     auto& q = look_at(name);
     auto& h = q.held.at(fence);
+    if (h.stays) {
+      clear_deadline(name, h);
+      ctx_.log(log_level::warn, fmt::format("the handler of entry {} of queue {} has outlasted the drain, and keeps "
+                                            "its entry: wait for it, or stop its worker or this node",
+                                            h.card.id, name));
+      continue;
+    }
     finish(name, q, h, {.what = h.cut_off ? work_outcome::handed_back : work_outcome::lost});
     q.workers.on_lost(fence);
   }
@@ -148,11 +162,20 @@ void queue_work::on_stopped(const machine::entry_stopped& s) {
   if (!session_.epoch() || s.session != session_.epoch()) return;
   auto& q = look_at(s.queue);
   const auto it = q.held.find(s.fence);
-  if (it == q.held.end() || std::exchange(it->second.is_revoked, true)) return;
+  if (it == q.held.end()) return;
+  if (q.waiting.contains(s.fence) || q.workers.has(s.fence)) confirm_stop(s.queue, it->second.card);
+  if (std::exchange(it->second.is_revoked, true)) return;
   if (q.waiting.erase(s.fence) != 0)
     finish(s.queue, q, it->second, {.what = work_outcome::handed_back});
   else if (it->second.is == holding::stage::runs && !it->second.cut_off)
     q.workers.ask_to_stop(s.fence);
+}
+
+void queue_work::confirm_stop(const std::string& name, const machine::entry_card& delivered) {
+  const auto* stored = queues_in(replica_->machine()).find(name);
+  const auto* card = stored != nullptr ? stored->find_active(delivered.id, delivered.fence) : nullptr;
+  if (card != nullptr && card->details.unconfirmed_stop)
+    outbox_.submit_quietly(machine::queue_confirm_stop{name, {card->id}, card->details.unconfirmed_stop});
 }
 
 void queue_work::on_installed(const machine::machine& m) {
@@ -329,22 +352,24 @@ void queue_work::open() {
   look_at_all();
 }
 
-void queue_work::ask_to_stop() {
+void queue_work::ask_to_stop(bool node_stops) {
   for (auto& [name, q] : queues_)
     for (auto& [fence, h] : q.held) {
-      if (h.is != holding::stage::runs || h.until != never) continue;
-      h.cut_off = true;
-      if (!h.is_revoked) q.workers.ask_to_stop(fence);
-      keep_until_deadline(name, h);
+      if (h.is != holding::stage::runs || !q.workers.has(fence) || (h.cut_off && !node_stops)) continue;
+      if (!std::exchange(h.cut_off, true) && !h.is_revoked) q.workers.ask_to_stop(fence);
+      keep_until_deadline(name, h, !node_stops);
     }
 }
 
-bool queue_work::any_runs() const {
-  return std::ranges::any_of(queues_, [](const auto& q) { return q.second.running != 0; });
-}
-
-bool queue_work::idle() const {
-  return std::ranges::all_of(queues_, [](const auto& q) { return q.second.held.empty(); });
+pending_work queue_work::pending(bool is_passivation) const {
+  pending_work work;
+  for (const auto& [name, q] : queues_)
+    for (const auto& [fence, h] : q.held) {
+      if (is_passivation && h.stays && h.until == never) continue;
+      work.unreported = true;
+      if (h.is == holding::stage::runs) return {.leased = true, .unreported = true};
+    }
+  return work;
 }
 
 }  // namespace coterie::engine

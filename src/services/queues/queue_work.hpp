@@ -1,6 +1,7 @@
 // Queues as this node works on them: how many places it offers, which entries the log gave its session, and how they
-// ended. An entry begins only while the lease is valid, and goes back only when its worker has ended it or the last
-// deadline that the worker was told has passed (docs/services/queues.md). That no two have it at a time rests on this.
+// ended. An entry starts only while the lease is valid. It is freed by its worker's outcome or, if that worker is gone
+// or the node stops, at the last deadline that the worker was sent. The guarantee of one worker at a time rests on
+// this.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "kernel/context.hpp"
+#include "kernel/drain.hpp"
 #include "kernel/log/replica.hpp"
 #include "kernel/members/session.hpp"
 #include "kernel/requests/outbox.hpp"
@@ -52,11 +54,10 @@ class queue_work final : public disk_reader, public proposer {
   /// No entry begins here: other nodes get them.
   void close();
   void open();
-  void ask_to_stop();
-  /// A worker may believe that it has an entry.
-  bool any_runs() const;
-  /// And no end is on its way to the log.
-  bool idle() const;
+  /// Asks all handlers to stop, and waits for each until the current lease ends. A node that stops then frees their
+  /// entries, and a passive node leaves them with their handlers.
+  void ask_to_stop(bool node_stops);
+  pending_work pending(bool is_passivation) const;
 
  private:
   /// From the log's word that this session has the entry, until its end is there.
@@ -66,7 +67,8 @@ class queue_work final : public disk_reader, public proposer {
     std::shared_ptr<const machine::entry_text> text{};  // until it begins
     wall_time began{};
     std::string progress{};
-    instant until = never;    // no renewal counts for its worker any more
+    instant until = never;    // when the node stops waiting for its worker
+    bool stays = false;       // a passivation only stops waiting at `until`, and does not free the entry
     bool cut_off = false;     // this node asked it to stop
     bool is_revoked = false;  // it was cancelled or has timed out
     bool has_new_progress = false;
@@ -96,7 +98,9 @@ class queue_work final : public disk_reader, public proposer {
   void tell_ends(const std::string& name, queue&);
   void tell_places(const std::string& name, queue&);
   void replicate_progress(const std::string& name, queue&);
-  void keep_until_deadline(const std::string& name, holding&);
+  void keep_until_deadline(const std::string& name, holding&, bool stays = false);
+  void confirm_stop(const std::string& name, const machine::entry_card&);
+  void clear_deadline(const std::string& name, holding&);
   void finish(const std::string& name, queue&, holding&, machine::entry_end);
   void refuse_workers(queue&, const machine::answer&);
   wire::lock_renewed deadline() const;

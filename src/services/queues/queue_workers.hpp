@@ -48,6 +48,9 @@ class queue_workers {
   /// Its worker has ended it. Gives that worker's call if it is over now, else zero.
   call_id on_ended(std::uint64_t fence, machine::work_outcome);
 
+  /// Returns true if the worker that has this entry is still connected.
+  bool has(std::uint64_t fence) const { return by_fence_.contains(fence); }
+
  private:
   struct worker {
     std::uint32_t places = 0;                      // 0 = it is retired

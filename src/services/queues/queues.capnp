@@ -23,6 +23,7 @@ struct QueueControls {
   ratePeriod @3 :Int64 = 1000;
   handlerTimeout @4 :Int64;
   resultTtl @5 :Int64;
+  onFailure @6 :Text $C.name $C.omitEmpty;
 }
 
 struct QueueItem {
@@ -56,6 +57,7 @@ struct EntryDetails {
   attempts @11 :UInt32;
   postponements @12 :UInt32;
   failures @13 :UInt32;
+  unconfirmedStop @14 :UInt64;
 }
 
 struct EntryCard {
@@ -159,6 +161,21 @@ struct QueueControl {
     none @11 :Void;
     some @12 :Int64;
   }
+  onFailure @13 :Text $C.name $C.optional;
+}
+
+struct QueueConfirmStop {
+  queue @0 :Text $C.name;
+  ids @1 :List(UInt64);
+  seen @2 :UInt64;
+}
+
+struct QueueSetDelivery {
+  queue @0 :Text $C.name;
+  id @1 :UInt64;
+  fence @2 :UInt64;
+  handlerTimeout @3 :Int64;
+  attempts @4 :UInt32;
 }
 
 struct EntryProgress {
@@ -271,6 +288,12 @@ struct QueueRemoval {  # r, queue, clock
   clock @1 :UInt64;
   time @2 :Int64;
   ids @3 :List(UInt64);
+}
+
+struct QueueNotice {  # n, queue, clock
+  queue @0 :Text $C.name;
+  clock @1 :UInt64;
+  message @2 :Text;
 }
 
 struct QueueGroup {  # p, queue, group

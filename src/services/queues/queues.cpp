@@ -33,6 +33,11 @@ queue& queue_table::find_or_make(const turn& t, const std::string& name) {
 
 /// After each change of a queue.
 void queue_table::settle(turn& t, queue& q, const registry& who) {
+  serve(t, q, who);
+  pass_notices(t, who);
+}
+
+void queue_table::serve(turn& t, queue& q, const registry& who) {
   q.serve(t, who);
   changed_.insert(q.record().name);
   note_wants(q, t.max);
@@ -57,6 +62,10 @@ void queue_table::note_wants(const queue& q, const limits& max) {
   else
     news_ += scheduled_.erase(r.name);
   if (wants || is_timed || r.scheduled.count > 0) ++news_;
+  if (q.notices().size() != 0)
+    notifying_.insert(r.name);
+  else
+    notifying_.erase(r.name);
 }
 
 bool queue_table::waits_for_time(wall_time lived, const limits& max) const {
@@ -127,6 +136,7 @@ answer queue_table::apply(turn& t, const queue_drop& c, const registry&) {
   if (!it->second.record().workers.empty() || it->second.deliveries().active() != 0)
     return refuse(errc::held,
                   fmt::format("the queue '{}' cannot be removed while it has workers: stop them first", c.queue));
+  if (auto no = refuse_drop_of_target(c.queue)) return *no;
   t.removed.forgotten_key =
       std::max(t.removed.forgotten_key, keys_.size(c.queue) != 0 ? t.key_index() : it->second.record().forgotten_key);
   // Else the same key would add nothing to the next queue of this name.
@@ -136,6 +146,7 @@ answer queue_table::apply(turn& t, const queue_drop& c, const registry&) {
     return {errc::unavailable, 1, 0, "some idempotency keys of the queue remain: retry the call"};
   it->second.erase_rows(t);
   changed_.erase(c.queue);
+  notifying_.erase(c.queue);
   news_ += wanting_.erase(c.queue) + timed_.erase(c.queue) + scheduled_.erase(c.queue);
   queues_.erase(it);
   return done(1);
@@ -159,7 +170,7 @@ std::optional<answer> queue_table::no_room_for(const turn& t, const queue_add& c
   static const queue_record empty;
   const auto* q = find(c.queue);
   const auto& r = q != nullptr ? q->record() : empty;
-  if (r.entries + entries > r.options.most_entries || r.bytes + size > r.options.most_bytes)
+  if (!has_room(r, entries, size))
     return refuse_limit(
         t, limit_kind::temporary,
         fmt::format("the queue '{}' is full: it would have {} entries totalling {} bytes, but its limits are {} "
@@ -256,6 +267,10 @@ void queue_table::complete(turn& t, delivery_guard&& d, const registry& who) {
 
 answer queue_table::apply(turn& t, const queue_control& c, const registry& who) {
   if (auto no = no_room_for(t, c.queue)) return *no;
+  if (c.on_failure && !c.on_failure->empty()) {
+    if (auto no = refuse_target(t, c.queue, *c.on_failure)) return *no;
+    serve(t, find_or_make(t, *c.on_failure), who);
+  }
   auto& q = find_or_make(t, c.queue);
   q.control(t, c);
   settle(t, q, who);
@@ -267,6 +282,21 @@ answer queue_table::apply(turn& t, const queue_tick& c, const registry& who) {
     it->second.enforce_timeouts(t);
     settle(t, it->second, who);
   }
+  return done();
+}
+
+answer queue_table::apply(turn& t, const queue_confirm_stop& c, const registry& who) {
+  if (const auto it = queues_.find(c.queue); it != queues_.end()) {
+    for (const auto id : c.ids) it->second.confirm_stop(t, id, c.seen);
+    settle(t, it->second, who);
+  }
+  return done();
+}
+
+answer queue_table::apply(turn& t, const queue_set_delivery& c, const registry& who) {
+  const auto it = queues_.find(c.queue);
+  if (it == queues_.end() || !it->second.set_delivery(t, c)) return stale_delivery(c.id, c.fence);
+  settle(t, it->second, who);
   return done();
 }
 
@@ -357,7 +387,10 @@ std::size_t queue_table::unsaved() const {
 }
 
 void queue_table::add_to(digest_builder& d) const {
-  for (const auto& [name, q] : queues_) q.lanes().add_to(d);
+  for (const auto& [name, q] : queues_) {
+    q.lanes().add_to(d);
+    q.notices().add_to(d);
+  }
   keys_.add_to(d);
 }
 

@@ -50,6 +50,8 @@ class queue_table final : public service_state {
   void complete(turn&, delivery_guard&&, const registry&);
   answer apply(turn&, const queue_control&, const registry&);
   answer apply(turn&, const queue_tick&, const registry&);
+  answer apply(turn&, const queue_confirm_stop&, const registry&);
+  answer apply(turn&, const queue_set_delivery&, const registry&);
   answer apply(turn&, const queue_progress&, const registry&);
   answer apply(turn&, queue_change&&, const registry&);
   answer apply(const turn&, const queue_release_key&, const registry&);
@@ -83,6 +85,7 @@ class queue_table final : public service_state {
   void restore(const queue_record& r) { queues_[r.name].restore(r); }
   void restore(const queue_group& r) { queues_[r.queue].restore(r); }
   void restore(const queue_removal& r) { queues_[r.queue].restore(r); }
+  void restore(const queue_notice& r) { queues_[r.queue].restore(r); }
   void restore(const queue_key& r) { keys_.restore(r); }
   void restore(const filed_card&);
   /// After the last restore.
@@ -110,12 +113,19 @@ class queue_table final : public service_state {
   void release_key(const std::string& name, const std::string& key);
   queue& find_or_make(const turn&, const std::string& name);
   void settle(turn&, queue&, const registry&);
+  void serve(turn&, queue&, const registry&);
   void note_wants(const queue&, const limits&);
+
+  // queue_targets.cpp defines these.
+  std::optional<answer> refuse_target(const turn&, const std::string& name, const std::string& target) const;
+  std::optional<answer> refuse_drop_of_target(const std::string& target) const;
+  void pass_notices(turn&, const registry&);
 
   map queues_;
   queue_key_table keys_;
   // Derived.
   std::set<std::string, std::less<>> wanting_;
+  std::set<std::string, std::less<>> notifying_;  // queues with failure notices that wait
   std::map<std::string, wall_time, std::less<>> timed_, scheduled_;
   std::uint64_t news_ = 0;
   std::set<std::string, std::less<>> changed_;

@@ -60,6 +60,7 @@ void queue_service::on_call(const admitted_call& c, wire::request& r) {
                  k.serve(c, [this, x](const ready_read& read) { orders.add(read.id, x, read.deadline); });
                },
                [&](const wire::control_queue& x) { k.submit(c, x.change, respond_done()); },
+               [&](const wire::set_delivery& x) { k.submit(c, x.change, respond_done()); },
                [&](const wire::list_entries& x) { scan(x); },
                [&](const wire::get_entry_history& x) { lists.begin_history(c.id, x, *k.replica); },
                [&](const wire::wait_entry& x) { scan(x); },
@@ -103,11 +104,11 @@ void queue_service::enter(work_stage stage) {
   using enum work_stage;
   if (stage == active) work.open();
   if (stage == draining || stage == passive || stage == stopping) work.close();
-  if (stage == interrupted || stage == stopping) work.ask_to_stop();
+  if (stage == interrupted || stage == stopping) work.ask_to_stop(stage == stopping);
 }
 
-pending_work queue_service::pending(work_stage) const {
-  return {.leased = work.any_runs(), .unreported = !work.idle()};
+pending_work queue_service::pending(work_stage stage) const {
+  return work.pending(stage == work_stage::draining || stage == work_stage::abandoned);
 }
 
 void queue_service::announce(const machine::happening& h) {

@@ -82,6 +82,7 @@ void add_fields(digest_builder& d, const queue_record& r) {
   if (r.scheduled_grown != 0) d.add(r.scheduled, r.scheduled_grown, r.scheduled_lowest);
   if (r.forgotten_removal != 0 || r.forgotten_key) d.add(r.forgotten_removal, r.forgotten_key);
   if (r.kept_attempts != 0) d.add('F', r.kept_attempts);
+  if (!c.on_failure.empty()) d.add('n', c.on_failure);
 }
 
 void add_fields(digest_builder& d, const queue_removal& r) {
@@ -103,6 +104,7 @@ void add_fields(digest_builder& d, const entry_card& c) {
   d.add(details.handler_timeout, details.started, details.fate, details.decided, details.worker, details.progress);
   for (const auto session : details.failed_by) d.add(session);
   if (details.keeps_timeout) d.add('k');
+  if (details.unconfirmed_stop) d.add('s', details.unconfirmed_stop);
   if (details.attempts != 0 || details.postponements != 0 || details.failures != 0)
     d.add(details.attempts, details.postponements, details.failures);
   for (const auto stamp : {c.due_stamp, details.started_stamp, details.decided_stamp})

@@ -41,6 +41,7 @@ struct queue_controls {
   std::uint32_t max_concurrency = 0;
   std::uint32_t rate_limit = 0;  ///< The maximum number of deliveries in any `rate_period`.
   milliseconds rate_period{1'000}, handler_timeout{0}, result_ttl{0};
+  std::string on_failure{};  ///< The queue that receives a notice for each entry that is dead-lettered or expires.
   friend bool operator==(const queue_controls&, const queue_controls&) = default;
 };
 
@@ -89,6 +90,8 @@ struct entry_details {
   bool keeps_timeout = false;  ///< The entry was cancelled at level 6 or above, so its handler timeout still applies.
   /// These are set from level 6 on. `failures` is the number of the next entry_attempt.
   std::uint32_t attempts = 0, postponements = 0, failures = 0;
+  /// The log index at which the handler timed out, until queue_confirm_stop shows that its worker is alive.
+  log_index unconfirmed_stop{};
   friend bool operator==(const entry_details&, const entry_details&) = default;
   bool empty() const { return *this == entry_details{}; }
 };
@@ -310,8 +313,10 @@ struct queue_control {
   std::optional<bool> paused{};
   std::optional<std::uint32_t> max_concurrency{}, rate_limit{};
   std::optional<milliseconds> rate_period{}, handler_timeout{}, result_ttl{};
-  static constexpr command_traits traits() {
-    return {level_with::queue_control, sender::any_node, effect::changes_data, resubmit::if_asked, own_entry};
+  std::optional<std::string> on_failure{};
+  command_traits traits() const {
+    return {on_failure ? level_with::failure_notices : level_with::queue_control, sender::any_node,
+            effect::changes_data, resubmit::if_asked, own_entry};
   }
 };
 
@@ -320,6 +325,29 @@ struct queue_tick {
   std::string queue;
   static constexpr command_traits traits() {
     return {level_with::queue_control, sender::leader_only, effect::changes_data, resubmit::if_asked, own_entry};
+  }
+};
+
+/// Reports that the workers of these entries were alive after the log reached `seen`, which starts the grace period of
+/// each handler that had timed out by then. Without it, the delivery ends with its session and counts as lost.
+struct queue_confirm_stop {
+  std::string queue;
+  std::vector<std::uint64_t> ids{};
+  log_index seen{};
+  static constexpr command_traits traits() {
+    return {level_with::confirmed_timeouts, sender::any_node, effect::changes_data, resubmit::if_asked, own_entry};
+  }
+};
+
+/// Replaces the own options of an active entry, and withdraws a timeout that has passed. Fails with errc::lock_lost if
+/// the delivery has ended or was cancelled.
+struct queue_set_delivery {
+  std::string queue;
+  std::uint64_t id = 0, fence = 0;
+  milliseconds handler_timeout{0};
+  std::uint32_t attempts = 0;
+  static constexpr command_traits traits() {
+    return {level_with::delivery_options, sender::any_node, effect::changes_data, resubmit::if_asked, own_entry};
   }
 };
 
@@ -384,9 +412,9 @@ struct queue_release_key {
   }
 };
 
-using queue_commands =
-    type_list<queue_set, queue_drop, queue_add, queue_work, queue_end, queue_load, queue_order, queue_forget_keys,
-              queue_control, queue_tick, queue_progress, queue_change, queue_release_key>;
+using queue_commands = type_list<queue_set, queue_drop, queue_add, queue_work, queue_end, queue_load, queue_order,
+                                 queue_forget_keys, queue_control, queue_tick, queue_progress, queue_change,
+                                 queue_release_key, queue_confirm_stop, queue_set_delivery>;
 template <listed_in<queue_commands> T>
 struct command_list<T> : queue_commands {};
 result<void> check(queue_commands, const command_body&, const limits&);
@@ -471,8 +499,8 @@ struct queue_record {
   std::uint64_t forgotten_removal = 0;  ///< The clock of the newest queue_removal that is no longer stored.
   log_index forgotten_key{};            ///< See journal_record::forgotten_key.
   std::uint64_t kept_attempts = 0;      ///< The number of entry_attempt records.
-  /// The failed attempts since the last success. Only health reports use it. Version 0.5.0 neither counts nor keeps it,
-  /// so it is not part of the digest.
+  /// The failed and lost deliveries since the last success. Only health reports use it. Earlier versions count it
+  /// differently, so it is not part of the digest.
   std::uint64_t failure_streak = 0;
 
   static constexpr std::string_view key_classes = "u";
@@ -488,6 +516,16 @@ struct queue_removal {
 
   static constexpr std::string_view key_classes = "r";
   bytes storage_key() const { return name_number_key('r', queue, clock); }
+};
+
+/// A failure notice that waits for room in the queue's target.
+struct queue_notice {
+  std::string queue;
+  std::uint64_t clock = 0;
+  std::string message{};
+
+  static constexpr std::string_view key_classes = "n";
+  bytes storage_key() const { return name_number_key('n', queue, clock); }
 };
 
 /// A group with an entry in line, taken or waiting for its retry: its head. Without one the next is on the disk.
@@ -557,7 +595,7 @@ struct entry_attempt {
 };
 
 using queue_records =
-    type_list<queue_record, queue_group, queue_key, queue_removal, filed_card, entry_text, entry_attempt>;
+    type_list<queue_record, queue_group, queue_key, queue_removal, filed_card, entry_text, entry_attempt, queue_notice>;
 template <listed_in<queue_records> T>
 struct record_list<T> : queue_records {};
 

@@ -10,22 +10,29 @@ using namespace coterie::test;
 
 namespace {
 
-constexpr duration grace = engine::client_drains::grace, long_drain = 70s;
+constexpr duration grace = engine::run_grace, long_drain = 70s;
 
 /// A client that polls one node, and never reports the outcome of its deliveries.
 struct stuck_client : client_session {
   explicit stuck_client(job_world& world) : client_session(world), w(world) {}
 
-  void start_run(bool rerun_if_lost = false) {
+  void start_run(bool rerun_if_lost = false, machine::overlap_policy on_overlap = machine::overlap_policy::skip) {
     expect<wire::done>(write(w, node, wire::client_runner{"backup"}));
     wire::add_job add;
     add.job.id = "j";
     add.job.config.runner = "backup";
     add.job.config.when = calendar::interval_schedule{1s, {}};
     add.job.config.rerun_if_lost = rerun_if_lost;
+    add.job.config.on_overlap = on_overlap;
     expect<wire::job_added>(w.ask(node, add));
     REQUIRE(poll_until(10s, [&] { return !state.deliveries.empty(); }));
   }
+  void start_entry(machine::queue_item item) {
+    expect<wire::appended>(w.ask(0, wire::add_entries{"q", {std::move(item)}}));
+    expect<wire::done>(write(w, 0, wire::client_work{{"q", 1}}));
+    REQUIRE(poll_until(10s, [&] { return !state.entries.empty(); }));
+  }
+  wire::queue_info queue() { return expect<wire::queue_list>(w.ask(0, wire::list_queues{"q"})).queues.at(0); }
   void set_passive(bool passive) {
     expect<wire::done>(w.ask(node, wire::set_instance_state{{opening().open.instance, passive}}));
   }
@@ -109,28 +116,55 @@ TEST_CASE("client drains: a run stays active if its session is active, or if it 
   CHECK(!c.poll_until(long_drain, [&] { return !c.state.overdue.empty() || !c.state.stop.empty(); }));
 }
 
-TEST_CASE("client drains: a queue entry is requeued one TTL after the stop request, without using an attempt") {
+TEST_CASE("client drains: only an explicit cancellation aborts a run, unless it would be rerun") {
   job_world w(3);
   stuck_client c(w);
+  const bool rerun_if_lost = GENERATE(false, true);
   c.has_stopped.reset();
-  expect<wire::appended>(w.ask(0, wire::add_entries{"q", {{"t", "m"}}}));
-  expect<wire::done>(c.write(w, 0, wire::client_work{{"q", 1}}));
-  REQUIRE(c.poll_until(10s, [&] { return !c.state.entries.empty(); }));
-  const auto first = c.state.deliveries.at(0);
-  const auto attempt = c.state.entries.at(0).entry.attempt;
-  c.set_passive(true);
-  CHECK(!c.await_notice(long_drain));
-
-  c.has_stopped = true;
-  const auto waited = c.await_notice(2 * client_session::ttl);
-  REQUIRE(waited);
-  CHECK(*waited >= client_session::ttl);
+  c.start_run(rerun_if_lost, machine::overlap_policy::cancel_running);
+  CHECK(!c.await_notice(20s));
+  CHECK(c.state.stop.size() == 1);
+  expect<wire::job_ordered>(w.ask(1, wire::order_job{"j", machine::job_order::cancel}));
+  const auto waited = c.await_notice(20s);
+  REQUIRE(waited.has_value() != rerun_if_lost);
+  if (!waited) return;
+  CHECK(*waited >= grace);
   expect<wire::done>(c.reply());
-  c.write(w, 0, wire::client_results{{"q", {{first.entry, first.fence, machine::work_outcome::done}}}});
-  c.set_passive(false);
-  REQUIRE(c.poll_until(10s, [&] { return !c.state.entries.empty(); }));
-  CHECK(c.state.deliveries.at(0).fence > first.fence);
-  CHECK(c.state.entries.at(0).entry.attempt == attempt);
+  CHECK(c.poll_until(10s, [&] { return !c.state.runs.empty(); }));
+  CHECK(c.first_run().what == machine::outcome::aborted);
+}
+
+TEST_CASE("client drains: a queue entry stays with its handler until the session is revoked") {
+  job_world w(3);
+  stuck_client c(w);
+  c.start_entry({"t", "m"});
+  c.set_passive(true);
+  c.has_stopped = true;
+  CHECK(!c.await_notice(long_drain));
+  CHECK(c.queue().taken == 1);
+  const auto waiting = expect<wire::status_info>(w.ask(1, wire::get_status{})).conditions.at(0);
+  CHECK(waiting.summary == fmt::format("the queue q has the entry 1 at the passive instance shop/web (session {})",
+                                       c.header.session.value));
+  CHECK_THAT(waiting.remedy, Catch::Matchers::Matches(".*coterie instance revoke.*"));
+  expect<wire::done>(w.ask(0, wire::revoke_session{c.header.session}));
+  w.run(2 * client_session::ttl);
+  CHECK(c.queue().due == 1);
+}
+
+TEST_CASE("a handler timeout counts only if the client polls after it") {
+  job_world w(3);
+  stuck_client c(w);
+  c.start_entry({.handler_timeout = 2s, .attempts = 1});
+  const bool is_alive = GENERATE(false, true);
+  if (is_alive) {
+    REQUIRE(c.poll_until(10s, [&] { return !c.state.stop.empty(); }));
+    CHECK(c.state.timed_out == c.state.deliveries);
+    c.await_notice(1s);
+  }
+  w.run(2 * client_session::ttl);
+  CHECK(c.queue().aside == (is_alive ? 1 : 0));
+  CHECK(c.queue().due == (is_alive ? 0 : 1));
+  CHECK(c.queue().failure_streak == 1);
 }
 
 TEST_CASE("an instance's last known state needs no quorum, but a replica that has been current") {

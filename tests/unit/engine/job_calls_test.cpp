@@ -243,3 +243,42 @@ TEST_CASE("a node that learns of its session from a received state offers its ru
   };
   REQUIRE(w.run_until(offered, 5s));
 }
+
+TEST_CASE("a run on a node that ignores an explicit cancellation is aborted, unless it would be rerun") {
+  job_world w;
+  const auto runner = w.runner();
+  wire::add_job add;
+  add.local = GENERATE(false, true);
+  add.job.id = "j";
+  add.job.config.runner = "backup";
+  add.job.config.when = calendar::interval_schedule{1s, {}};
+  add.job.config.on_overlap = machine::overlap_policy::cancel_running;
+  const bool rerun_if_lost = add.job.config.rerun_if_lost = GENERATE(false, true);
+  expect<wire::job_added>(w.ask(0, add));
+  const auto hung = w.first_run(runner);
+  w.run(20s);
+  expect<wire::job_ordered>(w.ask(0, wire::order_job{"j", machine::job_order::cancel}));
+  w.run(engine::run_grace - 500ms);
+  CHECK(w.runs(runner).size() == 1);
+  w.run(10s);
+  CHECK(w.runs(runner).size() == (rerun_if_lost ? 1 : 2));
+  CHECK(is<wire::done>(w.finish(hung)) == rerun_if_lost);
+  CHECK(expect<wire::run_list>(w.ask(0, wire::job_history{"j", 1'000})).runs.back().run.what ==
+        (rerun_if_lost ? machine::outcome::success : machine::outcome::aborted));
+}
+
+TEST_CASE("replacing a job keeps its next time unless its schedule changes") {
+  job_world w;
+  wire::add_job add;
+  add.local = GENERATE(false, true);
+  add.job.id = "j";
+  add.job.replace = true;
+  add.job.config.runner = "backup";
+  add.job.config.when = calendar::interval_schedule{1h, {}};
+  const auto first = expect<wire::job_added>(w.ask(0, add)).next.value();
+  w.run(10s);
+  add.job.config.retries = 1;
+  CHECK(expect<wire::job_added>(w.ask(0, add)).next == first);
+  add.job.config.when = calendar::interval_schedule{2h, {}};
+  CHECK(expect<wire::job_added>(w.ask(0, add)).next >= first + 1h + 10s);
+}

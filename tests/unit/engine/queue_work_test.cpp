@@ -65,7 +65,7 @@ TEST_CASE("the entry of a worker that was killed waits for its last deadline, an
   CHECK(again.error == "its worker was lost");
 }
 
-TEST_CASE("a node that passivates waits for the deadline of an entry that ignores its stop", "[queues]") {
+TEST_CASE("a handler that outlasts the passivation of its node keeps its entry", "[queues]") {
   work_world w;
   const auto stubborn = w.work(1, 1);
   w.add_entries(1);
@@ -75,13 +75,38 @@ TEST_CASE("a node that passivates waits for the deadline of an entry that ignore
   const auto until = w.deadline(stubborn);
   REQUIRE(w.run_until([&] { return !w.given(other).empty() || w.answers(passivation).over; }));
   CHECK(w.now().steady >= until);
-  w.run(500ms);
+  w.run(60s);
   CHECK(w.answers(passivation).over);
+  CHECK(w.given(other).empty());
+  CHECK(expect<wire::status_info>(w.ask(0, wire::get_status{})).conditions.at(0).summary ==
+        "the queue q has the entry 1 at the passive node b");
+  SECTION("its result counts") {
+    CHECK(is<wire::done>(w.end(1, w.given(stubborn).at(0), machine::work_outcome::done)));
+    REQUIRE(is<wire::done>(w.ask(1, wire::activate_node{})));
+    w.add_entries(2);
+    REQUIRE(w.run_until([&] { return w.given(stubborn).size() == 2; }));
+    CHECK(w.given(other).at(0).entry.id != 1);
+    return;
+  }
+  const auto last = w.deadline(stubborn);
+  SECTION("its worker is killed") { w.cancel(1, stubborn); }
+  SECTION("its node stops") { w.call(1, wire::stop_node{}); }
+  REQUIRE(w.run_until([&] { return !w.given(other).empty(); }));
+  CHECK(w.now().steady >= last);
   CHECK(w.given(other).at(0).entry.attempt == 1);
-  CHECK(refusal(w.end(1, w.given(stubborn).at(0), machine::work_outcome::done)) == errc::lock_lost);
-  REQUIRE(is<wire::done>(w.ask(1, wire::activate_node{})));
-  w.add_entries(1);
-  CHECK(w.run_until([&] { return w.given(stubborn).size() == 2; }));
+}
+
+TEST_CASE("a node confirms a handler timeout only if the worker is still connected", "[queues]") {
+  work_world w;
+  const auto first = w.work(1, 1);
+  w.add_entries(1, {.handler_timeout = 1s, .attempts = 2});
+  const auto other = w.work(2, 1);
+  const bool is_killed = GENERATE(false, true);
+  if (is_killed) w.cancel(1, first);
+  REQUIRE(w.run_until([&] { return !w.given(other).empty(); }));
+  CHECK(w.given(other).at(0).entry.attempt == (is_killed ? 1 : 2));
+  CHECK(w.given(other).at(0).entry.error ==
+        (is_killed ? "its worker was lost" : "the handler timed out after 1000 ms"));
 }
 
 TEST_CASE("a worker that ends keeps what it has, and a failure then is no attempt", "[queues]") {

@@ -8,7 +8,7 @@ sources = files(
   'orders_test.cpp',
   'outcomes_test.cpp',
   'placement_test.cpp',
-  'queue_attempts_test.cpp', 'queue_control_test.cpp',
+  'queue_attempts_test.cpp', 'queue_control_test.cpp', 'queue_notices_test.cpp',
   'queues_test.cpp',
   'random_test.cpp',
   'registry_test.cpp',

@@ -129,6 +129,7 @@ TEST_CASE("queues: a timeout counts as an attempt and fences off the late result
   CHECK(w.seen<entry_stopped>().at(0).fence == fence);
   CHECK(w.send(step_kv{.delivery = delivery_guard{"q", 1, fence, true}}).code == errc::lock_lost);
   w.restart();
+  w.confirm_stop(1);
   w.advance(hangs ? 5'001ms : 5'000ms);
   w.advance(hangs ? 1ms : 0ms);
   CHECK(w.q().deliveries().find(w.c.epoch)->stopping.contains(fence));
@@ -140,7 +141,67 @@ TEST_CASE("queues: a timeout counts as an attempt and fences off the late result
   CHECK(w.given.at(0).attempt == 2);
   CHECK(w.given.at(0).error == "the handler timed out after 2000 ms");
   CHECK(w.q().record().totals.done == 0);
+  CHECK(w.q().record().totals.timed_out == 1);
   CHECK(w.q().record().detached.empty());
+}
+
+TEST_CASE("queues: a crash is never a timeout", "[queues]") {
+  queue_world w;
+  w.add({{.handler_timeout = 1s, .attempts = 1}});
+  w.work(w.c, 1);
+  const auto before_timeout = w.index;
+  w.advance(2s);
+  w.send(queue_confirm_stop{"q", {1}, before_timeout});
+  w.restart();
+  w.advance(1h);
+  CHECK(state_of(*w.q().lanes().find(1)) == entry_state::active);
+  std::uint32_t losses = 1;
+  SECTION("the session expires") { w.expire(w.c); }
+  SECTION("its node reports that the worker is gone") { w.end(w.c, 1, work_outcome::lost); }
+  SECTION("the session is closed before the handler has started") {
+    w.send(close_session{w.c.epoch});
+    losses = 0;
+  }
+  const auto* card = w.q().lanes().find(1);
+  REQUIRE(card != nullptr);
+  CHECK(card->attempt == 1);
+  CHECK(card->losses == losses);
+  CHECK(w.q().record().totals.timed_out == 0);
+  CHECK(w.q().record().failure_streak == losses);
+}
+
+TEST_CASE("queues: below level 7, a timeout needs no confirmation", "[queues]") {
+  queue_world w({}, level_with::confirmed_timeouts - 1);
+  w.add({{.handler_timeout = 1s, .attempts = 1}});
+  w.work(w.c, 1);
+  w.advance(2s);
+  w.advance(6s);
+  CHECK(w.q().record().aside.count == 1);
+  CHECK(w.q().record().totals.timed_out == 1);
+}
+
+TEST_CASE("queues: a worker replaces the timeout and the attempts of its entry", "[queues]") {
+  queue_world w;
+  w.add({{.handler_timeout = 1s, .attempts = 1}});
+  w.work(w.c, 1);
+  const queue_set_delivery change{"q", 1, w.given.at(0).fence, 60s, 2};
+  const auto late = GENERATE(0s, 2s);  // The old timeout may have passed.
+  w.advance(late);
+  CHECK(w.send(queue_set_delivery{"q", 1, change.fence + 1}).code == errc::lock_lost);
+  CHECK(w.send(change).ok());
+  w.restart();
+  w.advance(60s - late);
+  CHECK(w.q().is_current(1, change.fence));
+  w.advance(1ms);
+  CHECK(!w.q().is_current(1, change.fence));
+  w.given.clear();
+  w.send(queue_end{"q", {{1, change.fence, work_outcome::failed, "stopped", 5ms}}});
+  w.advance(6ms);  // The worker's backoff applies, and not the queue's.
+  REQUIRE(w.given.size() == 1);
+  CHECK(w.given.at(0).attempt == 2);
+  CHECK(w.given.at(0).details.handler_timeout == 60s);
+  w.send(w.change_for(entry_action::cancel, {1}));
+  CHECK(w.send(queue_set_delivery{"q", 1, w.given.at(0).fence}).code == errc::lock_lost);
 }
 
 TEST_CASE("queues: a purged group stays blocked until its handler ends or its session expires", "[queues]") {

@@ -113,6 +113,7 @@ struct queue_world : world {
     return change;
   }
   answer send(command_body command) { return noted(ask(c, std::move(command))); }
+  void confirm_stop(std::uint64_t id) { send(queue_confirm_stop{"q", {id}, index}); }
   order_outcome order(const queue_order& o) { return static_cast<order_outcome>(noted(ask(c, o)).value); }
   std::size_t rows() const {
     return disk.all<filed_card>().size() + disk.all<entry_text>().size() + disk.all<queue_group>().size() +

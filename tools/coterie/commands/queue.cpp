@@ -26,6 +26,11 @@ std::optional<wire::queue_info> find_queue(const common& c, client& node, const 
   return all.empty() ? std::nullopt : std::optional(std::move(all.front()));
 }
 
+client connect_for_failure_notices(const common& c) {
+  return c.connect_since(level_with::failure_notices,
+                         "this node's version does not support --on-failure: upgrade it to 0.7.0 or later");
+}
+
 std::string text_of_options(const machine::queue_options& o) {
   return fmt::format(
       "attempts  {}, with backoff from {} to {}\n"
@@ -43,6 +48,7 @@ std::string text_of_controls(const machine::queue_controls& o) {
   if (o.rate_limit != 0) parts.push_back(fmt::format("rate limit {} per {}", o.rate_limit, human(o.rate_period)));
   if (o.handler_timeout != ms(0)) parts.push_back("handler timeout " + human(o.handler_timeout));
   if (o.result_ttl != ms(0)) parts.push_back("result TTL " + human(o.result_ttl));
+  if (!o.on_failure.empty()) parts.push_back("failure notices to " + o.on_failure);
   return parts.empty() ? "none" : fmt::format("{}", fmt::join(parts, ", "));
 }
 
@@ -244,8 +250,10 @@ int queue_drop(const common& c, const std::string& name) {
 
 int queue_set(const common& c, const std::string& name, const queue_changes& changes, machine::queue_control control) {
   const bool has_controls = control.max_concurrency || control.rate_limit || control.rate_period ||
-                            control.handler_timeout || control.result_ttl;
-  auto node = has_controls ? connect_for_queue_control(c) : connect_for_queues(c);
+                            control.handler_timeout || control.result_ttl || control.on_failure;
+  auto node = control.on_failure ? connect_for_failure_notices(c)
+              : has_controls     ? connect_for_queue_control(c)
+                                 : connect_for_queues(c);
   control.queue = name;
   if (has_controls) node.ask(wire::control_queue{std::move(control)}, c.patience());
   wire::queue_info q;

@@ -291,6 +291,10 @@ class queue_words : word_group {
              "Stop a handler after this long, and count a failed attempt [default: 0, no timeout]");
     add_span(s, "--result-ttl", control_.result_ttl,
              "Keep finished entries and their results for this long [default: 0, not kept]");
+    s->add_option_function<std::string>(
+         "--on-failure", [this](const std::string& target) { control_.on_failure = target; },
+         "Add a notice to this queue when an entry is dead-lettered or expires [default: '', none]")
+        ->type_name("QUEUE");
   }
 
   std::string name_;

@@ -16,7 +16,8 @@ function queueProperties(q) {
     'Maximum concurrency': c.max_concurrency || 'off',
     'Rate limit': c.rate_limit ? `${number(c.rate_limit)} per ${exactDuration(c.rate_period_ms)}` : 'off',
     'Handler timeout': c.handler_timeout_ms ? exactDuration(c.handler_timeout_ms) : 'off',
-    'Result TTL': c.result_ttl_ms ? exactDuration(c.result_ttl_ms) : 'off'});
+    'Result TTL': c.result_ttl_ms ? exactDuration(c.result_ttl_ms) : 'off',
+    'Failure notices': c.on_failure ? `to ${c.on_failure}` : 'off'});
 }
 
 const workerRow = w => h('tr', null, first(ownerLink(w.name)),

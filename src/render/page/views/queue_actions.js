@@ -18,9 +18,11 @@ function editControls(queue, controls) {
   const scale = key => (key.endsWith('_ms') ? 1000 : 1);
   const inputs = Object.entries(controlLabels).map(([key, label]) =>
     field(label, {name: key, type: 'number', min: 0, step: 1 / scale(key), value: controls[key] / scale(key)}));
+  inputs.push(field('Queue for failure notices (empty for none)', {name: 'on_failure', value: controls.on_failure}));
+  const parse = (key, text) => (key in controlLabels ? Math.round(text * scale(key)) : text.trim());
   return showDialog('Set controls', [h('p', null, 'Limits apply to the whole cluster. Enter 0 to disable a limit, the timeout or the TTL.'), inputs], {
     async submit(values) {
-      const edited = Object.entries(values).map(([key, text]) => [key, Math.round(text * scale(key))]).filter(([key, n]) => n !== controls[key]);
+      const edited = Object.entries(values).map(([key, text]) => [key, parse(key, text)]).filter(([key, value]) => value !== controls[key]);
       if (!edited.length) return null;
       await patchQueue(queue, Object.fromEntries(edited));
       return `The controls of ${queue} are updated`;
