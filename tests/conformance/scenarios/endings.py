@@ -89,7 +89,8 @@ class Trial:
     def log(self) -> set[str]:
         """Returns the kinds of the messages about this queue, and any other such message itself."""
         entry = f"entry {self.entry} of queue {self.name}"
-        kinds = {"exception": [REASON], "timeout": [entry, "timed out"], "waiting": [entry, "coterie instance revoke"]}
+        kinds = {"exception": [REASON], "timeout": [entry, "timed out"], "waiting": [entry, "coterie instance revoke"],
+                 "ended session": ["was closed or revoked"]}
         return {next((kind for kind, parts in kinds.items() if all(part in line for part in parts)), line)
                 for line in self.operator.logged(containing=self.name)}
 
@@ -138,7 +139,8 @@ def cancel(trial: Trial) -> None:
 
 
 def expiry(trial: Trial) -> None:
-    trial.add(expires=1, delay=2)
+    trial.add(expires=1)
+    becomes(lambda: trial.bed.http("a", "GET", f"queues/{trial.name}")["oldest_ms"] > 2000)
     trial.add_worker()
 
 
@@ -216,6 +218,7 @@ class Ending:
     state: str
     notice: str | None
     log: str | None
+    optional_log: str | None = None  # Whether this message appears depends on the language or on the handler's speed.
 
 
 ENDINGS = {
@@ -230,9 +233,9 @@ ENDINGS = {
     "expiry": Ending(expiry, [], False, "expired", "expired", None),
     **{f"{label}, {case}": ending for label, end in (("drain", "passivate"), ("close", "close")) for case, ending in {
         "finished in time": Ending(partial(finished_in_time, end=end), [1], False, "completed", None, None),
-        "stopped at the deadline": Ending(partial(stop_obeyed, end=end), [1, 1], False, "completed", None, None),
+        "stopped at the deadline": Ending(partial(stop_obeyed, end=end), [1, 1], False, "completed", None, None, "waiting"),
         "ignored": Ending(partial(stop_ignored, end=end), [1], False, "completed", None, "waiting"),
-        "ignored and revoked": Ending(partial(revoked, end=end), [1, 1], True, "completed", None, "waiting")}.items()},
+        "ignored and revoked": Ending(partial(revoked, end=end), [1, 1], True, "completed", None, "waiting", "ended session")}.items()},
     "kill": Ending(partial(killed, times=1), [1, 1], False, "completed", None, None),
     "kill, with a short timeout": Ending(partial(killed_with_timeout, has_started=True), [1, 1], False, "completed", None, None),
     "kill before the start, with a short timeout": Ending(partial(killed_with_timeout, has_started=False), [1], False, "completed", None, None),
@@ -248,7 +251,8 @@ def verify(trial: Trial, expected: Ending) -> None:
     overlap = any(later.began < earlier.ended for earlier, later in zip(trial.runs, trial.runs[1:]))
     equal(([run.task.attempt for run in trial.runs], overlap, status["state"], trial.notice(status)),
           (expected.attempts, expected.overlap, expected.state, expected.notice))
-    becomes(trial.log, {expected.log} - {None})
+    becomes(lambda: not expected.log or expected.log in trial.log())
+    equal(trial.log() - {expected.log, expected.optional_log}, set())
 
 
 @scenario("Queues", "Every ending has the documented runs, overlap, final state, failure notice and log")
