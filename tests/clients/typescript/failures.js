@@ -69,10 +69,12 @@ await test("the log and onError identify the entry", async (use) => {
 await test("an entry that has timed out keeps its handler's failure", async (use) => {
   const queue = cluster.queue("failures.late");
   const id = await queue.add("m", { attempts: 1, handlerTimeoutMs: 100 });
-  use(await queue.work(async (_, { signal }) => {
-    throw new Error("the query was interrupted", { cause: await aborted(signal) });
-  }));
-  await eventually(async () => (await queue.entry(id)).state === "dead");
+  await warningsOf(async () => {
+    use(await queue.work(async (_, { signal }) => {
+      throw new Error("the query was interrupted", { cause: await aborted(signal) });
+    }));
+    await eventually(async () => (await queue.entry(id)).state === "dead");
+  });
   const [{ outcome, failure }] = (await queue.entry(id)).history;
   // On a stalled machine, the entry can time out before its handler starts.
   assert.deepEqual([outcome, failure?.message ?? "the query was interrupted"],
