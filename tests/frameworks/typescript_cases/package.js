@@ -8,7 +8,8 @@ import { LONG, outputOf } from "./support.js";
 const require = createRequire(import.meta.url);
 const EXPORTS = {
   "coterie": [
-    "CoterieError", "Postpone", "Reject", "Retry", "atomicRead", "atomicWrite", "connect", "start",
+    "CoterieError", "Postpone", "Reject", "Retry", "atomicRead", "atomicWrite", "connect",
+    "failureNotice", "start",
   ],
   "coterie/express-session": ["CoterieStore"],
   "coterie/keyv": ["KeyvCoterie"],
