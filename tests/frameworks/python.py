@@ -5,7 +5,7 @@ usage: COTERIE=path/to/coterie python.py [--long] [PYTEST_OPTION...]
 
 --long adds the expensive cases, and those for Django 6 and OpenTelemetry, which it installs temporarily from conda-forge.
 To test another Django version, run this script with a Python that has it and pytest.
-The cases with released versions take their clients from git, and the node of 0.4.0 from COTERIE_RELEASED.
+The cases with released versions take their clients from git, and the nodes of 0.4.0 and 0.6.0 from COTERIE_RELEASED.
 tests/clients/python.py runs the linter and the type checker on the package itself.
 """
 
@@ -19,6 +19,7 @@ import tempfile
 HERE = pathlib.Path(__file__).resolve().parent
 CASES = HERE / "python_cases"
 SOURCE = HERE.parents[1] / "src/clients/python"
+EXAMPLES = sorted((HERE.parents[1] / "docs/examples").glob("*.py"))
 CONDA_CASES = ["test_django_tasks.py", "test_django_results.py", "test_tracing.py", "test_fastapi.py", "test_managed_node.py"]
 
 sys.dont_write_bytecode = True
@@ -35,15 +36,16 @@ def has_pytest(python):
 
 
 def released_parts(folder: pathlib.Path) -> dict[str, str]:
-    """Returns variables with the paths of the released clients and node, as far as they are available."""
+    """Returns variables with the paths of the released clients and nodes, as far as they are available."""
     folder.mkdir()
     parts = {"RELEASES": " ".join(RELEASES), "RELEASED_CLIENTS": str(folder)}
     for version, commit in RELEASES.items():
         archive = subprocess.run(["git", "-C", HERE.parents[1], "archive", f"--prefix={version}/", f"{commit}:src/clients/python"], capture_output=True)
         if archive.returncode == 0:
             subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-    if RELEASES["0.4.0"] in os.environ.get("COTERIE_RELEASED", ""):
-        parts["RELEASED_NODE"] = released(folder / "nodes", "coterie").get(RELEASES["0.4.0"], "")
+    if any(commit in os.environ.get("COTERIE_RELEASED", "") for commit in RELEASES.values()):
+        nodes = released(folder / "nodes", "coterie")
+        parts.update({f"RELEASED_NODE_{version.replace('.', '_')}": nodes.get(commit, "") for version, commit in RELEASES.items()})
     return parts
 
 
@@ -63,14 +65,14 @@ def main():
         return 77
     options = [word for word in sys.argv[1:] if word != "--long"]
     selection = [] if "--long" in sys.argv else ["-m", "not long"]
-    lint = subprocess.run(["flake8", "--isolated", "-j1", "--max-line-length=160", CASES, __file__, HERE.parents[1] / "docs/examples/fastapi_archive.py"])
+    lint = subprocess.run(["flake8", "--isolated", "-j1", "--max-line-length=160", CASES, __file__, *EXAMPLES])
     with tempfile.TemporaryDirectory(prefix="coterie-py-") as folder:
         # Child processes share the bytecode of these copies, and the source tree stays clean.
         cases = shutil.copytree(CASES, pathlib.Path(folder, "cases"))
         shutil.copytree(SOURCE / "coterie", cases / "coterie")
         shutil.copy(HERE.parents[1] / "docs/how-to/python-applications.md", cases)
-        shutil.copy(HERE.parents[1] / "docs/examples/python_tracing.py", cases)
-        shutil.copy(HERE.parents[1] / "docs/examples/fastapi_archive.py", cases)
+        for example in EXAMPLES:
+            shutil.copy(example, cases)
         env = {**os.environ, "COTERIE_BIN": os.path.abspath(os.environ["COTERIE"]), "PYTHONDONTWRITEBYTECODE": "", "XDG_STATE_HOME": f"{folder}/state",
                "PYTHONPATH": os.pathsep.join(filter(None, [str(cases), os.environ.get("PYTHONPATH")])),
                "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_PLUGINS": "coterie.testing.pytest_plugin", **released_parts(pathlib.Path(folder, "released"))}

@@ -7,6 +7,7 @@ from unittest import mock
 import pytest
 
 from coterie.tasks import TaskFailed, TaskResult
+from coterie.tasks._execution import RetryPolicy
 from support import until
 
 pytest.importorskip("django.tasks", reason="django.tasks needs Django 6.0 or later")
@@ -53,6 +54,21 @@ def test_retries_and_signals(app, queue, failures, status):
         assert result.errors[0].exception_class is KeyError and result.errors[0].traceback.endswith("KeyError: 'attempt 2'\n")
     else:
         assert result.return_value == result.id
+
+
+def test_the_workers_retries_apply_and_a_final_timeout_sends_a_signal(app, client, queue):
+    seen = []
+
+    def record(task_result, **_):
+        seen.append(task_result.status)
+
+    signals.task_finished.connect(record)
+    client.queue(queue).set_controls(handler_timeout=1)
+    with mock.patch.object(app.wait_for_stop.get_backend(), "_policy", RetryPolicy()):
+        client.queue(queue).pause()
+        result = app.wait_for_stop.using(queue_name=queue).enqueue()
+    client.queue(queue).resume()
+    assert (finished(result).status, result.attempts, seen) == ("FAILED", 2, ["FAILED"])
 
 
 def test_priorities_deferral_and_cancellation(app, queue):

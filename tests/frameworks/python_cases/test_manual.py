@@ -37,6 +37,18 @@ def test_the_fastapi_example(coterie_client, python, project):
     assert read_until(process, "enqueued") == "enqueued default:1\n" and coterie_client.values.get("users/ada")
 
 
+@pytest.mark.coterie(timeout=PATIENCE)
+def test_the_chain_and_the_failure_hook(coterie_client, python, project):
+    process = python("-c", """if True:
+        import coterie.tasks, orders, steps
+        with coterie.tasks.TaskWorker() as worker:
+            steps.register_all(["ada", "bob"])
+            orders.ship.enqueue(17)
+            worker.wait_until_idle()""", cwd=project)
+    output = process.communicate(timeout=PATIENCE)[0]
+    assert output.count("sending to") == 2 and coterie_client.values.get("orders/17").text == "not shipped: failed", output
+
+
 @pytest.mark.coterie(managed=True, timeout=PATIENCE)
 def test_the_settings_and_the_schedule(django_project, coterie_client, python, project):
     read_until(python("-m", "django", "coterie_worker", "reports", "--settings=settings", cwd=project), "ready for tasks")

@@ -1,4 +1,4 @@
-"""Tasks and the Django back ends beside the released clients, and on a node of version 0.4.0."""
+"""Tasks and the Django back ends beside the released clients, and on released nodes."""
 
 import os
 from concurrent.futures import ThreadPoolExecutor
@@ -7,7 +7,7 @@ from unittest import mock
 import pytest
 
 import coterie
-from coterie.tasks import TaskFailed, TaskResult, TaskWorker, _definition, _execution
+from coterie.tasks import TaskFailed, TaskResult, TaskWorker, _definition, _execution, _failures, task
 from coterie.testing import LocalCluster
 from shop import pool_tasks
 from shop.versioned_tasks import succeed_in
@@ -26,13 +26,16 @@ def released_python(python, tmp_path, version):
     return lambda *args: python(*args, cwd=tmp_path, env={**os.environ, "PYTHONPATH": os.pathsep.join([path, os.getcwd()])})
 
 
+def released_cluster(version: str) -> LocalCluster:
+    if not (program := os.environ.get(f"RELEASED_NODE_{version.replace('.', '_')}")):
+        pytest.skip(f"COTERIE_RELEASED does not name version {version}")
+    with mock.patch.dict(os.environ, COTERIE_BIN=program):
+        return LocalCluster(timeout=PATIENCE)
+
+
 @pytest.fixture
 def released_node(client):
-    if not (program := os.environ.get("RELEASED_NODE")):
-        pytest.skip("COTERIE_RELEASED does not name version 0.4.0")
-    with mock.patch.dict(os.environ, COTERIE_BIN=program):
-        local = LocalCluster(timeout=PATIENCE)
-    with local, local.as_default():
+    with released_cluster("0.4.0") as local, local.as_default():
         yield local.connect()
 
 
@@ -79,6 +82,30 @@ def test_an_entry_that_a_released_worker_has_postponed_keeps_its_retries(release
     worker.wait(PATIENCE)
     with TaskWorker(queue):
         assert result.get(PATIENCE) == 12
+
+
+def test_hooks_and_the_deployed_retries_apply_after_the_upgrade_to_level_7(client, queue, caplog, monkeypatch):
+    def attempts_of_a_failing_call():
+        old = local.connect().queue(queue)
+        return old.wait(old.add("{}", type="failing", attempts=1), PATIENCE).attempt
+
+    calls = []
+    monkeypatch.setattr(_failures, "CHECK_INTERVAL", 0.1)
+    with released_cluster("0.6.0") as local, local.as_default(), mock.patch.dict(_definition.registry, clear=True):
+        task(name="failing", queue=queue, retries=1, backoff=0, on_failure=task(name="hook", queue=queue)(lambda failed: calls.append(failed)))(lambda: 1 / 0)
+        with TaskWorker() as worker:
+            assert attempts_of_a_failing_call() == 1
+            worker.wait_until_idle(PATIENCE)
+            assert "tasks keep the timeout and the attempts that their producers stored" in caplog.text and not calls
+            local.nodes[0]._command[0] = os.environ["COTERIE_BIN"]
+            local.nodes[0].restart()
+            upgraded = local.connect().queue(queue)
+            until(lambda: upgraded.info().controls.on_failure)
+            shared = coterie.tasks.cluster()
+            shared._thread.run(shared._inner._client.transport.fallbacks.check)
+            assert attempts_of_a_failing_call() == 2
+            assert until(lambda: calls)[0].attempt == 2
+    assert "on_failure hooks do not run" in caplog.text and "upgrade all nodes to 0.7.0" in caplog.text
 
 
 def test_tasks_below_level_6(released_node, queue, monkeypatch):

@@ -87,3 +87,22 @@ def test_the_django_command_discovers_tasks_and_recycles_connections(django_proj
     assert len({loop_id.using(queue=queue).enqueue().get(PATIENCE) for _ in range(2)}) == 1
     worker.terminate()
     assert worker.wait(PATIENCE) == 0
+
+
+@pytest.mark.parametrize("pool", ["threads", "processes"])
+@pytest.mark.parametrize("ending", ["signal", "drain"])
+def test_a_task_that_ignores_the_deadline_keeps_its_entry_and_is_named(python, client, queue, pool, ending):
+    worker = python("-c", f"""if True:
+        import signal, threading
+        from coterie.tasks import _command, cluster, configure
+        configure(instance={queue!r}, timeout={3 if ending == "signal" else PATIENCE})
+        signal.signal(signal.SIGUSR1, lambda *_: threading.Thread(target=lambda: cluster().instance.passivate(drain=0.1)).start())
+        _command.main()""", "shop.tasks", f"--queue={queue}", f"--pool={pool}")
+    result = read_line.using(queue=queue).enqueue()
+    read_until(worker, "reading")
+    fence = result.status().fence
+    with TaskWorker(queue):
+        worker.send_signal(signal.SIGTERM if ending == "signal" else signal.SIGUSR1)
+        assert f"entry {result.status().id} of queue {queue}" in read_until(worker, "coterie instance revoke")
+        print("finished", file=worker.stdin, flush=True)
+        assert (result.get(PATIENCE), result.status().fence) == ("finished", fence)

@@ -5,6 +5,8 @@ from decimal import Decimal
 
 from django.tasks import task
 
+from coterie.tasks import running_task
+
 calls = []
 
 
@@ -30,3 +32,8 @@ def convert(kind):
 async def wait_forever():
     calls.append("waiting")
     await asyncio.Event().wait()
+
+
+@task
+def wait_for_stop():
+    running_task().delivery.stop.wait()

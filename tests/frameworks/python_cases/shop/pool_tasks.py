@@ -88,3 +88,8 @@ def postpone_once():
 def exit_after_completing():
     running_task().delivery.done("17")
     os._exit(3)
+
+
+@task(retries=2, backoff=0)
+def fail_twice():
+    assert running_task().attempt == 3

@@ -1,0 +1,126 @@
+"""The worker's definition of a task decides its timeout and retries, and `entry` adds a call elsewhere."""
+
+import json
+import logging
+import threading
+from datetime import datetime, timedelta, timezone
+from unittest import mock
+
+import pytest
+
+import coterie
+from coterie.tasks import TaskFailed, TaskResult, TaskWorker, _slots, running_task, task
+from shop import pool_tasks
+from support import PATIENCE, read_until, until
+
+
+def logged(caplog, result: TaskResult) -> list[tuple[str, str]]:
+    """Returns the level and the first line of each warning or error about the task."""
+    records = [one for one in caplog.records if one.levelno >= logging.WARNING and "replacing" not in one.getMessage()]
+    return [(one.levelname, one.getMessage().partition("\n")[0].partition(f"({result.id}) ")[2]) for one in records]
+
+
+def test_the_worker_replaces_only_options_that_differ(client, queue):
+    def define(**options):
+        @task(queue=queue, name=queue, backoff=0, **options)
+        def succeed_in(attempt):
+            assert running_task().attempt == attempt
+        return succeed_in
+
+    old = define(timeout=777)
+    with TaskWorker(queue), pytest.raises(TaskFailed):
+        (retried := old.enqueue(3)).get(PATIENCE)
+    client.queue(queue).retry_all()
+    foreign = client.queue(queue).add('{"args": [3]}', type=queue)
+    results = [retried, old.enqueue(3), TaskResult(f"{queue}:{foreign}"), define(timeout=timedelta(seconds=888.0004), retries=2).enqueue(3)]
+    with mock.patch.object(coterie.Task, "_set_options", autospec=True, side_effect=coterie.Task._set_options) as set_options, TaskWorker(queue):
+        assert [result.get(PATIENCE) for result in results] == [None] * 4
+    assert {(one.attempt, one.attempts, one.handler_timeout) for one in map(TaskResult.status, results)} == {(3, 3, 888)}
+    assert set_options.call_count == 3
+
+    waiting = define(timeout=777, retries=2).enqueue(3)
+    define()
+    with TaskWorker(queue), pytest.raises(TaskFailed):
+        waiting.get(PATIENCE)
+    assert (waiting.status().attempt, waiting.status().handler_timeout) == (1, None)
+
+
+def test_a_task_does_not_start_until_its_options_are_stored(client, queue):
+    def set_options(delivery, *options):
+        if not failures:
+            failures.append(delivery.fence)
+            raise coterie.Unavailable("no quorum")
+        original(delivery, *options)
+
+    failures, original = [], coterie.Task._set_options
+    task(queue=queue, name=queue, timeout=777)(lambda: running_task().delivery.handler_timeout)
+    with mock.patch.object(coterie.Task, "_set_options", set_options), TaskWorker(queue):
+        status = client.queue(queue).wait(client.queue(queue).add("{}", type=queue), PATIENCE)
+    assert (json.loads(status.result), status.attempt) == (777, 1) and status.fence != failures[0]
+
+
+def test_a_stored_timeout_that_has_just_passed_uses_no_attempt(client, queue):
+    def set_options_late(delivery, *options):
+        until(delivery._has_timed_out)
+        original(delivery, *options)
+
+    original, runs = coterie.Task._set_options, []
+    task(queue=queue, name=queue)(lambda: runs.append(running_task().attempt))
+    with mock.patch.object(coterie.Task, "_set_options", set_options_late), TaskWorker(queue):
+        status = client.queue(queue).wait(client.queue(queue).add("{}", type=queue, handler_timeout=1, attempts=1), PATIENCE)
+    assert (status.state, runs) == ("completed", [1])
+
+
+@pytest.mark.parametrize("ending", ["raises", "returns", "is stuck"])
+def test_a_timeout_is_logged_and_followed_by_the_tasks_backoff(client, queue, ending, caplog, monkeypatch):
+    @task(queue=queue, timeout=1, retries=1, backoff=3000)
+    def slow():
+        (released if ending == "is stuck" else running_task().delivery.stop).wait(PATIENCE)
+        assert ending != "raises"
+
+    released = threading.Event()
+    if ending == "is stuck":
+        monkeypatch.setattr(_slots, "STUCK_AFTER", 0)
+    with TaskWorker(queue, concurrency=1):
+        result = slow.enqueue()
+        until(lambda: result.status().state == "delayed")
+        assert result.status().due > datetime.now(timezone.utc) + timedelta(seconds=2000)
+        client.queue(queue).retry_all(coterie.EntryFilter(states="delayed"))
+        until(lambda: "is dead-lettered" in caplog.text)
+        released.set()
+        with pytest.raises(TaskFailed, match="timed out after 1000 ms"):
+            result.get(PATIENCE)
+    lines = [(level, text[:26]) for level, text in logged(caplog, result) if not text.startswith(("is stuck", "was ignored"))]
+    assert lines == [("WARNING", "timed out, and is retried "), ("ERROR", "is dead-lettered because i")]
+
+
+def test_a_pool_applies_the_definition_and_logs_a_final_timeout(client, python, queue):
+    worker = python("-m", "coterie.tasks", "shop.pool_tasks", "--pool=processes", f"--queue={queue}", "--log-level=error")
+    for function in (pool_tasks.hang, pool_tasks.hang_in_coroutine):
+        client.queue(queue).add("{}", type=function.name, attempts=5)
+    flaky = client.queue(queue).add("{}", type=pool_tasks.fail_twice.name, attempts=1)
+    lines = [read_until(worker, "is dead-lettered") for _ in range(2)]
+    assert all(" ERROR " in line and "because it timed out" in line for line in lines), lines
+    assert client.queue(queue).wait(flaky, PATIENCE).state == "completed"
+
+
+def test_entries_for_a_chain_and_a_fan_out(client, queue):
+    @task(retries=2, timeout=777, priority=7)
+    def double(number):
+        return 2 * number
+
+    @task(queue=queue)
+    def chain(number):
+        following = double.using(queue=queue, group="chained")
+        client.values.transact(coterie.Enqueue(following.queue, following.entry(number)), coterie.Complete(running_task().delivery))
+
+    with pytest.raises(TypeError, match="number"):
+        double.entry()
+    ids = client.queue(queue).add_all(double.using(priority=1, key=number).entry(number=number) for number in (1, 2, 1))
+    assert ids[0] == ids[2]
+    assert [(one.type, one.priority, one.attempts, one.handler_timeout) for one in client.queue(queue).entries()] == [(double.name, 1, 3, 777)] * 2
+    with TaskWorker(queue) as worker:
+        assert chain.enqueue(21).get(PATIENCE) is None
+        worker.wait_until_idle(PATIENCE)
+    assert [(one.result, one.group) for one in client.queue(queue).entries(coterie.EntryFilter(type=double.name))] == [
+        (b"2", None), (b"4", None), (b"42", "chained")]
