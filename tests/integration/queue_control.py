@@ -111,7 +111,7 @@ def failure_notices(n: Node) -> None:
     n.out("queue set orders --on-failure orders.failures")
     check("queue show names the target", "failure notices to orders.failures" in n.out("queue show orders"))
     n.fails("queue set orders.failures --on-failure orders", 1, "would return to it")
-    n.fails("queue remove orders.failures --whole-queue", 1, "receives the failure notices of 'orders'")
+    n.fails("queue remove orders.failures --whole-queue", 6, "receives the failure notices of 'orders'")
     n.out("queue set orders.failures --max-entries 1")
     first, second = n.add("orders t - --group g", b"1\n2\n")
     n.out("queue work orders --drain -- sh -c", r"""printf 'a "quote" \377'; exit 65""")
