@@ -185,7 +185,7 @@ class ScriptedNode:
         known = request.json["known"]
         self.changed.wait_for(lambda: f"version {self.version}" not in known or request.is_answered, request.json["wait_ms"] / 1000)
         tickets = [one["ticket"] for one in self.work] + [f"version {self.version}"]
-        ok(**self.state, work=[one for one in self.work if one["ticket"] not in known], tickets=tickets)(request)
+        ok(**self.state, work=[one for one in self.work if one["ticket"] not in known], tickets=tickets, ends_overdue_work=True)(request)
 
     def unpack(self, batch: Request) -> None:
         batch.begin(FRAMES)
