@@ -19,7 +19,7 @@ public final class Closing {
 
   private static void exitWhileClosing(Coterie cluster) throws InterruptedException {
     try (var held = cluster.lock("closing.held")) {
-      new Thread(() -> cluster.close(Kit.LONG)).start();
+      new Thread(() -> cluster.drainAndClose(Kit.LONG)).start();
       held.ending().await();
       new Thread(() -> System.exit(0)).start();
       // The client's own hook would have taken the lock by now.

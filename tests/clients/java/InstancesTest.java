@@ -113,7 +113,7 @@ final class InstancesTest extends Fixture {
   void boundTaskCanCloseItsClient() throws Exception {
     var client = builder("a").drain(Duration.ofDays(1)).connect();
     var executor = client.instance().boundExecutor();
-    done(executor.submit(() -> client.close()));
+    done(executor.submit(client::close));
     assertEquals("client_closed", rejection(executor));
   }
 

@@ -109,7 +109,7 @@ final class ShutdownTest extends Fixture {
 
   private static Future<?> closeBeside(Coterie client, Duration drain) {
     return beside(() -> {
-      client.close(drain);
+      client.drainAndClose(drain);
       return null;
     });
   }

@@ -380,7 +380,7 @@ public final class Driver {
     switch (op) {
       case "close", "release" -> {
         if (r.has("drain")) {
-          c.close(seconds("drain").get());
+          c.drainAndClose(seconds("drain").get());
         } else {
           ((AutoCloseable) target).close();
         }

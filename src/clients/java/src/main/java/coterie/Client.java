@@ -157,7 +157,7 @@ final class Client {
     return System.nanoTime() + Threads.nanos(drain());
   }
 
-  /** Returns the deadline of close(Duration), once that has begun to drain. */
+  /** Returns the deadline of drainAndClose, once that has begun to drain. */
   OptionalLong givenDeadline() {
     return givenDeadline;
   }

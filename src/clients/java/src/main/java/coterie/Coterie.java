@@ -268,9 +268,9 @@ public final class Coterie implements AutoCloseable {
   }
 
   /**
-   * Closes the client like {@link #close(Duration)}, with the {@link Builder#drain} time. However,
-   * it waits for locks only in a client from {@link #start()}, and only for those that other
-   * running threads have acquired.
+   * Closes the client like {@link #drainAndClose(Duration)}, with the {@link Builder#drain} time.
+   * However, it waits for locks only in a client from {@link #start()}, and only for those that
+   * other running threads have acquired.
    */
   @Override
   public void close() {
@@ -289,7 +289,7 @@ public final class Coterie implements AutoCloseable {
    * then detaches from its node, and the last one waits until the node has handed over its
    * leadership.
    */
-  public void close(Duration drain) {
+  public void drainAndClose(Duration drain) {
     client.close(Objects.requireNonNull(drain, "drain"));
   }
 
@@ -363,8 +363,8 @@ public final class Coterie implements AutoCloseable {
     /**
      * Sets how long {@code close()} and passivation wait for running callbacks before they
      * interrupt them, and how long they wait for locks to be released (default: 10 s). A time that
-     * you pass to {@link Coterie#close(Duration)} or {@link Instance#passivate(Duration)} overrides
-     * it.
+     * you pass to {@link Coterie#drainAndClose(Duration)} or {@link Instance#passivate(Duration)}
+     * overrides it.
      */
     public Builder drain(Duration span) {
       toFinish = span;
