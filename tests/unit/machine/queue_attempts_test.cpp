@@ -61,7 +61,6 @@ TEST_CASE("queues: the history says how each unsuccessful delivery ended", "[que
   report_outcome(w, work_outcome::lost);
   w.advance(5s);
   report_outcome(w, work_outcome::failed, {{"Killed"}});
-  w.advance(30s);  // A timeout waits for the queue's backoff.
   report_outcome(w, work_outcome::refused, {{"Late"}});
   const auto history = w.disk.all<entry_attempt>();
   REQUIRE(history.size() == 4);
