@@ -245,9 +245,10 @@ ENDINGS = {
 
 def verify(trial: Trial, expected: Ending) -> None:
     expected.act(trial)
-    status = trial.operator.wait(name=trial.name, entry=trial.entry, timeout=TIMEOUT - 10)
-    while trial.has_new_run():
-        trial.finish(trial.next_run())
+    waiting = trial.operator.begin("wait", name=trial.name, entry=trial.entry, timeout=TIMEOUT - 10)
+    while eventually(lambda: trial.has_new_run() or not waiting.empty(), TIMEOUT) and trial.has_new_run():
+        trial.finish(trial.next_run())  # The comparison below reports this surplus run.
+    status = waiting.take()
     overlap = any(later.began < earlier.ended for earlier, later in zip(trial.runs, trial.runs[1:]))
     equal(([run.task.attempt for run in trial.runs], overlap, status["state"], trial.notice(status)),
           (expected.attempts, expected.overlap, expected.state, expected.notice))
