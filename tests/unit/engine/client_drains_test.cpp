@@ -142,7 +142,7 @@ TEST_CASE("client drains: a queue entry stays with its handler until the session
   c.has_stopped = true;
   CHECK(!c.await_notice(long_drain));
   CHECK(c.queue().taken == 1);
-  const auto waiting = expect<wire::status_info>(w.ask(1, wire::get_status{})).conditions.at(0);
+  const auto waiting = expect<wire::status_info>(w.ask(1, wire::get_status{})).conditions.back();
   CHECK(waiting.summary == fmt::format("the queue q has the entry 1 at the passive instance shop/web (session {})",
                                        c.header.session.value));
   CHECK_THAT(waiting.remedy, Catch::Matchers::Matches(".*coterie instance revoke.*"));

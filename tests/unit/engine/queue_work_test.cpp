@@ -78,7 +78,7 @@ TEST_CASE("a handler that outlasts the passivation of its node keeps its entry",
   w.run(60s);
   CHECK(w.answers(passivation).over);
   CHECK(w.given(other).empty());
-  CHECK(expect<wire::status_info>(w.ask(0, wire::get_status{})).conditions.at(0).summary ==
+  CHECK(expect<wire::status_info>(w.ask(0, wire::get_status{})).conditions.back().summary ==
         "the queue q has the entry 1 at the passive node b");
   SECTION("its result counts") {
     CHECK(is<wire::done>(w.end(1, w.given(stubborn).at(0), machine::work_outcome::done)));
