@@ -88,8 +88,7 @@ endforeach
 # Applications with client sessions freeze, retry and move between nodes.
 test('sim_clients', sim, args: ['--clients', '--seeds', '40', '--repeat-every', '10', '--marks', files('client_marks.txt')],
   suite: 'sim', timeout: 300)
-foreach bug : ['repeated_client_write', 'stale_renewal', 'silent_isolation', 'minority_confirmation', 'surviving_session',
-  'requeuing_drain']
+foreach bug : ['repeated_client_write', 'stale_renewal', 'silent_isolation', 'minority_confirmation', 'surviving_session']
   test('sim_finds_' + bug, sim, args: ['--clients', '--bug', bug, '--once', '--seeds', '200'],
     suite: bug == 'silent_isolation' ? ['sim', 'slow'] : 'sim', timeout: 300)
 endforeach
@@ -115,6 +114,7 @@ foreach kept : [
   'changes_cross_changes',
   'copy_of_the_only_member',
   'entries_outlast_a_leap',
+  'handler_outlasts_drain',
   'invalidation_dies_with_its_node',
   'last_voter_leaves',
   'late_renewal',
@@ -135,6 +135,7 @@ foreach bug, kept : {
   'cursor_from_zero': 'new_cursors',
   'moving_past': 'entries_outlast_a_leap',
   'paused_schedule': 'entries_outlast_a_leap',
+  'requeuing_drain': 'handler_outlasts_drain',
   'skipped_delay': 'lost_holds_with_delays',
   'stale_change': 'changes_cross_changes',
   'stale_lease': 'late_renewal',
