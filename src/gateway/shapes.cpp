@@ -333,7 +333,7 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"session",
      "An open session. `handle` is the secret value of the header Coterie-Session, and `window` limits the "
      "unacknowledged writes.",
-     "id:integer handle:string ttl_ms:integer valid_ms:integer window:integer active:boolean"},
+     "id:integer handle:string ttl_ms:integer valid_ms:integer window:integer active:boolean node_active:boolean"},
     {"session_renewal", "A renewal. `process` identifies a client process on the node's machine.", "process?:string"},
     {"session_poll", "A poll, with the highest index that the client has seen and the tickets of its previous poll.",
      "after?:integer known?:[string] wait_ms?:integer"},

@@ -18,6 +18,7 @@ OPEN, RENEW, POLL, CLOSE = "POST sessions", "POST session/renew", "POST session/
 ACQUIRE, RELEASE, REGISTER, RESULTS = "POST session/locks", "DELETE session/locks", "PUT session/queues", "POST session/entries"
 RUN_RESULT = "POST session/runs"
 GET, PUT, ADD, APPEND, BATCH = "GET values", "PUT values", "POST queues", "POST journals", "POST batch"
+STATE = "GET instances"
 STATUS, PUBLISH, INVALIDATE, LEASES = "GET status", "POST messages", "DELETE caches", "POST leases/caches"
 EPOCH = "2026-01-01T00:00:00Z"
 
@@ -64,7 +65,7 @@ class ScriptedNode:
         self.scripts: dict[str, list[Reply]] = {route: [reply] for route, reply in {
             OPEN: self.open, RENEW: self.renew, POLL: self.poll, BATCH: self.unpack, GET: echo, PUT: ok(revision=1), ADD: accept_entries,
             APPEND: ok(ids=[1]), ACQUIRE: ok(fence="7"), RELEASE: ok(released=True),
-            STATUS: ok(node="n", cluster="c", ready=True, quorum=True, state="active"),
+            STATUS: ok(node="n", cluster="c", ready=True, quorum=True, state="active"), STATE: ok(passive=False, node_active=True),
             **dict.fromkeys([CLOSE, REGISTER, RESULTS, RUN_RESULT, PUBLISH, INVALIDATE, "PATCH session", "PUT session/runners", "DELETE session/runners",
                              "POST results"], ok())}.items()}
         self.listener = socket.socket(socket.AF_INET if tcp else socket.AF_UNIX)

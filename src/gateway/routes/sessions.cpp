@@ -87,7 +87,8 @@ void open_session(exchange& x) {
              {"ttl_ms", s.ttl.count()},
              {"valid_ms", s.valid.count()},
              {"window", s.window},
-             {"active", s.active}});
+             {"active", s.active},
+             {"node_active", !x.all.is_passive()}});
   });
 }
 

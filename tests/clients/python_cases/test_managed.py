@@ -37,6 +37,18 @@ if os.fork() == 0:
     print(cluster.values.get("worker").text, cluster.lock("parent", wait=0).name, flush=True)
 """
 
+CHECKING = """
+import os, time, coterie
+cluster = coterie.start(**SETTINGS)
+preview = cluster._inner._client.lifecycle.preview
+while not preview.has_quorum():  # A health check would register the parent.
+    time.sleep(0.01)
+if os.fork() == 0:
+    print(cluster.instance.ready(), cluster.instance.accepting_requests(), flush=True)
+    os._exit(0)
+os.wait()
+"""
+
 HOLDING = """
 import logging, time, coterie
 logging.disable()
@@ -271,6 +283,11 @@ async def test_a_cancelled_start_ends_its_command(folder):
 def test_a_dropped_client_leaves_its_node(settings):
     coterie.start(**settings).values.put("key", "value")
     until(lambda: gc.collect() >= 0 and not nodes_of(settings))
+
+
+def test_a_forked_child_passes_its_first_health_check(settings, program):
+    parent = program(CHECKING, settings)
+    assert parent.communicate(timeout=PATIENCE)[0] == "True True\n"
 
 
 def test_a_forked_child_has_its_own_claim_on_the_node(settings, program):

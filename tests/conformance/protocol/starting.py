@@ -5,10 +5,10 @@ import time
 from expect import NO_EFFECT, becomes, equal, fails
 from remote import Remote
 from rules import rule
-from scripted_node import OPEN, ScriptedNode
+from scripted_node import OPEN, STATE, ScriptedNode
 from wire import Reply, Request, ok, refuse, when
 
-STATE, SCHEDULE, TRIGGER, CONTROL = "GET instances", "PUT jobs", "POST runs", "PATCH queues"
+SCHEDULE, TRIGGER, CONTROL = "PUT jobs", "POST runs", "PATCH queues"
 START_TIME = 10
 ACTIVE = ok(passive=False, node_active=True)
 SECTION = "Start without a quorum"
@@ -64,9 +64,10 @@ def own_node(node: ScriptedNode) -> None:
     for one, state in ((node, refuse("unavailable")), (fallback, ACTIVE)):
         one.on(OPEN, refuse("no_quorum"))
         one.on(STATE, state)
+        one.has_quorum = False
     client = node.start(fallback, start_offline=True)
     health(client)
-    becomes(lambda: bool(fallback.seen(STATE) or node.seen(STATE)[3:]))
+    becomes(lambda: bool(fallback.seen(STATE) or node.seen(STATE, needs_quorum=False)[3:]))
     equal((fallback.seen(STATE), health(client)), ([], (False, False)))
     node.on(STATE, ACTIVE)
     becomes(lambda: health(client), (True, False))

@@ -22,6 +22,19 @@ def owners_among(*names: str) -> list[str | None]:
     return [max(names, key=lambda name: hashlib.sha256(f"{name}\0{key}".encode()).digest(), default=None) for key in KEYS]
 
 
+@scenario("Instances", "The first health check is right after the first write or the registration")
+def first_check(bed: Testbed) -> None:
+    writer, registered = bed.connect(drain_delay=0), bed.connect(application="checked", instance="one", drain_delay=0)
+    writer.put(key="checked", value="")
+    equal(health(writer), (True, True))
+    registered.register()
+    equal(health(registered), (True, True))
+    registered.passivate()
+    restarted = bed.connect(application="checked", instance="one", drain_delay=0)
+    restarted.put(key="checked", value="")
+    equal(health(restarted), (False, False))
+
+
 @scenario("Instances", "Readiness falls a drain delay before requests are refused")
 def drain_delay(bed: Testbed) -> None:
     script = bed.connect(drain_delay=600)  # It never asks for its health, so it must not wait.

@@ -40,9 +40,10 @@ class InstanceFacts(Service):
     def ready(self) -> bool:
         """Returns whether a load balancer should send requests here. It never blocks or raises.
 
-        It is true while the instance is active and its session reaches a quorum. It is false until
-        that is known, and as soon as passivation or `close` begins. The first call registers the
-        instance in the background.
+        It is true while the instance is active and reaches a quorum, and false as soon as
+        passivation or `close` begins. The answer is known once `start` has returned or, after
+        `connect`, the first call that uses the session, such as a write or `register`. Until then,
+        it is false. The first call registers the instance in the background.
         """
         return self._health().is_ready()
 

@@ -162,6 +162,7 @@ export async function connectWith(
   try {
     options.signal?.throwIfAborted();
     if (!transport.isLazy) await cluster.status({ signal: options.signal });
+    if (sessions.startup.hasManagedNode) await sessions.preview.start(options.signal);
     if (identity.followsNode) {
       await sessions.pausing.readFirstNode(options.signal);
       if (sessions.pausing.startsPaused) sessions.lifecycle.state = "passive";

@@ -7,6 +7,7 @@ import { Feed } from "../transport/feed.js";
 import { isFinal } from "../transport/transport.js";
 import { DRAIN_MS } from "../session/lifecycle.js";
 import { patchSession } from "../session/pausing.js";
+import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
 import { runBound } from "./bound-work.js";
 import { activeNames, instanceSource, ownerAmong } from "./instance-list.js";
@@ -65,16 +66,20 @@ export class Instance {
   }
 
   /**
-   * Returns whether a load balancer should send requests to this instance: it is active, and its
-   * session has just reached a quorum. The result is false until that is known, and from the start
-   * of a passivation or `close()`. Without sessions, it follows the status of the client's node.
+   * Returns whether a load balancer should send requests to this instance: it is active, and has
+   * just reached a quorum. The result is false from the start of a passivation or `close()`.
+   * Without sessions, it follows the status of the client's node.
+   *
+   * The answer is known once `start` has resolved or, after `connect`, the first call that uses the
+   * session, such as a write or `register`. Until then, it is false.
    *
    * It never blocks or throws. The first call registers the instance in the background.
    */
   ready(): boolean {
     if (!this.acceptingRequests() || this.#sessions.lifecycle.isLeaving) return false;
-    const { current, fallsBack } = this.#sessions;
-    return current ? current.hasQuorum && current.state.active : fallsBack && this.#isNodeReady;
+    const { current, fallsBack, preview } = this.#sessions;
+    if (current) return (current.hasQuorum || preview.hasQuorum) && current.state.active;
+    return preview.hasQuorum || (fallsBack && this.#isNodeReady);
   }
 
   /**
@@ -92,7 +97,7 @@ export class Instance {
       this.keepOpen();
       transport.detach(() => this.#watchNode()).catch(ignore);
     }
-    return lifecycle.isActive;
+    return lifecycle.isAccepting;
   }
 
   /**
@@ -166,7 +171,7 @@ export class Instance {
     rejectUnknown("instance.activate", options, CALL);
     const { lifecycle, transport } = this.#sessions;
     // This call must not overtake an earlier passivation that is still in its drain delay.
-    const hasNoDelay = (): boolean => !(lifecycle.isLeaving && lifecycle.isActive);
+    const hasNoDelay = (): boolean => !(lifecycle.isLeaving && lifecycle.isAccepting);
     if (!hasNoDelay()) {
       await lifecycle.changed.until(hasNoDelay, transport.timeoutOf(options), options.signal);
     }
@@ -217,7 +222,7 @@ export class Instance {
     for (;;) {
       try {
         const session = await this.#sessions.get({ signal, timeoutMs: Infinity, background: true });
-        if (session) await session.closed.finally(session.watch({ keepsProcessAlive: false }));
+        if (session) await this.#follow(session);
         else await this.#awaitSessions();
       } catch (error) {
         if (isFinal(error)) {
@@ -228,6 +233,15 @@ export class Instance {
       }
       await pause(1_000, signal, { background: true });
     }
+  }
+
+  async #follow(session: Session): Promise<void> {
+    session.changed.subscribe(() => {
+      // A new session at a passive node is active until the client has paused it.
+      const isConfirmed = session.nodeActive || !session.state.active;
+      if (session.wasPolled && isConfirmed) this.#sessions.preview.end();
+    });
+    await session.closed.finally(session.watch({ keepsProcessAlive: false }));
   }
 
   /** Reads the node's status whenever the client has fallen back, until it has a session. */

@@ -56,6 +56,7 @@ export class Lifecycle {
   /** It stays 0 until the application reports its health, because nobody would notice the delay. */
   drainDelayMs = 0;
   readonly #transport: Transport;
+  readonly #preview: { readonly isInService: boolean | undefined };
   readonly #listeners = new Set<Listener>();
   #session: Session | undefined;
   #isWatchingHandlers = false;
@@ -65,13 +66,19 @@ export class Lifecycle {
   #leaving = 0;
   #delayEnd = 0;
 
-  constructor(transport: Transport) {
+  constructor(transport: Transport, preview: { readonly isInService: boolean | undefined }) {
     this.#transport = transport;
+    this.#preview = preview;
   }
 
   /** Whether the instance is known to be active. This remains true during the drain delay. */
   get isActive(): boolean {
     return this.isKnown && this.state === "active";
+  }
+
+  /** Like `isActive`, but it also uses the preview, which starts no work. */
+  get isAccepting(): boolean {
+    return (this.#preview.isInService ?? this.isKnown) && this.state === "active";
   }
 
   /** Whether a passivation or the closing of the client is in progress. */
@@ -81,7 +88,7 @@ export class Lifecycle {
 
   /** Calls `action` after the drain delay, or synchronously if none applies. */
   async leave(action: () => Promise<void>, signal: Signal = new Scope()): Promise<void> {
-    if (this.#leaving++ === 0) this.#delayEnd = this.isActive ? now() + this.drainDelayMs : 0;
+    if (this.#leaving++ === 0) this.#delayEnd = this.isAccepting ? now() + this.drainDelayMs : 0;
     try {
       while (now() < this.#delayEnd) await pause(this.#delayEnd - now(), signal);
       await action();

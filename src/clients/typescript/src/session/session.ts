@@ -34,6 +34,8 @@ export interface Grant {
   validMs: number;
   window: number;
   active: boolean;
+  /** Nodes before 0.7.0 omit it. */
+  nodeActive?: boolean;
 }
 
 export interface Delivery {
@@ -97,8 +99,9 @@ export class Session {
   };
   /** Whether the node that responded last is active. */
   nodeActive = true;
-  /** Whether the latest poll has reached a node with a quorum. */
-  hasQuorum = false;
+  /** Whether the latest poll has succeeded or, without polls, an active node granted the lease. */
+  hasQuorum: boolean;
+  wasPolled = false;
   /** Whether the node of the latest poll aborts the runs of handlers that ignore a passivation. */
   endsOverdueWork = false;
 
@@ -132,6 +135,7 @@ export class Session {
     const { active } = grant;
     this.state = { index: 0, locks: new Map(), stop: new Set(), timedOut: new Set(), active };
     this.closed = new Promise((resolve) => (this.#onClosed = resolve));
+    this.hasQuorum = grant.nodeActive ?? false;
     this.#grant = grant;
     this.#process = process;
     this.#sequence = new Sequence(grant.window, transport.endpoints.length);
@@ -323,6 +327,7 @@ export class Session {
       { endpoint, streak, ...HEARTBEAT },
     );
     this.#accept(renewal);
+    if (!this.#isPolling) this.hasQuorum = renewal.nodeActive;
     this.changed.notify();
     if (this.isValid() && sentAt + renewal.validMs > this.#validUntil) {
       this.#validUntil = sentAt + renewal.validMs;
@@ -381,6 +386,7 @@ export class Session {
         await this.renew(undefined, streak);
         renewedAt = sentAt;
       } catch {
+        if (!this.#isPolling) this.hasQuorum = false;
         await this.#backOff();
       }
     }
@@ -403,7 +409,7 @@ export class Session {
         await this.#backOff();
       }
     }
-    this.#isPolling = this.hasQuorum = false;
+    this.#isPolling = false;
   }
 
   async #poll(streak: FailureStreak): Promise<void> {
@@ -418,7 +424,7 @@ export class Session {
       { signal: this.#longPoll, streak, ...HEARTBEAT },
     );
     this.#accept(response);
-    this.hasQuorum = true;
+    this.hasQuorum = this.wasPolled = true;
     this.#known = response.tickets;
     this.endsOverdueWork = response.endsOverdueWork ?? false;
     const work = response.work.filter((delivery) => !isEntryNotice(delivery));

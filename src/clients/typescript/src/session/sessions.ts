@@ -15,6 +15,7 @@ import type { Transport } from "../transport/transport.js";
 import type { Identity } from "./identity.js";
 import { Lifecycle } from "./lifecycle.js";
 import { Pausing } from "./pausing.js";
+import { Preview } from "./preview.js";
 import { GRACE_MS, Session, type Grant } from "./session.js";
 import { Startup } from "./startup.js";
 
@@ -71,6 +72,7 @@ export class Sessions {
   readonly transport: Transport;
   readonly identity: Identity;
   readonly pausing: Pausing;
+  readonly preview: Preview;
   readonly lifecycle: Lifecycle;
   readonly startup = new Startup(this);
   /** Aborts when the first session has opened. Whatever runs without one must then switch. */
@@ -84,7 +86,8 @@ export class Sessions {
     this.transport = transport;
     this.identity = identity;
     this.pausing = new Pausing(transport, identity);
-    this.lifecycle = new Lifecycle(transport);
+    this.preview = new Preview(transport, identity);
+    this.lifecycle = new Lifecycle(transport, this.preview);
     transport.onClose = () => this.#close();
     // Only a named instance can be passive before its first session.
     if (!identity.usesSessions || !identity.fields.named) this.lifecycle.markKnown();

@@ -26,6 +26,19 @@ interface Sessions {
   write(request: Request, options: CallLimits): Promise<Answer>;
 }
 
+/** An instance's state in the replica of the responding node. */
+export interface KnownState {
+  passive: boolean;
+  nodeActive: boolean;
+}
+
+export function stateRequest({ fields }: Identity): JsonRequest {
+  return {
+    method: "GET", path: "instances", name: `${fields.application}/${fields.instance}`,
+    hasOwnConnection: true, returns: ["passive"],
+  };
+}
+
 function nameOf({ method, path, name }: Request): string {
   return `${method} ${path}/${String(name)}`;
 }
@@ -79,19 +92,15 @@ export class Startup {
   /** Puts the instance into service if it gets no session in time, and was last known as active. */
   async startAlone(): Promise<void> {
     const sessions = this.#sessions;
-    const { transport, identity: { fields, followsNode } } = sessions;
-    const request: JsonRequest = {
-      method: "GET", path: "instances", name: `${fields.application}/${fields.instance}`,
-      hasOwnConnection: true, returns: ["passive"],
-    };
-    const endpoint = followsNode || this.hasManagedNode ? transport.first : undefined;
+    const { transport, identity } = sessions;
+    const request = stateRequest(identity);
+    const endpoint = identity.followsNode || this.hasManagedNode ? transport.first : undefined;
     const course = { endpoint, background: true, timeoutMs: 2 * ATTEMPT_MS };
     const isNeeded = (): boolean => sessions.isStarting && !sessions.lifecycle.isKnown;
     for (let waitMs = sessions.startTimeLeftMs(); isNeeded(); waitMs = RETRY_MS) {
       await pause(waitMs, transport.closing, course);
       if (!isNeeded()) break;
-      const state = await transport.json<{ passive: boolean; nodeActive: boolean }>(request, course)
-        .catch(() => undefined);
+      const state = await transport.json<KnownState>(request, course).catch(() => undefined);
       if (state && !state.passive && state.nodeActive && isNeeded()) sessions.lifecycle.markKnown();
     }
   }

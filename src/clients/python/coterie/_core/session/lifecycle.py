@@ -15,6 +15,7 @@ from ..transport.http import Request
 from . import handlers
 from .drains import Drain
 from .holdings import Hold, WorkItem, WorkSource
+from .preview import Preview
 from .session import Session
 from .sessions import Sessions
 from .startup import may_start_alone
@@ -35,6 +36,7 @@ class Lifecycle:
         self.workers: set[Bell] = set()  # They ring when `may_start_work` may have changed.
         self.is_health_checked = False  # The drain delay applies only after the first check.
         self.sessions = sessions
+        self.preview = Preview(sessions)
         self._on_activation = on_activation
         self._state: InstanceState = "active"
         self.is_known = False  # A session has reported the state, or the instance started alone.
@@ -52,10 +54,13 @@ class Lifecycle:
 
     def is_ready(self) -> bool:
         session = self.sessions.latest
-        return bool(self._is_in_service() and session and session.has_quorum and session.is_valid())
+        has_quorum = bool(session and session.has_quorum and session.is_valid())
+        return self._is_in_service() and (has_quorum or self.preview.has_quorum())
 
     def is_accepting(self) -> bool:
-        return self.is_known and self._state == "active" and not self.is_closed
+        previewed = self.preview.is_in_service()
+        is_known = self.is_known if previewed is None else previewed
+        return is_known and self._state == "active" and not self.is_closed
 
     def may_start_work(self) -> bool:
         return self.is_active and self._state == "active"

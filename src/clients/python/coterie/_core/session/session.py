@@ -49,7 +49,9 @@ class Session:
         self.is_restoring = False  # It is being made passive like its predecessor.
         self.is_watched = False  # It polls for its state even while it holds nothing.
         self.is_polling = False
-        self.has_quorum = False  # It is polling, and its latest poll has succeeded.
+        # The latest poll has succeeded or, without polls, an active node has granted the lease.
+        self.has_quorum = bool(opened.get("node_active"))
+        self.was_polled = False
         self.lock_waiters = 0
         self.holds: set[SessionHold] = set()
         self.cursors: set[tuple[str, str]] = set()  # The journals and consumers that are in use.
@@ -170,7 +172,13 @@ class Session:
         sent = lease_clock()
         request = Request("POST", "session/renew", body=encoded({"process": self._process}),
                           path=Path.ALONE)
-        state = (await self._attempt(node, request, self.transport.attempt_time)).json
+        try:
+            state = (await self._attempt(node, request, self.transport.attempt_time)).json
+        except Error:
+            self.has_quorum &= self.is_polling
+            raise
+        if not self.is_polling:
+            self.has_quorum = state["node_active"]
         self._on_state(state)
         if sent > self._renewed:
             self._renewed = sent
@@ -264,7 +272,7 @@ class Session:
             except Error:
                 self.has_quorum = False
                 raise
-            self.has_quorum = True
+            self.has_quorum = self.was_polled = True
             self._on_state(reply.json)
             body["known"] = reply.json["tickets"]
             if self.receiver:
@@ -276,7 +284,6 @@ class Session:
 
         while True:
             self.is_polling = False
-            self.has_quorum &= self.is_watched
             await self.until(lambda: self.is_polling or self.holds or expects_changes())
             self.is_polling = True
             if await self.until(expects_changes, HOLD_POLL_DELAY) or self.holds:

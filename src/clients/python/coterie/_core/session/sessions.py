@@ -58,6 +58,7 @@ class Sessions:
         self.on_registered: Callable[[], None] = lambda: None
         self.latest: Session | None = None
         self.is_registered: bool = False
+        self.is_followed = False  # It is registered, and a poll has reported its state.
         self.is_exiting = False
         self.has_managed_node = False  # It is the first address.
         self._runtime = transport.runtime
@@ -179,6 +180,9 @@ class Sessions:
         self._notify(session)
 
     def _notify(self, session: Session) -> None:
+        # A new session at a passive node is active until the client has paused it.
+        if self.is_registered and session.was_polled:
+            self.is_followed |= session.is_node_active or not session.is_active
         for observe in self.observers:
             observe(session)
 

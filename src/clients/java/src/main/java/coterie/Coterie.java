@@ -558,6 +558,7 @@ public final class Coterie implements AutoCloseable {
         if (ready.flag("rewind") && !sessionOptions(environment, "").named()) {
           cluster.client.rewindCursors();
         }
+        cluster.instance.startPreview();
         return cluster;
       } catch (Problem | RuntimeException e) {
         attachment.close();

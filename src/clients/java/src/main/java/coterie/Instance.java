@@ -23,6 +23,7 @@ public final class Instance {
   private final Client client;
   private final Calls calls;
   private final Lifecycle lifecycle;
+  private final Preview preview;
   private final Presence presence;
   private volatile KeyOwners owners;
 
@@ -42,7 +43,8 @@ public final class Instance {
     this.client = client;
     calls = client.calls();
     lifecycle = new Lifecycle(client, caches);
-    presence = new Presence(client, lifecycle);
+    preview = new Preview(client);
+    presence = new Presence(client, lifecycle, preview);
     client.sessions().observe(lifecycle);
     if (client.options().followNode()) {
       presence.start();
@@ -93,10 +95,13 @@ public final class Instance {
   }
 
   /**
-   * Returns whether a load balancer should send requests here: the instance is active, and its
-   * session is valid and reaches a quorum. It is false until that is known, and from the start of a
-   * passivation or of {@link Coterie#close}. This method never blocks or throws. Its first call
-   * registers the instance in the background, and turns on the {@link Coterie.Builder#drainDelay}.
+   * Returns whether a load balancer should send requests here: the instance is active, and reaches
+   * a quorum. It is false from the start of a passivation or of {@link Coterie#close}. This method
+   * never blocks or throws. Its first call registers the instance in the background, and turns on
+   * the {@link Coterie.Builder#drainDelay}.
+   *
+   * <p>The answer is known once {@link NodeBuilder#start} has returned or, for other clients, the
+   * first call that uses the session, such as a write or {@link #register}. It is false before.
    */
   public boolean ready() {
     return observeReadiness().isInService() && presence.reachesQuorum();
@@ -190,6 +195,13 @@ public final class Instance {
 
   Lifecycle lifecycle() {
     return lifecycle;
+  }
+
+  /** Blocks until the managed node has reported the instance's health, or an attempt fails. */
+  void startPreview() {
+    if (client.options().enabled()) {
+      calls.onLoop(preview::start);
+    }
   }
 
   void registerInBackground() {

@@ -1,5 +1,6 @@
 package coterie;
 
+import coterie.internal.Json;
 import coterie.internal.Loop;
 import coterie.internal.Problem;
 import coterie.internal.compat.Feature;
@@ -19,6 +20,7 @@ final class Presence implements Session.Participant {
   private final Transport transport;
   private final Loop.Timer timer;
   private final Lifecycle lifecycle;
+  private final Preview preview;
   private final Loop.Timer statusCheck;
   private final Loop.Timer loneStart;
   private boolean started;
@@ -26,9 +28,10 @@ final class Presence implements Session.Participant {
   private volatile Session current;
   private volatile boolean nodeIsReady;
 
-  Presence(Client client, Lifecycle lifecycle) {
+  Presence(Client client, Lifecycle lifecycle, Preview preview) {
     this.client = client;
     this.lifecycle = lifecycle;
+    this.preview = preview;
     transport = client.transport();
     timer = transport.loop().timer(this::open);
     statusCheck = transport.loop().timer(this::checkStatus);
@@ -56,8 +59,13 @@ final class Presence implements Session.Participant {
 
   /** Returns whether the latest contact reached a quorum. Any thread may call this. */
   boolean reachesQuorum() {
-    var session = current;
-    return session == null ? nodeIsReady : session.reachesQuorum();
+    var session = current == null ? client.sessions().current() : current;
+    return preview.hasQuorum() || (session == null ? nodeIsReady : session.reachesQuorum());
+  }
+
+  @Override
+  public void onPoll(Json response) {
+    preview.end();
   }
 
   @Override

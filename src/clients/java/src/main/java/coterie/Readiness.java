@@ -12,6 +12,9 @@ final class Readiness {
   /** Whether the application has asked for its health. Only then does the delay apply. */
   private boolean observed;
   private boolean inService;
+  private boolean hasLeft;
+  /** What the preview has learned about the instance, or null unless the preview applies. */
+  private Boolean previewed;
   private boolean closing;
   /** The number of this client's own passivations that are in progress. */
   private int passivations;
@@ -29,21 +32,27 @@ final class Readiness {
   }
 
   synchronized boolean isInService() {
-    return inService && passivations == 0;
+    return serves() && passivations == 0;
   }
 
   synchronized boolean isAccepting() {
-    return inService || remainingDelay() > 0;
+    return serves() || remainingDelay() > 0;
   }
 
   synchronized void enterService() {
     inService = !closing;
+    hasLeft = closing;
+  }
+
+  synchronized void setPreviewed(Boolean isInService) {
+    previewed = isInService;
   }
 
   /** Leaves service, and returns the nanoseconds for which requests are still accepted. */
   synchronized long leaveService() {
     startDelay();
     inService = false;
+    hasLeft = true;
     return remainingDelay();
   }
 
@@ -68,6 +77,10 @@ final class Readiness {
     closing = true;
     leaveService();
     awaitDelay();
+  }
+
+  private boolean serves() {
+    return previewed == null ? inService : previewed && !hasLeft;
   }
 
   private void startDelay() {

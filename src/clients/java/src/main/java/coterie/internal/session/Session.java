@@ -50,6 +50,8 @@ public final class Session {
   private Failure ended;
   private long validUntil;
   private boolean valid = true;
+  /** The latest poll has succeeded or, without polls, an active node has granted the lease. */
+  private volatile boolean hasQuorum;
 
   /**
    * A snapshot. `locks` maps each request to its fencing token, which is 0 while it waits.
@@ -91,7 +93,8 @@ public final class Session {
     handle = opened.text("handle");
     ttl = TimeUnit.MILLISECONDS.toNanos(opened.number("ttl_ms"));
     window = new WriteWindow(opened.number("window"));
-    state = new State(0, Map.of(), Set.of(), Set.of(), opened.flag("active"), false);
+    hasQuorum = opened.flag("node_active");
+    state = new State(0, Map.of(), Set.of(), Set.of(), opened.flag("active"), hasQuorum);
     highestIndex = id;
     renewal = new Renewal(transport);
     poll = new Poll(transport);
@@ -112,9 +115,9 @@ public final class Session {
     return valid;
   }
 
-  /** Returns whether the session is valid and its latest poll has reached a quorum. */
+  /** Returns whether the session is valid and its latest contact has reached a quorum. */
   public boolean reachesQuorum() {
-    return poll.hasSucceeded && isValid();
+    return hasQuorum && isValid();
   }
 
   public State state() {
@@ -279,6 +282,7 @@ public final class Session {
         var node = attempts().node();
         error = null;
         isUnderWay = false;
+        hasQuorum = poll.running ? hasQuorum : body.flag("node_active");
         startIn(sentAt + ttl / 3 - Clock.now());
         // The extension must not apply to a lock that this state revokes.
         apply(body, node);
@@ -289,6 +293,7 @@ public final class Session {
     @Override
     protected void onError(Failure failure) {
       error = failure.error();
+      hasQuorum = poll.running && hasQuorum;
       if (!lapsesAfter(failure)) {
         retry(failure, "the client cannot renew the session");
       }
@@ -300,7 +305,6 @@ public final class Session {
     private boolean running;
     private boolean delayed;
     private boolean hasFailed;
-    private volatile boolean hasSucceeded;
 
     Poll(Transport transport) {
       super(transport);
@@ -316,7 +320,6 @@ public final class Session {
     protected void attempt() {
       delayed = false;
       running = checkValidity() && !participants.isEmpty();
-      hasSucceeded &= running;
       if (running) {
         // After a failure, a short poll shows at once whether the next node has a quorum.
         long wait = Math.min(TimeUnit.MILLISECONDS.toNanos(hasFailed ? 1 : 1000), ttl / 8);
@@ -338,7 +341,7 @@ public final class Session {
           renewal.startNow();
         }
         hasFailed = false;
-        hasSucceeded = true;
+        hasQuorum = true;
         known = body.list("tickets");
         schedule();
         apply(body, node);
@@ -349,7 +352,7 @@ public final class Session {
     @Override
     protected void onError(Failure failure) {
       hasFailed = true;
-      hasSucceeded = false;
+      hasQuorum = false;
       if (!lapsesAfter(failure)) {
         retry(failure, "the client cannot receive locks and work");
       }

@@ -40,7 +40,7 @@ public final class Sessions {
   /** The sessions that the client still has to close, each with the callers that wait for that. */
   private final Map<Session, Set<CompletableFuture<Boolean>>> unclosed = new HashMap<>();
   private volatile Observer observer;
-  private Session current;
+  private volatile Session current;
   private Opening opening;
   private long nextOpening = System.nanoTime();
   private Long startEnd;
@@ -98,6 +98,11 @@ public final class Sessions {
         monitor.beforeOpening(() -> next.startIn(nextOpening - System.nanoTime()));
       }
     }
+  }
+
+  /** Returns the latest session, or null if it has ended. Any thread may call this. */
+  public Session current() {
+    return current;
   }
 
   /** Returns whether the client still expects its first session. */
