@@ -1,9 +1,12 @@
 #include "render/metrics.hpp"
 
+#include <algorithm>
 #include <limits>
 #include <map>
+#include <set>
 #include <sstream>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -136,6 +139,39 @@ void add_conditions(families& f, const wire::conditions& all) {
             {{"code", std::string(kind.first)}, {"severity", std::string(to_string(kind.second))}});
 }
 
+// Each code has a bounded number of named series. One more, with an empty subject, counts all its other subjects.
+void add_condition_subjects(families& f, const wire::conditions& all) {
+  constexpr std::size_t max_named_subjects = 50;
+  struct subjects {
+    std::set<std::string_view> named;
+    std::uint64_t others = 0;
+  };
+  std::map<std::tuple<std::string_view, wire::severity, std::string_view>, subjects> kinds;
+  for (const auto& c : all) {
+    auto& [named, others] = kinds[{c.code, c.level, c.subject_type}];
+    others += std::max<std::uint64_t>({c.count, c.subjects.size(), 1}) - c.subjects.size();
+    for (const auto& name : c.subjects) {
+      if (!name.empty() && (named.size() < max_named_subjects || named.contains(name)))
+        named.insert(name);
+      else
+        ++others;
+    }
+  }
+  for (const auto& kind : kinds) {
+    const auto add = [&](std::string_view subject, std::uint64_t count) {
+      const auto& [code, level, type] = kind.first;
+      f.gauge("condition_subjects", "1 for each named subject of a health condition; the empty subject counts the rest",
+              number(count),
+              {{"code", std::string(code)},
+               {"severity", std::string(to_string(level))},
+               {"subject_type", std::string(type)},
+               {"subject", std::string(subject)}});
+    };
+    for (const auto name : kind.second.named) add(name, 1);
+    if (kind.second.others > 0) add("", kind.second.others);
+  }
+}
+
 // Prometheus has a label `job` of its own.
 void add_job(families& f, const wire::job_success& j) {
   using seconds = std::chrono::duration<double>;
@@ -165,6 +201,7 @@ std::string metrics(const wire::status_info& s, const wire::member_list& all,
   families f;
   f.gauge("node_info", "Always 1; the labels identify the node, its cluster and its version", 1,
           {{"node", s.node}, {"cluster", s.cluster}, {"version", s.version}});
+  f.gauge("node_starts", "Number of times that this node has started with its data directory", number(s.boot.value));
   f.gauge("node_state", "Always 1; the label is the current state of this node", 1,
           {{"state", std::string(to_string(s.state))}});
   f.gauge("ready", "1 if this node is active, is in contact with a quorum and has caught up, otherwise 0",
@@ -183,6 +220,7 @@ std::string metrics(const wire::status_info& s, const wire::member_list& all,
           number(s.other_clusters.size()));
   f.gauge("warnings", "Current conditions with the severity warning or critical", number(s.warnings.size()));
   add_conditions(f, s.conditions);
+  add_condition_subjects(f, s.conditions);
   const auto present = [&](const char* name) {
     const auto n = s.counters.find(name);
     return n == s.counters.end() ? 0 : number(n->second);

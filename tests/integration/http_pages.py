@@ -125,6 +125,8 @@ def pages():
     known = "".join(ask(n, "/metrics")[1] for n in "abc")  # some counters stand on the leader alone
     missing = {m for m in used if not re.search(rf"^{m}[ {{]", known, re.M)}
     missing -= {"coterie_round_trip_seconds", "coterie_longest_turn_seconds"}  # after the first probe, and the first slow turn
+    missing -= {"coterie_condition_subjects"}  # It exists only while there is a condition.
+    check("the node counts its starts", "\ncoterie_node_starts 1\n" in body)
     check("rules and dashboard use metrics that there are", len(used) > 10 and not missing, missing)
     latency_metrics.check_grafana((MONITORING / "dashboard.json").read_text(), known)
     status, body, headers = ask("a", "/status", "HEAD")

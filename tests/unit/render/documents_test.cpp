@@ -3,11 +3,14 @@
 
 #include <set>
 #include <sstream>
+#include <string>
+#include <vector>
 
 #include "catch.hpp"
 #include "node/protocol.hpp"
 #include "render/cluster.hpp"
 #include "render/metrics.hpp"
+#include "wire/conditions.hpp"
 
 using namespace coterie;
 using Catch::Matchers::ContainsSubstring;
@@ -109,6 +112,33 @@ TEST_CASE("every metric has a help text that no other metric shares") {
     if (line.starts_with(marker)) CHECK(help_texts.insert(line.substr(line.find(' ', marker.size()))).second);
   }
   CHECK(help_texts.size() == metric_count);
+}
+
+TEST_CASE("the subjects of conditions are a bounded number of distinct series") {
+  wire::status_info s;
+  const auto series = [](const std::string& code, const std::string& type, const std::string& subject, int value) {
+    return "\ncoterie_condition_subjects{code=\"" + code + R"(",severity="warning",subject_type=")" + type +
+           "\",subject=\"" + subject + "\"} " + std::to_string(value) + "\n";
+  };
+  CHECK_THAT(render::metrics(s, {}), !ContainsSubstring("coterie_condition_subjects"));
+
+  wire::add_condition(s, wire::make_condition("link_tcp", "", "", {"a\"", "b"}));
+  wire::add_condition(s, wire::make_condition("link_tcp", "", "", {"b", "c"}));
+  wire::add_condition(s, wire::make_condition("unencrypted", "", ""));
+  std::vector<std::string> queues;
+  for (int i = 100; i < 170; ++i) queues.push_back(std::to_string(i));
+  wire::add_condition(s, wire::make_condition("dead_letters", "", "", queues));
+  wire::add_condition(s, wire::make_condition("dead_letters", "", "", {"one more"}));
+
+  const auto text = render::metrics(s, {});
+  CHECK_THAT(text, ContainsSubstring(series("link_tcp", "node", "a\\\"", 1)));
+  CHECK_THAT(text, ContainsSubstring(series("link_tcp", "node", "b", 1)));
+  CHECK(text.find(series("link_tcp", "node", "b", 1)) == text.rfind(series("link_tcp", "node", "b", 1)));
+  CHECK_THAT(text, ContainsSubstring(series("unencrypted", "cluster", "", 1)));
+  CHECK_THAT(text, ContainsSubstring(series("dead_letters", "queue", "149", 1)));
+  CHECK_THAT(text, ContainsSubstring(series("dead_letters", "queue", "", 21)));
+  CHECK_THAT(text, !ContainsSubstring("\"150\"") && !ContainsSubstring("one more"));
+  CHECK_THAT(text, ContainsSubstring("\ncoterie_conditions{code=\"dead_letters\",severity=\"warning\"} 71\n"));
 }
 
 TEST_CASE("a dead member and its successor of the same name are one series, by the living one") {
