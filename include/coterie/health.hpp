@@ -18,15 +18,15 @@ enum class health_severity : std::uint8_t {
   critical,  ///< Data is at risk, or this node cannot write.
 };
 
-/// A problem of the cluster, or of some of its nodes, queues or jobs.
+/// A problem of the cluster, or of some of its nodes, applications, queues or jobs.
 class [[gnu::visibility("default")]] health_condition : public detail::opaque_result {
  public:
   /// Returns the stable code, such as "disk_full". Later versions may add codes.
   std::string code() const;
   health_severity severity() const;
-  /// Returns "cluster", "node", "queue" or "job".
+  /// Returns "cluster", "node", "application", "queue" or "job". Later versions may add types.
   std::string subject_type() const;
-  /// Returns the names of the first 50 affected nodes, queues or jobs.
+  /// Returns the names of the first 50 affected nodes, applications, queues or jobs.
   std::vector<std::string> subjects() const;
   /// Returns the number of all subjects.
   std::uint64_t count() const;

@@ -374,8 +374,8 @@ constexpr auto all_shapes = std::to_array<shape>({
 
     // The cluster
     {"health_condition",
-     "A health condition. `subjects` has the first 50 of the `count` affected nodes, queues or jobs. The `code` is "
-     "stable, and later versions may add codes.",
+     "A health condition. `subjects` has the first 50 of the `count` affected nodes, applications, queues or jobs. "
+     "The `code` is stable, and later versions may add codes.",
      "code:string severity:(notice|warning|critical) subject_type:string subjects:[string] count:integer "
      "summary:string remedy:string"},
     {"status", "The status of this node, as `coterie status --json` prints it.",

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -49,7 +50,7 @@ struct context {
   duration
       way_to_log{};  ///< a command from here is committed and heard of in about this time, disks aside (log/pace.hpp)
 
-  std::string held_back;  ///< why it takes no work unless an operator wants it to; empty = no such reason
+  std::optional<wire::condition> held_back;  ///< Why the node takes no work until an operator activates it.
 
   wire::conditions local_conditions{};  ///< Those of the latest event of that name.
 

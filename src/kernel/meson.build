@@ -36,6 +36,7 @@ sources = files(
   'members/hellos.cpp',
   'members/key_changes.cpp',
   'members/key_names.cpp',
+  'members/leader_findings.cpp',
   'members/levels.cpp',
   'members/link_checks.cpp',
   'members/member_waits.cpp',

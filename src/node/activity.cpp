@@ -28,12 +28,12 @@ activity::activity(context& c, disk_queue& d, outbox& o, session& s, service_lis
       plugins_(m),
       replica_(r),
       kept_(kept && !c.opt->gossip_only),
-      phase_(kept_ || c.opt->start_passive || c.opt->refuse_on_plugin_mismatch || !c.held_back.empty()
+      phase_(kept_ || c.opt->start_passive || c.opt->refuse_on_plugin_mismatch || c.held_back
                  ? passive
                  : wire::node_phase::active),
       open_(phase_ != passive),
       waits_(c.opt->refuse_on_plugin_mismatch && !c.opt->start_passive && !kept_),
-      yields_(!c.held_back.empty() && !c.opt->start_passive && !waits_ && !kept_) {
+      yields_(c.held_back && !c.opt->start_passive && !waits_ && !kept_) {
   if (!open_) close(true);
 }
 
@@ -69,7 +69,7 @@ void activity::begin(const change& c) {
   changed_ = true;
   if (c.call) yields_ = false;
   if (!c.active && !c.at_once) waits_ = false;
-  if (c.active || !c.at_once) waits_for_.clear();
+  if (c.active || !c.at_once) waits_for_.reset();
   if (c.keeps) keep(true);
   const auto work = services_.pending(work_stage::draining);
   if (c.active == open_ && (c.active || !(work.leased || work.unreported || work.running))) return end(phase_);
@@ -199,14 +199,20 @@ bool activity::lacks_words(change& c) {
   return ctx_.now.steady < c.words_until && ctx_.now.steady + 2 * look_period < c.deadline;
 }
 
-std::optional<failure> activity::refusal() {
+std::optional<wire::condition> activity::obstacle() {
   if (!ctx_.opt->refuse_on_plugin_mismatch || !replica_) return std::nullopt;
   const auto other = plugins_.beside_active(replica_->machine()).other;
   if (other.empty()) return std::nullopt;
-  return failure{errc::unavailable,
-                 fmt::format("the node stays passive because its plugins differ from those of an active node ({}): "
-                             "install the same plugins on all nodes, or passivate the active nodes",
-                             other)};
+  return wire::make_condition(
+      "held_passive",
+      fmt::format("the node stays passive because its plugins differ from those of an active node ({})", other),
+      "install the same plugins on all nodes, or passivate the active nodes");
+}
+
+std::optional<failure> activity::refusal() {
+  const auto found = obstacle();
+  if (!found) return std::nullopt;
+  return failure{errc::unavailable, message_of(*found)};
 }
 
 bool activity::opens_active() {
@@ -227,19 +233,18 @@ void activity::stand_by() {
   }
   if (!waits_ || phase_ != passive || !next_.empty() || ctx_.now.steady < next_try_ || !knows_others()) return;
   next_try_ = ctx_.now.steady + look_period;
-  const auto refused = refusal();
-  const auto before = std::exchange(waits_for_, refused ? refused->message : std::string());
-  if (!refused) return next_.push_back({.call = {}, .active = true, .deadline = ctx_.now.steady + own_patience});
-  if (before != waits_for_) ctx_.log(log_level::warn, waits_for_);
+  const auto before = std::exchange(waits_for_, obstacle());
+  if (!waits_for_) return next_.push_back({.call = {}, .active = true, .deadline = ctx_.now.steady + own_patience});
+  if (before != waits_for_) ctx_.log(log_level::warn, message_of(*waits_for_));
 }
 
 /// Work goes when there is a reason to stand back, and comes again without it.
 void activity::yield() {
   if (!next_.empty() || ctx_.now.steady < next_try_) return;
-  if (!ctx_.held_back.empty() && phase_ == wire::node_phase::active) {
+  if (ctx_.held_back && phase_ == wire::node_phase::active) {
     yields_ = true;
     next_.push_front({.call = {}, .at_once = true});
-  } else if (ctx_.held_back.empty() && yields_) {
+  } else if (!ctx_.held_back && yields_) {
     if (phase_ == wire::node_phase::active) return void(yields_ = false);
     next_try_ = ctx_.now.steady + shortest_retry;
     next_.push_back({.call = {}, .active = true, .deadline = ctx_.now.steady + own_patience});

@@ -14,6 +14,7 @@
 #include "kernel/members/plugins.hpp"
 #include "kernel/members/session.hpp"
 #include "kernel/requests/outbox.hpp"
+#include "wire/conditions.hpp"
 #include "wire/states.hpp"
 
 namespace coterie::engine {
@@ -39,8 +40,8 @@ class activity {
   bool wanted() const { return open_; }
   /// The same of a session that is being opened: others may have become active while this node had none.
   bool opens_active();
-  /// Why it is not active yet, though nobody wants it passive; for people. Empty = no such reason.
-  const std::string& waits_for() const { return waits_for_; }
+  /// Returns why the node is not active yet, although no operator wants it to be passive.
+  const std::optional<wire::condition>& waits_for() const { return waits_for_; }
   void settle();
   instant next_wake() const;
   /// The present phase was told to whoever follows the node: then callers are answered, as soon as the disk has it, and
@@ -73,6 +74,8 @@ class activity {
   bool knows_others();
   bool lacks_words(change&);
   /// Why this node may not become active, where its plugins must fit those of the active nodes; nothing = they fit.
+  std::optional<wire::condition> obstacle();
+  /// Returns the obstacle as an error.
   std::optional<failure> refusal();
 
   context& ctx_;
@@ -96,7 +99,7 @@ class activity {
   bool changed_ = false;  // ever: until then the log says of each session what it was opened with
   // These serve a node that must not be active while a node with different plugins is.
   bool waits_;  // it becomes active by itself as soon as none is
-  std::string waits_for_;
+  std::optional<wire::condition> waits_for_;
   instant next_try_ = instant::min();
   session_epoch looked_;    // with this session it looked whether it may go on
   bool must_wait_ = false;  // it may not

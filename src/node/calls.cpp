@@ -19,7 +19,7 @@ result<void> node::admit(const wire::request& r, const wire::operation& rule) co
     return fail(errc::closed, "the node is stopping: use another node");
   if (ctx.is_data_deleted && rule.writes() && rule.needs != wire::prerequisite::none && !rule.releases())
     return fail(errc::unavailable, "files of this node's data directory were deleted: use another node");
-  if (needs_formed && healer) return fail(errc::unavailable, healer->situation());
+  if (needs_formed && healer) return fail(errc::unavailable, message_of(healer->condition()));
   if (needs_formed && !replica)
     return fail(errc::unavailable, fmt::format("the cluster is not formed yet ({}): wait, or see coterie status",
                                                genesis ? genesis->situation() : ""));

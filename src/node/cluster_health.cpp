@@ -9,6 +9,7 @@
 #include "base/shell_word.hpp"
 #include "kernel/leader/vote_report.hpp"
 #include "kernel/members/key_names.hpp"
+#include "kernel/members/leader_findings.hpp"
 #include "kernel/members/non_voters.hpp"
 #include "node/broken_links.hpp"
 #include "node/quotas.hpp"
@@ -43,7 +44,8 @@ std::string recover_command(const options& o, std::string_view new_directory) {
 }
 }  // namespace
 
-cluster_health::cluster_health(kernel& k, const own_conditions& own, const plugins& p) : k_(k), own_(own), plugins_(p) {
+cluster_health::cluster_health(kernel& k, const own_conditions& own, const plugins& p, const activities& a)
+    : k_(k), own_(own), plugins_(p), activities_(a) {
   k.gate.find_risks = [this] { return risks(of_members()); };
 }
 
@@ -54,8 +56,9 @@ void cluster_health::on_member(const swim::event& e) {
     stopped_.erase(e.who.info.id);
 }
 
-void cluster_health::watch_quorum() {
+void cluster_health::watch() {
   if (has_quorum()) had_quorum_ = k_.ctx.now.steady;
+  if (k_.replica) applications_.watch(k_.replica->machine(), k_.ctx.now.steady);
 }
 
 bool cluster_health::has_quorum() const {
@@ -74,7 +77,7 @@ void cluster_health::add_to(wire::status_info& s) const {
     if (!found.reason.empty())
       s.may_fail = std::min(*s.may_fail, may_fail(k_.replica->core().conf(), counts, found.broken));
   }
-  for (const auto& text : k_.clones.warnings()) all.push_back(wire::condition_from("cloned_node", text));
+  k_.clones.add_conditions(all);
   if (k_.opt.encryption == encryption::none && !k_.opt.advertise.is_loopback())
     all.push_back(wire::make_condition("unencrypted",
                                        "this node communicates without encryption (--insecure), so anyone who can "
@@ -82,8 +85,8 @@ void cluster_health::add_to(wire::status_info& s) const {
                                        "give all nodes a cluster key, and remove that option"));
   if (k_.replica) {
     if (!has_quorum()) s.without_quorum_ms = static_cast<std::uint64_t>((k_.ctx.now.steady - had_quorum_) / 1ms);
-    if (const auto& text = k_.zones.warning(); !text.empty())
-      all.push_back(wire::condition_from("time_zones_differ", text));
+    if (const auto& found = k_.zones.warning()) all.push_back(*found);
+    applications_.add_condition(k_.ctx.now.steady, all);
     add_quota_conditions(k_.replica->machine(), all);
     add_queue_conditions(*k_.replica, all);
     add_job_conditions(k_.replica->machine(), all);
@@ -154,6 +157,7 @@ wire::conditions cluster_health::of_members() const {
     add_quorum(all);
     add_sole_voter(all);
     add_findings_of_leader(all);
+    add_no_active_node(all);
   }
   add_missing_members(all);
   add_reported(all);
@@ -193,7 +197,7 @@ void cluster_health::add_quorum(wire::conditions& all) const {
     add_for(replaced, all, "majority_lost",
             "{} came back with empty data directories, so the remaining voters can never form a majority",
             "unless the old directories still exist, stop all nodes, and run " +
-                (is_survivor ? recover_command(k_.opt, "NEW_DIR")
+                (is_survivor ? fmt::format("`{}`", recover_command(k_.opt, "NEW_DIR"))
                              : "coterie cluster recover on a voter that has its data"));
   } else if (add_sole_voter_down(all)) {
     remedy = "see sole_voter_down";
@@ -280,6 +284,24 @@ void cluster_health::add_missing_members(wire::conditions& all) const {
   add_for(std::move(restarting), all, "voter_restarting", still_votes, "stop no other voter until it is back");
 }
 
+// A member that is starting or restarting may be about to become active. A node that has only just started may not have
+// met the active members, and one without a quorum may be cut off from them.
+void cluster_health::add_no_active_node(wire::conditions& all) const {
+  const auto is_restarting = [&](const auto& stop) { return k_.ctx.now.steady - stop.second < restart_time; };
+  if (!has_met_members() || std::ranges::any_of(stopped_, is_restarting)) return;
+  const auto is_unseen = [&](const auto& m) { return !m.second.removed && !k_.members.lives(m.first); };
+  if (!has_quorum() && std::ranges::any_of(k_.replica->machine().members(), is_unseen)) return;
+  name_list passive;
+  for (const auto& m : k_.members.everybody()) {
+    if (!is_living(m.state)) continue;
+    if (activities_.of(m.info.id) != wire::member_activity::passive) return;
+    passive.push_back(m.info.name);
+  }
+  add_for(std::move(passive), all, "no_active_node",
+          "every running node ({}) is passive, so no locks are granted, and no jobs or queue entries run",
+          "run coterie activate on at least one node");
+}
+
 /// Groups the equal conditions that members report about themselves.
 void cluster_health::add_reported(wire::conditions& all) const {
   using text = std::pair<std::string, std::string>;
@@ -351,20 +373,13 @@ void cluster_health::add_gossiped_state(wire::conditions& all) const {
   }
 }
 
-// The leader gossips these as sentences, in which every released version names members in the same way.
 void cluster_health::add_findings_of_leader(wire::conditions& all) const {
-  const auto add = [&](wire::condition_code code, const std::string& message, std::string_view phrase) {
-    if (message.empty()) return;
-    name_list names;
-    for (const auto& m : k_.members.members())
-      if ((" " + message).find(fmt::format(fmt::runtime(phrase), m.info.name)) != std::string::npos)
-        names.push_back(m.info.name);
-    all.push_back(wire::condition_from(code, message, std::move(names)));
-  };
   const auto& core = k_.replica->core();
-  add("clock_skew", k_.members.text_of(core.leader(), clocks_key), " clock of {} is ");
-  if (const auto votes = told_by(core.leader(), k_.members))
-    add("address_unreachable", votes->warning, " {} advertises ");
+  const auto add = [&](wire::condition_code code, const std::string& sentence) {
+    if (auto found = finding_of(core.leader(), code, sentence, k_.members)) all.push_back(std::move(*found));
+  };
+  add("clock_skew", k_.members.text_of(core.leader(), clocks_key));
+  if (const auto votes = told_by(core.leader(), k_.members)) add("address_unreachable", votes->warning);
   name_list unwilling;
   for (const auto id : core.conf().voters)
     if (is_non_voter(id, k_.members)) unwilling.push_back(k_.names.of(id));

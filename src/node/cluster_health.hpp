@@ -8,21 +8,23 @@
 
 #include "kernel/kernel.hpp"
 #include "kernel/members/plugins.hpp"
+#include "node/activities.hpp"
 #include "node/own_conditions.hpp"
+#include "services/clients/passive_applications.hpp"
 #include "wire/cluster_requests.hpp"
 
 namespace coterie::engine {
 
 class cluster_health {
  public:
-  cluster_health(kernel&, const own_conditions&, const plugins&);
+  cluster_health(kernel&, const own_conditions&, const plugins&, const activities&);
   cluster_health(const cluster_health&) = delete;
 
   void on_member(const swim::event&);
   void on_forgotten(node_id id) { stopped_.erase(id); }
   bool has_announced_stop(node_id id) const { return stopped_.contains(id); }
   /// It must be called after every turn.
-  void watch_quorum();
+  void watch();
 
   /// Adds the conditions and the time without a quorum, and lowers `may_fail` by the risks to the quorum.
   void add_to(wire::status_info&) const;
@@ -43,6 +45,7 @@ class cluster_health {
   /// Returns false if the missing quorum has another cause.
   bool add_sole_voter_down(wire::conditions&) const;
   void add_missing_members(wire::conditions&) const;
+  void add_no_active_node(wire::conditions&) const;
   void add_reported(wire::conditions&) const;
   void add_gossiped_state(wire::conditions&) const;
   void add_findings_of_leader(wire::conditions&) const;
@@ -50,6 +53,8 @@ class cluster_health {
   kernel& k_;
   const own_conditions& own_;
   const plugins& plugins_;
+  const activities& activities_;
+  passive_applications applications_;
   const instant started_ = k_.ctx.now.steady;
   instant had_quorum_ = started_;
   std::map<node_id, instant> stopped_;  // The members that have announced their shutdown, and when.

@@ -35,7 +35,7 @@ struct node_parts {
       {base.members, base.replica, base.session, base.outbox, base.leadership, base.electorate, base.joining,
        base.handovers, base.member_waits, services, activity}};
   coterie::engine::own_conditions own_conditions{base, plugins, activity, services.journals.sharing};
-  coterie::engine::cluster_health cluster_health{base, own_conditions, plugins};
+  coterie::engine::cluster_health cluster_health{base, own_conditions, plugins, activities};
   reporter report{
       base.ctx,
       base.events,

@@ -30,8 +30,8 @@ wire::conditions own_conditions::list() const {
   add_settings(all);
   k_.other_clusters.add_conditions(all);
   cursors_.add_conditions(all);
-  if (!k_.ctx.held_back.empty()) all.push_back(wire::condition_from("held_passive", k_.ctx.held_back));
-  if (const auto& why = activity_.waits_for(); !why.empty()) all.push_back(wire::condition_from("held_passive", why));
+  if (k_.ctx.held_back) all.push_back(*k_.ctx.held_back);
+  if (const auto& obstacle = activity_.waits_for()) all.push_back(*obstacle);
   if (const auto trouble = plugins_.home_trouble(); !trouble.empty())
     all.push_back(wire::make_condition("shared_home_unavailable",
                                        fmt::format("the shared home {}: {}", k_.opt.shared_home, trouble),
@@ -49,7 +49,7 @@ void own_conditions::add_storage(wire::conditions& all) const {
         "data_deleted", "files of the data directory were deleted, so the node acknowledges no writes",
         "if other nodes have a quorum, restart it with an empty data directory, apart from its key file; otherwise, "
         "first run coterie --node NAME cluster snapshot --stale FILE there, because stopping it loses its data"));
-  if (k_.healer) all.push_back(wire::condition_from("data_damaged", k_.healer->situation()));
+  if (k_.healer) all.push_back(k_.healer->condition());
   if (k_.disk.recent_syncs().median(k_.ctx.now.steady) > slow_sync_time)
     all.push_back(wire::make_condition(
         "disk_slow",

@@ -193,7 +193,7 @@ void node::settle() {
     if (!settle_once()) break;
   quorum.respond();
   each_service(*this, [](auto& service) { service.end_turn(); });
-  cluster_health.watch_quorum();
+  cluster_health.watch();
   report.watch_phase();
   activity.on_told();
   member_feed.publish();

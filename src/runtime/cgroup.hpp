@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <filesystem>
 #include <fstream>
@@ -70,6 +71,8 @@ inline std::optional<std::uint64_t> number_in(const std::filesystem::path& file,
   return std::nullopt;
 }
 
+inline constexpr std::array memory_limit_files{"memory.max", "memory.high", "memory.limit_in_bytes"};
+
 /// Returns the lowest memory limit in bytes, if there is one. The kernel throttles a group above `memory.high`, so that
 /// counts as a limit.
 inline std::optional<std::uint64_t> memory_limit(const std::string& process,
@@ -79,7 +82,7 @@ inline std::optional<std::uint64_t> memory_limit(const std::string& process,
   if (!g) return std::nullopt;
   // In version 1, this includes ancestors that a container cannot see.
   auto least = number_in(g->place / "memory.stat", "hierarchical_memory_limit").value_or(unlimited);
-  for (const char* file : {"memory.max", "memory.high", "memory.limit_in_bytes"})
+  for (const char* file : memory_limit_files)
     if (const auto q = quota_of(*g, file, "memory.current")) least = std::min(least, q->limit);
   return least < unlimited ? std::optional(least) : std::nullopt;
 }

@@ -35,6 +35,7 @@
 #include "runtime/doors/control_doors.hpp"
 #include "runtime/doors/control_names.hpp"
 #include "runtime/inbox.hpp"
+#include "runtime/memory_watch.hpp"
 #include "runtime/periodic.hpp"
 #include "runtime/start.hpp"
 #include "runtime/store_thread.hpp"
@@ -194,6 +195,7 @@ struct driver::impl {
   std::unique_ptr<zone_thread> zone_reader;       // null where there are no jobs
   std::unique_ptr<credential_thread> key_reader;  // null without keys
   throttle_watch throttling;                      // the upkeep thread owns it
+  memory_watch memory_usage;                      // and this one
   std::optional<periodic> upkeep;
   std::thread loop;
 };
@@ -297,13 +299,15 @@ void driver::impl::mend_doors() {
 /// Reads the files on the upkeep thread, so that a slow file system does not block the loop.
 void driver::impl::check_files() {
   throttling.add_sample(cgroup::cpu_quotas("self"));
-  asio::post(io, [this, of_api = api->check_certificate(), of_cpu = throttling.warning()] {
-    warn(warning_list::source::api_certificate, of_api);
-    warn(warning_list::source::cpu,
-         of_cpu.empty() ? wire::conditions() : wire::conditions{wire::condition_from("cpu_throttled", of_cpu)});
-    warn(warning_list::source::certificates, warnings_of(proof.certificates, read_clocks().wall));
-    check_address();
-  });
+  memory_usage.add_sample(sample_memory());
+  asio::post(
+      io, [this, of_api = api->check_certificate(), of_cpu = throttling.warning(), of_memory = memory_usage.warning()] {
+        warn(warning_list::source::api_certificate, of_api);
+        warn(warning_list::source::cpu, of_cpu);
+        warn(warning_list::source::memory, of_memory);
+        warn(warning_list::source::certificates, warnings_of(proof.certificates, read_clocks().wall));
+        check_address();
+      });
 }
 
 /// Never waits for a name server: a name that is not known yet counts in a later call.

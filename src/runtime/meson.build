@@ -6,6 +6,7 @@ sources = files(
   'inbox.cpp',
   'lease_page.cpp',
   'log_thread.cpp',
+  'memory_watch.cpp',
   'standard_error.cpp',
   'start.cpp',
   'store_thread.cpp',

@@ -18,8 +18,11 @@ void throttle_watch::add_sample(std::vector<cgroup::cpu_quota> now) {
   light_ = is_heavy ? 0 : std::min(light_ + 1, intervals_to_clear);
   if (now.empty() || light_ == intervals_to_clear) warning_.clear();
   if (heavy_ == intervals_to_warn && warning_.empty())
-    warning_ = fmt::format("the process is throttled by the CPU quota in {}, which delays heartbeats and requests: {}",
-                           culprit->file.string(), cgroup::cpu_remedy);
+    warning_.push_back(wire::make_condition(
+        "cpu_throttled",
+        fmt::format("the process is throttled by the CPU quota in {}, which delays heartbeats and requests",
+                    culprit->file.string()),
+        cgroup::cpu_remedy));
   previous_ = std::move(now);
 }
 

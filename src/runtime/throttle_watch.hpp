@@ -2,10 +2,10 @@
 // reads no files and no clock.
 #pragma once
 
-#include <string>
 #include <vector>
 
 #include "runtime/cgroup.hpp"
+#include "wire/conditions.hpp"
 
 namespace coterie::runtime {
 
@@ -16,13 +16,13 @@ class throttle_watch {
   static constexpr int intervals_to_warn = 3, intervals_to_clear = 12;
 
   void add_sample(std::vector<cgroup::cpu_quota>);
-  /// Returns an empty string while there is no warning.
-  const std::string& warning() const { return warning_; }
+  /// Returns at most one condition.
+  const wire::conditions& warning() const { return warning_; }
 
  private:
   std::vector<cgroup::cpu_quota> previous_;
   int heavy_ = 0, light_ = 0;  // consecutive intervals
-  std::string warning_;
+  wire::conditions warning_;
 };
 
 }  // namespace coterie::runtime

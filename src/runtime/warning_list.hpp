@@ -13,7 +13,7 @@ namespace coterie::runtime {
 
 class warning_list {
  public:
-  enum class source : std::uint8_t { address, key_file, certificate_files, certificates, api_certificate, cpu };
+  enum class source : std::uint8_t { address, key_file, certificate_files, certificates, api_certificate, cpu, memory };
 
   struct change {
     engine::local_conditions now;

@@ -20,12 +20,6 @@ condition make_condition(condition_code c, std::string summary, std::string reme
           std::move(summary),        std::move(remedy)};
 }
 
-condition condition_from(condition_code c, std::string_view message, std::vector<std::string> subjects) {
-  const auto colon = message.rfind(": ");
-  return make_condition(c, std::string(message.substr(0, colon)),
-                        colon == message.npos ? "" : std::string(message.substr(colon + 2)), std::move(subjects));
-}
-
 std::string message_of(std::string_view summary, std::string_view remedy) {
   if (remedy.empty()) return std::string(summary);
   return fmt::format("{}{} {}", summary, summary.find(": ") == summary.npos ? ':' : ';', remedy);

@@ -21,7 +21,7 @@ constexpr std::string_view to_string(severity s) {
 struct condition_kind {
   std::string_view code;
   severity level;
-  std::string_view subject_type;  ///< "cluster", "node", "queue" or "job"
+  std::string_view subject_type;  ///< "cluster", "node", "application", "queue" or "job"
   bool impairs_voter = false;     ///< A voter with this condition does not count towards the fault tolerance.
 };
 
@@ -48,6 +48,7 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"disk_full", severity::warning, "node", true},
     {"disk_slow", severity::warning, "node"},
     {"cpu_throttled", severity::warning, "node"},
+    {"memory_usage", severity::warning, "node"},
     {"cannot_commit", severity::warning, "node", true},
     {"replication_lag", severity::warning, "node", true},
     {"leader_latency", severity::warning, "node"},
@@ -55,6 +56,8 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"clock_skew", severity::warning, "node"},
     {"time_zones_differ", severity::warning, "cluster"},
     {"held_passive", severity::warning, "node"},
+    {"no_active_node", severity::warning, "node"},
+    {"no_active_instance", severity::warning, "application"},
     {"plugins_differ", severity::warning, "node"},
     {"shared_home_unavailable", severity::warning, "node"},
     {"shared_home_differs", severity::warning, "node"},
@@ -102,7 +105,7 @@ struct condition {
   std::string code;
   severity level = severity::warning;
   std::string subject_type;
-  std::vector<std::string> subjects;  ///< The names of the affected nodes, queues or jobs. A status has the first 50.
+  std::vector<std::string> subjects;  ///< The names of whatever is affected. A status has the first 50.
   std::uint64_t count = 0;            ///< The number of all subjects.
   std::string summary, remedy;
 
@@ -114,8 +117,6 @@ using conditions = std::vector<condition>;
 
 condition make_condition(condition_code, std::string summary, std::string remedy,
                          std::vector<std::string> subjects = {});
-/// Converts a message of the form "SUMMARY: REMEDY". The remedy must not contain a colon that a space follows.
-condition condition_from(condition_code, std::string_view message, std::vector<std::string> subjects = {});
 
 /// Joins a summary and its remedy into one sentence.
 std::string message_of(std::string_view summary, std::string_view remedy);

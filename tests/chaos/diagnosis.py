@@ -84,7 +84,7 @@ def repair(g, what, code):
 
 def command_in(remedy, verb):
     """Returns the words of the command that a remedy names, with its options and their values."""
-    return re.search(rf"coterie ({verb}(?: --[a-z]+(?: [^-\s,][^\s,]*)?)*)", remedy)[1].split()
+    return re.search(rf"coterie ({verb}(?: --[a-z]+(?: [^-\s,][^\s,`]*)?)*)", remedy)[1].split()
 
 
 def removal(g):

@@ -1,5 +1,7 @@
 #include "kernel/leader/clock_watch.hpp"
 
+#include <utility>
+
 #include <fmt/format.h>
 
 namespace coterie::engine {
@@ -7,7 +9,7 @@ namespace coterie::engine {
 namespace {
 using std::chrono::milliseconds;
 constexpr milliseconds clock_tolerance(500);
-constexpr std::size_t max_text = 380;  // it has to fit into a gossiped datum
+constexpr std::size_t max_clock_summary = 200;  // It must fit into a gossip datum, with its remedy and subjects.
 
 std::string how_far(milliseconds d) {
   const auto s = std::chrono::abs(d);
@@ -38,19 +40,22 @@ clock_report look_at_clocks(const raft::core& c, const times& now, double rate_e
   return r;
 }
 
-std::string clock_report::text(const std::function<std::string(node_id)>& name_of) const {
+std::optional<wire::condition> clock_report::condition(const std::function<std::string(node_id)>& name_of) const {
   if (undecided > milliseconds(0))
-    return fmt::format(
-        "the voters' clocks are {} apart and no majority agrees: synchronize them, or jobs may run late or early",
-        how_far(undecided));
-  if (wrong.empty()) return {};
-  const std::string then = ": correct the time; no jobs run on a node whose clock is wrong";
-  std::string out;
-  for (const auto& w : wrong)
-    out += fmt::format("{}the clock of {} is {} {}", out.empty() ? "" : ", ", name_of(w.id), how_far(w.ahead),
-                       w.ahead > milliseconds(0) ? "ahead" : "behind");
-  if (out.size() + then.size() > max_text) out = fmt::format("the clocks of {} nodes are wrong", wrong.size());
-  return out + then;
+    return wire::make_condition(
+        "clock_skew", fmt::format("the voters' clocks are {} apart and no majority agrees", how_far(undecided)),
+        "synchronize them, or jobs may run late or early");
+  if (wrong.empty()) return std::nullopt;
+  std::string summary;
+  std::vector<std::string> subjects;
+  for (const auto& w : wrong) {
+    subjects.push_back(name_of(w.id));
+    summary += fmt::format("{}the clock of {} is {} {}", summary.empty() ? "" : ", ", subjects.back(), how_far(w.ahead),
+                           w.ahead > milliseconds(0) ? "ahead" : "behind");
+  }
+  if (summary.size() > max_clock_summary) summary = fmt::format("the clocks of {} nodes are wrong", wrong.size());
+  return wire::make_condition("clock_skew", std::move(summary),
+                              "correct the time; no jobs run on a node whose clock is wrong", std::move(subjects));
 }
 
 }  // namespace coterie::engine

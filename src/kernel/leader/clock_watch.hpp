@@ -4,10 +4,12 @@
 
 #include <algorithm>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "raft/core.hpp"
+#include "wire/conditions.hpp"
 
 namespace coterie::engine {
 
@@ -22,8 +24,8 @@ struct clock_report {
   std::chrono::milliseconds undecided{0};
 
   bool names(node_id id) const { return std::ranges::find(wrong, id, &wrong_clock::id) != wrong.end(); }
-  /// For people; empty = all is well.
-  std::string text(const std::function<std::string(node_id)>& name_of) const;
+  /// Returns nullopt if all clocks are right.
+  std::optional<wire::condition> condition(const std::function<std::string(node_id)>& name_of) const;
 };
 
 /// The leader compares the clocks. The report is empty before it has heard a majority's clocks, and with followers

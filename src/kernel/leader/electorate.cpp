@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "kernel/members/leader_findings.hpp"
 #include "kernel/members/non_voters.hpp"
 #include "wire/cluster_requests.hpp"
 
@@ -187,16 +188,17 @@ bool electorate::hidden(node_id id) const {
   return t != tried_.end() && ctx_.now.steady - t->second >= address_answers_within;
 }
 
-std::string electorate::unreached() const {
+std::optional<wire::condition> electorate::unreached() const {
   for (const auto& [id, since] : tried_) {
     const auto at = links_.where(id);
     if (!at || !hidden(id)) continue;
-    return fmt::format(
-        "{} advertises {}, but the leader cannot reach it there, so it gets no vote: correct its --advertise, or open "
-        "the port",
-        names_.of(id), at->str());
+    const auto name = names_.of(id);
+    return wire::make_condition(
+        "address_unreachable",
+        fmt::format("{} advertises {}, but the leader cannot reach it there, so it gets no vote", name, at->str()),
+        "correct its --advertise, or open the port", {name});
   }
-  return {};
+  return std::nullopt;
 }
 
 std::vector<machine::command_body> electorate::forgettable(wall_time lived) const {
@@ -233,13 +235,15 @@ void electorate::chore() {
     const auto p = std::ranges::find(progress, id, &raft::progress_view::id);
     return id == ctx_.self || (p != progress.end() && keeps_up(*p, core.last_index()));
   };
-  vote_report r{may_fail(core.conf(), answers), unreached()};
+  const auto found = unreached();
+  vote_report r{may_fail(core.conf(), answers), sentence_of(found)};
   const bool urgent = !tells_ || r.may_fail < told_.may_fail;
   if (tells_ && (r == told_ || (!urgent && ctx_.now.steady < next_told_))) return;
   next_told_ = ctx_.now.steady + told_again;
   if (!r.warning.empty() && r.warning != told_.warning) ctx_.log(log_level::warn, r.warning);
   std::ignore =
       members_.set_user(std::string(votes_key), encode(r, ctx_.opt->swim.max_user_bytes - votes_key.size()), ctx_.now);
+  publish_finding("address_unreachable", found, members_, ctx_.now);
   told_ = std::move(r);
   tells_ = true;
 }

@@ -4,7 +4,6 @@
 
 #include <map>
 #include <optional>
-#include <string>
 #include <vector>
 
 #include "kernel/context.hpp"
@@ -15,6 +14,7 @@
 #include "kernel/log/replica.hpp"
 #include "kernel/members/names.hpp"
 #include "swim/membership.hpp"
+#include "wire/conditions.hpp"
 
 namespace coterie::engine {
 
@@ -55,7 +55,7 @@ class electorate {
   void try_address(const address&, node_id claimant);
   /// Nobody is at its address.
   bool hidden(node_id) const;
-  std::string unreached() const;
+  std::optional<wire::condition> unreached() const;
 
   context& ctx_;
   links& links_;

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "kernel/members/leader_findings.hpp"
 #include "wire/codec.hpp"
 
 namespace coterie::engine {
@@ -299,12 +300,14 @@ void leadership::on_settled() {
 void leadership::chore() {
   clocks_ = replica_ && replica_->leading() ? look_at_clocks(replica_->core(), ctx_.now, ctx_.opt->clock_rate_error)
                                             : clock_report();
-  auto text = clocks_.text([this](node_id id) { return names_.of(id); });
+  const auto found = clocks_.condition([this](node_id id) { return names_.of(id); });
+  auto text = sentence_of(found);
   const bool change = text.empty() != told_clocks_.empty();
   if (text == told_clocks_ || (!change && ctx_.now.steady < next_clocks_)) return;
   if (change) ctx_.log(log_level::warn, text.empty() ? "the clocks of all voters and standbys agree again" : text);
   next_clocks_ = ctx_.now.steady + clocks_period;
   std::ignore = members_.set_user(std::string(clocks_key), to_bytes(text), ctx_.now);
+  publish_finding("clock_skew", found, members_, ctx_.now);
   told_clocks_ = std::move(text);
 }
 

@@ -97,7 +97,7 @@ class leadership {
   instant next_ = instant::min(), next_clocks_ = instant::min();
 };
 
-/// Gossiped by the leader, for people: whose clocks are wrong.
+/// The leader gossips the sentence of `clock_skew` under this key, for versions up to 0.6.0.
 inline constexpr std::string_view clocks_key = "clocks";
 
 }  // namespace coterie::engine

@@ -16,7 +16,7 @@ namespace coterie::engine {
 
 struct vote_report {
   std::uint32_t may_fail = 0;
-  std::string warning;  ///< for people; empty = none
+  std::string warning;  ///< The sentence of `address_unreachable`, if any, for versions up to 0.6.0.
   friend bool operator==(const vote_report&, const vote_report&) = default;
 };
 

@@ -23,18 +23,20 @@ healer::healer(context& c, links& l, disk_queue& d, recovered_state r)
       next_question_(c.now.steady),
       next_word_(c.now.steady) {}
 
-std::string healer::situation() const {
-  return fmt::format(
-      "the node's data is damaged ({}): requesting a snapshot at entry {} or later from a peer; if no peer has one, "
-      "use coterie cluster recover to save the remaining data, or --rejoin to discard it and join as a new node",
-      state_.damaged->what, state_.damaged->needed);
+wire::condition healer::condition() const {
+  return wire::make_condition(
+      "data_damaged",
+      fmt::format("the node's data is damaged ({}), so it is requesting a snapshot at entry {} or later from a peer",
+                  state_.damaged->what, state_.damaged->needed),
+      "if no peer has one, use coterie cluster recover to save the remaining data, or --rejoin to discard it and join "
+      "as a new node");
 }
 
 void healer::tick() {
   const auto now = ctx_.now.steady;
   if (now >= next_word_) {
     next_word_ = now + word_period;
-    ctx_.log(log_level::error, situation());
+    ctx_.log(log_level::error, message_of(condition()));
   }
   if (receiving_ && receiving_->committing) return void(deadline_ = now + chunk_patience);
   if (asked_ && (now >= deadline_ || !links_.up(asked_))) turn_to_next();

@@ -15,6 +15,7 @@
 #include "kernel/log/disk_queue.hpp"
 #include "kernel/log/reception.hpp"
 #include "kernel/log/recovery.hpp"
+#include "wire/conditions.hpp"
 
 namespace coterie::engine {
 
@@ -30,8 +31,8 @@ class healer {
   void on_chunk_saved(const chunk_saved&);
   /// What the node can start from, now on the disk; none: the write was not the one that it waited for.
   std::optional<recovered_state> on_state_written();
-  /// For people: what is wrong, and what it waits for.
-  std::string situation() const;
+  /// Returns what is damaged, and what the node waits for.
+  wire::condition condition() const;
 
  private:
   void turn_to_next();

@@ -1,6 +1,7 @@
 #include "kernel/members/clones.hpp"
 
 #include <algorithm>
+#include <string>
 #include <string_view>
 #include <tuple>
 #include <utility>
@@ -13,11 +14,11 @@ namespace {
 constexpr duration twin_memory = 15s;           // longer than a twin takes to reconnect
 constexpr std::string_view twin_key = "clone";  // in gossip; the value is the twin's address
 
-std::string twin_warning(std::string_view name, std::string_view twin) {
-  return fmt::format(
-      "the node at {} has the same id as {}, so one data directory is a copy of the other: stop the "
-      "clone, and start it with an empty data directory",
-      twin, name);
+wire::condition twin_warning(std::string_view name, std::string_view twin) {
+  return wire::make_condition(
+      "cloned_node",
+      fmt::format("the node at {} has the same id as {}, so one data directory is a copy of the other", twin, name),
+      "stop the clone, and start it with an empty data directory");
 }
 }  // namespace
 
@@ -45,12 +46,12 @@ void clones::on_twin(stream_id id, const swim::hello& h) {
   else
     suspend_leading();
   // With several twins, the warning keeps naming one until that one is gone.
-  auto text = twin_warning(ctx_.opt->name, h.advertise.str());
-  if (!warning_.empty() && warning_ != text) return;
+  auto found = twin_warning(ctx_.opt->name, h.advertise.str());
+  if (warning_ && *warning_ != found) return;
   warn_until_ = ctx_.now.steady + twin_memory;
-  if (!warning_.empty()) return;
+  if (warning_) return;
   std::ignore = members_.set_user(std::string(twin_key), to_bytes(h.advertise.str()), ctx_.now);
-  warn(std::move(text));
+  warn(std::move(found));
 }
 
 bool clones::on_claim(stream_id id) {
@@ -70,10 +71,11 @@ void clones::quarantine(const address& original) {
   original_ = original;
   suspend_leading();
   for (const auto id : links_.connected()) links_.close_to(id);
-  warn(
-      fmt::format("node {} is alive at {}, and this node runs on a copy of its data directory: this clone stays out "
-                  "of the cluster; stop it, and start it with an empty data directory",
-                  ctx_.self.short_str(), original.str()));
+  warn(wire::make_condition("cloned_node",
+                            fmt::format("node {} is alive at {}, and this node runs on a copy of its data directory, "
+                                        "so this clone stays out of the cluster",
+                                        ctx_.self.short_str(), original.str()),
+                            "stop it, and start it with an empty data directory"));
 }
 
 void clones::suspend_leading() {
@@ -81,9 +83,9 @@ void clones::suspend_leading() {
   if (replica_) replica_->core().stand_back(ctx_.now.steady + twin_memory, ctx_.now.steady);
 }
 
-void clones::warn(std::string text) {
-  warning_ = std::move(text);
-  ctx_.log(log_level::error, warning_);
+void clones::warn(wire::condition found) {
+  ctx_.log(log_level::error, message_of(found));
+  warning_ = std::move(found);
 }
 
 void clones::chore() {
@@ -92,8 +94,8 @@ void clones::chore() {
     suspend_leading();
     return links_.dial(*original_, 1s);
   }
-  if (!warning_.empty() && ctx_.now.steady >= warn_until_) {
-    warning_.clear();
+  if (warning_ && ctx_.now.steady >= warn_until_) {
+    warning_.reset();
     std::ignore = members_.set_user(std::string(twin_key), bytes(), ctx_.now);
   }
   // A member with a new address has either moved or been cloned. In the second case its original answers there.
@@ -101,16 +103,16 @@ void clones::chore() {
     links_.dial(*at, 1s);
 }
 
-std::vector<std::string> clones::warnings() const {
-  if (quarantined()) return {warning_};
-  std::vector<std::string> all;
-  if (!warning_.empty())
-    all.push_back(warning_ + (ctx_.now.steady < suspended_until_ ? "; until then this node does not lead" : ""));
-  if (!replica_) return all;
+void clones::add_conditions(wire::conditions& all) const {
+  if (warning_) {
+    all.push_back(*warning_);
+    if (!quarantined() && ctx_.now.steady < suspended_until_)
+      all.back().remedy += "; until then this node does not lead";
+  }
+  if (quarantined() || !replica_) return;
   for (const auto& [id, m] : replica_->machine().members())
     if (const auto twin = members_.text_of(id, twin_key); !twin.empty() && id != ctx_.self && members_.lives(id))
       all.push_back(twin_warning(m.name, twin));
-  return all;
 }
 
 }  // namespace coterie::engine

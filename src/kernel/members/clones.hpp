@@ -4,13 +4,12 @@
 
 #include <map>
 #include <optional>
-#include <string>
-#include <vector>
 
 #include "kernel/context.hpp"
 #include "kernel/links.hpp"
 #include "kernel/log/replica.hpp"
 #include "swim/membership.hpp"
+#include "wire/conditions.hpp"
 
 namespace coterie::engine {
 
@@ -30,8 +29,8 @@ class clones {
   /// Returns true once this node knows that it is the copy. Until it restarts it talks only to its original, so that
   /// peers cannot accept it while the original is down.
   bool quarantined() const { return original_.has_value(); }
-  /// Returns one warning for each living member that has a twin.
-  std::vector<std::string> warnings() const;
+  /// Adds one condition for each living member that has a twin.
+  void add_conditions(wire::conditions&) const;
 
  private:
   /// Returns this node's address according to its own registry, or null if it is not registered.
@@ -39,7 +38,7 @@ class clones {
   bool has_other_members() const;
   void quarantine(const address& original);
   void suspend_leading();
-  void warn(std::string);
+  void warn(wire::condition);
 
   context& ctx_;
   links& links_;
@@ -47,7 +46,7 @@ class clones {
   std::optional<replica>& replica_;
   std::map<stream_id, address> twins_;  // their open streams
   std::optional<address> original_;
-  std::string warning_;
+  std::optional<wire::condition> warning_;
   instant warn_until_ = instant::min(), suspended_until_ = instant::min();
 };
 

@@ -88,19 +88,19 @@ void other_clusters::look(bool lone) {
 void other_clusters::stand_back(bool lone) {
   const auto holds = [&](const seen& s) { return s.used && !s.accepted && ctx_.seeds.may_contain(s.what.at); };
   const auto it = lone ? std::ranges::find_if(all_, holds) : all_.end();
-  ctx_.held_back =
-      it == all_.end()
-          ? ""
-          : fmt::format(
-                "the node accepts no locks or job runs because it is alone in its cluster and its seed {} belongs to "
-                "another cluster: join that cluster with --rejoin, or run coterie activate to use it on its own",
-                it->what.at.str());
+  if (it == all_.end()) return ctx_.held_back.reset();
+  ctx_.held_back = wire::make_condition(
+      "held_passive",
+      fmt::format("the node accepts no locks or job runs because it is alone in its cluster and its seed {} belongs to "
+                  "another cluster",
+                  it->what.at.str()),
+      "join that cluster with --rejoin, or run coterie activate to use it on its own");
 }
 
 void other_clusters::put_up_with_them() {
-  if (ctx_.held_back.empty()) return;
+  if (!ctx_.held_back) return;
   for (auto& s : all_) s.accepted = true;
-  ctx_.held_back.clear();
+  ctx_.held_back.reset();
   keep();
 }
 

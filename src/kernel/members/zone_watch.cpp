@@ -1,9 +1,12 @@
 #include "kernel/members/zone_watch.hpp"
 
+#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+
+#include "kernel/members/leader_findings.hpp"
 
 namespace coterie::engine {
 
@@ -35,13 +38,18 @@ void zone_watch::chore() {
   const auto leader = replica_->leader();
   const bool leads = leader == ctx_.self;
   if (std::exchange(leader_, leader) != leader) judged_from_ = ctx_.now.steady + patience;
-  const bool early = !warning_.empty() && ctx_.now.steady < judged_from_;
+  const bool early = warning_ && ctx_.now.steady < judged_from_;
   const auto leaders = leads ? own_version() : members_.text_of(leader, version_key);  // empty: it knows no zones
   tell(version_key, leads || (!leaders.empty() && leaders != own_version()) ? own_version() : "");
-  tell(warning_key, !leads ? "" : early ? warning_ : findings());
-  const auto now = early ? warning_ : members_.text_of(leader, warning_key);
-  if (now == warning_) return;
-  warning_ = now;
+  std::optional<wire::condition> own;
+  if (leads) own = early ? warning_ : findings();
+  tell(warning_key, sentence_of(own));
+  publish_finding("time_zones_differ", own, members_, ctx_.now);
+  if (early) return;
+  auto found = finding_of(leader, "time_zones_differ", members_.text_of(leader, warning_key), members_);
+  if (found == warning_) return;
+  warning_ = std::move(found);
+  const auto now = sentence_of(warning_);
   if (leads) ctx_.log(log_level::warn, now.empty() ? "all nodes have the same time zone rules again" : now);
   if (now.empty())
     events_.say("zones.agree", {{"version", leaders}});
@@ -50,7 +58,7 @@ void zone_watch::chore() {
 }
 
 // The leader reports these findings.
-std::string zone_watch::findings() const {
+std::optional<wire::condition> zone_watch::findings() const {
   std::vector<std::string> others, missing;
   for (const auto& m : members_.members()) {
     if (m.info.id == ctx_.self || !is_living(m.state)) continue;
@@ -74,7 +82,8 @@ std::string zone_watch::findings() const {
       differ = fmt::format("time zone rules differ between {} nodes and the leader {}", others.size(), leader);
     text += (text.empty() ? "" : "; ") + differ;
   }
-  return text.empty() ? text : text + ": install the same tzdata on all nodes";
+  if (text.empty()) return std::nullopt;
+  return wire::make_condition("time_zones_differ", std::move(text), "install the same tzdata on all nodes");
 }
 
 }  // namespace coterie::engine

@@ -11,6 +11,7 @@
 #include "kernel/log/replica.hpp"
 #include "kernel/members/names.hpp"
 #include "swim/membership.hpp"
+#include "wire/conditions.hpp"
 
 namespace coterie::engine {
 
@@ -22,20 +23,20 @@ class zone_watch {
   /// The machine's rules, read at the start or after an update.
   void on_read(zones_in);
   void chore();
-  /// For people; empty = all is well.
-  const std::string& warning() const { return warning_; }
+  /// Returns the leader's finding, if it has one.
+  const std::optional<wire::condition>& warning() const { return warning_; }
 
  private:
   std::string own_version() const;
   void tell(std::string_view key, const std::string& value);
-  std::string findings() const;
+  std::optional<wire::condition> findings() const;
 
   context& ctx_;
   swim::membership& members_;
   const std::optional<replica>& replica_;
   const names& names_;
   event_feed& events_;
-  std::string warning_;
+  std::optional<wire::condition> warning_;
   node_id leader_;
   instant judged_from_ = instant::min();
   instant next_ = instant::min();

@@ -9,5 +9,6 @@ sources += files(
   'client_states.cpp',
   'clients.cpp',
   'cursor_rewinds.cpp',
+  'passive_applications.cpp',
   'service.cpp',
 )

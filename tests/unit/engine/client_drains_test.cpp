@@ -1,6 +1,7 @@
 // The work of inactive client sessions whose handlers ignore the stop request, and an instance's last known state.
 #include "services/clients/client_drains.hpp"
 #include "catch.hpp"
+#include "kernel/drain.hpp"
 #include "services/queues/queues.hpp"
 #include "unit/engine/client_session.hpp"
 #include "unit/engine/job_world.hpp"
@@ -149,6 +150,26 @@ TEST_CASE("client drains: a queue entry stays with its handler until the session
   expect<wire::done>(w.ask(0, wire::revoke_session{c.header.session}));
   w.run(2 * client_session::ttl);
   CHECK(c.queue().due == 1);
+}
+
+TEST_CASE("an application whose running instances have all been passive for a while is named") {
+  job_world w(3);
+  stuck_client c(w);
+  const auto is_named = [&] {
+    return std::ranges::any_of(expect<wire::status_info>(w.ask(1, wire::get_status{})).conditions, [](const auto& x) {
+      return x.is("no_active_instance") && x.subjects == std::vector<std::string>{"shop"};
+    });
+  };
+  CHECK(!c.poll_until(25s, is_named));
+  c.set_passive(true);
+  CHECK(!c.poll_until(15s, is_named));
+  REQUIRE(c.poll_until(15s, is_named));
+  SECTION("until it is activated") { c.set_passive(false); }
+  SECTION("until another instance starts") {
+    expect<wire::client_opened>(
+        w.ask(0, wire::client_open{{.credential = {2, 0}, .instance = {"shop", "other"}, .ttl = client_session::ttl}}));
+  }
+  CHECK(c.poll_until(5s, [&] { return !is_named(); }));
 }
 
 TEST_CASE("a handler timeout counts only if the client polls after it") {

@@ -4,6 +4,7 @@
 
 #include "catch.hpp"
 #include "kernel/members/health_report.hpp"
+#include "kernel/members/leader_findings.hpp"
 #include "services/journals/protocol.hpp"
 #include "services/queues/protocol.hpp"
 #include "unit/engine/expect.hpp"
@@ -316,4 +317,63 @@ TEST_CASE("a restarted founder does not wait for a founder that has left") {
   w.restart(w.other);
   w.run(20s);
   CHECK(w.warnings(w.other).empty());
+}
+
+TEST_CASE("the leader's findings travel as fields, and as the sentences of version 0.6.0") {
+  health_world w(3);
+  w.run(5s);
+  w.set_wall(w.one, 1h);
+  REQUIRE(w.run_until([&] { return w.condition(w.other, "clock_skew").has_value(); }));
+  w.run(2s);
+  const auto found = w.condition(w.other, "clock_skew").value();
+  CHECK(found.subjects == std::vector{w.name(w.one)});
+  const auto& gossip = *w[w.other].look().members;
+  CHECK(engine::finding_of(w.id(w.lead), "clock_skew", "another wording", gossip) == found);
+
+  // A member that has gossiped no fields stands in for an older leader.
+  const auto sentence = gossip.text_of(w.id(w.lead), "clocks");
+  CHECK(sentence ==
+        fmt::format("the clock of {} is 3600 s ahead: correct the time; no jobs run on a node whose clock is wrong",
+                    w.name(w.one)));
+  CHECK(engine::finding_of(w.id(w.one), "clock_skew", sentence, gossip) == found);
+  CHECK(engine::finding_of(w.id(w.one), "address_unreachable", "b advertises h:1, but: fix", gossip) ==
+        wire::make_condition("address_unreachable", "b advertises h:1, but", "fix", {"b"}));
+
+  w.set_wall(w.one, 0ms);
+  w.repair();
+}
+
+TEST_CASE("a cluster whose running nodes are all passive says so") {
+  health_world w(3);
+  w.run(5s);
+  const auto passivate = [&](std::size_t i) { expect<wire::done>(w.ask(i, wire::passivate_node{})); };
+  const auto has_no_active = [&] { return w.condition(w.lead, "no_active_node").has_value(); };
+  passivate(w.lead);
+  passivate(w.one);
+  CHECK_FALSE(w.run_until(has_no_active, 5s));
+
+  SECTION("until one is activated") {
+    passivate(w.other);
+    w.run(2s);
+    for (std::size_t i = 0; i < 3; ++i) {
+      CHECK(w.condition(i, "no_active_node").value().subjects == std::vector<std::string>{"a", "b", "c"});
+      CHECK_THAT(w.warnings(i), ContainsSubstring("coterie activate"));
+    }
+    expect<wire::done>(w.ask(w.one, wire::activate_node{}));
+    w.repair();
+  }
+  SECTION("when the active node has crashed") {
+    w.kill(w.other);
+    CHECK(w.run_until(has_no_active));
+  }
+  SECTION("but not while the active node restarts gracefully") {
+    w.call(w.other, wire::stop_node{});
+    CHECK_FALSE(w.run_until(has_no_active, 15s));
+    w.restart(w.other);
+    CHECK_FALSE(w.run_until(has_no_active));
+  }
+  SECTION("and not on a node that is cut off from the active one") {
+    w.cut(w.lead);
+    CHECK_FALSE(w.run_until(has_no_active));
+  }
 }

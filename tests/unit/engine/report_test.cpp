@@ -550,7 +550,7 @@ TEST_CASE("every node warns when the key-value store is nearly full, until keys 
 TEST_CASE("the driver's warnings appear in the status until it withdraws them") {
   report_world w(1);
   REQUIRE(w.run_until_active());
-  w.tell(0, engine::local_conditions{{wire::condition_from("credentials_not_loaded", "a file is wrong: fix it")}});
+  w.tell(0, engine::local_conditions{{wire::make_condition("credentials_not_loaded", "a file is wrong", "fix it")}});
   CHECK(w.warns(0, "a file is wrong"));
   w.tell(0, engine::local_conditions{});
   CHECK_FALSE(w.warns(0, "a file is wrong"));

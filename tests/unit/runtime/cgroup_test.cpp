@@ -1,8 +1,9 @@
-// What a node derives from its control group: the memory budget, and the warning of CPU throttling.
+// What a node derives from its control group: the memory budget, and the warnings about CPU and memory.
 #include "runtime/cgroup.hpp"
 
 #include <fmt/format.h>
 
+#include "runtime/memory_watch.hpp"
 #include "runtime/throttle_watch.hpp"
 #include "support/catch.hpp"
 #include "unit/runtime/places.hpp"
@@ -72,10 +73,57 @@ TEST_CASE_METHOD(fake_system, "only lasting CPU throttling causes a warning, whi
   CHECK_FALSE(warns_after(1, 0));
   CHECK_FALSE(warns_after(throttle_watch::intervals_to_warn - 1, 20));
   CHECK(warns_after(1, 20));
-  CHECK_THAT(watch.warning(), Catch::Matchers::ContainsSubstring(pod + limit));
+  CHECK_THAT(watch.warning().at(0).summary, Catch::Matchers::ContainsSubstring(pod + limit));
   CHECK(warns_after(throttle_watch::intervals_to_clear - 1, 0));
   CHECK_FALSE(warns_after(1, 0));
   CHECK(warns_after(throttle_watch::intervals_to_warn, 50));
   write(pod + limit, none);
   CHECK_FALSE(warns_after(1, 0));
+}
+
+TEST_CASE_METHOD(fake_system, "memory usage is that of the group with the lowest limit, without its page cache") {
+  const auto sample = [&] {
+    const auto memory = coterie::runtime::sample_memory(root);
+    return fmt::format("{} of {}", memory.used >> 20, memory.limit >> 20);
+  };
+  CHECK(sample() == "0 of 0");
+  write("proc/meminfo", "MemTotal:        1048576 kB\nMemFree: 1 kB");
+  write("proc/self/status", "Name:\tmy program\nVmRSS:\t  99999 kB\nRssAnon:\t  10240 kB");
+  CHECK(sample() == "10 of 1024");
+
+  SECTION("version 2") {
+    write("proc/self/cgroup", "0::/pod/app");
+    write("sys/fs/cgroup/pod/app/memory.max", "2147483648");
+    write("sys/fs/cgroup/pod/app/memory.stat", "anon 20971520");
+    CHECK(sample() == "10 of 1024");
+    write("sys/fs/cgroup/pod/memory.max", "268435456");
+    CHECK(sample() == "10 of 256");
+    write("sys/fs/cgroup/pod/memory.stat", "anon 104857600\nfile 157286400\nshmem 1048576");
+    CHECK(sample() == "101 of 256");
+  }
+  SECTION("version 1") {
+    write("proc/self/cgroup", "4:memory:/app");
+    write("sys/fs/cgroup/memory/app/memory.limit_in_bytes", "268435456");
+    write("sys/fs/cgroup/memory/app/memory.stat",
+          "shmem 1048576\ntotal_cache 157286400\ntotal_rss 104857600\ntotal_shmem 1048576");
+    CHECK(sample() == "101 of 256");
+  }
+}
+
+TEST_CASE("the memory condition begins above 85% of the limit, and ends at 80%") {
+  coterie::runtime::memory_watch watch;
+  const auto warns_at = [&](std::uint64_t used_mib, std::uint64_t limit_mib = 100) {
+    watch.add_sample({limit_mib << 20, used_mib << 20});
+    return !watch.warning().empty();
+  };
+  CHECK_FALSE(warns_at(85));
+  REQUIRE(warns_at(86));
+  const auto first = watch.warning();
+  CHECK(first.front().is("memory_usage"));
+  CHECK_THAT(first.front().summary, Catch::Matchers::ContainsSubstring("100 MiB"));
+  CHECK(warns_at(81));
+  CHECK(watch.warning() == first);  // A changing text would be logged and gossiped again.
+  CHECK_FALSE(warns_at(80));
+  CHECK_FALSE(warns_at(84));
+  CHECK_FALSE(warns_at(84, 0));
 }
