@@ -92,7 +92,7 @@ def gossip_only(folder):
     c = cluster(folder)
     c.start("a", "--gossip-only")
     try:
-        check("a node without a log says so", eventually(lambda: "no log: this node runs with --gossip-only\n" in run("status")[1]), run("status"))
+        check("a node without a log says so", eventually(lambda: "because this node runs with --gossip-only\n" in run("status")[1]), run("status"))
         check("and refuses what needs one", run("lock", "exec", "x", "--", "true")[0] > 100)
     finally:
         c.end()
@@ -165,7 +165,7 @@ def maintenance(c):
     check("it gives no locks", status == 101 and "passive" in errors, errors)
     who = lambda: [m["name"] for m in json.loads(run("members", "--json")[1]) if m["passive"]]
     check("all members see it", who() == ["b"] and json.loads(run("status", "--json", node="c")[1])["passive"] == ["b"], who())
-    check("people, too", "alive, passive" in run("members")[1] and "passive until coterie activate: b" in run("status")[1], run("members")[1])
+    check("people, too", "alive, passive" in run("members")[1] and "Passive: b (until coterie activate)" in run("status")[1], run("members")[1])
     c.kill("b")
     c.start("b", "--config", str(c.folder / "b.toml"))
     state = lambda: json.loads(run("status", "--json", node="b")[1] or "{}").get("state")

@@ -89,7 +89,7 @@ def over_https(c: api_cluster) -> None:
     same("members works with a read-only token", c.names("api:a", "--wait", "3", "--timeout", "30s"), "abc")
     same("the JSON has the same keys over both connections",
          [list(c.json("api:a", "status")), list(c.json("api:a", "members")[0])], [list(c.json("a", "status")), list(c.json("a", "members")[0])])
-    same("status prints the same text", c.run("api:b", "status")[1].split("view")[0], c.run("b", "status")[1].split("view")[0])
+    same("status prints the same text", c.run("api:b", "status")[1].split("\n")[0], c.run("b", "status")[1].split("\n")[0])
     for name in ("--ready", "--replaceable"):
         same(f"status {name} works over HTTPS", c.run("api:b", "status", name, "--wait", "50s"), (0, "", ""))
     token_only = ["--token-file", str(c.token_file), "members"]
@@ -114,7 +114,7 @@ def outages(c: api_cluster) -> None:
     check("the streams start", eventually(lambda: watch.out() and '"member.joined"' in events.out(), 60), (watch.errors(), events.errors()))
     c.kill("a")
     status, out, errors = c.run("api:ab", "status", "--timeout", "30s")
-    check("a request fails over to the next address", status == 0 and out.startswith("node b") and f"using {c.urls['b']}" in errors, errors)
+    check("a request fails over to the next address", status == 0 and "node b of" in out and f"using {c.urls['b']}" in errors, errors)
     same("--wait can wait for a state", c.names("api:b", "--wait", "1", "--state", "unreachable,failed", "--timeout", "50s"), "a")
     check("events continues on the next node", eventually(lambda: '"member.unreachable"' in events.out(), 60), events.errors())
     times = [json.loads(line)["time"] for line in events.out().splitlines()]

@@ -152,8 +152,8 @@ def untrusted_responses(api: mock_api) -> None:
     api.serve("/v1/status", {**dict.fromkeys(["node", "node_id", "state", "cluster", "leader", "leader_reason", "lead_zone", "role", "parent"], ESCAPE),
                              "voters": 3, "warnings": [ESCAPE], "passive": [ESCAPE], "level": 1, "level_supported": 2, "level_waits_for": [ESCAPE]})
     api.serve("/v1/events", json.dumps({"type": "event", "event": {"index": 1, "time": ESCAPE, "kind": ESCAPE, ESCAPE: ESCAPE}}).encode() + b"\nnot JSON\n")
-    for command, wanted in (("members", 0), ("status", 0), ("events", 1)):
-        status, out, errors = api.run(command)
+    for command, wanted in (("members", 0), ("status --verbose", 0), ("events", 1)):
+        status, out, errors = api.run(*command.split())
         check(f"{command} escapes control characters", status == wanted and "\\x1b" in out and "\x1b" not in out + errors, (status, out, errors))
     api.serve("/v1/status", {"code": "not_allowed", "detail": f"{ESCAPE} Bearer {TOKEN}"}, "403 Forbidden")
     refuses("an error shows neither control characters nor the token", api.run("status"), 1, "\\x1b]0;title\\x07 Bearer TOKEN")
@@ -199,7 +199,7 @@ def without_local_node(api: mock_api) -> None:
     if laptop("--version")[0] != 0:
         skip("COTERIE_API without a local node", "user namespaces are not available")
         return
-    check("COTERIE_API applies without a local node", laptop("status")[1].startswith("node a"), laptop("status"))
+    check("COTERIE_API applies without a local node", laptop("status")[1].startswith("Healthy: node a"), laptop("status"))
     for words in ("status --ready", "status --replaceable", "members --wait 1 --timeout 100ms"):
         refuses(f"{words} does not fall back to it", laptop(*words.split()), 3, '--node "$COTERIE_API"')
     refuses("other commands cannot use it", laptop("kv", "get", "x"), 3, "control socket or the cluster key")

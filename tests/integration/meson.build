@@ -13,6 +13,7 @@ scripts = [
   'busy_wait.py',
   'certificates.py',
   'cli_basics.py',
+  'cli_health.py',
   'cli_help.py',
   'cli_signals.py',
   'cli_text.py',

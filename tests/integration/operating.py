@@ -96,7 +96,7 @@ def doctor_alone(folder):
     check("a measured time", re.match(r"\d+\.\d\d ms for a synced write", found["disk speed"]["value"]), found["disk speed"])
     check("nothing was made", not data.exists() and not list(folder.glob(".coterie*")), list(folder.iterdir()))
     status, out, _ = command("doctor", *words)
-    check("people get one line a check", status == 0 and len(out.splitlines()) == len(all_of_them), out)
+    check("people get one line a check, and a summary", status == 0 and len(out.split("\n\nSummary: ")[0].splitlines()) == len(all_of_them), out)
 
     for kind, name in ((socket.SOCK_STREAM, "TCP"), (socket.SOCK_DGRAM, "UDP")):
         with socket.socket(socket.AF_INET, kind) as taken:

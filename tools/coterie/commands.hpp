@@ -178,7 +178,7 @@ int members(const common&, const members_options&);
 int cluster_voters(const common&);
 
 // ---- status.cpp
-int show_status(const common&);
+int show_status(const common&, bool is_verbose);
 int show_ready(const common&, ms wait);
 int show_replaceable(const common&, ms wait);
 /// Shows the feature level, after holding or releasing it if `hold` is set.

@@ -43,6 +43,7 @@ sources = files(
   'commands/queue_task.cpp',
   'commands/queue_work.cpp',
   'commands/status.cpp',
+  'commands/status_text.cpp',
   'commands/talk.cpp',
   'commands/token.cpp',
   'connection/api_client.cpp',
@@ -61,6 +62,7 @@ sources = files(
   'doctor/doctor_machine.cpp',
   'doctor/doctor_network.cpp',
   'doctor/node_user.cpp',
+  'doctor/report.cpp',
   'doctor/seed_probe.cpp',
   'doctor/support.cpp',
   'init/init.cpp',
@@ -98,6 +100,7 @@ sources = files(
   'shell/screen.cpp',
   'shell/synced.cpp',
   'shell/text.cpp',
+  'shell/wrap.cpp',
 )
 bench_sources = files(
   'bench/agents.cpp',

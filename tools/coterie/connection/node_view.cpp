@@ -21,7 +21,20 @@ class control_view final : public node_view {
  public:
   explicit control_view(const common& options) : options_(options) {}
 
-  json status(ms timeout) override { return render::to_json(ask(wire::get_status{}, timeout)); }
+  json status(ms timeout) override {
+    try {
+      return render::to_json(ask(wire::get_status{}, timeout));
+    } catch (const command_error& e) {
+      if (e.exit_status() != timed_out) throw;
+      // The usual advice is to see coterie status.
+      throw command_error(timed_out,
+                          fmt::format("no answer within {} ms, so the node may be hung or overloaded: run coterie "
+                                      "doctor on its machine, or wait longer with --timeout",
+                                      timeout.count()),
+                          e.code());
+    }
+  }
+
   json members(ms timeout) override { return render::to_json(ask(wire::get_members{}, timeout)); }
 
   json replaceable(ms timeout) override {

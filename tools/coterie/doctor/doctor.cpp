@@ -11,14 +11,14 @@
 #include <fmt/format.h>
 
 #include "api/trial_start.hpp"
+#include "commands/status_text.hpp"
 #include "doctor/node_user.hpp"
+#include "doctor/report.hpp"
 #include "shell/text.hpp"
 
 namespace coterie::command {
 
 namespace {
-
-const char* to_string(verdict v) { return v == verdict::ok ? "ok" : v == verdict::warning ? "warning" : "wrong"; }
 
 bool any_wrong(const findings& all) {
   return std::ranges::any_of(all, [](const auto& f) { return f.result == verdict::wrong; });
@@ -52,8 +52,7 @@ verdict verdict_of(wire::severity s) {
 void check_node(const looked_at& l, ms patience, findings& all) {
   try {
     const auto s = client(l.socket).ask(wire::get_status{}, patience);
-    const auto value =
-        fmt::format("{} is {}{}", s.node, wire::to_string(s.state), s.ready ? " and ready" : ", not ready");
+    const auto value = fmt::format("{} {}", s.node, s.ready ? "is active and ready" : state_phrase(render::to_json(s)));
     if (s.warnings.empty())
       all.push_back({"node", s.ready ? verdict::ok : verdict::warning, value, s.ready ? "" : "see coterie status"});
     for (const auto& c : conditions_of(s))
@@ -167,20 +166,7 @@ int doctor(const common& c, const run_options& said) {
     all = {refusal("settings", e.what())};
     for (auto& f : check_machine({})) all.push_back(std::move(f));
   }
-  if (c.as_json) {
-    print(to_json(all));
-  } else {
-    std::size_t longest = 0;
-    for (const auto& f : all) longest = std::max(longest, f.check.size());
-    for (const auto& f : all) {
-      const auto paints = f.result == verdict::ok        ? colour::green
-                          : f.result == verdict::warning ? colour::yellow
-                                                         : colour::red;
-      print_text(fmt::format("{}{}  {:<{}}  {}{}\n", paint(paints, to_string(f.result)),
-                             std::string(7 - std::string_view(to_string(f.result)).size(), ' '), f.check, longest,
-                             visible(f.value), f.remedy.empty() ? "" : ": " + visible(f.remedy)));
-    }
-  }
+  c.as_json ? print(to_json(all)) : print_text(report_of(all));
   return any_wrong(all) ? failed : ok;
 }
 

@@ -11,6 +11,10 @@ namespace coterie::command {
 
 enum class verdict { ok, warning, wrong };
 
+inline const char* to_string(verdict v) {
+  return v == verdict::ok ? "ok" : v == verdict::warning ? "warning" : "wrong";
+}
+
 struct finding {
   std::string check;  ///< one of a fixed set of names; programs go by it
   verdict result = verdict::ok;

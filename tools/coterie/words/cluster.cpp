@@ -58,13 +58,15 @@ class cluster_words : word_group {
     if (ready_) return show_ready(c, check_wait_.value_or(ms(0)));
     if (replaceable_) return show_replaceable(c, check_wait_.value_or(ms(0)));
     if (check_wait_) throw command_error(wrong_usage, "--wait requires --ready or --replaceable");
-    return show_status(c);
+    return show_status(c, verbose_);
   }
 
   void of_members() {
     add_members();
     auto* status = add(&app, "status", "Show the health of the node and the cluster, with warnings and their fixes",
                        [this] { return run_status(); });
+    status->add_flag("--verbose", verbose_,
+                     "Also show the node's IDs, role, log position and key, and why the leader was chosen");
     auto* ready = status->add_flag("--ready", ready_,
                                    "Check readiness without printing anything. Exit with 0 if the node is ready, 1 if "
                                    "it is not, or 3 if it does not respond");
@@ -242,7 +244,7 @@ class cluster_words : word_group {
   std::optional<bool> hold_level_;
   ms drain_{30'000};
   std::uint64_t since_ = 0;
-  bool ready_ = false, replaceable_ = false, force_ = false;
+  bool ready_ = false, replaceable_ = false, verbose_ = false, force_ = false;
 };
 
 }  // namespace

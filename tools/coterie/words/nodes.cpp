@@ -87,7 +87,8 @@ void add_node_words(grammar& g) {
   g.add_example("config", "coterie config --config /etc/coterie/coterie.toml");
   g.add_note("doctor",
              "Without options, this command checks the running node. With the options of 'coterie run', it checks that "
-             "configuration. It connects to the seeds, but changes nothing. The exit status is 1 if a check fails.");
+             "configuration. It connects to the seeds, but changes nothing. It lists problems first, and ends with a "
+             "summary. The exit status is 1 if a check fails.");
   g.add_example("doctor", "coterie doctor --config /etc/coterie/coterie.toml");
   g.add_note("dashboard",
              "The node needs no --api listener and no token. The address works until you stop the command, and gives "

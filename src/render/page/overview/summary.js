@@ -50,7 +50,7 @@ export function drawTop(d, members, events) {
     put('more', meaning);
   }
   const subject = route.kind ? route.name || route.kind : $('verdict').textContent;
-  document.body.classList.toggle('healthy', conditions.every(c => c.subject_type === 'queue' || c.subject_type === 'job') && !trouble);
+  document.body.classList.toggle('healthy', conditions.every(c => ['application', 'queue', 'job'].includes(c.subject_type)) && !trouble);
   document.title = `${trouble ? '✕ ' : tone === 'good' ? '' : '● '}${subject} – ${d.cluster ?? 'coterie'}`;
   const colour = trouble ? '%23888' : {good: '%2323875a', warn: '%23e0a146', bad: '%23c0262f', busy: '%232a6bd0'}[tone];
   const icon = `data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'><circle cx='8' cy='8' r='7' fill='${colour}'/></svg>`;
@@ -70,7 +70,8 @@ export function drawFacts(d, members, events) {
   const bars = most > 0 && h('span.bars', {'aria-hidden': 'true', title: 'Recent log entries per second'},
     growth.map(g => h('i', {style: {height: `${Math.round(g / most * 100)}%`}})));
   const contact = d.quorum === false && d.voters ? 'span.bad' : d.voters_in_contact < d.voters ? 'span.warn' : 'span';
-  const state = h(d.state === 'active' ? 'span' : 'span.warn', null, d.state ?? '', d.state === 'active' && d.ready === false && ', not ready');
+  const phase = d.state === 'joining' && d.voters && !d.quorum ? 'no quorum' : d.state ?? '';
+  const state = h(d.state === 'active' ? 'span' : 'span.warn', null, phase, d.state === 'active' && d.ready === false && ', not ready');
   const fact = (what, value, ...note) => h('div', null, h('dt', null, what), h('dd', null, value), h('dd', null, note));
   put('facts',
     fact('Leader', d.leader ? cut(d.leader) : d.voters ? h('span.bad', null, 'none') : '–',

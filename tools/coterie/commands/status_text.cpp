@@ -1,0 +1,136 @@
+#include "commands/status_text.hpp"
+
+#include <algorithm>
+#include <string_view>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "connection/documents.hpp"
+#include "shell/wrap.hpp"
+
+namespace coterie::command {
+
+namespace {
+
+std::string status_row(std::string_view name, const std::string& text) {
+  return wrapped(fmt::format("{:<9}", fmt::format("{}:", name)), text);
+}
+
+/// The HTTP API of a node before version 0.6.0 has only warnings.
+json conditions_in(const json& s) {
+  if (const auto& all = value_at(s, "conditions"); all.is_array()) return all;
+  auto all = json::array();
+  for (const auto& text : value_at(s, "warnings")) all.push_back({{"severity", "warning"}, {"summary", text}});
+  return all;
+}
+
+bool has_lost_quorum(const json& s) { return number_at(s, "voters") > 0 && !flag_at(s, "quorum"); }
+
+std::string verdict_line(const json& s, const json& conditions) {
+  const auto count = [&](std::string_view severity) {
+    return std::count_if(conditions.begin(), conditions.end(),
+                         [&](const json& c) { return text_at(c, "severity") == severity; });
+  };
+  const auto critical = count("critical"), warnings = count("warning");
+  const auto state = text_at(s, "state");
+  const bool is_drained = flag_at(s, "quorum") && (state == "passive" || state == "passivating");
+  const auto text = fmt::format("node {} of cluster {} {}", text_at(s, "node"), text_at(s, "cluster"), state_phrase(s));
+  const auto with = [&](auto n, std::string_view what) {
+    return fmt::format("{}, with {} {}{}", text, n, what, n == 1 ? "" : "s");
+  };
+  if (critical > 0)
+    return wrapped("Critical: ", has_lost_quorum(s) ? text : with(critical, "critical condition"), colour::red);
+  if (!flag_at(s, "ready") && !is_drained) return wrapped("Not ready: ", text, colour::yellow);
+  if (warnings > 0) return wrapped("Needs attention: ", with(warnings, "warning"), colour::yellow);
+  return wrapped("Healthy: ", text, colour::green);
+}
+
+std::string quorum_rows(const json& s) {
+  const auto voters = number_at(s, "voters");
+  if (voters == 0)
+    return status_row("Leader", flag_at(s, "ready") ? "none, because this node runs with --gossip-only" : "none yet");
+  auto text = fmt::format("{} of {} alive", number_at(s, "voters_in_contact"), voters);
+  if (has_lost_quorum(s))
+    text += fmt::format(", and a quorum needs {} that can commit", voters / 2 + 1);
+  else if (const auto spare = number_at(s, "may_fail"); !value_at(s, "may_fail").is_null())
+    text += spare == 0 ? ", none may fail" : fmt::format(", {} may fail", spare);
+  const auto leader = text_at(s, "leader");
+  return status_row("Leader", leader.empty() ? "none" : leader) + status_row("Voters", text);
+}
+
+std::string condition_lines(const json& c) {
+  const auto severity = text_at(c, "severity"), code = text_at(c, "code"), remedy = text_at(c, "remedy");
+  const auto tone = severity == "critical" ? colour::red : severity == "notice" ? colour::none : colour::yellow;
+  const auto label = severity + ": ";
+  return wrapped(label, text_at(c, "summary") + (code.empty() ? "" : " [" + code + "]"), tone) +
+         (remedy.empty() ? "" : wrapped_remedy(label.size(), remedy));
+}
+
+std::string pending_level(const json& s) {
+  const auto waits_for = texts_at(s, "level_waits_for");
+  return fmt::format("{} waits for {}", number_at(s, "level_supported"),
+                     waits_for.empty() ? "the leader" : fmt::format("{}", fmt::join(waits_for, ", ")));
+}
+
+std::string role_text(const json& s) {
+  auto text = text_at(s, "role");
+  if (const auto parent = text_at(s, "parent"); !parent.empty())
+    text += fmt::format(", fed by {} at depth {}", parent, number_at(s, "depth"));
+  if (const auto children = number_at(s, "children"); children > 0) text += fmt::format(", feeds {}", children);
+  return text;
+}
+
+}  // namespace
+
+// A member's state is `joining` whenever it lacks a session, which it cannot renew without a quorum.
+std::string state_phrase(const json& s) {
+  const auto state = text_at(s, "state");
+  if (flag_at(s, "ready")) return "is ready";
+  if (state == "failed") return "has failed";
+  if (has_lost_quorum(s) && state != "stopping" && state != "leaving") return "has no quorum";
+  return state == "active" ? "is catching up" : "is " + state;
+}
+
+std::string status_text(const json& s) {
+  const auto conditions = conditions_in(s);
+  auto text = verdict_line(s, conditions) + quorum_rows(s);
+  if (const auto passive = texts_at(s, "passive"); !passive.empty())
+    text += status_row("Passive", fmt::format("{} (until coterie activate)", fmt::join(passive, ", ")));
+  if (const auto level = number_at(s, "level"); level > 0 && level < number_at(s, "level_supported"))
+    text += status_row("Upgrade", fmt::format("feature level {}: {}", level, pending_level(s)));
+  for (const auto& c : conditions) text += "\n" + condition_lines(c);
+  return text;
+}
+
+std::string status_details(const json& s, const std::string& key_in_use) {
+  auto text = status_row(
+      "Node", fmt::format("{} ({}), version {}", text_at(s, "node"), short_id_at(s, "node_id"), text_at(s, "version")));
+  text +=
+      status_row("Cluster", fmt::format("{} ({}), view {}, feature level {}", text_at(s, "cluster"),
+                                        short_id_at(s, "cluster_id"), number_at(s, "view_id"), number_at(s, "level")));
+  if (!text_at(s, "role").empty()) text += status_row("Role", role_text(s));
+  if (number_at(s, "voters") > 0)
+    text += status_row("Log", fmt::format("term {}, commit {}, applied {}", number_at(s, "term"),
+                                          number_at(s, "commit_index"), number_at(s, "applied_index")));
+  if (const auto reason = text_at(s, "leader_reason"); !reason.empty() && number_at(s, "voters") > 1) {
+    const auto zone = text_at(s, "lead_zone");
+    text += status_row("Elected", fmt::format("{} leads: {}{}", text_at(s, "leader"), reason,
+                                              zone.empty() ? "" : fmt::format(" (lead-from {})", zone)));
+  }
+  if (!key_in_use.empty()) text += status_row("Key", "encrypts with " + visible(key_in_use));
+  const auto& counters = value_at(s, "counters");
+  if (const auto slow = number_at(counters, "loop.slow_turns"); slow > 0)
+    text += status_row("Loop", fmt::format("slow turns {}, longest {} ms: see the log", slow,
+                                           number_at(counters, "loop.longest_turn_us") / 1'000));
+  return text;
+}
+
+std::string level_line(const json& s) {
+  const auto level = number_at(s, "level");
+  if (level == 0) return "no feature level yet: the cluster is not formed\n";
+  if (level >= number_at(s, "level_supported")) return fmt::format("feature level {}\n", level);
+  return fmt::format("feature level {}: {}\n", level, pending_level(s));
+}
+
+}  // namespace coterie::command
