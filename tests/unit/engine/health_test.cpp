@@ -286,7 +286,7 @@ TEST_CASE("a queue is reported while its attempts fail, or while all its handler
     for (const auto i : {1, 2})
       CHECK(w.condition(i, "queue_failing").value().subjects == std::vector<std::string>{"q"});
     const auto row = expect<wire::queue_list>(w.ask(1, wire::list_queues{})).queues.at(0);
-    CHECK((row.failure_streak == 5 && row.warning == "the queue q has failed its last 5 attempts"));
+    CHECK((row.failure_streak == 5 && row.warning == "the queue q has failed or lost its last 5 deliveries"));
     end_attempt(5, machine::work_outcome::done);
     CHECK(!w.condition(1, "queue_failing"));
   }
