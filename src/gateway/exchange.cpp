@@ -29,7 +29,8 @@ constexpr std::size_t most_unwanted_body = 1'024;
 constexpr milliseconds max_wait_for_memory = 5s;
 constexpr std::size_t usual_response = 128u << 10;
 constexpr std::size_t unreserved_item_response = 4u << 10;  // A full batch stays within 1 MiB.
-constexpr std::size_t max_waiting_bodies = 256;             // for each caller; each has been read up to 64 KiB
+constexpr std::size_t small_item_response = 1u << 10;
+constexpr std::size_t max_waiting_bodies = 256;  // for each caller; each has been read up to 64 KiB
 constexpr std::size_t sizeable_body = 1'024, backlog_requests = 64;
 constexpr duration backlog_age = 1s;
 
@@ -329,11 +330,15 @@ std::string exchange::client_id() const {
 
 void exchange::reserve(reservation& memory, std::size_t size, std::function<void()> then) {
   if (memory.try_reserve(size * wire::payload_copies)) return then();
-  memory_deadline_.set_in(std::min(timeout_.value_or(max_wait_for_memory), max_wait_for_memory));
+  limit_wait();
   memory.wait_for(size * wire::payload_copies, guarded([this, granted = std::move(then)] {
                     memory_deadline_.set(never);
                     granted();
                   }));
+}
+
+void exchange::limit_wait() {
+  memory_deadline_.set_in(std::min(timeout_.value_or(max_wait_for_memory), max_wait_for_memory));
 }
 
 void exchange::on_waited_too_long() {
@@ -346,7 +351,20 @@ void exchange::reserve_body(std::size_t size, std::function<void()> then) {
 }
 
 void exchange::reserve_response(std::size_t size, std::function<void()> then) {
+  admitted_response_ = std::max(admitted_response_, size * wire::payload_copies);
   reserve(response_memory_, size, std::move(then));
+}
+
+// A refusal promises that nothing was changed. Renewals and the pages of `--http` must work under any load.
+bool exchange::may_refuse() const {
+  return !has_written_ && !all.options.monitoring && (route_ == nullptr || route_->sheddable);
+}
+
+// A response stays in memory until its client reads it. A caller that holds next to nothing is always served.
+bool exchange::exceeds_share(std::size_t response_size) const {
+  const auto small = connection_ != nullptr ? wire::small_payload : small_item_response;
+  return response_size > std::max(small, admitted_response_) && account_->used() > wire::small_payload &&
+         account_->is_over_share();
 }
 
 bool exchange::has_room_for(std::size_t size) const {
@@ -355,14 +373,33 @@ bool exchange::has_room_for(std::size_t size) const {
 
 // ---- the node ------------------------------------------------------------------------------------------------------
 
+// The turn lasts while one read leads to the next, because the route keeps the earlier responses.
+void exchange::read_in_turn(wire::request r, std::optional<milliseconds> timeout, hub::on_answer_of f) {
+  is_reading_in_turn_ = true;
+  const hub::on_answer_of deliver = [this, then = std::move(f)](const wire::response& a, bool last) {
+    is_reading_in_turn_ = false;
+    then(a, last);
+    if (!is_reading_in_turn_) turn_.end();
+  };
+  if (turn_.take(account_, *route_)) return void(submit(std::move(r), timeout, false, deliver));
+  if (may_refuse()) limit_wait();
+  turn_.wait(guarded([this, read = std::move(r), timeout, deliver] {
+    memory_deadline_.set(never);
+    submit(read, timeout, false, deliver);
+  }));
+}
+
 // Most reads that could be large are small. Such a read is first tried with a size limit, without waiting. Only if it
 // exceeds that limit does it reserve memory for the largest response, and run again.
-call_number exchange::call(wire::request r, std::optional<milliseconds> timeout, bool is_stream, hub::on_answer_of f) {
-  const bool is_long_poll = waits_for_event(r);
+call_number exchange::call(wire::request r, std::optional<milliseconds> timeout, expects kind, hub::on_answer_of f) {
+  const bool is_stream = kind == expects::stream, is_long_poll = waits_for_event(r);
   if (is_long_poll) refuse_as_item();
   is_long_poll_ = is_long_poll_ || is_long_poll;
-  // A connection has one request at a time, but a batch starts all its items, so their small responses add up.
   const auto limit = wire::response_limit(r), size = std::max(limit, wire::small_payload);
+  const bool has_unknown_size = kind == expects::any_size && limit == 0 && !traits_of(r).writes();
+  if (has_unknown_size && is_in_ && route_->sheddable && !lasts() && !is_finished_)
+    return read_in_turn(std::move(r), timeout, std::move(f)), 0;
+  // A connection has one request at a time, but a batch starts all its items, so their small responses add up.
   const bool is_small = limit <= (connection_ != nullptr ? wire::small_payload : 0);
   if (is_small || is_finished_) return submit(std::move(r), timeout, is_stream, std::move(f));
   // The connection charges the bytes that `f` writes, and `f` may begin the next read.
@@ -377,6 +414,7 @@ call_number exchange::call(wire::request r, std::optional<milliseconds> timeout,
   auto* max_bytes = max_bytes_of(limited);
   if (max_bytes == nullptr) return reserve_response(size, std::move(read_all)), 0;
   const bool has_room = !is_long_poll && response_memory_.try_reserve(usual_response * wire::payload_copies);
+  admitted_response_ = std::max(admitted_response_, response_memory_.size());
   const auto unreserved = connection_ != nullptr ? wire::small_payload : unreserved_item_response;
   *max_bytes = static_cast<std::uint32_t>(has_room ? usual_response : unreserved);
   submit(std::move(limited), timeout, is_stream,
@@ -435,6 +473,7 @@ void exchange::finish() {
   for (auto* a : {&beat_, &memory_deadline_, &token_expiry_}) a->set(never);
   body_memory_.release();
   response_memory_.release();
+  turn_.end();
   if (unanswered_) account_->unanswered.erase(*unanswered_);
   all.exchanges.erase(this);
 }
@@ -466,8 +505,9 @@ void exchange::reply(const json& j) {
 void exchange::reply(std::string_view type, std::string_view content, std::string_view headers, unsigned status) {
   const auto alive = shared_from_this();
   if (status == 0) status = route_ != nullptr ? route_->status : 200;
-  log(status, "");
   finish();
+  if (may_refuse() && exceeds_share(content.size())) return fail(all.out_of_memory());
+  log(status, "");
   if (auto* const c = std::exchange(client_, nullptr))
     c->answer(status, type, content,
               commit_header_.empty() ? headers : std::string_view(commit_header_.append(headers)));

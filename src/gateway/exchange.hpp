@@ -9,6 +9,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -16,6 +17,7 @@
 #include "gateway/arguments.hpp"
 #include "gateway/hub.hpp"
 #include "gateway/problems.hpp"
+#include "gateway/read_turn.hpp"
 #include "gateway/request.hpp"
 #include "gateway/requester.hpp"
 #include "gateway/routes.hpp"
@@ -83,22 +85,26 @@ class exchange : public std::enable_shared_from_this<exchange> {
   /// One answer. A failure becomes the exchange's own.
   template <wire::declared_request Request, class F>
   void ask(Request r, F then, std::optional<milliseconds> timeout = {}) {
-    call(std::move(r), timeout, false, [this, then = std::move(then)](const wire::response& a, bool) mutable {
+    constexpr auto kind =
+        std::is_trivially_copyable_v<wire::response_to<Request>> ? expects::fixed_size : expects::any_size;
+    call(std::move(r), timeout, kind, [this, then = std::move(then)](const wire::response& a, bool) mutable {
       if (const auto* wanted = get_if<wire::response_to<Request>>(&a)) return then(*wanted);
       if (const auto* f = get_if<failure>(&a)) fail(*f);
     });
   }
   /// The same for a request that is chosen at run time and returns no value.
   void execute(wire::request r, std::function<void()> then, std::optional<milliseconds> timeout = {}) {
-    call(std::move(r), timeout, false, [this, then = std::move(then)](const wire::response& a, bool) {
+    call(std::move(r), timeout, expects::fixed_size, [this, then = std::move(then)](const wire::response& a, bool) {
       if (const auto* f = get_if<failure>(&a)) return fail(*f);
       then();
     });
   }
   /// One answer, which may be a failure.
-  void ask_any(wire::request r, hub::on_answer_of f) { call(std::move(r), {}, false, std::move(f)); }
+  void ask_any(wire::request r, hub::on_answer_of f) { call(std::move(r), {}, expects::any_size, std::move(f)); }
   /// All answers, failures too. Returns the number for cancel(), or 0 for a read that needs a reservation.
-  call_number follow(wire::request r, hub::on_answer_of f) { return call(std::move(r), {}, true, std::move(f)); }
+  call_number follow(wire::request r, hub::on_answer_of f) {
+    return call(std::move(r), {}, expects::stream, std::move(f));
+  }
   /// The node ends the call, and no answer comes any more.
   void cancel(call_number);
   /// Reserves memory for a response of this size, and calls `then`, now or later. The request is refused if it waits
@@ -114,7 +120,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   std::function<void()> guarded(std::function<void()>);
 
   // ---- the answer: each of these three finishes the exchange ----
-  /// With the route's status; null is no body.
+  /// With the route's status; null is no body. A large response to a read becomes 429 if its caller is over its share.
   void reply(const json& = nullptr);
   void reply(std::string_view type, std::string_view body, std::string_view headers, unsigned status = 0);
   /// As the answer, or as the last line.
@@ -167,10 +173,16 @@ class exchange : public std::enable_shared_from_this<exchange> {
   bool lasts() const { return activity_ != nullptr; }
 
  private:
-  call_number call(wire::request, std::optional<milliseconds> timeout, bool is_stream, hub::on_answer_of);
+  enum class expects : std::uint8_t { fixed_size, any_size, stream };
+  /// Admits a call to the node. Every route's reads pass through here, and its response through reply().
+  call_number call(wire::request, std::optional<milliseconds> timeout, expects, hub::on_answer_of);
+  void read_in_turn(wire::request, std::optional<milliseconds> timeout, hub::on_answer_of);
   call_number submit(wire::request, std::optional<milliseconds> timeout, bool is_stream, hub::on_answer_of);
   void reserve(reservation&, std::size_t size, std::function<void()> then);
+  void limit_wait();
   void on_waited_too_long();
+  bool may_refuse() const;
+  bool exceeds_share(std::size_t response_size) const;
   void shed_if_backlogged();
   void watch_expiry();
   template <class F>
@@ -202,11 +214,13 @@ class exchange : public std::enable_shared_from_this<exchange> {
   std::shared_ptr<account> account_;
   std::optional<std::list<instant>::iterator> unanswered_;  // its entry in the account
   reservation body_memory_{account_}, response_memory_{account_};
+  std::size_t admitted_response_ = 0;  // the largest reservation that was granted for the response
+  read_turn turn_{all};
   alarm beat_{all, guarded([this] { on_beat(); })};
   alarm memory_deadline_{all, guarded([this] { on_waited_too_long(); })};
   alarm token_expiry_{all, guarded([this] { watch_expiry(); })};
   bool is_in_ = false, streams_ = false, has_spoken_ = false, is_finished_ = false, is_long_poll_ = false;
-  bool has_lines_ = true;
+  bool has_lines_ = true, is_reading_in_turn_ = false;
   bool has_written_ = false;  // The node has received a call that may change something.
   std::unique_ptr<activity> activity_;
 };

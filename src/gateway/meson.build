@@ -11,6 +11,7 @@ sources = files(
   'parser.cpp',
   'problems.cpp',
   'quotas.cpp',
+  'read_turn.cpp',
   'requester.cpp',
   'route_index.cpp',
   'session_headers.cpp',

@@ -15,6 +15,9 @@
 
 namespace coterie::gateway {
 
+class read_turn;
+struct route;
+
 enum class shared_table : std::uint8_t { connections, watches, paged_lists };
 using table_counts = std::array<std::size_t, 3>;
 
@@ -23,6 +26,11 @@ struct account : budget_account {
   bool is_token = false;
   table_counts slots{};
   std::list<instant> unanswered;  ///< when each sizeable change that the node is working on began, oldest first
+  struct route_reads {
+    const read_turn* unreserved = nullptr;
+    std::list<read_turn*> waiting;
+  };
+  std::map<const route*, route_reads> reads;  ///< See read_turn.hpp.
 };
 
 class quotas {

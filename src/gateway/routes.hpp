@@ -39,7 +39,7 @@ struct route {
   std::size_t most_body = 1u << 20;
   bool sees_all = false;      ///< it tells of all names: not for tokens that have some
   bool body_goes_on = false;  ///< a chunked body is lines, which come while it is answered
-  bool sheddable = true;      ///< With a large body, it counts toward the caller's backlog and may be shed.
+  bool sheddable = true;      ///< Under overload, it may be refused because of a large body or a large response.
   bool may_be_item = true;    ///< A batch may contain it, unless the request asks for a stream or a long poll.
   session_use session = session_use::none;
 

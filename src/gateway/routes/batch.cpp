@@ -17,7 +17,6 @@ namespace coterie::gateway {
 namespace {
 
 constexpr std::size_t max_batch_items = 256;
-constexpr std::size_t max_response_over_share = 1u << 10;
 constexpr std::string_view requests_type = "application/vnd.coterie.requests";
 constexpr std::string_view responses_type = "application/vnd.coterie.responses";
 
@@ -98,7 +97,6 @@ class request_batch final : public activity {
         return answer_problem(
             {"limit", fmt::format("the item's first line is too large: the limit is {} bytes", most_head_bytes),
              nullptr, false, 431});
-      is_read_ = r->method == "GET";
       const auto started = exchange_ =
           std::make_shared<exchange>(batch_.x, static_cast<requester&>(*this), std::move(*r));
       started->admit();
@@ -112,15 +110,11 @@ class request_batch final : public activity {
     }
     void answer(unsigned status, std::string_view, std::string_view body, std::string_view headers) override {
       exchange_.reset();
-      // All items start at once, so a slow reader does not hold them back as it does single requests.
-      if (is_read_ && status < 400 && body.size() > max_response_over_share && batch_.x.payer()->is_over_share())
-        return answer_problem(batch_.x.all.out_of_memory());
       batch_.add_response(index_, status, body, headers);
     }
 
     request_batch& batch_;
     const std::size_t index_;
-    bool is_read_ = false;
     std::shared_ptr<exchange> exchange_;  // It is null once the item has its response.
   };
 

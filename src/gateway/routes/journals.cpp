@@ -189,17 +189,12 @@ void reset_cursor(exchange& x) {
   x.ask(wire::reset_journal{x.name, consumer_in(x.query)}, [&x](const wire::done&) { x.reply(); });
 }
 
-void reply_consumers(exchange& x) {
+void list_consumers(exchange& x) {
   read_locally(x, wire::list_consumers{x.name}, [&x](const wire::consumer_list& l) {
     json items;
     for (const auto& c : l.consumers) items.push_back({{"name", c.name}, {"cursor", c.cursor}, {"count", c.count}});
     x.reply(page_of(std::move(items)));
   });
-}
-
-void list_consumers(exchange& x) {
-  // A node has at most 1,000 consumers.
-  x.reserve_response(wire::page_size_of(1'000, wire::described_item), [&x] { reply_consumers(x); });
 }
 
 void remove_consumer(exchange& x) {
