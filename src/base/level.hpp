@@ -136,6 +136,8 @@ inline constexpr feature_level delivery_options = 7;
 inline constexpr feature_level aborted_cancellations = 7;
 /// Replacing a job keeps its next time unless its schedule changes.
 inline constexpr feature_level kept_next_times = 7;
+/// Caches that have no digest of their own in gossip share one stream of invalidations.
+inline constexpr feature_level shared_cache_stream = 7;
 }  // namespace level_with
 
 }  // namespace coterie

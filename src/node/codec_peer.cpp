@@ -1,7 +1,11 @@
 // What nodes say to each other on streams.
+#include <string>
+#include <string_view>
+
 #include "messages.codec.h"
 #include "node/codecs.hpp"
 #include "peer.capnp.h"
+#include "services/messages/shared_stream.hpp"
 #include "wire/frame_building.hpp"
 
 namespace coterie::wire {
@@ -61,7 +65,9 @@ void put(Invalidation::Builder b, const invalidation& v) {
   if (!v.mark.empty()) b.setMark(text(v.mark));
 }
 invalidation get(Invalidation::Reader r) {
-  invalidation v{get_name(r.getCache()), r.getSeq(), std::nullopt, r.getWantAck()};
+  const auto cache = r.getCache();
+  const auto prefix = std::string_view(cache.cStr()).starts_with(shared_stream) ? shared_stream : std::string_view();
+  invalidation v{std::string(prefix) + get_name(cache.slice(prefix.size())), r.getSeq(), std::nullopt, r.getWantAck()};
   if (r.hasKey()) v.key = get_string(r.getKey());
   if (r.hasCopy()) get(r.getCopy(), v.copy.emplace());
   v.mark = get_name(r.getMark());

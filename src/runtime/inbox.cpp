@@ -12,6 +12,8 @@ namespace {
 
 /// In the number of a call whose answers nobody waits for: those need no look into the table.
 constexpr std::uint64_t unheard = 1ull << 63;
+/// Counters of this many caches are kept for reuse, so that a removal rarely allocates while it holds the mutex.
+constexpr std::size_t max_idle_caches = 1'024;
 
 /// Published messages, and what has to wait until they are out.
 bool goes_with_messages(const wire::request& r) {
@@ -162,6 +164,7 @@ bool inbox::push(queue& to, std::list<entry>& next) {
 
 bool inbox::take(std::size_t work, std::list<entry>& to) {
   std::size_t done = 0, of_messages = 0;
+  decltype(removals_) unused;  // It is destroyed after the mutex is released.
   const std::scoped_lock lock(mutex_);
   auto &calls = calls_.list, &messages = messages_.list;
   while (done < work && !(calls.empty() && messages.empty())) {
@@ -176,6 +179,7 @@ bool inbox::take(std::size_t work, std::list<entry>& to) {
     from.bytes -= next.bytes;
     to.splice(to.end(), from.list, from.list.begin());
   }
+  if (calls.empty() && removals_.size() > max_idle_caches) unused.swap(removals_);
   return !(calls.empty() && messages.empty());
 }
 

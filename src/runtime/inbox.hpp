@@ -102,7 +102,7 @@ class inbox {
   const inbox_limits limits_;
   mutable std::mutex mutex_;
   queue calls_, messages_;
-  std::map<std::string, removals> removals_;  // one entry for each cache that there was
+  std::map<std::string, removals> removals_;  // by cache; take() drops unused entries
   std::map<std::uint64_t, caller> answers_;
   std::uint64_t last_ = 0, arrived_ = 0;
   std::optional<failure> closed_;

@@ -6,6 +6,7 @@
 #include "base/big_endian.hpp"
 #include "base/limit_kind.hpp"
 #include "machine/check.hpp"
+#include "services/messages/shared_stream.hpp"
 
 namespace coterie::engine {
 
@@ -14,14 +15,18 @@ namespace {
 constexpr duration gap_patience = 5s;      // behind for longer: what is missing is not to be had
 constexpr duration gossip_period = 1s;     // behind for longer: pull
 constexpr std::uint64_t little = 64;       // invalidations
-constexpr std::size_t max_caches = 1'024;  // with a digest each in gossip
+constexpr std::size_t max_caches = 1'024;  // that are registered at once
+constexpr std::size_t max_own_streams = 1'024;
 constexpr std::size_t max_progress = 65'536;
 constexpr std::size_t max_channels = 65'536;  // whose messages are counted; the longest unused makes room
 constexpr std::size_t max_listeners = 1'000'000;
 constexpr std::size_t max_heard = 1'000'000;  // senders of channels
 constexpr std::string_view digest_prefix = "cache/";
+constexpr std::size_t max_gossip_key = 255;
 constexpr std::chrono::milliseconds longest_patience = std::chrono::hours(24);
 constexpr duration usual_patience = 2s;  // of callers that do not say for how long a cache may go by old news
+
+using wire::shared_stream;
 
 }  // namespace
 
@@ -78,6 +83,27 @@ void bus::deliver(const std::string& cache, const std::optional<std::string>& ke
                  false);
 }
 
+// The digests of all members leave half of gossip's table to other data. Older members depend on digests, so they get
+// as many as their own version would send. A cache never changes its stream, because its numbers must keep rising.
+std::string bus::choose_stream(const std::string& cache) {
+  if (own_.contains(cache)) return cache;
+  const auto share = older_.empty() ? ctx_.opt->swim.max_user_data / 2 / (live().size() + 1) : max_own_streams;
+  has_all_streams_ = has_all_streams_ || own_.size() >= std::min(share, max_own_streams);
+  return has_all_streams_ || digest_prefix.size() + cache.size() > max_gossip_key ? std::string(shared_stream) : cache;
+}
+
+std::string bus::stream_of(const std::string& cache) const {
+  return own_.contains(cache) ? cache : std::string(shared_stream);
+}
+
+void bus::send(node_id to, const wire::invalidation& v) {
+  if (!is_shared(v) || older_.is_current(to))
+    return void(links_.send(to, wire::invalidations{ctx_.boot, std::vector(1, v)}));
+  auto named = v;
+  named.cache = cache_in(v);
+  older_.send(to, std::move(named));
+}
+
 void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadline) {
   if (auto ok = machine::check_name("cache", i.cache); !ok) return ctx_.reply(id, ok.error());
   if (i.key && !i.mark.empty())
@@ -92,29 +118,30 @@ void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadli
     return ctx_.reply(
         id, limit_failure(limit_kind::request_too_large,
                           fmt::format("the value has {} bytes, the limit is {}", i.copy->value->size(), most)));
-  if (!own_.contains(i.cache) && own_.size() >= max_caches)
-    return ctx_.refuse(id, errc::limit, fmt::format("this node has reached its limit of {} caches in use", max_caches));
-  auto& mine = own_[i.cache];
-  wire::invalidation v{i.cache, ++mine.last, i.key, i.wait, i.copy, i.mark};
+  const auto stream = choose_stream(i.cache);
+  const bool shares = stream == shared_stream;
+  if (auto why = shares ? older_.refusal_of(i.cache) : std::string(); !why.empty())
+    return ctx_.refuse(id, errc::limit, std::move(why));
+  auto& mine = own_[stream];
+  wire::invalidation v{shares ? stream + i.cache : i.cache, ++mine.last, i.key, i.wait, i.copy, i.mark};
+  if (shares) older_.expect(i.cache, v.seq);
   if (v.copy && v.copy->time == 0) v.copy->time = leases_.next_copy_time();
   mine.ring.push_back(v);
   if (v.copy) mine.ring.back().copy->value.reset();  // who missed it forgets the key instead
   if (mine.ring.size() > ctx_.opt->invalidation_ring) mine.ring.pop_front();
   if (const auto c = caches_.find(i.cache); c != caches_.end()) ++c->second.out;
-  // The digest makes a lost one visible; too large a name only costs that safety net, so it is refused above by
-  // check_name's limit.
-  if (!members_.set_user(std::string(digest_prefix) + i.cache, big_endian(mine.last), ctx_.now))
+  // The digest lets other nodes notice a lost invalidation.
+  if (!members_.set_user(std::string(digest_prefix) + stream, big_endian(mine.last), ctx_.now))
     ctx_.stats.add("cache.digest_refused");
   const auto& others = live();
-  const auto send = [&](node_id to) { links_.send(to, wire::invalidations{ctx_.boot, std::vector(1, v)}); };
-  for (const auto n : others) send(n);
+  for (const auto n : others) send(n, v);
   deliver(i.cache, i.key, ctx_.self, i.except, v.copy, i.mark);
   if (!i.wait) return ctx_.reply(id, wire::done{});
   std::set<node_id> missing(others.begin(), others.end());
   const bool requires_quorum = i.require_quorum && replica_ && ctx_.opt->bug != planted_bug::minority_confirmation;
   if (requires_quorum)
     for (const auto& [n, member] : replica_->machine().members())
-      if (n != ctx_.self && may_serve_caches(n) && missing.insert(n).second) send(n);
+      if (n != ctx_.self && may_serve_caches(n) && missing.insert(n).second) send(n, v);
   for (const auto& [grantor, expiry] : grantors_.departed()) missing.insert(grantor);
   if (leases_.hold({ctx_.self, {ctx_.boot, i.cache, v.seq}})) missing.insert(ctx_.self);
   if (missing.empty()) return ctx_.reply(id, wire::done{});
@@ -124,8 +151,15 @@ void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadli
   wake_ = std::min(wake_, deadline);
 }
 
-bus::progress& bus::of(node_id origin, boot_epoch boot, const std::string& cache, std::uint64_t first_seen) {
-  const auto key = std::pair(origin, cache);
+bool bus::follows(const std::string& stream) const { return stream == shared_stream || caches_.contains(stream); }
+
+void bus::clear(node_id origin, const std::string& stream) {
+  if (stream != shared_stream) return deliver(stream, std::nullopt, origin, 0);
+  for (const auto& [name, c] : caches_) deliver(name, std::nullopt, origin, 0);
+}
+
+bus::progress& bus::of(node_id origin, boot_epoch boot, const std::string& stream, std::uint64_t first_seen) {
+  const auto key = std::pair(origin, stream);
   auto it = progress_.find(key);
   if (it == progress_.end()) {
     if (progress_.size() >= max_progress) {  // meets it again as a stranger: clears once
@@ -137,13 +171,13 @@ bus::progress& bus::of(node_id origin, boot_epoch boot, const std::string& cache
     const bool is_little = first_seen <= little;
     it = progress_.emplace(key, progress{boot, is_little ? 0 : first_seen, first_seen}).first;
     if (!is_little)
-      deliver(cache, std::nullopt, origin, 0);
+      clear(origin, stream);
     else if (first_seen > 0)
-      pull(origin, cache, it->second);
+      pull(origin, stream, it->second);
   } else if (it->second.boot < boot) {
     it->second = progress{boot, 0, 0};
     behind_.erase(key);
-    forget(origin, cache);
+    forget(origin, stream);
   }
   return it->second;
 }
@@ -154,27 +188,27 @@ void bus::apply(node_id from, boot_epoch boot, const wire::invalidation& v) {
     links_.send(from, wire::invalidation_ack{boot, v.cache, v.seq});
     return;
   }
-  const auto c = caches_.find(v.cache);
-  if (c == caches_.end()) {
+  const auto cache = cache_in(v), stream = is_shared(v) ? std::string(shared_stream) : cache;
+  if (!follows(stream)) {
     deliver(v.cache, v.key, from, 0, v.copy, v.mark);
     if (v.want_ack) acknowledge(from, {boot, v.cache, v.seq});
     progress_.erase({from, v.cache});
     behind_.erase({from, v.cache});
     return;
   }
-  auto& p = of(from, boot, v.cache, v.seq - 1);
+  auto& p = of(from, boot, stream, v.seq - 1);
   if (p.boot != boot) return ctx_.stats.add("cache.stale_boot");
   p.known = std::max(p.known, v.seq);
   if (v.seq > p.applied) {
-    ++c->second.in;
-    deliver(v.cache, v.key, from, 0, v.copy, v.mark);  // removing once more than needed does no harm
+    if (const auto c = caches_.find(cache); c != caches_.end()) ++c->second.in;
+    deliver(cache, v.key, from, 0, v.copy, v.mark);  // removing once more than needed does no harm
     if (v.seq == p.applied + 1) p.applied = v.seq;
   }
   const bool repaired = p.applied >= p.known && std::exchange(p.behind_since, never) != never;
-  if (p.applied < p.known) fall_behind({from, v.cache}, p);
-  if (repaired) behind_.erase({from, v.cache}), trust_.hurry();
+  if (p.applied < p.known) fall_behind({from, stream}, p);
+  if (repaired) behind_.erase({from, stream}), trust_.hurry();
   // Never beyond a gap: somebody may wait for what is missing.
-  if (v.want_ack || repaired) acknowledge(from, {boot, v.cache, p.applied});
+  if (v.want_ack || repaired) acknowledge(from, {boot, cache, p.applied});
 }
 
 void bus::fall_behind(const origin_key& key, progress& p) {
@@ -193,25 +227,27 @@ void bus::on_invalidations(node_id from, const wire::invalidations& list) {
 void bus::on_datum(const swim::user_datum& d) {
   grantors_.on_datum(d);
   if (!d.key.starts_with(digest_prefix) || d.origin == ctx_.self) return;
-  const auto cache = d.key.substr(digest_prefix.size());
-  if (!caches_.contains(cache)) return;
+  const auto stream = d.key.substr(digest_prefix.size());
+  if (!follows(stream)) return;
   const auto seq = from_big_endian(d.value.view());
   if (!seq) return ctx_.stats.add("cache.bad_digest");
-  auto& p = of(d.origin, d.epoch, cache, *seq);
+  auto& p = of(d.origin, d.epoch, stream, *seq);
   if (p.boot != d.epoch) return;
   p.known = std::max(p.known, *seq);
-  if (p.applied < p.known) fall_behind({d.origin, cache}, p);
+  if (p.applied < p.known) fall_behind({d.origin, stream}, p);
 }
 
-void bus::pull(node_id from, const std::string& cache, progress& p) {
+void bus::pull(node_id from, const std::string& stream, progress& p) {
   p.pulled = ctx_.now.steady;
-  links_.send(from, wire::invalidation_pull{cache, p.boot, p.applied});
+  links_.send(from, wire::invalidation_pull{stream, p.boot, p.applied});
 }
 
 void bus::on_pull(node_id from, const wire::invalidation_pull& p) {
-  const auto it = own_.find(p.cache);
+  // An older member asks for a cache of the shared stream by its name.
+  const bool is_stream = own_.contains(p.cache);
+  const auto it = own_.find(is_stream ? p.cache : std::string(shared_stream));
   const std::uint64_t last = it == own_.end() ? 0 : it->second.last;
-  if (p.boot != ctx_.boot || it == own_.end() || p.after + it->second.ring.size() < last) {
+  if (p.boot != ctx_.boot || !is_stream || p.after + it->second.ring.size() < last) {
     links_.send(from, wire::invalidation_gone{p.cache, ctx_.boot, last});
     return;
   }
@@ -222,8 +258,7 @@ void bus::on_pull(node_id from, const wire::invalidation_pull& p) {
 }
 
 void bus::on_gone(node_id from, const wire::invalidation_gone& g) {
-  const auto c = caches_.find(g.cache);
-  if (c == caches_.end()) return;
+  if (!follows(g.cache)) return;
   auto& p = of(from, g.boot, g.cache, g.last);
   if (p.boot != g.boot || p.applied >= g.last) return;
   p.known = std::max(p.known, g.last);
@@ -233,7 +268,11 @@ void bus::on_gone(node_id from, const wire::invalidation_gone& g) {
 void bus::on_ack(node_id from, const wire::invalidation_ack& a) {
   if (a.boot != ctx_.boot) return;
   if (a.cache.empty()) return grantors_.on_confirmed(from);
-  if (const auto w = waits_.find(a.cache); w != waits_.end()) confirm(w, from, std::min(a.seq, own_.at(a.cache).last));
+  // That node has cleared its caches. It does not know their names, and confirms each once its client caches have too.
+  if (a.cache == shared_stream) return repeat_awaited(from);
+  older_.on_ack(from, a);
+  if (const auto w = waits_.find(a.cache); w != waits_.end())
+    confirm(w, from, std::min(a.seq, own_.at(stream_of(a.cache)).last));
 }
 
 // It has applied all up to that one. Those before the last that it confirmed do not wait for it any more.
@@ -251,6 +290,8 @@ void bus::confirm(waits::iterator w, node_id from, std::uint64_t upto) {
 void bus::on_member(const swim::event& e) {
   const auto who = e.who.info.id;
   if (who == ctx_.self) return;
+  if (const auto shared = own_.find(std::string(shared_stream)); older_.update(e.who) && shared != own_.end())
+    for (const auto& v : shared->second.ring) older_.expect(cache_in(v), v.seq, who);
   const bool has_returned = e.kind == swim::event_kind::alive_again || e.kind == swim::event_kind::joined;
   if (grantors_.update(who, is_living(e.who.state)) || has_returned) repeat_awaited(who);
   const auto boot = e.who.inc.epoch;
@@ -311,36 +352,50 @@ void bus::excuse_failed() {
 
 void bus::on_forgotten(node_id who) {
   grantors_.forget(who);
+  older_.forget(who);
   lives_.erase(who);
+  drop_progress(who);
+  for (const auto& [name, c] : caches_) forget(who, name);
+}
+
+void bus::drop_progress(node_id who) {
   auto p = progress_.lower_bound({who, {}});
   while (p != progress_.end() && p->first.first == who) {
     behind_.erase(p->first);
     p = progress_.erase(p);
   }
-  for (const auto& [name, c] : caches_) forget(who, name);
 }
 
 void bus::forget_all(node_id who, boot_epoch boot) {
+  drop_progress(who);
   for (const auto& [name, c] : caches_) {
-    progress_.insert_or_assign({who, name}, progress{boot, 0, 0});
-    behind_.erase({who, name});
+    progress_.emplace(origin_key{who, name}, progress{boot, 0, 0});
     forget(who, name);
   }
 }
 
 // What that origin said is not to be had any more.
-void bus::give_up(node_id origin, const std::string& cache, progress& p) {
+void bus::give_up(node_id origin, const std::string& stream, progress& p) {
   p.applied = p.known;
   p.behind_since = never;
-  behind_.erase({origin, cache});
+  behind_.erase({origin, stream});
   trust_.hurry();
-  forget(origin, cache);
-  if (links_.up(origin)) acknowledge(origin, {p.boot, cache, p.applied});
+  forget(origin, stream);
+  if (links_.up(origin)) acknowledge(origin, {p.boot, stream, p.applied});
 }
 
-void bus::forget(node_id origin, const std::string& cache) {
-  if (const auto c = caches_.find(cache); c != caches_.end()) ++c->second.repaired;
-  deliver(cache, std::nullopt, origin, 0);
+void bus::forget(node_id origin, const std::string& stream) {
+  if (stream == shared_stream)
+    for (auto& [name, c] : caches_) ++c.repaired;
+  if (const auto c = caches_.find(stream); c != caches_.end()) ++c->second.repaired;
+  clear(origin, stream);
+}
+
+instant bus::behind_since(const std::string& cache) const {
+  auto since = never;
+  for (const auto& key : behind_)
+    if (key.second == cache || key.second == shared_stream) since = std::min(since, progress_.at(key).behind_since);
+  return since;
 }
 
 void bus::end_wait(call_id id, wire::response r) {
@@ -362,11 +417,11 @@ bool bus::drop_wait(call_id id) {
 
 std::vector<wire::cache_info> bus::caches(std::size_t max) const {
   auto unverified = trust_.unverified();
-  for (const auto& [origin, cache] : behind_) unverified.insert(cache);
+  for (const auto& [origin, stream] : behind_) unverified.insert(stream);
   std::vector<wire::cache_info> r;
   for (auto it = caches_.begin(); it != caches_.end() && r.size() < max; ++it) {
     const auto& [name, c] = *it;
-    r.push_back({name, c.in, c.out, c.repaired, unverified.contains(name)});
+    r.push_back({name, c.in, c.out, c.repaired, unverified.contains(name) || unverified.contains(shared_stream)});
   }
   return r;
 }
@@ -378,6 +433,11 @@ void bus::tell_verified() {
     const auto [it, first] = lacking.emplace(key.second, since);
     if (!first) it->second = std::min(it->second, since);
   }
+  if (const auto shared = lacking.extract(shared_stream))
+    for (const auto& [name, c] : caches_) {
+      auto& since = lacking.emplace(name, never).first->second;
+      since = std::min(since, shared.mapped());
+    }
   tell(trust_.tick(lacking));
 }
 
@@ -400,6 +460,7 @@ void bus::chore() {
   trust_.hurry();
   tell_verified();
   excuse_failed();
+  older_.chore();
 }
 
 void bus::run_timers() {
@@ -457,21 +518,21 @@ void bus::settle_leases() {
 
 instant bus::verified_as_of(const std::string& cache) {
   if (!replica_ || !grantors_.announce(live())) return instant::min();
-  auto verified = replica_->core().last_leader_contact();
-  for (const auto& key : behind_)
-    if (key.second == cache) verified = std::min(verified, progress_.at(key).behind_since);
-  return verified;
+  return std::min(replica_->core().last_leader_contact(), behind_since(cache));
 }
 
 // A node that returns must acknowledge what it has missed. The last invalidation makes it fetch any earlier ones.
 void bus::repeat_awaited(node_id who) {
   for (const auto& [cache, awaited] : waits_) {
-    const auto& ring = own_.at(cache).ring;
+    const auto stream = stream_of(cache);
+    const auto& ring = own_.at(stream).ring;
     const auto misses_it = [who](const auto& w) { return w.second.missing.contains(who); };
     if (ring.empty() || std::ranges::none_of(awaited.open, misses_it)) continue;
-    auto last = ring.back();
+    // The shared stream may no longer have the cache's invalidation. Clearing the cache includes it.
+    auto last =
+        stream == cache ? ring.back() : wire::invalidation{stream + cache, awaited.open.rbegin()->first, std::nullopt};
     last.want_ack = true;
-    links_.send(who, wire::invalidations{ctx_.boot, std::vector(1, last)});
+    send(who, last);
   }
 }
 

@@ -1,5 +1,9 @@
 // What goes to all live nodes without the log: cache invalidations, which are numbered so that a lost one is found and
 // repaired, and messages, which are not (docs/services/caches.md, docs/services/pub-sub.md).
+//
+// A node numbers its invalidations in streams, and gossips the last number of each stream as its digest. Gossip keeps
+// a digest until the node restarts, so only the first caches that a node invalidates get a stream of their own. All
+// others use its shared stream, which keeps nothing for each name. Acknowledgements always name the cache.
 #pragma once
 
 #include <algorithm>
@@ -20,6 +24,7 @@
 #include "services/messages/cache_leases.hpp"
 #include "services/messages/cache_trust.hpp"
 #include "services/messages/lease_grantors.hpp"
+#include "services/messages/older_peers.hpp"
 #include "swim/membership.hpp"
 #include "wire/peer.hpp"
 
@@ -35,6 +40,7 @@ class bus {
         trust_(c, r, m),
         leases_(c, was_grantor),
         grantors_(c, l, m, d),
+        older_(c, l, m),
         to_listeners_(c) {}
 
   // caches
@@ -103,7 +109,7 @@ class bus {
     std::uint64_t last = 0;
     std::deque<wire::invalidation> ring;
   };
-  struct progress {  // one origin's progress in one cache
+  struct progress {  // one origin's progress in one stream
     boot_epoch boot;
     std::uint64_t applied = 0, known = 0;
     instant behind_since = never, pulled = instant::min();
@@ -112,7 +118,7 @@ class bus {
     boot_epoch boot;
     bool stopped = false;  // in peace: what it had to say was said
   };
-  using origin_key = std::pair<node_id, std::string>;  // and the cache
+  using origin_key = std::pair<node_id, std::string>;  // and the stream
   /// Who waits until all live nodes have applied an invalidation.
   struct waiting {
     call_id call;
@@ -133,12 +139,22 @@ class bus {
 
   void deliver(const std::string& cache, const std::optional<std::string>& key, node_id origin, std::uint64_t except,
                const std::optional<wire::cache_copy>& = {}, const std::string& mark = {});
+  /// Returns the stream for this node's next invalidation of a cache.
+  std::string choose_stream(const std::string& cache);
+  /// Returns the stream of a cache that this node has invalidated.
+  std::string stream_of(const std::string& cache) const;
+  void send(node_id to, const wire::invalidation&);
+  bool follows(const std::string& stream) const;
+  /// Returns the time since which this node has lacked an invalidation that may concern the cache, or `never`.
+  instant behind_since(const std::string& cache) const;
+  void clear(node_id origin, const std::string& stream);
+  void drop_progress(node_id origin);
   void apply(node_id from, boot_epoch, const wire::invalidation&);
-  progress& of(node_id, boot_epoch, const std::string& cache, std::uint64_t first_seen);
-  void pull(node_id, const std::string& cache, progress&);
-  void give_up(node_id origin, const std::string& cache, progress&);
+  progress& of(node_id, boot_epoch, const std::string& stream, std::uint64_t first_seen);
+  void pull(node_id, const std::string& stream, progress&);
+  void give_up(node_id origin, const std::string& stream, progress&);
   void forget_all(node_id origin, boot_epoch);  ///< every cache; what it says in that life is heard from the beginning
-  void forget(node_id origin, const std::string& cache);  ///< the whole cache, for what that origin may have said
+  void forget(node_id origin, const std::string& stream);  ///< clears its caches, and counts the repair
   void fall_behind(const origin_key&, progress&);
   void tell(const std::vector<cache_trust::verdict>&);
   void acknowledge(node_id origin, const wire::invalidation_ack&);
@@ -169,9 +185,11 @@ class bus {
   cache_trust trust_;
   cache_leases leases_;
   lease_grantors grantors_;
+  older_peers older_;
   std::map<std::string, local_cache> caches_;
   std::map<call_id, std::string> cache_of_;  // the cache of each caller in caches_
-  std::map<std::string, own_ring> own_;
+  std::map<std::string, own_ring> own_;      // by stream
+  bool has_all_streams_ = false;             // No further cache gets a stream of its own.
   std::map<origin_key, progress> progress_;
   std::set<origin_key> behind_;  // the keys of progress_ that are behind
   std::map<node_id, life> lives_;

@@ -5,6 +5,7 @@ sources += files(
   'cache_trust.cpp',
   'lease_grantors.cpp',
   'message_rules.cpp',
+  'older_peers.cpp',
   'questions.cpp',
   'service.cpp',
 )

@@ -30,6 +30,10 @@ struct bus_world : active_nodes {
       if (const auto* x = get_if<wire::invalidation_out>(&a)) r.push_back(x->origin + ":" + x->key.value_or("*"));
     return r;
   }
+  /// Invalidates enough other caches that all further ones use the node's shared stream.
+  void use_up_streams(std::size_t i) {
+    for (int n = 0; n < 1'100; ++n) REQUIRE(is<wire::done>(ask(i, wire::invalidate_cache{std::to_string(n), {}})));
+  }
   wire::cache_info info(std::size_t i) { return expect<wire::cache_list>(ask(i, wire::list_caches{})).caches.front(); }
   boot_epoch boot(std::size_t i) { return (*this)[i].look().members->self_incarnation().epoch; }
 };
@@ -54,14 +58,14 @@ TEST_CASE("what is no name, or too large a key, is refused") {
   REQUIRE(is<wire::done>(w.ask(0, wire::invalidate_cache{"c", "1234"})));
 }
 
-TEST_CASE("a node has 1024 caches, and invalidates as many") {
+TEST_CASE("a node has 1024 caches at once, and invalidates any number") {
   bus_world w(1);
   for (int i = 0; i < 1'024; ++i) {
     w.cache(0, "c" + std::to_string(i));
     REQUIRE(is<wire::done>(w.ask(0, wire::invalidate_cache{"d" + std::to_string(i), {}})));
   }
   REQUIRE(refusal(w.ask(0, wire::register_cache{"c"})) == errc::limit);
-  REQUIRE(refusal(w.ask(0, wire::invalidate_cache{"c0", {}})) == errc::limit);
+  REQUIRE(is<wire::done>(w.ask(0, wire::invalidate_cache{"c0", {}})));
   // Those that are there may be had again.
   w.cache(0, "c7");
   REQUIRE(is<wire::done>(w.ask(0, wire::invalidate_cache{"d7", {}})));
@@ -539,6 +543,98 @@ TEST_CASE("a value goes to the others, and who missed it learns only that the ke
   REQUIRE(last().key == "2");
   REQUIRE(last().copy->time == 11);
   REQUIRE(!last().copy->value);
+}
+
+// ---- the shared stream ---------------------------------------------------------------------------------------------
+
+TEST_CASE("new cache names leave room in gossip, and their keys reach other nodes") {
+  engine::options o;
+  o.swim.max_user_data = 200;
+  bus_world w(2, o);
+  w.use_up_streams(0);
+  w.run(2s);
+  const auto name = GENERATE(std::string("c"), std::string(255, 'c'));
+  const auto id = w.cache(1, name), other = w.cache(1, "other");
+  for (const auto* key : {"1", "2"}) {
+    REQUIRE(is<wire::done>(w.ask(0, wire::invalidate_cache{name, key, true})));
+    w.use_up_streams(0);
+  }
+  w.run(6s);
+  CHECK(w.told(id) == texts{"a:1", "a:2"});
+  CHECK(w.told(other).empty());
+  CHECK(w.counted(0, "cache.digest_refused") == 0);
+  CHECK(w[1].look().members->user_of(w.id(0)).size() < 70);
+}
+
+TEST_CASE("a name that is too long for a digest does not disturb gossip") {
+  bus_world w(2);
+  const std::string name(255, 'c');
+  const auto id = w.cache(1, name);
+  w.lose = invalidations_lost;
+  w.call(0, wire::invalidate_cache{name, "k"});
+  w.lose = nullptr;
+  w.run(3s);
+  CHECK(w.told(id) == texts{"a:k"});
+  CHECK(w.counted(1, "datagram.undecodable") == 0);
+}
+
+TEST_CASE("a loss in the shared stream is found by gossip, and confirmed only after its repair") {
+  engine::options o;
+  o.swim.max_user_data = 200;
+  o.invalidation_ring = GENERATE(1, 100);
+  bus_world w(2, o);
+  w.use_up_streams(0);
+  const auto id = w.cache(1);
+  w.lose = invalidations_lost;
+  const auto lost = w.call(0, wire::invalidate_cache{"c", "k", true}, 60'000ms);
+  REQUIRE(w.run_until([&] { return w.info(1).unverified; }));
+  w.lose = nullptr;
+  const auto later = w.call(0, wire::invalidate_cache{"d", "k", true}, 60'000ms);
+  REQUIRE(w.answers(lost).list.empty());
+  REQUIRE(w.run_until([&] { return w.answers(lost).over && w.answers(later).over; }, 4s));
+  CHECK(is<wire::done>(w.answers(lost).list.front()));
+  CHECK(w.told(id) == texts{o.invalidation_ring == 1 ? "a:*" : "a:k"});
+  CHECK(!w.info(1).unverified);
+}
+
+TEST_CASE("a cache is unverified while its node lacks a part of a shared stream, and then cleared") {
+  engine::options o;
+  o.swim.max_user_data = 200;
+  bus_world w(2, o);
+  w.use_up_streams(0);
+  const auto id = w.call(1, wire::register_cache{.cache = "c", .max_staleness = 1s});
+  w.lose = invalidations_lost;
+  w.drop(0, "k");
+  REQUIRE(w.run_until([&] { return w.answers(id).list.size() == 2; }, 3s));
+  CHECK(!get<wire::cache_verified>(w.answers(id).list.back()).is);
+  CHECK(w.run_until([&] { return w.told(id) == texts{"a:*"}; }, 6s));
+}
+
+TEST_CASE("an older member gets the shared stream by name, and its losses are repeated until it confirms them") {
+  engine::options o;
+  o.level = 6;
+  o.invalidation_ring = 1;
+  bus_world w(2, o);
+  w.use_up_streams(0);
+  std::vector<wire::invalidation> sent;
+  bool is_lost = true;
+  w.lose = [&](std::size_t, std::size_t, const wire::peer_message& m) {
+    const auto* all = get_if<wire::invalidations>(&m);
+    if (all != nullptr) sent.push_back(all->list.front());
+    // A real older member does not ask for the shared stream.
+    return holds_alternative<wire::invalidation_pull>(m) || (is_lost && all != nullptr);
+  };
+  w.drop(0, "k");
+  REQUIRE(is<wire::done>(w.ask(0, wire::invalidate_cache{"d", "k"})));
+  w.run(3s);
+  const auto repeats = [&] { return std::ranges::count(sent, "c", &wire::invalidation::cache); };
+  CHECK(sent.front().key == "k");
+  CHECK(repeats() >= 3);
+  is_lost = false;
+  w.run(2s);
+  sent.clear();
+  w.run(5s);
+  CHECK(sent.empty());
 }
 
 // ---- messages ------------------------------------------------------------------------------------------------------
