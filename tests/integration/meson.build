@@ -80,6 +80,12 @@ if scripts.length() > 0 and is_variable('coterie_command')
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300, priority: 1)
   test('long_upgrade', files('upgrade.py'), args: 'older', suite: 'long',
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 1200)
+  test('integration_older_caches', files('older_caches.py'), suite: ['integration', 'slow'],
+    env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300)
+  foreach script : ['churn.py', 'route_memory.py']
+    test('long_' + fs.stem(script), files(script), suite: 'long', env: {'COTERIE': coterie_command.full_path()},
+      depends: coterie_command, is_parallel: false, timeout: 1800)
+  endforeach
   # Its flood saturates the CPUs. Beside other tests, the leader can be preempted for longer than the election timeout.
   test('integration_strangers', files('strangers.py'), suite: 'integration', env: {'COTERIE': coterie_command.full_path()},
     depends: coterie_command, is_parallel: false, priority: -1, timeout: 300)
