@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "machine/limits.hpp"
 #include "services/jobs/types.hpp"
 #include "wire/reading.hpp"
 #include "wire/request.hpp"
@@ -178,7 +179,10 @@ struct list_jobs {
   static constexpr operation traits() {
     return {access_mode::read, prerequisite::log, first_level, admitted::normally};
   }
-  std::size_t response_limit() const { return page_size_of(id.empty() ? part.max : 1, described_item); }
+  /// Each job of a list comes with its parameters. A single job counts as small, so that it never waits for memory.
+  std::size_t response_limit() const {
+    return id.empty() ? page_size_of(part.max, described_item + machine::limits().params_bytes) : described_item;
+  }
 };
 
 /// Lists a job's recent runs. The read is linearizable unless `stale` is set.
