@@ -55,6 +55,7 @@ sources = files(
   'connection/remote.cpp',
   'connection/restarts.cpp',
   'connection/tcp.cpp',
+  'doctor/child_checks.cpp',
   'doctor/datagram_probe.cpp',
   'doctor/doctor.cpp',
   'doctor/doctor_certificates.cpp',

@@ -12,6 +12,7 @@
 
 #include "api/trial_start.hpp"
 #include "commands/status_text.hpp"
+#include "doctor/child_checks.hpp"
 #include "doctor/node_user.hpp"
 #include "doctor/report.hpp"
 #include "shell/text.hpp"
@@ -38,8 +39,11 @@ void check_file(const run_options& o, findings& all) {
     all.push_back({"settings file", verdict::ok, value, ""});
 }
 
-std::future<findings> begin(std::function<findings()> checks) {
-  std::packaged_task<findings()> task(std::move(checks));
+constexpr ms check_timeout(8'000);
+
+template <class Checks>
+auto begin(Checks checks) {
+  std::packaged_task<decltype(checks())()> task(std::move(checks));
   auto r = task.get_future();
   std::thread(std::move(task)).detach();
   return r;
@@ -102,6 +106,17 @@ void anchor_paths(looked_at& l) {
       if (auto& path = l.options.**member; !path.empty()) path = directory / path;
 }
 
+/// Finding the node reads its settings and its data directory, whose disks may hang.
+findings locate_and_examine(const common& c, const run_options& said) {
+  auto located = begin([c, said] { return look_at(c, said); });
+  if (located.wait_until(in(c.timeout) + check_timeout) != std::future_status::ready)
+    return {{"data directory", verdict::wrong, "reading the node's files does not finish",
+             "the disk hangs: see the kernel's log"}};
+  auto l = located.get();
+  l.options = in_force(std::move(l.options));
+  return examine(std::move(l), c.timeout);
+}
+
 }  // namespace
 
 finding refusal(std::string check, const std::string& message) {
@@ -116,24 +131,24 @@ bool has_settings_to_check(const looked_at& l) { return l.node.empty() || (!l.no
 findings examine(looked_at l, ms patience) {
   anchor_paths(l);
   const as_node_user user(l);
+  const auto disk_checks = start_in_child([l] { return check_disk(l); });
   // A disk or a name server that does not answer holds up its own checks alone; they are left to themselves then.
   struct group {
     const char *check, *remedy;
     std::future<findings> found;
   };
-  std::array<group, 4> groups{
-      group{"settings", "check the DNS server, or bind to an IP address", begin([l, patience] {
-              auto all = check_settings(l);
-              for (auto& f : check_certificates(l)) all.push_back(std::move(f));
-              if (!l.node.empty()) check_node(l, std::min(patience, ms(3'000)), all);
-              return all;
-            })},
-      group{"disk speed", "the disk hangs: see the kernel's log", begin([l] { return check_disk(l); })},
-      group{"clock", "the machine is unresponsive: check what else runs on it",
-            begin([l] { return check_machine(l); })},
-      group{"port", "check the DNS server, or bind to an IP address",
-            begin([l, patience] { return check_network(l, patience); })}};
-  const auto until = in(ms(8'000));
+  std::array<group, 4> groups{group{"settings", "check the DNS server, or bind to an IP address", begin([l, patience] {
+                                      auto all = check_settings(l);
+                                      for (auto& f : check_certificates(l)) all.push_back(std::move(f));
+                                      if (!l.node.empty()) check_node(l, std::min(patience, ms(3'000)), all);
+                                      return all;
+                                    })},
+                              group{"disk speed", "the disk hangs: see the kernel's log", begin(disk_checks)},
+                              group{"clock", "the machine is unresponsive: check what else runs on it",
+                                    begin([l] { return check_machine(l); })},
+                              group{"port", "check the DNS server, or bind to an IP address",
+                                    begin([l, patience] { return check_network(l, patience); })}};
+  const auto until = in(check_timeout);
   findings all;
   if (!user.who().empty()) all.push_back({"user", verdict::ok, "the checks run as " + user.who(), ""});
   for (auto& g : groups) {
@@ -157,9 +172,7 @@ json to_json(const findings& all) {
 int doctor(const common& c, const run_options& said) {
   findings all;
   try {
-    auto l = look_at(c, said);
-    l.options = in_force(std::move(l.options));
-    all = examine(std::move(l), c.timeout);
+    all = locate_and_examine(c, said);
   } catch (const command_error& e) {
     if (said.given.empty()) throw;
     // The file can't be read; what has nothing to do with it can still be said.

@@ -214,9 +214,10 @@ finding free_space(const fs::path& at) {
   if (s.f_files > 0 && s.f_favail == 0)
     return {name, verdict::wrong, value + ", but no inode is free", "remove files there"};
   if (free < least)
-    return {name, verdict::wrong, value + ": data is refused", fmt::format("free {}", mib(least - free))};
+    return {name, verdict::wrong, value + ": the disk is nearly full", fmt::format("free {}", mib(least - free))};
   if (free < 2 * least)
-    return {name, verdict::warning, fmt::format("{}; data is refused below {}", value, mib(least)), "free some space"};
+    return {name, verdict::warning, fmt::format("{}; the disk counts as nearly full below {}", value, mib(least)),
+            "free some space"};
   return {name, verdict::ok, value, ""};
 }
 
