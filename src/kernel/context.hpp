@@ -55,7 +55,7 @@ struct context {
   wire::conditions local_conditions{};  ///< Those of the latest event of that name.
 
   end_wanted end = end_wanted::none;
-  bool low_disk = false;         ///< data is refused until there is room again
+  bool low_disk = false;         ///< As the leader, this node refuses new data.
   bool is_data_deleted = false;  ///< The node takes no part in consensus, and renews no session.
   bool failed = false;           ///< nothing is promised any more: the disk failed, or the identity is over
   bool over = false;             ///< and nothing is done any more

@@ -16,6 +16,7 @@
 #include "kernel/leader/leadership.hpp"
 #include "kernel/links.hpp"
 #include "kernel/log/disk_queue.hpp"
+#include "kernel/log/disk_watch.hpp"
 #include "kernel/log/healer.hpp"
 #include "kernel/log/pace.hpp"
 #include "kernel/log/replica.hpp"
@@ -84,6 +85,7 @@ struct kernel {
 
   // The log.
   disk_queue disk{ctx};
+  coterie::engine::disk_watch disk_watch{ctx, disk};
   coterie::engine::crossing crossing{ctx, disk, initial};
   coterie::engine::other_clusters other_clusters{ctx, disk, initial.other_clusters, always_alone(initial)};
   std::optional<coterie::engine::replica> replica{};  ///< once the cluster is formed and the data are whole
@@ -119,10 +121,10 @@ struct kernel {
   coterie::engine::submissions submissions{ctx, outbox, replica};
   early_calls early{ctx, 10'000};  ///< calls that wait for a feature level
 };
-COTERIE_COMPONENTS(kernel, opt, initial, ctx, links, members, genesis, distances, disk, crossing, other_clusters,
-                   replica, healer, outbox, relay, relay_up, tree, reads, quorum, forwards, pace, names, levels, events,
-                   placement, electorate, leadership, clones, hellos, joining, session, handovers, link_checks, gate,
-                   member_waits, zones, health, submissions, early)
+COTERIE_COMPONENTS(kernel, opt, initial, ctx, links, members, genesis, distances, disk, disk_watch, crossing,
+                   other_clusters, replica, healer, outbox, relay, relay_up, tree, reads, quorum, forwards, pace, names,
+                   levels, events, placement, electorate, leadership, clones, hellos, joining, session, handovers,
+                   link_checks, gate, member_waits, zones, health, submissions, early)
 
 /// Returns the command with the header of the caller's client session, if it has one.
 inline machine::command_body for_caller(const admitted_call& c, machine::command_body body) {

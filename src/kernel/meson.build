@@ -17,6 +17,7 @@ sources = files(
   'leader/vote_report.cpp',
   'leader/voters.cpp',
   'log/disk_queue.cpp',
+  'log/disk_watch.cpp',
   'log/expiry.cpp',
   'log/healer.cpp',
   'log/key_ranges.cpp',

@@ -91,6 +91,11 @@ struct disk_failed {
   std::string reason;
 };
 
+/// The probe that probe_disk requested has ended. An error does not stop the node, because no data is lost.
+struct disk_probed {
+  std::string error;  ///< It is empty after a success.
+};
+
 /// Files of the store were deleted or moved while it was open. Reads still work, but no further write is confirmed.
 struct data_deleted {};
 
@@ -101,7 +106,7 @@ struct shared_home_seen {
   friend bool operator==(const shared_home_seen&, const shared_home_seen&) = default;
 };
 
-/// Admission of data proposals stops while low.
+/// A leader admits no new data while its space is low.
 struct disk_space {
   bool low = false;
 };
@@ -153,8 +158,8 @@ struct cancel_call {
 
 using event =
     std::variant<datagram_in, stream_up, stream_down, seed_resolved, frame_in, unreachable_in, datagrams_dropped, wake,
-                 written, read_done, disk_failed, data_deleted, disk_space, disk_pace, shared_home_seen, keys_in,
-                 key_file_changed, zones_in, local_conditions, call, cancel_call>;
+                 written, read_done, disk_failed, disk_probed, data_deleted, disk_space, disk_pace, shared_home_seen,
+                 keys_in, key_file_changed, zones_in, local_conditions, call, cancel_call>;
 
 // ---- actions -------------------------------------------------------------------------------------------------------
 struct send_datagram {
@@ -225,6 +230,9 @@ struct install_commit {
   disk::batch what;
 };
 
+/// Tests whether the disk can store and sync a new file, independently of the other disk work. Answered by disk_probed.
+struct probe_disk {};
+
 /// Answered by key_file_changed.
 struct change_key_file {
   std::uint64_t id = 0;
@@ -265,8 +273,8 @@ struct halted {
   std::string reason;
 };
 
-using action =
-    std::variant<send_datagram, dial, send_frame, hang_up, write, read, open_view, close_view, install_begin,
-                 install_chunk, install_commit, change_key_file, answer, lease, phase_changed, log_line, halted>;
+using action = std::variant<send_datagram, dial, send_frame, hang_up, write, read, open_view, close_view, install_begin,
+                            install_chunk, install_commit, probe_disk, change_key_file, answer, lease, phase_changed,
+                            log_line, halted>;
 
 }  // namespace coterie::engine

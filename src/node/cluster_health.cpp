@@ -358,7 +358,7 @@ void cluster_health::add_gossiped_state(wire::conditions& all) const {
         std::chrono::abs(k_.ctx.now.wall - m.since) >= settling_time)
       lagging.push_back(m.info.name);
   }
-  add_for(std::move(full), all, "disk_full", "on {}, the disk is nearly full, so new data is refused",
+  add_for(std::move(full), all, "disk_full", "on {}, the disk is nearly full, and the node stops if it fills up",
           "free space, or enlarge the disk");
   add_for(std::move(suspect), all, "member_suspect", "{} missed a probe and may be down",
           "wait while other members check it");

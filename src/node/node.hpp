@@ -36,11 +36,11 @@ struct node_parts {
        base.handovers, base.member_waits, services, activity}};
   coterie::engine::own_conditions own_conditions{base, plugins, activity, services.journals.sharing};
   coterie::engine::cluster_health cluster_health{base, own_conditions, plugins, activities};
-  reporter report{
-      base.ctx,
-      base.events,
-      {base.members, base.genesis, base.replica, base.healer, base.session, base.joining, base.relay, base.tree,
-       base.levels, base.names, activity, activities, base.other_clusters, base.reads, cluster_health}};
+  reporter report{base.ctx,
+                  base.events,
+                  {base.members, base.genesis, base.replica, base.healer, base.session, base.joining, base.relay,
+                   base.tree, base.levels, base.names, activity, activities, base.other_clusters, base.reads,
+                   cluster_health, base.disk_watch}};
   coterie::engine::member_feed member_feed{base.ctx, {base.replica, activities, report}};
 };
 COTERIE_COMPONENTS(node_parts, base, services, overview, key_changes, plugins, activity, activities, ending,

@@ -50,6 +50,7 @@ void own_conditions::add_storage(wire::conditions& all) const {
         "if other nodes have a quorum, restart it with an empty data directory, apart from its key file; otherwise, "
         "first run coterie --node NAME cluster snapshot --stale FILE there, because stopping it loses its data"));
   if (k_.healer) all.push_back(k_.healer->condition());
+  if (const auto& failing = k_.disk_watch.condition(); failing && !k_.ctx.is_data_deleted) all.push_back(*failing);
   if (k_.disk.recent_syncs().median(k_.ctx.now.steady) > slow_sync_time)
     all.push_back(wire::make_condition(
         "disk_slow",

@@ -81,7 +81,8 @@ wire::status_info reporter::status() const {
       s.place.depth = all_.relay.depth();
     }
     s.place.children = static_cast<std::uint32_t>(all_.relay.children());
-    s.ready = s.state == wire::node_phase::active && shown_ == s.state && s.quorum && keeps_up();
+    s.ready = s.state == wire::node_phase::active && shown_ == s.state && s.quorum && keeps_up() &&
+              !all_.disk_watch.is_hung();
     s.has_recovered = has_had_session_ || all_.reads.age().has_value();
   } else {
     s.ready = ctx_.opt->gossip_only;

@@ -7,6 +7,7 @@
 #include "kernel/context.hpp"
 #include "kernel/event_feed.hpp"
 #include "kernel/leader/joining.hpp"
+#include "kernel/log/disk_watch.hpp"
 #include "kernel/log/healer.hpp"
 #include "kernel/log/replica.hpp"
 #include "kernel/members/levels.hpp"
@@ -43,6 +44,7 @@ class reporter {
     const coterie::engine::other_clusters& others;
     coterie::engine::reads& reads;
     const cluster_health& health;
+    const coterie::engine::disk_watch& disk_watch;
   };
   reporter(context& c, event_feed& e, const parts& p) : ctx_(c), events_(e), all_(p) {}
 

@@ -60,6 +60,7 @@ void node::handle(event& e) {
                  [&](const written& x) { on_written(x.sequence); },
                  [&](const read_done& x) { on_read(x); },
                  [&](const disk_failed& x) { on_disk_failed(x); },
+                 [&](const disk_probed& x) { disk_watch.on_probed(x); },
                  [&](const data_deleted&) { on_data_deleted(); },
                  [&](const disk_space& x) { handovers.on_disk_space(x.low); },
                  [&](const disk_pace& x) { kv.pace.on_pace(x); },

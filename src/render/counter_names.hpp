@@ -34,7 +34,7 @@ inline constexpr std::array known_counters = std::to_array<counter_info>({
     {"control.stranger", "Control connections closed because the client did not authenticate or is no longer trusted"},
     {"control.too_many", "Control connections and requests rejected at the connection or file descriptor limit"},
     {"datagram.undecodable", "Received UDP datagrams that could not be decoded"},
-    {"disk.handed_over", "Leadership transfers that this node started because its disk was nearly full"},
+    {"disk.handed_over", "Leadership transfers that this node started because its disk was nearly full or failing"},
     {"disk.syncs", "Groups of writes that were synced to disk"},
     {"forward.expire_refused", "Forwarded commands rejected because only the leader itself may propose them"},
     {"forward.refused",

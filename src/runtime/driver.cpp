@@ -31,6 +31,7 @@
 #include "runtime/clocks.hpp"
 #include "runtime/credential_thread.hpp"
 #include "runtime/credentials.hpp"
+#include "runtime/disk_prober.hpp"
 #include "runtime/doors/api_server.hpp"
 #include "runtime/doors/control_doors.hpp"
 #include "runtime/doors/control_names.hpp"
@@ -192,6 +193,7 @@ struct driver::impl {
   std::unique_ptr<control_names> api_names;
   std::unique_ptr<api_server> api;
   std::unique_ptr<store_thread> disk_thread;      // null without a home
+  std::optional<disk_prober> prober;              // empty without a data directory
   std::unique_ptr<zone_thread> zone_reader;       // null where there are no jobs
   std::unique_ptr<credential_thread> key_reader;  // null without keys
   throttle_watch throttling;                      // the upkeep thread owns it
@@ -262,6 +264,10 @@ result<void> driver::impl::start() {
           });
         },
         store_thread::options());
+  if (disk_thread && !opt.engine.gossip_only)
+    prober.emplace(opt.home, [this](engine::disk_probed probed) {
+      asio::post(io, [this, probed = std::move(probed)]() mutable { events.push_back(std::move(probed)); });
+    });
   if (!opt.engine.gossip_only)
     zone_reader =
         std::make_unique<zone_thread>(zones::system_folder(), [this](std::shared_ptr<const calendar::zone_set> z) {
@@ -453,6 +459,7 @@ driver::impl::~impl() {
     network->flush();  // lets go of streams that were just read
     network->stop();
   }
+  prober.reset();
   disk_thread.reset();
 }
 
@@ -606,6 +613,7 @@ void driver::impl::perform(std::vector<engine::action>& todo) {
             opt.key_data ? "it has no key file: change its COTERIE_NODE_KEY_DATA and restart it" : "it has no key file";
         events.push_back(engine::key_file_changed{a.id, wire::key_outcome::refused, why});
       },
+      [this](engine::probe_disk& a) { prober ? prober->submit(a) : events.push_back(engine::disk_probed{}); },
       [this](engine::answer& a) { answer(a); },
       [this](engine::lease& a) { set_lease(a); },
       [this](engine::phase_changed& a) {

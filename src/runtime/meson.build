@@ -2,6 +2,7 @@ sources = files(
   'clocks.cpp',
   'credential_thread.cpp',
   'credentials.cpp',
+  'disk_prober.cpp',
   'driver.cpp',
   'inbox.cpp',
   'lease_page.cpp',

@@ -29,6 +29,7 @@ struct condition_kind {
 inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"data_deleted", severity::critical, "node", true},
     {"data_damaged", severity::critical, "node", true},
+    {"disk_failing", severity::critical, "node", true},
     {"majority_lost", severity::critical, "node"},
     {"sole_voter_down", severity::critical, "node"},
     {"no_quorum", severity::critical, "node"},

@@ -21,6 +21,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import lasting_faults as faults
 import network
+import shim
 from nodes import COTERIE, check, eventually, finish, results, same
 
 # The nodes' own timers decide whether the limit is met. Only the time of the test's commands depends on the machine.
@@ -65,6 +66,8 @@ def is_named(g, fault):
     took = last_miss - began
     check(f"{what}: the other nodes name it within {LIMIT} s ({took:.0f} s)", found and took < LIMIT, [g.status(n)["warnings"] for n in asked])
     same(f"{what}: every view shows {code}", views_without(g, g.other, code), [])
+    if fault is faults.full_disk:
+        same(f"{what}: the node forwards writes", g.rack.run(g.victim, "kv", "put", "k", "v", "--timeout", "30s")[0], 0)
     spare = len(g.names) > 3 or fault in HARMLESS
     verdict = g.rack.run(g.other, "status", "--replaceable", "--wait", f"{30 * spare}s")
     same(f"{what}: --replaceable agrees with status", (verdict[0] == 0, bool(g.status(g.other)["may_fail"])), (spare, spare))
@@ -146,18 +149,34 @@ def last_copy(g):
     check("last_copy: the remedy saves the data", done.returncode == 0 and start_again_from(g, survivor, new), (saved, done))
 
 
-def approved_stops(g, seed, rounds):
-    """Injects a few faults, and stops a node if the check approves. No time passes that would let gossip tell the leader."""
+def doctor_on_hung_disk(g):
+    """Root checks the directory of another user's stopped node, so the command also has to change its user back."""
+    g.rack.stop(g.victim, 60)
+    data = g.rack.folder / g.victim
+    g.rack.folder.chmod(0o711)
+    shutil.chown(data, "nobody")
+    faults.hung_disk(g)
+    done = subprocess.run([*g.on_machine(g.victim), COTERIE, "doctor", "--data", data, "--json"], capture_output=True, text=True, timeout=120)
+    check("doctor ends on a hung disk, and names it", done.returncode == 1 and "the disk hangs" in done.stdout, done)
+
+
+def approved_stops(g, seed, opening, rounds):
+    """Injects a few faults, and stops a node if the check approves. No time passes that would let gossip tell the leader.
+
+    Each fault of `opening` has a round of its own in an idle cluster. In half of the seeded rounds that follow, a write comes first.
+    """
     draw, outcomes = random.Random(f"{seed}/{len(g.names)}"), []
     mix = [faults.crash, faults.hang, faults.isolation, faults.broken_link, faults.one_way, faults.blocked_udp, faults.blocked_tcp,
-           faults.mtu_black_hole, faults.wrong_clock]
-    for number in range(rounds):
-        chosen = draw.sample(mix, draw.randint(1, len(g.names) // 2)) if number > 0 else [faults.blocked_udp]
+           faults.mtu_black_hole, faults.wrong_clock, *faults.DISK_FAULTS]
+    seeded = [(draw.sample(mix, draw.randint(1, len(g.names) // 2)), number % 2 == 0) for number in range(rounds)]
+    for number, (chosen, has_traffic) in enumerate([*(([fault], False) for fault in opening), *seeded]):
         untouched = draw.sample(g.names, len(g.names))
         for fault in chosen:
             g.victim, g.other = untouched.pop(), draw.choice(untouched)
             fault(g)
         stopped, *others = untouched
+        if has_traffic:
+            g.rack.run(stopped, "kv", "put", "small", "x", "--timeout", "2s")
         is_approved = g.rack.run(stopped, "status", "--replaceable")[0] == 0
         outcomes.append(is_approved)
         if is_approved:
@@ -165,10 +184,14 @@ def approved_stops(g, seed, rounds):
             check(f"{len(g.names)} members, seed {seed}: after {' and '.join(f.__name__ for f in chosen)} and an approved stop, a large write commits",
                   eventually(lambda: any(g.rack.run(n, "kv", "put", "large", "x" * 50_000, "--timeout", "5s")[0] == 0 for n in others), 60),
                   [g.status(n)["warnings"] for n in others])
+        for name in g.names:
+            # Such a node stops at a failed write, and might otherwise do so just after the repair.
+            if g.rack.shims[name].get("disk") not in (0, shim.DISK_HUNG):
+                g.rack.kill(name)
         g.heal()
         if not check(f"{len(g.names)} members: the cluster heals after round {number}", g.settle(), [g.status(n)["warnings"] for n in g.names]):
             return
-    check(f"{len(g.names)} members: {sum(outcomes)} of {rounds} stops were approved", any(outcomes))
+    check(f"{len(g.names)} members: {sum(outcomes)} of {len(outcomes)} stops were approved", any(outcomes))
 
 
 def warnings_under_load(g):
@@ -210,10 +233,11 @@ def plan(options):
 
     if options.members:
         return [(options.members, functools.partial(in_turn, chosen=filter(is_wanted, faults.FAULTS_OF_OBSERVERS + faults.FAULTS)))]
-    stops = functools.partial(approved_stops, seed=options.seed, rounds=options.rounds)
+    stops = functools.partial(approved_stops, seed=options.seed, opening=[faults.blocked_udp], rounds=options.rounds - 1)
+    disk_stops = functools.partial(stops, opening=[faults.wrong_clock, *faults.DISK_FAULTS], rounds=0)
     return [*((3, functools.partial(is_named, fault=f)) for f in faults.FAULTS if is_wanted(f)),
-            *((3, c) for c in (removal, isolated_advice, lost_majority, last_copy) if is_wanted(c)),
-            *((size, stops) for size in (3, 5) if is_wanted(approved_stops))]
+            *((3, c) for c in (removal, isolated_advice, lost_majority, last_copy, doctor_on_hung_disk) if is_wanted(c)),
+            *(run for run in ((3, stops), (5, stops), (3, disk_stops)) if is_wanted(approved_stops))]
 
 
 def main():

@@ -26,14 +26,17 @@ class Group:
     def address(self, name):
         return self.rack.network.addresses[name]
 
+    def on_machine(self, name):
+        """Returns the words that run a command with the node's network and disk."""
+        preload = self.rack.shims[name].environment(os.environ["CHAOS_SHIM"], self.rack.folder / name)
+        return [*network.inside(name), "env", *(f"{k}={v}" for k, v in preload.items())]
+
     def start(self, name, seeds=None):
         rack = self.rack
-        preload = [f"{k}={v}" for k, v in rack.shims[name].environment(os.environ["CHAOS_SHIM"], rack.folder / name).items()]
         words = [COTERIE, "run", "--name", name, "--bind", self.address(name), "--seeds", ",".join(map(self.address, seeds or self.names[:5])),
                  "--key", rack.folder / "cluster.key", "--data", rack.folder / name, "--http", "127.0.0.1:8400"]
         with open(rack.folder / f"{name}.log", "ab") as log:
-            rack.nodes[name] = subprocess.Popen([*network.inside(name), "env", *preload, *words], stdin=subprocess.DEVNULL,
-                                                stdout=log, stderr=log)
+            rack.nodes[name] = subprocess.Popen([*self.on_machine(name), *words], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def settle(self):
         """Waits until the cluster is healthy, and assigns the roles."""
@@ -149,6 +152,26 @@ def full_disk(g):
     return "disk_full", f"^on {g.victim}, the disk is nearly full"
 
 
+def hung_disk(g):
+    g.rack.shims[g.victim].set(disk=shim.DISK_HUNG)
+    return "disk_failing", f"^on {g.victim}, the disk has not completed a write"
+
+
+def failing_disk(g):
+    g.rack.shims[g.victim].set(disk=shim.DISK_FAILING)
+    return "disk_failing", f"^on {g.victim}, the disk cannot store a new file .Input/output error"
+
+
+def exhausted_disk(g):
+    g.rack.shims[g.victim].set(disk=shim.DISK_EXHAUSTED, low_space=1)
+    return "disk_failing", f"^on {g.victim}, the disk cannot store a new file .No space left"
+
+
+def no_inodes(g):
+    g.rack.shims[g.victim].set(disk=shim.DISK_WITHOUT_INODES)
+    return "disk_failing", f"^on {g.victim}, the disk cannot store a new file .No space left"
+
+
 def slow_disk(g):
     g.rack.shims[g.victim].set(sync_stall_ms=400)
     for _ in range(30):
@@ -181,5 +204,6 @@ def observer_in_black_hole(g):
 
 
 FAULTS = [crash, hang, isolation, broken_link, one_way, blocked_udp, blocked_tcp, mtu_black_hole, packet_loss, full_disk, slow_disk,
-          wrong_clock, deleted_data]
+          hung_disk, no_inodes, wrong_clock, deleted_data]
+DISK_FAULTS = [hung_disk, failing_disk, full_disk, exhausted_disk, no_inodes]
 FAULTS_OF_OBSERVERS = [observer_without_tcp, observer_in_black_hole]

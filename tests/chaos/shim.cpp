@@ -80,6 +80,9 @@ enum class point : std::uint32_t {
   sync_fails
 };
 
+/// A lasting fault of the whole directory, including the files that are not tracked.
+enum class disk_fault : std::uint32_t { none, hung, failing, exhausted, no_inodes };
+
 struct control {
   std::atomic<std::int64_t> wall_offset_ns;
   std::atomic<std::uint32_t> sync_stall_ms;  ///< each sync takes so much longer
@@ -92,9 +95,11 @@ struct control {
   std::atomic<point> end_at;
   std::atomic<point> ended_at;  ///< the one that was come to
   char end_on[40];              ///< the text; set before end_at
+  std::atomic<disk_fault> disk;
   alignas(4096) tracked_file files[max_files];
 };
 static_assert(sizeof(tracked_file) == 136 && offsetof(control, end_at) == 48 && offsetof(control, files) == 4096);
+static_assert(offsetof(control, disk) == 96);
 static_assert(std::atomic<std::int64_t>::is_always_lock_free && std::atomic<point>::is_always_lock_free);
 
 template <class F>
@@ -170,7 +175,29 @@ struct shim {
     errno = EIO;
     return true;
   }
+  bool contains(const std::string& path) const { return (path + "/").starts_with(directory); }
+  /// Blocks while the disk hangs. Returns true, with errno set, if a lasting fault fails this write or sync.
+  bool is_broken(int fd) const {
+    if (shared == nullptr || shared->disk == disk_fault::none) return false;
+    char path[512] = {};
+    if (::readlink(("/proc/self/fd/" + std::to_string(fd)).c_str(), path, sizeof path - 1) <= 0 || !contains(path))
+      return false;
+    // As in the kernel, no signal interrupts the wait, not even those that the C library sends to all threads.
+    std::uint64_t all = ~std::uint64_t{0}, before = 0;
+    ::syscall(SYS_rt_sigprocmask, SIG_SETMASK, &all, &before, sizeof all);
+    while (shared->disk == disk_fault::hung) ::usleep(50'000);
+    ::syscall(SYS_rt_sigprocmask, SIG_SETMASK, &before, nullptr, sizeof all);
+    const disk_fault fault = shared->disk;
+    if (fault != disk_fault::failing && fault != disk_fault::exhausted) return false;
+    errno = fault == disk_fault::failing ? EIO : ENOSPC;
+    return true;
+  }
+  bool lacks_inode(const char* path, int flags) const {
+    if (shared == nullptr || shared->disk != disk_fault::no_inodes || !contains(path)) return false;
+    return (flags & O_TMPFILE) == O_TMPFILE || ((flags & O_CREAT) != 0 && ::access(path, F_OK) != 0);
+  }
   bool write_fails(int fd) {
+    if (is_broken(fd)) return true;
     if (file_of(fd) == nullptr || shared->no_space.load() == 0) return false;
     ++shared->writes_failed;
     errno = ENOSPC;
@@ -280,6 +307,7 @@ struct shim {
 
   template <class Sync>
   int sync(int fd, Sync real) {
+    if (is_broken(fd)) return -1;
     auto* f = file_of(fd);
     struct stat s {};
     if (shared == nullptr || ::fstat(fd, &s) != 0) return real(fd);
@@ -349,6 +377,10 @@ int offset(clockid_t id, timespec* t) {
 
 template <class Open>
 int open_file(Open real, const char* path, int flags, mode_t mode) {
+  if (self().lacks_inode(path, flags)) {
+    errno = ENOSPC;
+    return -1;
+  }
   const bool existed = self().inside(path) != nullptr && ::access(path, F_OK) == 0;
   const int fd = real(path, flags, mode);
   const int why = errno;

@@ -9,7 +9,8 @@ import struct
 FILES_AT, FILE, MAX_FILES = 4096, struct.Struct("<88sQQQQQQ"), 2048
 SIZE = FILES_AT + FILE.size * MAX_FILES
 SECTOR = 512
-SWITCHES = {"sync_stall_ms": 8, "fail_sync": 12, "no_space": 16, "fail_reads": 20, "low_space": 24, "lying": 28}
+SWITCHES = {"sync_stall_ms": 8, "fail_sync": 12, "no_space": 16, "fail_reads": 20, "low_space": 24, "lying": 28, "disk": 96}
+DISK_HUNG, DISK_FAILING, DISK_EXHAUSTED, DISK_WITHOUT_INODES = range(1, 5)
 COUNTS = {"syncs_failed": 32, "writes_failed": 36, "reads_failed": 40, "syncs_stalled": 44}
 END_AT, ENDED_AT = 48, 52
 POINTS = ("none", "before write", "after write", "after sync", "after send", "after apply", "write fails", "sync fails")

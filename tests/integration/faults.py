@@ -172,7 +172,7 @@ def renamed(folder):
 
 
 def full_disk(folder):
-    """A node whose disk fills up: it refuses data and says why, the cluster goes on, nothing is lost."""
+    """A node whose disk fills up: it says so and forwards writes, the cluster goes on, nothing is lost."""
     home = pathlib.Path(folder) / "full"
     home.mkdir()
     c = cluster(home)
@@ -188,8 +188,8 @@ def full_disk(folder):
         first = eventually(lambda: c.run("a", "journal", "append", "orders", "t", "before")[1])
         check("an append before the disk is full", first)
         fill(small, leave=12 << 20)
-        got = eventually(lambda: [r for r in [c.run("a", "journal", "append", "orders", "t", "x", "--timeout", "3s")] if r[0] != 0], 20)
-        check("a node with a full disk refuses data and says why", got and "disk" in got[0][2], got)
+        check("a node with a full disk says so", eventually(lambda: "disk_full" in str(c.json("a", "status")), 20), c.json("a", "status"))
+        check("and forwards writes", eventually(lambda: c.run("a", "journal", "append", "orders", "t", "x", "--timeout", "3s")[0] == 0, 20))
         check("locks go on", eventually(lambda: c.run("b", "lock", "exec", "deploy", "--", "true")[0] == 0))
         check("the node with the full disk is alive", c.nodes["a"].poll() is None)
         (small / "ballast").unlink()

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <iterator>
 
 #include <fmt/format.h>
 
@@ -283,7 +284,7 @@ void world::start(std::size_t i) {
   o.raft.max_append_bytes = set_.max_append_bytes;
   o.raft.max_inflight_appends = set_.max_inflight;
   n.paused = 0;
-  n.disk_busy = n.look_due = n.read_fails = false;
+  n.disk_busy = n.look_due = n.read_fails = n.is_probed = false;
   n.dies.reset();
   n.armed = virtual_time::max();
   n.engine = std::make_unique<engine::engine>(o, std::move(p->state), clocks(i), r.next());
@@ -482,6 +483,14 @@ void world::step(std::size_t i, std::span<engine::event> turn) {
   ++steps_;
   std::vector<engine::action> out;
   const auto applied = applied_by(*n.engine);
+  // The result of a probe joins the next turn, so that a healthy disk adds no turns.
+  std::vector<engine::event> with_probe;
+  if (n.is_probed && now_ >= n.stalled_until) {
+    n.is_probed = false;
+    with_probe.emplace_back(engine::disk_probed{n.disk_full ? "No space left on device" : ""});
+    std::ranges::move(turn, std::back_inserter(with_probe));
+    turn = with_probe;
+  }
   n.engine->step(turn, clocks(i), out);
   const bool sent = std::ranges::any_of(out, leaves_the_process);
   perform(i, out);
@@ -541,6 +550,7 @@ void world::perform(std::size_t i, std::vector<engine::action>& actions) {
                    },
                    [](engine::lease&) {},
                    [](engine::phase_changed&) {},
+                   [&](engine::probe_disk&) { n.is_probed = true; },
                    [&](engine::change_key_file& x) {
                      deliver(i, engine::key_file_changed{x.id, wire::key_outcome::refused, "it has no key file"});
                    },

@@ -284,6 +284,7 @@ struct world::simulated_node {
   std::deque<engine::action> disk_queue;
   std::optional<log_index> lost;  // an observer's log ended there before its power went
   bool disk_busy = false, look_due = false, read_fails = false, disk_full = false, rotten = false, refused = false;
+  bool is_probed = false;  // The engine waits for the result of a disk probe.
   virtual_time stalled_until{}, disk_looks{};
   struct own_end {
     crash_point where;

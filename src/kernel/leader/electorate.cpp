@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "kernel/members/health_report.hpp"
 #include "kernel/members/leader_findings.hpp"
 #include "kernel/members/non_voters.hpp"
 #include "wire/cluster_requests.hpp"
@@ -34,7 +35,7 @@ bool keeps_up(const raft::progress_view& p, log_index last) {
 bool may_take_sole_vote(const raft::progress_view& p, std::uint64_t round, log_index last_entry, const replica& log,
                         const swim::membership& members) {
   return p.round >= round && p.match >= last_entry && keeps_up(p, log.core().last_index()) && members.lives(p.id) &&
-         log.machine().has_session(p.id) && !is_non_voter(p.id, members) && has_room(p.id, members);
+         log.machine().has_session(p.id) && !is_non_voter(p.id, members) && can_store(p.id, members);
 }
 
 // ---- what is seen of members --------------------------------------------------------------------------------------
@@ -114,6 +115,7 @@ std::vector<voter_candidate> electorate::candidates() {
       v.alive_for = now - since->second;
     }
     const auto p = std::ranges::find(progress, id, &raft::progress_view::id);
+    const bool is_disk_failing = id != ctx_.self && has_failing_disk(id, members_);
     if (id == ctx_.self) {
       v.living = v.caught_up = true;
       v.offers_vote = readiness_.has_value();
@@ -121,14 +123,14 @@ std::vector<voter_candidate> electorate::candidates() {
       v.living |= p->recently_active;
       v.silent_for = now - std::max(p->last_contact, led_since_);
       v.caught_up = readiness_ ? may_take_sole_vote(*p, readiness_->round, readiness_->last_entry, *replica_, members_)
-                               : keeps_up(*p, core.last_index());
+                               : keeps_up(*p, core.last_index()) && !is_disk_failing;
       auto& kept_up = kept_up_.try_emplace(id, now).first->second;
       if (v.caught_up) kept_up = now;
       v.behind_for = now - kept_up;
       v.reached = links_.reached(id);
     }
-    // A hidden node is of no use as a standby.
-    if (hidden(id) && !core.conf().is_voter(id)) {
+    // A node that is hidden or cannot store the log is of no use as a standby.
+    if ((hidden(id) || is_disk_failing) && !core.conf().is_voter(id)) {
       v.living = false;
       v.silent_for = ctx_.opt->voters.dead_grace;
     }

@@ -1,6 +1,7 @@
 #include "kernel/leader/gate.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -121,7 +122,7 @@ void gate::on_question(node_id from, const wire::gate_question& q) {
   if (std::ranges::any_of(questions_, same)) return;
   auto& core = replica_->core();
   const auto now = ctx_.now.steady;
-  auto& added = questions_.emplace_back(question{from, q.id, core.ask_voters(now), core.last_index(), now});
+  auto& added = questions_.emplace_back(question{from, q.id, core.ask_voters(now), core.last_index().next(), now});
   // Older versions do not forward probes, so their links to other followers remain untested.
   const auto is_tested = [&](node_id id) {
     const auto* m = members_.find(id);
@@ -167,7 +168,10 @@ void gate::pass_on(wire::gate_probe p) {
 bool gate::settle(question& q) {
   if (!replica_ || !replica_->leading()) return true;
   if (ctx_.now.steady >= q.next_probes) send_probes(q);
-  const auto& core = replica_->core();
+  auto& core = replica_->core();
+  // An idle log gets an empty entry. Only one is uncommitted at a time, and all waiting questions share it.
+  if (core.last_index() < q.new_entry && core.commit() == core.last_index())
+    std::ignore = core.propose({shared_bytes()}, ctx_.now.steady, raft::entry_kind::noop);
   const auto progress = core.progress();
   const auto heard = [&](node_id id) {
     const auto p = std::ranges::find(progress, id, &raft::progress_view::id);
@@ -178,14 +182,14 @@ bool gate::settle(question& q) {
     return core.conf().is_voter(id) || (needs_successor() && members_.lives(id));
   };
   const auto is_storing = [&](const raft::progress_view& p) {
-    return p.id != ctx_.self && is_needed(p.id) && heard(p.id) && p.match < q.last_entry;
+    return p.id != ctx_.self && is_needed(p.id) && heard(p.id) && p.match < q.new_entry;
   };
   const auto is_testing = [&](const auto& link) { return heard(link.first) && heard(link.second); };
   const auto is_silent = [&](node_id id) { return is_needed(id) && !heard(id); };
   const auto waited = ctx_.now.steady - q.begun;
   if (waited < time_of_voters() && std::ranges::any_of(core.conf().members(), is_silent)) return false;
-  if (waited < max_voter_timeout &&
-      (std::ranges::any_of(progress, is_storing) || std::ranges::any_of(q.unproven, is_testing)))
+  if (waited < max_voter_timeout && (core.synced_index() < q.new_entry || std::ranges::any_of(progress, is_storing) ||
+                                     std::ranges::any_of(q.unproven, is_testing)))
     return false;
   if (raft::is_quorum(core.conf(), heard)) reply(q, judge(q));
   return true;
@@ -203,8 +207,9 @@ wire::replaceable_info gate::judge(const question& q) const {
   std::vector<std::string> missing;
   const auto counts = [&](node_id id) {
     const auto p = std::ranges::find(progress, id, &raft::progress_view::id);
-    const bool responds = id == ctx_.self || (p != progress.end() && p->round >= q.round && p->match >= q.last_entry &&
-                                              keeps_up(*p, core.last_index()));
+    const bool responds = id == ctx_.self ? core.synced_index() >= q.new_entry
+                                          : p != progress.end() && p->round >= q.round && p->match >= q.new_entry &&
+                                                keeps_up(*p, core.last_index());
     if (!responds) missing.push_back(names_.of(id));
     return responds && !risks.impaired.contains(id);
   };
@@ -213,11 +218,11 @@ wire::replaceable_info gate::judge(const question& q) const {
   r.is = r.why.empty() && spare > 0;
   if (r.is || !r.why.empty()) return r;
   if (needs_successor()) {
-    r.is = std::ranges::any_of(progress, [&](const raft::progress_view& p) {
-      return may_take_sole_vote(p, q.round, q.last_entry, *replica_, members_) && links_.reached(p.id) &&
-             !risks.impaired.contains(p.id) && !risks.broken.contains({ctx_.self, p.id}) &&
-             !risks.broken.contains({p.id, ctx_.self});
-    });
+    r.is = missing.empty() && std::ranges::any_of(progress, [&](const raft::progress_view& p) {
+             return may_take_sole_vote(p, q.round, q.new_entry, *replica_, members_) && links_.reached(p.id) &&
+                    !risks.impaired.contains(p.id) && !risks.broken.contains({ctx_.self, p.id}) &&
+                    !risks.broken.contains({p.id, ctx_.self});
+           });
     if (!r.is)
       r.why = fmt::format("{} is the only voter, and no other member is ready to take its vote", ctx_.opt->name);
     return r;
@@ -225,7 +230,7 @@ wire::replaceable_info gate::judge(const question& q) const {
   const auto votes = core.conf().voters.size();
   if (!missing.empty()) {
     r.why = fmt::format(
-        "none of the {} voters can be stopped safely: {} is not responding or has not caught up with the log", votes,
+        "none of the {} voters can be stopped safely: {} is not responding or has not stored a new log entry", votes,
         fmt::join(missing, ", "));
   } else if (!risks.reason.empty()) {
     r.why = fmt::format("none of the {} voters can be stopped safely: {}; see coterie status", votes, risks.reason);

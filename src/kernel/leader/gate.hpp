@@ -1,5 +1,6 @@
 // Whether any one machine may go now (docs/how-to/add-and-replace-nodes.md). Any node is asked; the leader
-// decides, after it has tested its links to all voters and their links to each other. The check reserves nothing.
+// decides, after it has tested the voters' disks, its links to them, and their links to each other. The check reserves
+// nothing.
 #pragma once
 
 #include <cstdint>
@@ -57,7 +58,7 @@ class gate {
   struct question {
     node_id from;
     std::uint64_t id = 0, round = 0;
-    log_index last_entry;  // Each voter must have stored the log up to here.
+    log_index new_entry;  // The first entry after the question. A voter counts only once it has synced it.
     instant begun;
     voter_pairs unproven{};  // whose probe has not returned yet
     instant next_probes = instant::min();

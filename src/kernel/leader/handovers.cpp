@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "kernel/members/health_report.hpp"
 #include "kernel/requests/outbox.hpp"
 
 namespace coterie::engine {
@@ -22,7 +23,7 @@ bool handovers::hand_over() {
   const auto& ranking = placement_.ranking();
   std::ranges::stable_sort(followers, {}, [&](const raft::progress_view& p) {
     // The ranking may be a second old, and miss that a voter has begun to stop.
-    return std::tuple(!members_.lives(p.id), !has_room(p.id, members_),
+    return std::tuple(!members_.lives(p.id), !can_store(p.id, members_),
                       std::ranges::find(ranking, p.id, &lead_candidate::id));
   });
   constexpr auto why = static_cast<std::uint8_t>(motive::unfit);
@@ -35,22 +36,23 @@ void handovers::on_disk_space(bool low) {
   if (low == std::exchange(ctx_.low_disk, low)) return;
   next_relief_ = ctx_.now.steady + relief_patience;
   std::ignore = members_.set_user(std::string(low_disk_key), low ? to_bytes("low") : bytes(), ctx_.now);
-  ctx_.log(low ? log_level::error : log_level::info,
-           low ? "the disk is nearly full: new data is refused until space is freed"
-               : "there is disk space again: new data is accepted");
+  ctx_.log(
+      low ? log_level::error : log_level::info,
+      low ? "the disk is nearly full: free space, because the node stops if it fills up" : "there is disk space again");
 }
 
 void handovers::relieve() {
-  if (!ctx_.low_disk || ctx_.end != end_wanted::none || ctx_.now.steady < next_relief_) return;
+  if (ctx_.end != end_wanted::none || ctx_.now.steady < next_relief_) return;
   next_relief_ = ctx_.now.steady + relief_patience;
-  if (!replica_ || !replica_->leading()) return;
+  if (!replica_ || !replica_->leading() || (!ctx_.low_disk && !has_failing_disk(ctx_.self, members_))) return;
   const auto& c = replica_->core();
   const auto fit = [&](const auto& p) {
-    return c.conf().is_voter(p.id) && p.recently_active && has_room(p.id, members_);
+    return c.conf().is_voter(p.id) && p.recently_active && can_store(p.id, members_);
   };
   if (std::ranges::none_of(c.progress(), fit) || !hand_over()) return;
   ctx_.stats.add("disk.handed_over");
-  ctx_.log(log_level::warn, "the disk of this leader is nearly full: transferring leadership to another voter");
+  ctx_.log(log_level::warn, fmt::format("the disk of this leader is {}: transferring leadership to another voter",
+                                        ctx_.low_disk ? "nearly full" : "failing"));
 }
 
 void handovers::begin(call_id id, const std::string& node, instant deadline) {

@@ -1,4 +1,4 @@
-// Leadership given to another voter: because this node ends, because its disk is full, or because an operator wants it.
+// Transfers leadership to another voter when this node stops, its disk is full or failing, or an operator requests it.
 #pragma once
 
 #include <map>
@@ -48,7 +48,7 @@ class handovers {
   const names& names_;
   lead_placement& placement_;
   std::map<call_id, wish> wishes_;
-  instant next_relief_ = never;
+  instant next_relief_ = instant::min();
 };
 
 }  // namespace coterie::engine

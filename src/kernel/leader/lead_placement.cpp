@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "kernel/leader/electorate.hpp"
+#include "kernel/members/health_report.hpp"
 #include "kernel/members/non_voters.hpp"
 
 namespace coterie::engine {
@@ -28,7 +29,7 @@ std::string_view how_it_came(motive m) {
     case motive::nearer:
       return "it is nearer to the members than the previous leader";
     case motive::unfit:
-      return "the previous leader was passive, low on disk space or stopping";
+      return "the previous leader was passive, stopping or unable to store new data";
     case motive::asked:
     case motive::zone:
       return "an operator requested the change";
@@ -47,6 +48,10 @@ std::string_view why_it_goes(motive m) {
 std::string reason_of(node_id leader, const swim::membership& members) { return members.text_of(leader, reason_key); }
 
 bool has_room(node_id id, const swim::membership& members) { return members.text_of(id, low_disk_key).empty(); }
+
+bool can_store(node_id id, const swim::membership& members) {
+  return has_room(id, members) && !has_failing_disk(id, members);
+}
 
 // ---- every node ----------------------------------------------------------------------------------------------------
 
@@ -131,11 +136,11 @@ site lead_placement::site_of(const swim::member& m, const std::vector<raft::prog
   const bool active = session != nullptr ? session->active && !session->stopping : id == ctx_.self;
   std::optional<wire::site_report> told;
   if (id == ctx_.self) {
-    s.willing = active && !ctx_.low_disk;
+    s.willing = active && !ctx_.low_disk && !has_failing_disk(id, all_.members);
     told = own_report();
   } else {
     const auto p = std::ranges::find(progress, id, &raft::progress_view::id);
-    s.willing = active && m.state == swim::member_state::alive && has_room(id, all_.members) && p != progress.end() &&
+    s.willing = active && m.state == swim::member_state::alive && can_store(id, all_.members) && p != progress.end() &&
                 keeps_up(*p, core.last_index()) && !all_.distances.is_lossy(id);
     if (const auto r = reports_.find(id); r != reports_.end()) told = r->second.what;
   }

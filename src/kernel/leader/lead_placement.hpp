@@ -72,5 +72,7 @@ std::string reason_of(node_id leader, const swim::membership&);
 /// Gossiped by whoever has no room on its disk.
 inline constexpr std::string_view low_disk_key = "disk";
 bool has_room(node_id, const swim::membership&);
+/// Returns true unless the member gossips that its disk is nearly full or failing.
+bool can_store(node_id, const swim::membership&);
 
 }  // namespace coterie::engine

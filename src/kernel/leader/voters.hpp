@@ -19,7 +19,7 @@ struct voter_candidate {
   bool living = false;     ///< by gossip, or it answers the leader
   duration alive_for{};    ///< by gossip, without a break
   duration silent_for{};   ///< since its last direct message; zero of the leader itself
-  bool caught_up = false;  ///< answers, and has nearly the whole log
+  bool caught_up = false;  ///< It responds, has nearly the whole log, and its disk works.
   bool follows = false;    ///< has an open session: it applies the log, and its first state is not on its way any more
   bool stopping = false;   ///< it ends in order, or has
   duration behind_for{};   ///< since it was caught up last

@@ -113,4 +113,10 @@ wire::conditions conditions_reported_by(const swim::member& m, const swim::membe
   return {wire::make_condition("unclassified", to_text(text), "")};
 }
 
+bool has_failing_disk(node_id id, const swim::membership& members) {
+  const auto* m = members.find(id);
+  return m != nullptr && std::ranges::any_of(decode_conditions(current_datum(*m, conditions_key, members)),
+                                             [](const wire::condition& c) { return c.is("disk_failing"); });
+}
+
 }  // namespace coterie::engine

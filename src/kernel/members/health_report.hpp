@@ -49,5 +49,7 @@ wire::conditions decode_conditions(byte_view);
 void publish_conditions(const wire::conditions&, swim::membership&, const times& now);
 /// Returns the member's conditions, under the same rule as its report. They have no subject, and may have no text.
 wire::conditions conditions_reported_by(const swim::member&, const swim::membership&);
+/// Returns true if the member, which may be this node, reports the condition `disk_failing`.
+bool has_failing_disk(node_id, const swim::membership&);
 
 }  // namespace coterie::engine

@@ -19,6 +19,9 @@ constexpr std::size_t max_joined_bytes = 64u << 10;
 constexpr std::size_t max_waiting_bytes = 256u << 20, max_sent_bytes = 8u << 20;
 constexpr std::size_t memory_per_work = 512;  // approximately what items take beside their strings
 
+machine::answer full_leader_answer() {
+  return {errc::limit, 0, 0, "the leader's disk is nearly full: nothing was done; free space there"};
+}
 }  // namespace
 
 result<outbox::submitted> outbox::submit(proposer* owner, machine::command_body body, instant deadline,
@@ -217,6 +220,13 @@ void outbox::pump(session_epoch session, replica* r, relay_up& up, node_id paren
     }
   }
   number_new(*r, batch);
+  // The leader refuses its own new data as it does that of others. A command that was sent before may be in the log.
+  if (here && ctx_.low_disk)
+    std::erase_if(batch, [this](const item* i) {
+      if (i->unanswered_sends > 0 || !traits_of(i->body).grows_data()) return false;
+      finish(queue_.find(by_seq_.at(i->seq)), full_leader_answer());
+      return true;
+    });
   if (batch.empty()) return;
   if (here) {
     const bool ok = propose(batch, *r);
@@ -255,7 +265,7 @@ void outbox::on_refused(const wire::forward_refused& r) {
     auto& i = at->second;
     if (i.unanswered_sends > 0) --i.unanswered_sends;
     if (r.code == errc::limit && i.unanswered_sends == 0)  // no copy of it is under way: certainly not done
-      finish(at, {errc::limit, 0, 0, "the leader's disk is nearly full: nothing was done; free space there"});
+      finish(at, full_leader_answer());
     else {  // not appended there: try the next leader soon
       i.last_sent = ctx_.now.steady - patience_of(i) + 50ms + static_cast<duration::rep>(i.bytes) * 100ns;
       resend_at_ = std::min(resend_at_, i.last_sent + patience_of(i));

@@ -67,8 +67,6 @@ bool announce_client_outcome(context& ctx, call_id id, const outbox::answered& a
 
 void submissions::submit(call_id id, machine::command_body&& body, write_plan&& plan, duration timeout) {
   const auto traits = traits_of(body);
-  if (ctx_.low_disk && traits.grows_data())
-    return ctx_.refuse(id, errc::limit, "the disk of this node is nearly full: free space, then try again");
   const auto ok = replica_ ? replica_->machine().allows(body) : machine::check(body, ctx_.opt->limits);
   if (!ok) return ctx_.reply(id, ok.error());
   if (traits.cost.bytes > max_append_bytes)

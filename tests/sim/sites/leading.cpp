@@ -94,7 +94,7 @@ TEST_CASE("a leader that becomes passive hands over, and one that stops chooses 
   REQUIRE(w.leader() == b);
   w.run(3s);
   CHECK_THAT(w.status(e).leader_reason,
-             ContainsSubstring("the previous leader was passive, low on disk space or stopping"));
+             ContainsSubstring("the previous leader was passive, stopping or unable to store new data"));
 }
 
 TEST_CASE("leadership is not handed to a voter that reaches no majority") {

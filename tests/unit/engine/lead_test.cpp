@@ -112,7 +112,7 @@ TEST_CASE("a leader whose disk is nearly full lets a voter lead that has room, a
   REQUIRE(w.run_until([&] { return w.nodes::leader() == w.other; }, 5s));
   CHECK(w.counted(w.leader, "disk.handed_over") >= 1);
   CHECK(is<wire::appended>(w.ask(w.other, wire::append_journal{"orders", "", {{"t", "m"}}})));
-  CHECK(refusal(w.ask(w.third, wire::append_journal{"orders", "", {{"t", "m"}}})) == errc::limit);
+  CHECK(is<wire::appended>(w.ask(w.third, wire::append_journal{"orders", "", {{"t", "m"}}})));
 
   w.tell(w.other, engine::disk_space{true});
   w.run(5s);

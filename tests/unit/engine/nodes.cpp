@@ -339,6 +339,7 @@ void nodes::perform(std::size_t i, engine::action& action) {
                    n.end = std::move(x);
                    end_streams(i, true);
                  },
+                 [&](const engine::probe_disk&) { disk_done(i, engine::disk_probed{n.probe_error}); },
                  [&](const engine::change_key_file& x) { tell(i, changes_keys(i, x)); },
                  [](const engine::lease&) {},
                  [](const engine::phase_changed&) {},

@@ -131,6 +131,8 @@ class nodes {
   /// Its disk does what it is told, but says so only when it is released.
   void hold_disk(std::size_t i) { list_[i].held = true; }
   void release_disk(std::size_t i);
+  /// Its disk probes fail with this error, or succeed if it is empty.
+  void fail_probes(std::size_t i, std::string error) { list_[i].probe_error = std::move(error); }
   memory_disk& disk(std::size_t i) { return list_[i].disk; }
 
   /// As if node `from` said this to node `to`, on the stream between them; all of it comes in one turn.
@@ -170,6 +172,7 @@ class nodes {
     std::optional<feature_level> level{};  // that of all others, if it is not said
     std::optional<wire::plugin_map> plugins{};
     std::chrono::milliseconds ahead{0};  // its wall clock
+    std::string probe_error{};
     bool over = false, cut = false, held = false;
   };
 

@@ -4,6 +4,7 @@ sources = files(
   'cgroup_test.cpp',
   'control_test.cpp',
   'credentials_test.cpp',
+  'disk_prober_test.cpp',
   'driver_test.cpp',
   'inbox_test.cpp',
   'lease_page_test.cpp',
