@@ -35,6 +35,8 @@ if is_variable('coterie_command')
     is_parallel: false, timeout: 1800)
   test('long_approved_stops', files('diagnosis.py'), args: ['--seed', '2', '--rounds', '40', 'approved_stops'], suite: 'long', env: chaos_env,
     depends: [coterie_command, chaos_shim], is_parallel: false, timeout: 1800)
+  test('long_hogs', files('hogs.py'), suite: 'long', env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command,
+    is_parallel: false, timeout: 1200)
   chaos_wire = executable('chaos_wire', 'sites/wire.cpp', override_options: quickly_compiled)
   test('chaos_sites', files('sites/run.py'), suite: 'long', env: chaos_env + {'CHAOS_WIRE': chaos_wire.full_path()}, args: ['--short', 'placement', 'far_leader', 'cut_off'],
     depends: chaos_needs + chaos_wire, is_parallel: false, priority: -1, timeout: 400)
