@@ -85,7 +85,6 @@ void queue_work::end(call_id id, const wire::end_entry& e) {
 
 void queue_work::finish(const std::string& name, queue& q, holding& h, machine::entry_end end) {
   clear_deadline(name, h);
-  h.stays = false;
   if (h.is == holding::stage::runs) --q.running;
   h.is = holding::stage::ended;
   end.id = h.card.id;
@@ -120,10 +119,9 @@ bool queue_work::cancel(call_id id) {
 }
 
 /// Its worker was told of each renewal so far.
-void queue_work::keep_until_deadline(const std::string& name, holding& h, bool stays) {
-  if (h.is != holding::stage::runs || (h.until != never && !h.stays)) return;
+void queue_work::keep_until_deadline(const std::string& name, holding& h) {
+  if (h.is != holding::stage::runs) return;
   clear_deadline(name, h);
-  h.stays = stays;
   h.until = ctx_.opt->bug == planted_bug::eager_worker ? ctx_.now.steady : session_.validity().steady;
   deadlines_.emplace(h.until, name, h.card.fence);
 }
@@ -137,7 +135,7 @@ void queue_work::tick() {
     const auto [until, name, fence] = *deadlines_.begin();
     auto& q = look_at(name);
     auto& h = q.held.at(fence);
-    if (h.stays) {
+    if (q.workers.has(fence) && ctx_.end == end_wanted::none) {
       clear_deadline(name, h);
       ctx_.log(log_level::warn, fmt::format("the handler of entry {} of queue {} has outlasted the drain, and keeps "
                                             "its entry: wait for it, or stop its worker or this node",
@@ -352,12 +350,12 @@ void queue_work::open() {
   look_at_all();
 }
 
-void queue_work::ask_to_stop(bool node_stops) {
+void queue_work::ask_to_stop() {
   for (auto& [name, q] : queues_)
     for (auto& [fence, h] : q.held) {
-      if (h.is != holding::stage::runs || !q.workers.has(fence) || (h.cut_off && !node_stops)) continue;
+      if (h.is != holding::stage::runs || !q.workers.has(fence)) continue;
       if (!std::exchange(h.cut_off, true) && !h.is_revoked) q.workers.ask_to_stop(fence);
-      keep_until_deadline(name, h, !node_stops);
+      keep_until_deadline(name, h);
     }
 }
 
@@ -365,7 +363,7 @@ pending_work queue_work::pending(bool is_passivation) const {
   pending_work work;
   for (const auto& [name, q] : queues_)
     for (const auto& [fence, h] : q.held) {
-      if (is_passivation && h.stays && h.until == never) continue;
+      if (is_passivation && h.is == holding::stage::runs && h.cut_off && h.until == never) continue;
       work.unreported = true;
       if (h.is == holding::stage::runs) return {.leased = true, .unreported = true};
     }

@@ -56,7 +56,7 @@ class queue_work final : public disk_reader, public proposer {
   void open();
   /// Asks all handlers to stop, and waits for each until the current lease ends. A node that stops then frees their
   /// entries, and a passive node leaves them with their handlers.
-  void ask_to_stop(bool node_stops);
+  void ask_to_stop();
   pending_work pending(bool is_passivation) const;
 
  private:
@@ -68,7 +68,6 @@ class queue_work final : public disk_reader, public proposer {
     wall_time began{};
     std::string progress{};
     instant until = never;    // when the node stops waiting for its worker
-    bool stays = false;       // a passivation only stops waiting at `until`, and does not free the entry
     bool cut_off = false;     // this node asked it to stop
     bool is_revoked = false;  // it was cancelled or has timed out
     bool has_new_progress = false;
@@ -98,7 +97,7 @@ class queue_work final : public disk_reader, public proposer {
   void tell_ends(const std::string& name, queue&);
   void tell_places(const std::string& name, queue&);
   void replicate_progress(const std::string& name, queue&);
-  void keep_until_deadline(const std::string& name, holding&, bool stays = false);
+  void keep_until_deadline(const std::string& name, holding&);
   void confirm_stop(const std::string& name, const machine::entry_card&);
   void clear_deadline(const std::string& name, holding&);
   void finish(const std::string& name, queue&, holding&, machine::entry_end);

@@ -191,7 +191,9 @@ std::optional<answer> queue_table::no_room_for(const turn& t, std::span<const qu
 
 answer queue_table::add(turn& t, queue_add&& c, const registry& who, std::uint64_t& last_id) {
   if (auto no = no_room_for(t, std::span<const queue_add>(&c, 1))) return *no;
-  return insert(t, std::move(c), who, last_id);
+  auto added = insert(t, std::move(c), who, last_id);
+  pass_notices(t, who);
+  return added;
 }
 
 answer queue_table::insert(turn& t, queue_add&& c, const registry& who, std::uint64_t& last_id) {
@@ -208,7 +210,7 @@ answer queue_table::insert(turn& t, queue_add&& c, const registry& who, std::uin
   }
   out.value2 = last_id;
   if (last_id + 1 - out.value == c.items.size()) out.ids = {};
-  settle(t, q, who);
+  serve(t, q, who);
   return out;
 }
 
@@ -262,7 +264,7 @@ answer queue_table::apply(const turn& t, const queue_forget_keys&, const registr
 void queue_table::complete(turn& t, delivery_guard&& d, const registry& who) {
   auto& q = queues_.at(d.queue);
   q.complete(t, d.id, std::move(d.result));
-  settle(t, q, who);
+  serve(t, q, who);
 }
 
 answer queue_table::apply(turn& t, const queue_control& c, const registry& who) {

@@ -43,6 +43,9 @@ class queue_table final : public service_state {
   std::optional<log_index> forgotten_key(const turn&, const queue_add&) const;
   /// Adds entries after no_room_for() has accepted them.
   answer insert(turn&, queue_add&&, const registry&, std::uint64_t& last_id);
+  /// Moves failure notices to their targets. It must follow insert() and complete(), which leave that to the caller so
+  /// that no notice takes the room of a transaction's later add.
+  void pass_notices(turn&, const registry&);
   answer set_worker(turn&, const queue_work&, std::string worker_name, const registry&);
   /// Names the workers that registered before level 5.
   void name_workers(const std::function<std::string(session_epoch)>&);
@@ -119,7 +122,6 @@ class queue_table final : public service_state {
   // queue_targets.cpp defines these.
   std::optional<answer> refuse_target(const turn&, const std::string& name, const std::string& target) const;
   std::optional<answer> refuse_drop_of_target(const std::string& target) const;
-  void pass_notices(turn&, const registry&);
 
   map queues_;
   queue_key_table keys_;

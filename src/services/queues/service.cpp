@@ -104,7 +104,7 @@ void queue_service::enter(work_stage stage) {
   using enum work_stage;
   if (stage == active) work.open();
   if (stage == draining || stage == passive || stage == stopping) work.close();
-  if (stage == interrupted || stage == stopping) work.ask_to_stop(stage == stopping);
+  if (stage == interrupted || stage == stopping) work.ask_to_stop();
 }
 
 pending_work queue_service::pending(work_stage stage) const {

@@ -83,6 +83,7 @@ answer transaction_state::execute(turn& t, command_body& body) {
   std::vector<answer> added;
   added.reserve(entries.adds.size());
   for (auto& add : entries.adds) added.push_back(queues.insert(t, std::move(add), t.who, t.globals.last_entry_id));
+  queues.pass_notices(t, t.who);
   for (const auto& [add, item] : entries.positions)
     out.ids.push_back(added[add].ids.empty() ? added[add].value + item : added[add].ids[item]);
   for (const auto& a : appends) journals.reserve(get<journal_append>(a).journal);

@@ -96,6 +96,18 @@ TEST_CASE("a handler that outlasts the passivation of its node keeps its entry",
   CHECK(w.given(other).at(0).entry.attempt == 1);
 }
 
+TEST_CASE("a handler keeps its entry if its node fails to leave", "[queues]") {
+  work_world w;
+  const auto stubborn = w.work(1, 1);
+  w.add_entries(1);
+  const auto other = w.work(2, 1);
+  const auto leaving = w.call(1, wire::leave_cluster{}, 1s);
+  w.run(60s);
+  CHECK(holds_alternative<failure>(w.answers(leaving).list.at(0)));
+  CHECK(w.given(other).empty());
+  CHECK(is<wire::done>(w.end(1, w.given(stubborn).at(0), machine::work_outcome::done)));
+}
+
 TEST_CASE("a node confirms a handler timeout only if the worker is still connected", "[queues]") {
   work_world w;
   const auto first = w.work(1, 1);

@@ -1,5 +1,6 @@
 // The notices that a queue adds to another one when an entry is dead-lettered or expires.
 #include "catch.hpp"
+#include "services/transactions/types.hpp"
 #include "unit/machine/queue_world.hpp"
 
 using namespace coterie;
@@ -109,6 +110,19 @@ TEST_CASE("failure notices: more entries can expire at once than notices may wai
   w.advance(2s);
   w.work(w.c, 1);
   CHECK(w.notices().size() == 7);
+}
+
+TEST_CASE("failure notices: a transaction's own add comes before the notices that it causes", "[queues]") {
+  notice_world w;
+  w.send(queue_set{"failed", {.most_entries = 1}});
+  w.work(w.c, 1);
+  w.add({plain(), {.expires = 1s}});
+  w.advance(2s);
+  step_kv transaction{.delivery = delivery_guard{"q", 1, w.given.at(0).fence, true}};
+  transaction.entries.push_back({"failed", plain()});
+  REQUIRE(w.send(transaction).ok());
+  CHECK(queues_in(w.m).find("failed")->record().entries == 1);
+  CHECK(w.q().notices().size() == 1);
 }
 
 TEST_CASE("failure notices: a target must not form a cycle, and stays while it is named", "[queues]") {
