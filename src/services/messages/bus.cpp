@@ -28,6 +28,8 @@ constexpr duration usual_patience = 2s;  // of callers that do not say for how l
 
 using wire::shared_stream;
 
+bool is_too_long_for_digest(std::string_view cache) { return digest_prefix.size() + cache.size() > max_gossip_key; }
+
 }  // namespace
 
 const std::vector<node_id>& bus::live() {
@@ -89,7 +91,7 @@ std::string bus::choose_stream(const std::string& cache) {
   if (own_.contains(cache)) return cache;
   const auto share = older_.empty() ? ctx_.opt->swim.max_user_data / 2 / (live().size() + 1) : max_own_streams;
   has_all_streams_ = has_all_streams_ || own_.size() >= std::min(share, max_own_streams);
-  return has_all_streams_ || digest_prefix.size() + cache.size() > max_gossip_key ? std::string(shared_stream) : cache;
+  return has_all_streams_ || is_too_long_for_digest(cache) ? std::string(shared_stream) : cache;
 }
 
 std::string bus::stream_of(const std::string& cache) const {
@@ -243,9 +245,10 @@ void bus::pull(node_id from, const std::string& stream, progress& p) {
 }
 
 void bus::on_pull(node_id from, const wire::invalidation_pull& p) {
-  // An older member asks for a cache of the shared stream by its name.
-  const bool is_stream = own_.contains(p.cache);
-  const auto it = own_.find(is_stream ? p.cache : std::string(shared_stream));
+  // An older member asks for a cache of the shared stream by its name. A cache that may still get a stream of its own
+  // has no number yet, because the member would skip that stream's first invalidations.
+  const bool is_stream = own_.contains(p.cache), shares = has_all_streams_ || is_too_long_for_digest(p.cache);
+  const auto it = own_.find(is_stream || !shares ? p.cache : std::string(shared_stream));
   const std::uint64_t last = it == own_.end() ? 0 : it->second.last;
   if (p.boot != ctx_.boot || !is_stream || p.after + it->second.ring.size() < last) {
     links_.send(from, wire::invalidation_gone{p.cache, ctx_.boot, last});
