@@ -37,6 +37,7 @@ final class ConnectionsTest extends Fixture {
     assertTrue(fails("no_node", () -> with(Map.of())).getMessage().contains("coterie dev"));
     var service = Files.createDirectories(FOLDER.resolve("root/run/coterie"));
     try (var stranger = new Mock()) {
+      stranger.answersStatus = false;
       Files.createSymbolicLink(service.resolve("x-1.api"), stranger.path);
       Files.setPosixFilePermissions(service, PosixFilePermissions.fromString("rwxrwxrwx"));
       with(session).close();

@@ -152,9 +152,8 @@ final class JournalsTest extends Fixture {
             asked.answer("{'position':3}");
           } else if (head.contains("/journals")) {
             afters.add(asked.option("after"));
+            mock.hasQuorum = false;
             asked.answer("{'items':[]}");
-          } else if (head.contains("/status")) {
-            asked.answer("{'node':'a','quorum':" + afters.isEmpty() + "}");
           }
         });
       }

@@ -26,8 +26,8 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.regex.Pattern;
 
 /**
- * A scripted node, in whose JSON an apostrophe stands for a quote. It serves the opens, renewals,
- * polls and closes of sessions by itself, and passes all other requests to the test.
+ * A scripted node, in whose JSON an apostrophe stands for a quote. It serves the status and the
+ * opens, renewals, polls and closes of sessions by itself, and passes other requests to the test.
  */
 final class Mock implements AutoCloseable {
   private static int count;
@@ -39,6 +39,8 @@ final class Mock implements AutoCloseable {
   final BlockingQueue<Call> calls = new LinkedBlockingQueue<>();
   final AtomicInteger probes = new AtomicInteger();
   volatile boolean available = true;
+  volatile boolean answersStatus = true;
+  volatile boolean hasQuorum = true;
   volatile boolean active = true;
   volatile boolean hasEnded;
   /** If this is set, the node accepts batches, but reads a large one only with a permit. */
@@ -236,6 +238,8 @@ final class Mock implements AutoCloseable {
     } else if (request.isBatch() && request.body().isEmpty()) {
       request.answer("");
       probes.incrementAndGet();
+    } else if (route.equals("/v1/status") && answersStatus) {
+      request.answer("{'node':'n','state':'active','quorum':" + hasQuorum + "}");
     } else if (route.equals("/v1/sessions") && (!available || hasEnded)) {
       request.refuse(503, "no_quorum", "safe", "");
     } else if (route.equals("/v1/sessions")) {

@@ -163,6 +163,8 @@ final class QueuesTest extends Fixture {
 
   @Test
   void waitContinuesWithoutAQuorum() throws Exception {
+    plain.status();  // This starts the preview, whose request the script does not expect.
+    mock.answersStatus = false;
     var status = beside(() -> mockQueue.wait(1, LONG));
     var poll = mock.next();
     while (!poll.header("Coterie-Require-Quorum").isEmpty()) {

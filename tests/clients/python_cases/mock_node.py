@@ -80,6 +80,7 @@ class MockNode(contextlib.ExitStack):
         super().__init__()
         self.path, self.arrived, self.all = folder / "api.sock", {}, []
         self.skipped, self.sessions, self.has_batches, self.is_ending = 0, 0, False, False
+        self.answers_status = True  # The preview of the instance's health asks for it.
         clock = time.clock_gettime
         for patch in ((failover, "ATTEMPT_TIME", PATIENCE), (session, "LAPSE_GRACE", 0),
                       (transport, "SILENCE", VALID), (fallbacks, "CHECK_INTERVAL", VALID),
@@ -109,6 +110,8 @@ class MockNode(contextlib.ExitStack):
         exchange = Exchange(peer)
         if exchange.route == "POST batch" and not self.has_batches:
             return exchange.respond(404)
+        if exchange.route == "GET status" and self.answers_status:
+            return exchange.respond(state="active", quorum=True)
         self.all.append(exchange)
         self.arrived.setdefault(exchange.route, queue.Queue()).put(exchange)
         if self.is_ending:

@@ -8,6 +8,8 @@ CONDITION = {"code": "disk_full", "severity": "warning", "subject_type": "node",
 
 
 def test_conditions_are_typed_and_unknown_with_an_older_node(node):
+    node.cluster.status()
+    node.answers_status = False
     for body, expected in (({"conditions": [CONDITION]}, [coterie.HealthCondition(**CONDITION)]),
                            ({"warnings": ["old"]}, None)):
         status = beside(node.cluster.status)

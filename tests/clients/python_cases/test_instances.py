@@ -54,13 +54,6 @@ def test_an_operator_starts_the_drain_delay_but_a_passive_start_has_none(nodes, 
         assert not instance.accepting_requests() and not instance.ready()
 
 
-def test_readiness_without_a_session_is_false_and_reports_why(nodes):
-    errors = queue.Queue()
-    with nodes.connect(sessions=False, on_error=errors.put) as cluster:
-        assert not cluster.instance.ready() and not cluster.instance.accepting_requests()
-        assert "requires a session" in str(errors.get(timeout=PATIENCE))
-
-
 def test_a_bound_executor_fails_waiting_functions_and_never_waits_for_its_caller(cluster):
     started, go = threading.Event(), threading.Event()
     with cluster.instance.bound_executor(1) as executor:

@@ -41,7 +41,7 @@ CHECKING = """
 import os, time, coterie
 cluster = coterie.start(**SETTINGS)
 preview = cluster._inner._client.lifecycle.preview
-while not preview.has_quorum():  # A health check would register the parent.
+while not preview.is_ready():  # A health check would register the parent.
     time.sleep(0.01)
 if os.fork() == 0:
     print(cluster.instance.ready(), cluster.instance.accepting_requests(), flush=True)

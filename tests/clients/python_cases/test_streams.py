@@ -129,6 +129,7 @@ def test_a_cursor_without_a_quorum_never_moves_back(node):
     node.next("GET session/cursors").respond(position=8, trimmed=0)
     node.next("GET journals").respond(items=[])
     peeking.result(PATIENCE)
+    node.answers_status = False
     with mock.patch.object(retries.Tries, "left", return_value=0):
         beside(journal.peek, "index")
         node.next("GET session/cursors").respond(503, repeat="safe")

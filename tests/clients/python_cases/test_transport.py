@@ -124,6 +124,7 @@ def test_opening_a_stream_gets_only_the_remaining_time(node):
 
 async def test_a_blocked_event_loop_does_not_use_a_connection_that_the_node_has_closed(node):
     async with coterie.aio.connect(node.path, sessions=False, **CLIENT) as cluster:
+        await cluster.status()  # The preview would otherwise use the connection of the next call.
         first = beside(lambda: node.next("PUT values").respond(is_last=False, revision=1))
         await cluster.values.put("k", "v")
         first.result(PATIENCE).drop()

@@ -36,7 +36,7 @@ await test("an operator's passivation begins with the drain delay", async (use) 
   const { performance } = globalThis;
   const passivating = gate();
   client.instance.onState(() => passivating.open(performance.now()));
-  assert(!client.instance.ready());
+  assert(client.instance.ready());
   await node.publish(10);
   await eventually(async () => (await node.publish(11)) && client.instance.ready());
   const began = performance.now();

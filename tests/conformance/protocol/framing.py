@@ -92,6 +92,7 @@ def reset_body(node):
 def reuse(node, case):
     node.on(PUT, raw(case[0]))
     client = node.connect(sessions=False)
+    client.get(key="k")  # The first call may use another kind of connection.
     equal(([client.put(key="k", value="") for _ in range(2)], len(node.distinct(PUT, "connection"))), ([7, 7], case[1]))
 
 

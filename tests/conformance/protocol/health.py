@@ -1,9 +1,11 @@
 """The first health check of a process, which cannot wait for the registration that it begins."""
 
+from typing import Any
+
 from expect import becomes, equal
 from remote import Remote
 from rules import rule
-from scripted_node import OPEN, POLL, RENEW, STATE, ScriptedNode
+from scripted_node import GET, OPEN, POLL, RENEW, STATE, STATUS, ScriptedNode
 from wire import Reply, hold, ok, refuse
 
 SECTION = "Report health"
@@ -16,6 +18,9 @@ PREVIEWS = {
     "no quorum": (refuse("no_quorum"), OUT_OF_SERVICE),
     "older node": (refuse("other_method"), OUT_OF_SERVICE),
 }
+WITHOUT_STATE = {"unnamed": {}, "no sessions": {"instance": "one", "sessions": False}, "limited token": {"instance": "one"}}
+STATUSES = {label: (ok(node="n", cluster="c", ready=is_ready, state=state, quorum=quorum), is_ready) for label, state, quorum, is_ready in [
+    ("active", "active", True, True), ("passive node", "passive", True, False), ("no quorum", "active", False, False)]}
 
 
 def health(client: Remote) -> tuple[bool, bool]:
@@ -71,6 +76,75 @@ def after_write(node: ScriptedNode, case: tuple[dict[str, bool], bool]) -> None:
     client.put(key="k", value="")
     equal(client.ready(), case[1])
     assert client.accepting_requests() or not case[1]
+
+
+@rule(SECTION, "The first check of a named instance is right once a read has returned", PREVIEWS)
+def after_read(node: ScriptedNode, case: tuple[Reply, tuple[bool, bool]]) -> None:
+    node.on(OPEN, refuse("unavailable"))
+    node.on(STATE, case[0])
+    client = node.connect(application="shop", instance="one", start_offline=True)
+    client.get(key="k")
+    equal((node.distinct(STATE, "name", needs_quorum=True), node.seen(OPEN)), (["shop/one"], []))
+    equal(health(client), case[1])
+
+
+@rule(SECTION, "The node's status stands in for an instance that cannot be passive", {
+    f"{kind}, {label}": (options, *status) for kind, options in WITHOUT_STATE.items() for label, status in STATUSES.items()})
+def by_status(node: ScriptedNode, case: tuple[dict[str, Any], Reply, bool]) -> None:
+    node.on(OPEN, refuse("unavailable"))
+    node.on(STATE, refuse("not_allowed"))
+    node.on(STATUS, case[1])
+    node.on(GET, refuse("not_found"))
+    client = node.connect(start_offline=True, drain_delay=0, **case[0])
+    client.get(key="k")
+    equal((node.seen(OPEN), client.ready()), ([], case[2]))
+
+
+@rule(SECTION, "The preview asks the node that answered, and moves on without the calls", slow=True)
+def other_nodes(node: ScriptedNode) -> None:
+    second, third = node.another(), node.another()
+    node.stop()
+    client = node.connect(second, third, sessions=False, start_offline=True, drain_delay=0)
+    client.get(key="k")
+    equal(client.ready(), True)
+    second.on(STATUS, refuse("unavailable"))
+    third.wait(STATUS, count=2)
+    client.get(key="k")
+    equal((client.ready(), third.seen(GET)), (True, []))
+
+
+@rule(SECTION, "A reader learns of changes before its first check", slow=True)
+def idle_reader(node: ScriptedNode) -> None:
+    node.on(OPEN, refuse("unavailable"))
+    client = node.connect(instance="one", session_ttl=4)
+    client.get(key="k")
+    change_preview(node, refuse("no_quorum"))
+    equal(health(client), (False, True))
+
+
+@rule(SECTION, "A preview without a response does not fail the call", slow=True)
+def silent_preview(node: ScriptedNode) -> None:
+    node.on(STATE, hold)
+    equal(node.connect(instance="one", start_offline=True, timeout=3).get(key="k"), "k")
+    node.wait(STATE)
+
+
+@rule(SECTION, "A session overrides an earlier preview")
+def overridden(node: ScriptedNode) -> None:
+    node.grant["node_active"] = False
+    node.on(POLL, hold)
+    client = node.connect(drain_delay=0)
+    client.get(key="k")
+    client.put(key="k", value="")
+    equal(client.ready(), False)
+
+
+@rule(SECTION, "A client that has a session sends no preview")
+def with_session(node: ScriptedNode) -> None:
+    client = node.connect(instance="one", start_offline=True)
+    client.put(key="k", value="")
+    client.get(key="k")
+    equal(node.seen(STATE), [])
 
 
 @rule(SECTION, "A session that does not poll is not ready after a failed renewal", slow=True)

@@ -16,7 +16,7 @@ SECTION = "Start without a quorum"
 
 def without_quorum(node: ScriptedNode, state: Reply, **options: object) -> Remote:
     node.on(OPEN, refuse("no_quorum"))
-    node.on(STATE, state)
+    node.on(STATE, when(lambda request: request.needs_quorum, refuse("no_quorum"), state))
     return node.connect(**{"application": "shop", "instance": "one", "start_offline": True, "drain_delay": 0, **options})
 
 
@@ -35,8 +35,8 @@ def alone(node: ScriptedNode, stays_active: bool) -> None:
     equal(health(client), (False, False))
     states, job = client.on_state(), client.schedule_local(name="job", every=1)
     equal((job.take(), health(client)), ("job", (True, False)))
-    asked = node.wait(STATE)
-    equal((asked.name, asked.needs_quorum, asked.arrived - began >= START_TIME), ("shop/one", False, True))
+    asked = node.wait(STATE, needs_quorum=False)
+    equal((asked.name, asked.arrived - began >= START_TIME), ("shop/one", True))
     node.grant["active"] = stays_active
     node.on(OPEN, node.open)
     if not stays_active:
@@ -51,8 +51,8 @@ def waits(node: ScriptedNode, state: Reply) -> None:
     client = without_quorum(node, state)
     job = client.schedule_local(name="job", every=1)
     health(client)
-    due = node.wait(STATE).arrived + 2
-    node.wait(STATE, lambda request: request.arrived > due)
+    due = node.wait(STATE, needs_quorum=False).arrived + 2
+    node.wait(STATE, lambda request: request.arrived > due, needs_quorum=False)
     equal((job.events.empty(), health(client)), (True, (False, False)))
     node.on(OPEN, node.open)
     equal(job.take(), "job")
@@ -79,7 +79,7 @@ def not_asked(node: ScriptedNode) -> None:
     health(client)
     with fails(*NO_EFFECT):
         schedule(client, "job")
-    equal((node.seen(STATE), health(client)), ([], (False, False)))
+    equal((node.seen(STATE, needs_quorum=False), health(client)), ([], (False, False)))
 
 
 @rule(SECTION, "Declarations are deferred until there is a quorum, and other calls fail")

@@ -2,6 +2,7 @@
 
 import hashlib
 import time
+from typing import Any
 
 from catalog import scenario
 from expect import becomes, equal, fails
@@ -33,6 +34,24 @@ def first_check(bed: Testbed) -> None:
     restarted = bed.connect(application="checked", instance="one", drain_delay=0)
     restarted.put(key="checked", value="")
     equal(health(restarted), (False, False))
+
+
+@scenario("Instances", "The first health check is right after a read, which opens no session")
+def first_read(bed: Testbed) -> None:
+    def reader(**options: Any) -> Remote:
+        client = bed.connect(application="reading", drain_delay=0, start_offline=True, **options)
+        client.get(key="limited.absent")
+        return client
+
+    retired = bed.connect(application="reading", instance="passive", drain_delay=0)
+    retired.passivate()
+    retired.close()
+    limited = bed.add_token("limited", "--prefixes", "limited.")
+    healthy = [reader(), reader(instance="one"), reader(sessions=False), reader(instance="two", tcp=True, token=limited)]
+    passive = reader(instance="passive")
+    equal(bed.http("a", "GET", "instances", application="reading")["items"], [])
+    equal([health(client) for client in healthy], [(True, True)] * len(healthy))
+    equal(health(passive), (False, False))
 
 
 @scenario("Instances", "Readiness falls a drain delay before requests are refused")

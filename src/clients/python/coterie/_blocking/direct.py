@@ -76,8 +76,8 @@ def _send(thread: LoopThread, client: Client, request: Request, tries: Tries) ->
     transport, has_sessions = client.transport, client.options.enabled
     if request.method != "GET" and (session := session_for(client, request)):
         return _write(thread, client, session, request, tries)
-    if not _may_block(request) or request.method != "GET" and (has_sessions
-                                                               or request.needs_session):
+    needs_session = request.method != "GET" and (has_sessions or request.needs_session)
+    if needs_session or transport.on_answer or not _may_block(request):
         return thread.run(lambda: client.send(request, tries))
     timing = transport.timing_of_call(request, tries, has_sessions, 0, tries.end)
     outcome = _attempt(thread, client, request, timing)

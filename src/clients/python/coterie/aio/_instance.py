@@ -41,9 +41,9 @@ class InstanceFacts(Service):
         """Returns whether a load balancer should send requests here. It never blocks or raises.
 
         It is true while the instance is active and reaches a quorum, and false as soon as
-        passivation or `close` begins. The answer is known once `start` has returned or, after
-        `connect`, the first call that uses the session, such as a write or `register`. Until then,
-        it is false. The first call registers the instance in the background.
+        passivation or `close` begins. The answer is known once `start`, or the first read or write,
+        has returned. Until then, it is false. The first call registers the instance in the
+        background. Without sessions, it follows the status of the client's node.
         """
         return self._health().is_ready()
 
@@ -61,7 +61,7 @@ class InstanceFacts(Service):
         if not client.lifecycle.is_health_checked:
             client.lifecycle.is_health_checked = True
             with contextlib.suppress(Closed):
-                self._soon(client.sessions.register_in_background)
+                self._soon(client.lifecycle.on_first_health_check)
         return client.lifecycle
 
     def _soon(self, action: Callable[[], None]) -> None:

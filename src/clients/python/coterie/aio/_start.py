@@ -62,9 +62,8 @@ def start_for(caller: str | None, client: Mapping[str, Any] | None, start_timeou
         cluster._client.rewinds_cursors = is_default and ready.rewind
         cluster._client.adopt(attachment)
         exits.track(cluster._client)
-        lifecycle = cluster._client.lifecycle
         try:
-            await lifecycle.preview.start(lambda: lifecycle.is_health_checked)
+            await cluster._client.lifecycle.preview.start(cluster._client.transport.node)
         except BaseException:
             cluster._client.close_when_dropped()
             raise

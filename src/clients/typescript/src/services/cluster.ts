@@ -6,6 +6,7 @@ import { jsonCodec, type Codec } from "../common/codec.js";
 import { CoterieError, messageOf, unless } from "../common/errors.js";
 import { CALL, checkInteger, FEED, rejectUnknown, WAIT, warnUnknown } from "../common/options.js";
 import type { CallOptions, FeedOptions, Status } from "../common/types.js";
+import { within } from "../common/waiting.js";
 import { Fallbacks } from "../compat/fallbacks.js";
 import type { Credentials } from "../transport/address.js";
 import { controlDirectories, discover } from "../transport/discovery.js";
@@ -162,7 +163,9 @@ export async function connectWith(
   try {
     options.signal?.throwIfAborted();
     if (!transport.isLazy) await cluster.status({ signal: options.signal });
-    if (sessions.startup.hasManagedNode) await sessions.preview.start(options.signal);
+    if (sessions.startup.hasManagedNode) {
+      await within(sessions.preview.start(), Infinity, options.signal);
+    }
     if (identity.followsNode) {
       await sessions.pausing.readFirstNode(options.signal);
       if (sessions.pausing.startsPaused) sessions.lifecycle.state = "passive";

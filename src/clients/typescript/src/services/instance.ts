@@ -14,8 +14,6 @@ import { activeNames, instanceSource, ownerAmong } from "./instance-list.js";
 import { Mirror } from "./mirror.js";
 import type { WorkContext } from "./worker.js";
 
-const HEALTH_INTERVAL_MS = 1_000;
-
 export interface PassivateOptions extends CallOptions {
   /**
    * How long running handlers may continue, and locks and leaderships stay held, before the client
@@ -44,8 +42,6 @@ export class Instance {
   readonly #owners: Mirror<Set<string>>;
   #keepsOpen = false;
   #reportsHealth = false;
-  /** Whether a node is active and has a quorum. It replaces the session's poll if there is none. */
-  #isNodeReady = false;
 
   /** @internal */
   constructor(sessions: Sessions) {
@@ -70,16 +66,16 @@ export class Instance {
    * just reached a quorum. The result is false from the start of a passivation or `close()`.
    * Without sessions, it follows the status of the client's node.
    *
-   * The answer is known once `start` has resolved or, after `connect`, the first call that uses the
-   * session, such as a write or `register`. Until then, it is false.
+   * The answer is known once `start` or `connect` has resolved or, with `lazyConnect`, the first
+   * read or write. Until then, it is false.
    *
    * It never blocks or throws. The first call registers the instance in the background.
    */
   ready(): boolean {
     if (!this.acceptingRequests() || this.#sessions.lifecycle.isLeaving) return false;
-    const { current, fallsBack, preview } = this.#sessions;
-    if (current) return (current.hasQuorum || preview.hasQuorum) && current.state.active;
-    return preview.hasQuorum || (fallsBack && this.#isNodeReady);
+    const { current, preview } = this.#sessions;
+    if (!current) return preview.isReady;
+    return (current.hasQuorum || preview.isReady) && current.state.active;
   }
 
   /**
@@ -89,13 +85,13 @@ export class Instance {
    * It never blocks or throws. The first call registers the instance in the background.
    */
   acceptingRequests(): boolean {
-    const { lifecycle, identity, transport } = this.#sessions;
+    const { lifecycle, identity, preview, transport } = this.#sessions;
     if (transport.closing.aborted) return false;
     if (!this.#reportsHealth) {
       this.#reportsHealth = true;
       lifecycle.drainDelayMs = identity.drainDelayMs;
       this.keepOpen();
-      transport.detach(() => this.#watchNode()).catch(ignore);
+      preview.onHealthCheck();
     }
     return lifecycle.isAccepting;
   }
@@ -244,21 +240,9 @@ export class Instance {
     await session.closed.finally(session.watch({ keepsProcessAlive: false }));
   }
 
-  /** Reads the node's status whenever the client has fallen back, until it has a session. */
-  async #watchNode(): Promise<void> {
-    const { transport, fallback } = this.#sessions;
-    const course = { background: true, singleAttempt: true };
-    while (!fallback.aborted) {
-      if (this.#sessions.fallsBack) {
-        const status = await transport.status(course).catch(() => undefined);
-        this.#isNodeReady = status?.state === "active" && status.quorum;
-      }
-      await pause(HEALTH_INTERVAL_MS, transport.closing, course);
-    }
-  }
-
   /** Waits until the cluster supports sessions, or the client closes. */
   async #awaitSessions(): Promise<void> {
+    void this.#sessions.preview.start();
     const scope = new Scope(this.#sessions.transport.closing, this.#sessions.fallback);
     await pause(Infinity, scope, { background: true }).catch(ignore);
     scope.leave();

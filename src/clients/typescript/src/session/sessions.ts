@@ -86,7 +86,7 @@ export class Sessions {
     this.transport = transport;
     this.identity = identity;
     this.pausing = new Pausing(transport, identity);
-    this.preview = new Preview(transport, identity);
+    this.preview = new Preview(this);
     this.lifecycle = new Lifecycle(transport, this.preview);
     transport.onClose = () => this.#close();
     // Only a named instance can be passive before its first session.
@@ -274,6 +274,7 @@ export class Sessions {
       throw error;
     }
     this.#current = session;
+    this.preview.onSession();
     this.lifecycle.attach(session);
     this.transport.fallbacks.end("sessions");
     this.fallback.abort();
@@ -285,7 +286,7 @@ export class Sessions {
     let [key, firstSentAt] = ["", -Infinity];
     this.#lastFailure = undefined;
     const course = { kind: "free", signal, timeoutMs: Infinity, background: true } as const;
-    return transport.persist(course, async (turn) => {
+    return transport.persist({ ...course, opensSession: true }, async (turn) => {
       // Validity counts from a key's first attempt, so an old key would leave no time to renew.
       if (leaseTime() - firstSentAt > fields.ttlMs / 3) {
         [key, firstSentAt] = [randomBytes(16).toString("hex"), leaseTime()];

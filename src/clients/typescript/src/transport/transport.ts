@@ -6,7 +6,7 @@ import {
 import { Handlers } from "../common/handlers.js";
 import type { ReadOptions, Status } from "../common/types.js";
 import {
-  backoffMs, hasTimeToRetry, now, pause, Scope, type CallLimits, type Priority, type Signal,
+  backoffMs, hasTimeToRetry, now, pause, Scope, within, type CallLimits, type Priority, type Signal,
 } from "../common/waiting.js";
 import type { JsonRequest, Request } from "../common/wire.js";
 import type { Fallbacks } from "../compat/fallbacks.js";
@@ -20,6 +20,10 @@ import { SILENCE_MS, type Line, type Stream } from "./stream.js";
 const FIRST_PATIENCE_MS = 2_000;
 /** How often a client that has left its first node checks whether that node is healthy again. */
 const PROBE_INTERVAL_MS = 5_000;
+/** With these statuses, a call may return instead of throwing. */
+const ORDINARY_REFUSALS = [404, 409, 412];
+
+export const STATUS: JsonRequest = { method: "GET", path: "status", returns: ["node"] };
 
 export interface Course extends CallLimits, Priority {
   /** After a cut: `free` has left nothing behind, `keyed` is safe to retry, `once` is not. */
@@ -34,6 +38,8 @@ export interface Course extends CallLimits, Priority {
   tidies?: boolean;
   /** The caller retries by itself. After any failure, later calls start at the next node. */
   singleAttempt?: boolean;
+  /** It does not wait for `onAnswer`. */
+  opensSession?: boolean;
   /** Receives the error of each attempt, before the decision to retry. */
   onFailure?: (error: CoterieError) => void;
   /** Counts the failures of a background activity that retries by itself. */
@@ -105,6 +111,8 @@ export class Transport {
   readonly workers = new Set<(graceMs?: number) => Promise<void>>();
   /** Each function gives up a lock. They are called after the workers, whose handlers hold some. */
   readonly holds = new Set<() => Promise<void>>();
+  /** While it is set, a call that a node has answered waits for it. */
+  onAnswer: ((endpoint: Endpoint) => Promise<void>) | undefined;
   /** Closes the client's sessions, after the workers and holds have ended. */
   onClose: (() => Promise<void>) | undefined;
   /** Detaches from a managed node, after the last connection has been closed. */
@@ -140,7 +148,7 @@ export class Transport {
 
   /** Makes later calls, and those that are queued for this node, go to the next one. */
   avoid(endpoint: Endpoint, cause?: unknown): void {
-    if (this.#preferred === endpoint) this.prefer(this.#after(endpoint));
+    if (this.#preferred === endpoint) this.prefer(this.after(endpoint));
     if (this.endpoints.length > 1) endpoint.moveQueued({ keepsLocal: hasCode(cause, "no_quorum") });
   }
 
@@ -148,6 +156,11 @@ export class Transport {
   prefer(endpoint: Endpoint): void {
     this.#preferred = endpoint;
     this.#nextProbe = now() + PROBE_INTERVAL_MS;
+  }
+
+  /** Returns the node that follows this one in the order of failover. */
+  after(endpoint: Endpoint): Endpoint {
+    return this.endpoints[this.endpoints.indexOf(endpoint) + 1] ?? this.first;
   }
 
   /** Returns a call's time limit. Throws `bad_argument` unless it is positive. */
@@ -174,6 +187,7 @@ export class Transport {
     let previous: CoterieError | undefined;
     /** A proxy's refusal of the request's size, and how many addresses remain to be tried. */
     let tooLarge: { error: CoterieError; left: number } | undefined;
+    let isAnswered = false;
     try {
       for (let failures = 0; ; ) {
         signal.throwIfAborted();
@@ -185,10 +199,11 @@ export class Transport {
             silenceMs: isRetryable ? connectMs : Infinity,
           });
           streak?.end();
+          isAnswered = true;
           return result;
         } catch (error) {
           if (error === MOVED) {
-            endpoint = this.#after(endpoint);
+            endpoint = this.after(endpoint);
             continue;
           }
           if (!(error instanceof CoterieError)) throw error;
@@ -219,16 +234,21 @@ export class Transport {
           // Without a deadline, no caller would ever see the error.
           if (timeoutMs === Infinity) (streak ??= new FailureStreak(this.errors)).add(error);
           await pause(pauseMs, signal, course);
-          endpoint = course.endpoint ?? this.#after(endpoint);
+          endpoint = course.endpoint ?? this.after(endpoint);
         }
       }
     } catch (error) {
+      isAnswered = error instanceof CoterieError && ORDINARY_REFUSALS.includes(error.status ?? 0);
       course.signal?.throwIfAborted();
       // Whatever a later attempt was told, an earlier one may have been done.
       if (doubt && !isCommitted(error)) throw doubt;
       if (!hasCode(error, "indeterminate")) throw error;
       throw unavailable(error.message, error.cause, { status: error.status });
     } finally {
+      if (isAnswered && this.onAnswer && !course.opensSession) {
+        // Half of the remaining time is left for the call's further requests.
+        await within(this.onAnswer(endpoint), (deadline - now()) / 2, signal, course).catch(ignore);
+      }
       scope?.leave();
     }
   }
@@ -251,7 +271,7 @@ export class Transport {
   }
 
   status(options: Omit<Course, "kind" | "lasting">): Promise<Status> {
-    return this.json({ method: "GET", path: "status", returns: ["node"] }, options);
+    return this.json(STATUS, options);
   }
 
   /** The items of all pages of a list. */
@@ -299,10 +319,6 @@ export class Transport {
     this.status(course).then(({ state, quorum }) => {
       if (state === "active" && quorum) this.prefer(this.first);
     }, ignore);
-  }
-
-  #after(endpoint: Endpoint): Endpoint {
-    return this.endpoints[this.endpoints.indexOf(endpoint) + 1] ?? this.first;
   }
 }
 

@@ -19,7 +19,6 @@ from ..session.drains import Drain
 from ..session.holdings import WorkItem
 from ..session.lifecycle import Lifecycle
 from ..session.options import SessionOptions
-from ..session.preview import Preview
 from ..session.sessions import Sessions
 from ..session.startup import Startup
 from ..transport.failover import Settings
@@ -159,8 +158,8 @@ class Client:
         """Returns a client with the same settings and a new identity, for use after a fork."""
         child = Client(self.runtime.for_child(), self.transport.settings, self.options)
         child.middleware, child.rewinds_cursors = self.middleware, self.rewinds_cursors
-        child.lifecycle.preview = Preview(child.sessions, self.lifecycle.preview)
         if self._attachment and not self._closing:
+            child.lifecycle.preview.inherit(self.lifecycle.preview)
             # Calls are retried until the node responds, so the child need not wait for it.
             child.adopt(Attachment(self._attachment.invocation, child.runtime.report_from_thread))
         return child

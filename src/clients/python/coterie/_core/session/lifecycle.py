@@ -39,7 +39,8 @@ class Lifecycle:
         self.preview = Preview(sessions)
         self._on_activation = on_activation
         self._state: InstanceState = "active"
-        self.is_known = False  # A session has reported the state, or the instance started alone.
+        # A session has reported the state, the instance started alone, or sessions are disabled.
+        self.is_known = not sessions.options.enabled
         self._plans_lone_start = False
         self._leavers = 0  # The calls of `passivate` in progress, and `close`.
         self.is_closed = False
@@ -55,7 +56,7 @@ class Lifecycle:
     def is_ready(self) -> bool:
         session = self.sessions.latest
         has_quorum = bool(session and session.has_quorum and session.is_valid())
-        return self._is_in_service() and (has_quorum or self.preview.has_quorum())
+        return self._is_in_service() and (has_quorum or self.preview.is_ready())
 
     def is_accepting(self) -> bool:
         previewed = self.preview.is_in_service()
@@ -69,6 +70,11 @@ class Lifecycle:
         return self.is_accepting() and self.is_active and not self._leavers
 
     # ---- changes
+
+    def on_first_health_check(self) -> None:
+        self.preview.on_health_check()
+        if self.sessions.options.enabled:
+            self.sessions.register_in_background()
 
     def plan_lone_start(self) -> None:
         """Lets the instance start alone if it gets no first session in time."""

@@ -257,8 +257,7 @@ class Sessions:
 
         if not self._is_closed and not self._runtime.is_closed:
             self._runtime.spawn(check())
-            if self.options.enabled:
-                self._keep_registered()
+            self._keep_registered()
 
     async def watch(self, timeout: float | None = None) -> Session:
         """Registers the instance and returns its session, even with `start_offline`."""

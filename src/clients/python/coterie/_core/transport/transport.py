@@ -27,6 +27,7 @@ T = TypeVar("T")
 SILENCE = 15.0  # a stream without a line for so long is dead
 UPLOAD_RATE = 1 << 20  # The end of an upload is invisible, so this many bytes add a second.
 FIRST_NODE_CHECK = 5.0  # After a failover, the first node is checked at most this often.
+ORDINARY_REFUSALS = (404, 409, 412)  # With these statuses, a call may return instead of raising.
 
 
 class Transport(Failover):
@@ -35,6 +36,8 @@ class Transport(Failover):
         self._lanes = {node: Lanes(runtime, pool, self.fallbacks)
                        for node, pool in self.pools.items()}
         self._first_node_checked = -math.inf
+        # While it is set, a call that a node has answered awaits it, for at most the given time.
+        self.on_answer: Callable[[Node, float], Awaitable[None]] | None = None
 
     # ---- calls
 
@@ -131,9 +134,19 @@ class Transport(Failover):
                                             or error.code in ("session_ended", "passive")):
                 lanes.move_on(has_responded="status" in error.problem)
             raise
+        except Error as error:
+            if error.problem.get("status") in ORDINARY_REFUSALS:
+                await self._after_answer(node, request, timing.deadline)
+            raise
         if request.needs_quorum:
             self.fallbacks.end(NO_QUORUM)
+        await self._after_answer(node, request, timing.deadline)
         return reply
+
+    async def _after_answer(self, node: Node, request: Request, end: float) -> None:
+        """Leaves half of the remaining time for the call's further requests."""
+        if self.on_answer and request.route != "sessions":
+            await self.on_answer(node, min(end - monotonic(), self.timeout) / 2)
 
     async def _with_new_query(self, node: Node, request: Request, timing: Timing,
                               send: Callable[[Request, Timing], Awaitable[T]]) -> T:
@@ -189,12 +202,18 @@ class Transport(Failover):
     async def open(self, node: Node, request: Request, limit: float | None = None) -> Connection:
         """Begins a stream on a connection of its own. The caller gives the connection back."""
         silence = min(limit or self.stream_time, SILENCE)
+        end = monotonic() + silence
         timing, send = Timing(None, silence, monotonic() + SILENCE), self.pools[node].open
         connection = await (self._with_new_query(node, request, timing, send) if request.new_query
                             else send(request, timing))
         connection.timing = Timing(None, SILENCE)
         if request.needs_quorum:
             self.fallbacks.end(NO_QUORUM)
+        try:
+            await self._after_answer(node, request, end)
+        except BaseException:
+            self.give_back(connection)
+            raise
         return connection
 
     async def line(self, connection: Connection) -> Json | None:

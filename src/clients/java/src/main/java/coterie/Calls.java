@@ -10,6 +10,7 @@ import coterie.internal.compat.OlderNodes;
 import coterie.internal.session.Sessions;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
+import coterie.internal.transport.Transport;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -28,15 +29,19 @@ final class Calls {
   /** An estimate of the memory that a call needs besides its request. */
   static final long BYTES_PER_CALL = 1 << 10;
 
+  private final Transport transport;
   private final Loop loop;
   private final Sessions sessions;
+  private final Preview preview;
   private final boolean interruptible;
   private final Completions completions;
   private final AtomicLong asyncBytes = new AtomicLong();
 
-  Calls(Loop loop, Sessions sessions, boolean interruptible) {
-    this.loop = loop;
+  Calls(Transport transport, Sessions sessions, Preview preview, boolean interruptible) {
+    this.transport = transport;
+    loop = transport.loop();
     this.sessions = sessions;
+    this.preview = preview;
     this.interruptible = interruptible;
     completions = new Completions(loop);
   }
@@ -52,6 +57,18 @@ final class Calls {
 
   /** Blocks until the promise has settled. An interrupt aborts it if calls are interruptible. */
   <T> T await(Promise<T> promise) {
+    long deadline = transport.deadline();
+    try {
+      return awaitOutcome(promise);
+    } finally {
+      var previewed = preview.afterCall(deadline);
+      if (previewed != null && !Thread.currentThread().isInterrupted()) {
+        previewed.joinOr(null);
+      }
+    }
+  }
+
+  private <T> T awaitOutcome(Promise<T> promise) {
     if (interruptible) {
       try {
         return promise.get();
@@ -176,6 +193,7 @@ final class Calls {
       return CompletableFuture.failedFuture(Errors.of("limit", "the client's pending asynchronous"
           + " calls have reached 128 MiB: wait for some of them before you start more"));
     }
+    long deadline = transport.deadline();
     var promise = operation.get();
     var future = new CompletableFuture<T>();
     var context = Context.current();
@@ -189,7 +207,14 @@ final class Calls {
           future.completeExceptionally(Errors.of(error));
         }
       };
-      completions.execute(context.bind(() -> failOnThrow(future, complete)));
+      Runnable deliver = () -> completions.execute(
+          context.bind(() -> failOnThrow(future, complete)));
+      var previewed = preview.afterCall(deadline);
+      if (previewed == null) {
+        deliver.run();
+      } else {
+        previewed.onSettled((none, ignored) -> failOnThrow(future, deliver));
+      }
     }));
     future.whenComplete((value, error) -> {
       if (!promise.isDone()) {

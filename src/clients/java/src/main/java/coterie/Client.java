@@ -34,6 +34,7 @@ final class Client {
   private final Attachment attachment;
   private final Sessions sessions;
   private final CacheLeases cacheLeases;
+  private final Preview preview;
   private final Calls calls;
   private final Producer producer;
   private final Set<Part> parts = new HashSet<>();
@@ -90,7 +91,8 @@ final class Client {
     this.attachment = attachment;
     sessions = new Sessions(transport, options);
     cacheLeases = new CacheLeases(transport);
-    calls = new Calls(transport.loop(), sessions, settings.interruptible());
+    preview = new Preview(this);
+    calls = new Calls(transport, sessions, preview, settings.interruptible());
     producer = new Producer(transport, sessions);
     readiness = new Readiness(settings.drainDelay());
     stragglers = new Stragglers(transport.loop());
@@ -113,6 +115,10 @@ final class Client {
 
   CacheLeases cacheLeases() {
     return cacheLeases;
+  }
+
+  Preview preview() {
+    return preview;
   }
 
   Calls calls() {

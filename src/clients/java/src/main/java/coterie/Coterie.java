@@ -558,7 +558,7 @@ public final class Coterie implements AutoCloseable {
         if (ready.flag("rewind") && !sessionOptions(environment, "").named()) {
           cluster.client.rewindCursors();
         }
-        cluster.instance.startPreview();
+        cluster.client.calls().onLoop(cluster.client.preview()::start);
         return cluster;
       } catch (Problem | RuntimeException e) {
         attachment.close();

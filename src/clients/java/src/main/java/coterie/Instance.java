@@ -23,7 +23,6 @@ public final class Instance {
   private final Client client;
   private final Calls calls;
   private final Lifecycle lifecycle;
-  private final Preview preview;
   private final Presence presence;
   private volatile KeyOwners owners;
 
@@ -43,8 +42,7 @@ public final class Instance {
     this.client = client;
     calls = client.calls();
     lifecycle = new Lifecycle(client, caches);
-    preview = new Preview(client);
-    presence = new Presence(client, lifecycle, preview);
+    presence = new Presence(client, lifecycle);
     client.sessions().observe(lifecycle);
     if (client.options().followNode()) {
       presence.start();
@@ -100,8 +98,8 @@ public final class Instance {
    * never blocks or throws. Its first call registers the instance in the background, and turns on
    * the {@link Coterie.Builder#drainDelay}.
    *
-   * <p>The answer is known once {@link NodeBuilder#start} has returned or, for other clients, the
-   * first call that uses the session, such as a write or {@link #register}. It is false before.
+   * <p>The answer is known once {@link NodeBuilder#start} or the first read or write has returned.
+   * It is false before. Without sessions, it follows the status of the client's node.
    */
   public boolean ready() {
     return observeReadiness().isInService() && presence.reachesQuorum();
@@ -195,13 +193,6 @@ public final class Instance {
 
   Lifecycle lifecycle() {
     return lifecycle;
-  }
-
-  /** Blocks until the managed node has reported the instance's health, or an attempt fails. */
-  void startPreview() {
-    if (client.options().enabled()) {
-      calls.onLoop(preview::start);
-    }
   }
 
   void registerInBackground() {

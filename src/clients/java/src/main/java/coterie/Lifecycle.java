@@ -94,6 +94,7 @@ final class Lifecycle implements Sessions.Observer {
 
   @Override
   public void onState(Session.State next) {
+    client.preview().onSession();
     index = next.index();
     boolean hasChanged = sessionIsActive != next.active();
     sessionIsActive = next.active();

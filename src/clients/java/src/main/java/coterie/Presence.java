@@ -3,7 +3,6 @@ package coterie;
 import coterie.internal.Json;
 import coterie.internal.Loop;
 import coterie.internal.Problem;
-import coterie.internal.compat.Feature;
 import coterie.internal.session.Session;
 import coterie.internal.transport.Failure;
 import coterie.internal.transport.Lane;
@@ -14,27 +13,21 @@ import java.util.concurrent.TimeUnit;
 
 /** Keeps a session open and polled, and replaces it when it lapses. It runs on the loop. */
 final class Presence implements Session.Participant {
-  private static final long STATUS_INTERVAL = TimeUnit.MILLISECONDS.toNanos(500);
-
   private final Client client;
   private final Transport transport;
   private final Loop.Timer timer;
   private final Lifecycle lifecycle;
   private final Preview preview;
-  private final Loop.Timer statusCheck;
   private final Loop.Timer loneStart;
   private boolean started;
-  private boolean isRefused;
   private volatile Session current;
-  private volatile boolean nodeIsReady;
 
-  Presence(Client client, Lifecycle lifecycle, Preview preview) {
+  Presence(Client client, Lifecycle lifecycle) {
     this.client = client;
     this.lifecycle = lifecycle;
-    this.preview = preview;
+    preview = client.preview();
     transport = client.transport();
     timer = transport.loop().timer(this::open);
-    statusCheck = transport.loop().timer(this::checkStatus);
     loneStart = transport.loop().timer(this::startAlone);
   }
 
@@ -54,13 +47,13 @@ final class Presence implements Session.Participant {
   /** Starts, and keeps reachesQuorum() current even without sessions. Any thread may call this. */
   void monitorQuorum() {
     start();
-    transport.loop().post(this::checkStatus);
+    transport.loop().post(preview::onHealthCheck);
   }
 
   /** Returns whether the latest contact reached a quorum. Any thread may call this. */
   boolean reachesQuorum() {
     var session = current == null ? client.sessions().current() : current;
-    return preview.hasQuorum() || (session == null ? nodeIsReady : session.reachesQuorum());
+    return preview.isReady() || session != null && session.reachesQuorum();
   }
 
   @Override
@@ -79,6 +72,7 @@ final class Presence implements Session.Participant {
         current = session;
         session.join(this);
       } else if (failure == null) {
+        preview.onSessionRefused();
         transport.fallbacks().atNextCheck(this::open);
       } else if (failure.kind() != Failure.Kind.FINAL) {
         timer.setIn(TimeUnit.SECONDS.toNanos(2));
@@ -86,8 +80,8 @@ final class Presence implements Session.Participant {
         started = false;
         transport.loop().reporter().report("this instance's token cannot open a session, so the"
             + " instance is not registered and does not follow passivations", failure.error());
-        isRefused = true;
         lifecycle.onUnavailable();
+        preview.onSessionRefused();
       } else if (!failure.is("client_closed")) {
         transport.loop().reporter().report("cannot register this instance yet", failure.error());
         transport.fallbacks().atNextCheck(this::open);
@@ -111,23 +105,6 @@ final class Presence implements Session.Participant {
       } else if (client.sessions().isStarting()) {
         lifecycle.onUnavailable();
       }
-    });
-  }
-
-  // Without a session, the node's own readiness stands in for the poll.
-  private void checkStatus() {
-    if (current != null) {
-      return;
-    }
-    if (client.options().enabled() && !isRefused
-        && !transport.fallbacks().isMissing(Feature.SESSIONS)) {
-      statusCheck.setIn(STATUS_INTERVAL);
-      return;
-    }
-    var limit = Duration.ofNanos(2 * transport.options().attemptTimeout());
-    transport.fetch(Request.get("status").within(limit), (status, error) -> {
-      nodeIsReady = error == null && status.flag("ready") && status.flag("quorum");
-      statusCheck.setIn(STATUS_INTERVAL);
     });
   }
 }

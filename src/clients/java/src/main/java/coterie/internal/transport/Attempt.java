@@ -4,12 +4,16 @@ import coterie.internal.Loop;
 import coterie.internal.Problem;
 import coterie.internal.compat.Feature;
 import coterie.internal.compat.OlderNodes;
+import java.util.Set;
 
 /**
  * One attempt of a call at one node. It waits in a lane of the node's endpoint, and then travels
  * alone or as an item of a batch. It runs on the loop.
  */
 final class Attempt {
+  /** With these statuses, a call may return instead of throwing. */
+  private static final Set<Integer> ORDINARY_REFUSALS = Set.of(404, 409, 412);
+
   private final Transport transport;
   private final Endpoint endpoint;
   private final Request request;
@@ -143,6 +147,9 @@ final class Attempt {
       return;
     }
     var failure = Failure.of(endpoint.node(), request, response);
+    if (failure == null || ORDINARY_REFUSALS.contains(response.status())) {
+      transport.onAnswer(endpoint.node());
+    }
     if (failure == null) {
       cancel();
       receiver.onAnswer(response);

@@ -148,6 +148,7 @@ public final class EventStream {
         transport.fallbacks().markPresent(Feature.CLIENT_ID.at(node));
       }
       hasLines = true;
+      transport.onAnswer(node);
       if (!event.text("type").equals("end")) {
         receiver.onLine(event, text.length);
         return;

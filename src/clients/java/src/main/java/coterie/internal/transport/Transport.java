@@ -33,6 +33,7 @@ public final class Transport {
   private long nextFailback;
   private volatile List<Address> nodes = List.of();
   private volatile Address preferred;
+  private volatile Address answeredLast;
 
   /**
    * The transport's settings. `token` and `ssl` may be null.
@@ -61,6 +62,15 @@ public final class Transport {
 
   public List<Address> nodes() {
     return nodes;
+  }
+
+  /** Returns the node that has answered a call most recently, or null. Any thread may call this. */
+  public Address answeredLast() {
+    return answeredLast;
+  }
+
+  void onAnswer(Address node) {
+    answeredLast = node;
   }
 
   /** Later calls begin at another node. */
