@@ -115,7 +115,8 @@ TEST_CASE("failure notices: more entries can expire at once than notices may wai
 TEST_CASE("failure notices: a transaction's own add comes before the notices that it causes", "[queues]") {
   notice_world w;
   w.send(queue_set{"failed", {.most_entries = 1}});
-  w.work(w.c, 1);
+  w.send(queue_control{.queue = "q", .max_concurrency = 1});
+  w.work(w.c, 2);
   w.add({plain(), {.expires = 1s}});
   w.advance(2s);
   step_kv transaction{.delivery = delivery_guard{"q", 1, w.given.at(0).fence, true}};
