@@ -115,6 +115,13 @@ def test_a_child_keeps_the_objects_of_the_workers_exit_handlers(start, queue, tm
     assert not list(tmp_path.glob("scratch*"))
 
 
+def test_a_worker_obeys_a_stop_signal_that_another_thread_receives(start):
+    worker = start(setup="""
+        import signal, threading
+        threading.Thread(target=lambda: (input(), signal.raise_signal(signal.SIGTERM)), daemon=True).start()""")
+    assert "stopping" in worker.communicate("\n", PATIENCE)[0] and worker.returncode == 0
+
+
 def test_a_worker_exits_although_its_shared_loop_is_stuck(start):
     worker = start(setup="""
         import threading

@@ -136,8 +136,10 @@ class TaskWorker:
 
         If a permanent error stopped it, such as NotAllowed for a revoked token, raises that error.
         """
-        if self._supervisor:
-            self._supervisor.join()
+        # A signal that another thread receives does not interrupt this one. Its handler runs only
+        # when the main thread wakes up.
+        while self._supervisor and self._supervisor.is_alive():
+            self._supervisor.join(POLL_INTERVAL)
         for stream in self._streams:
             stream.close()
         failure, self._failure = self._failure, None
