@@ -228,7 +228,7 @@ def test_the_setting_configures_a_client_that_survives_fork(local, cache, monkey
 def test_an_unreachable_cluster_is_an_error(cache, session, monkeypatch, tmp_path, timeout, storage_timeout):
     monkeypatch.setattr(_shared, "_overrides", [])
     near = CoterieCache("near", {"OPTIONS": NEAR})
-    with override_settings(COTERIE={"nodes": tmp_path, "timeout": timeout}, COTERIE_STORAGE_TIMEOUT=storage_timeout):
+    with override_settings(COTERIE={"nodes": tmp_path, "timeout": timeout}, COTERIE_STORAGE_TIMEOUT=storage_timeout), coterie.django.cluster():
         for call in (lambda: cache.get("key"), lambda: cache.set("key", 1), lambda: near.get_many("ab"), lambda: near.set_many({"a": 1}),
                      lambda: cache.touch("key"), cache.clear, session.load, session.save, session.delete):
             with pytest.raises(coterie.Unavailable):
