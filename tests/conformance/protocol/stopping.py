@@ -45,7 +45,8 @@ def one_deadline(node: ScriptedNode, case: tuple[str, int, int]) -> None:
 
     end, grace, drain = case
     node.on("POST schedule", times)
-    client = node.connect(timeout=grace, grace=grace)
+    # Only Python takes its default from the call timeout, which a loaded machine can exceed if it is short.
+    client = node.connect(grace=grace, **({"timeout": grace} if node.driver.language == "Python" else {}))
     holds = acquire(node, client)
     sources = {"handler": client.work(name="q", concurrency=1, ignore_stop=True), "run": client.runner(name="r", ignore_stop=True),
                "local job": client.schedule_local(name="local", every=1, announce=True, ignore_stop=True)}
