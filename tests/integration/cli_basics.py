@@ -11,7 +11,6 @@ import re
 import signal
 import subprocess
 import tempfile
-import time
 
 from nodes import COTERIE, alive, check, cluster, eventually, finish
 
