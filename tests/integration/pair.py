@@ -109,14 +109,17 @@ def older_partner(folder: pathlib.Path) -> None:
         return
     c = cluster(folder, "a")
     try:
-        c.start("a", SETTING, "--bootstrap", "single")
-        c.all_ready("a", PATIENCE)
         c.program = program
+        c.start("a", "--bootstrap", "single")
+        c.all_ready("a", PATIENCE)
         c.start("b")
-        check("a node of version 0.5.0 joins", c.all_ready("ab", PATIENCE))
+        c.all_ready("ab", PATIENCE)
+        c.stop("a")
+        c.program = None
+        c.start("a", SETTING)
+        check("the voter is upgraded beside a node of version 0.5.0", c.all_ready("ab", PATIENCE) and c.leader() == "a")
         c.stop("a")
         same("it takes the vote", c.run("b", "kv", "put", "k", "v")[0], 0)
-        c.program = None
         c.start("a", SETTING)
         check("and feeds the old voter again", c.all_ready("ab", PATIENCE) and c.leader() == "b")
     finally:
