@@ -1,6 +1,7 @@
 // Runners as the processes of one node see them: what they are given to run, when they have to stop, and what becomes
 // of runs that nobody ends.
 #include "catch.hpp"
+#include "kernel/drain.hpp"
 #include "services/journals/protocol.hpp"
 #include "services/locks/protocol.hpp"
 #include "unit/engine/job_world.hpp"
