@@ -3,8 +3,9 @@
 safe stops, and that a healthy cluster has no warnings.
 
 Each check gets its own cluster, and all run at the same time. With --members, the faults hit one cluster of that size in turn.
+The checks of failing disks run separately, with --disks, because two cores cannot carry more nodes.
 
-usage: COTERIE=path/to/coterie CHAOS_SHIM=path diagnosis.py [--members N] [--seed N] [--rounds N] [CHECK...]
+usage: COTERIE=path/to/coterie CHAOS_SHIM=path diagnosis.py [--disks] [--members N] [--seed N] [--rounds N] [CHECK...]
 """
 
 import argparse
@@ -235,15 +236,19 @@ def plan(options):
         return [(options.members, functools.partial(in_turn, chosen=filter(is_wanted, faults.FAULTS_OF_OBSERVERS + faults.FAULTS)))]
     stops = functools.partial(approved_stops, seed=options.seed, opening=[faults.blocked_udp], rounds=options.rounds - 1)
     disk_stops = functools.partial(stops, opening=[faults.wrong_clock, *faults.DISK_FAULTS], rounds=0)
-    return [*((3, functools.partial(is_named, fault=f)) for f in faults.FAULTS if is_wanted(f)),
-            *((3, c) for c in (removal, isolated_advice, lost_majority, last_copy, doctor_on_hung_disk) if is_wanted(c)),
-            *(run for run in ((3, stops), (5, stops), (3, disk_stops)) if is_wanted(approved_stops))]
+    failing_disks = [faults.hung_disk, faults.no_inodes]
+    if options.disks:
+        return [*((3, functools.partial(is_named, fault=f)) for f in failing_disks), (3, doctor_on_hung_disk), (3, disk_stops)]
+    return [*((3, functools.partial(is_named, fault=f)) for f in faults.FAULTS if is_wanted(f) and f not in failing_disks),
+            *((3, c) for c in (removal, isolated_advice, lost_majority, last_copy) if is_wanted(c)),
+            *((size, stops) for size in (3, 5) if is_wanted(approved_stops))]
 
 
 def main():
     parser = argparse.ArgumentParser()
     for name, default in (("--members", 0), ("--seed", 1), ("--rounds", 5)):
         parser.add_argument(name, type=int, default=default)
+    parser.add_argument("--disks", action="store_true")
     parser.add_argument("checks", nargs="*")
     sizes, checks = zip(*plan(parser.parse_args()))
     folder = pathlib.Path(tempfile.mkdtemp(prefix="coterie-rack-"))

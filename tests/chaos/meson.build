@@ -31,6 +31,8 @@ if is_variable('coterie_command')
   test('chaos_first_packet', files('first_packet.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 180)
   test('chaos_diagnosis', files('diagnosis.py'), suite: ['chaos', 'slow'], env: chaos_env, depends: [coterie_command, chaos_shim],
     is_parallel: false, priority: -1, timeout: 400)
+  test('chaos_disks', files('diagnosis.py'), args: '--disks', suite: ['chaos', 'slow'], env: chaos_env,
+    depends: [coterie_command, chaos_shim], is_parallel: false, priority: -1, timeout: 400)
   test('long_diagnosis', files('diagnosis.py'), args: ['--members', '20'], suite: 'long', env: chaos_env, depends: [coterie_command, chaos_shim],
     is_parallel: false, timeout: 1800)
   test('long_approved_stops', files('diagnosis.py'), args: ['--seed', '2', '--rounds', '40', 'approved_stops'], suite: 'long', env: chaos_env,
