@@ -229,7 +229,8 @@ void job_table::replace(turn& t, map::iterator it, const schedule_job& c, const 
     // Only the times of an interval depend on when the job was scheduled. The old time can be the later one only after
     // the clock was set back.
     const bool keeps_next = t.level >= level_with::kept_next_times && job.config.when == c.config.when &&
-                            std::holds_alternative<calendar::interval_schedule>(c.config.when) && job.next <= c.next;
+                            std::holds_alternative<calendar::interval_schedule>(c.config.when) &&
+                            (!c.next || job.next <= c.next);
     job.config = c.config;
     // The last time of the old version is none of the new one's.
     job.claimed.assign(t.level >= level_with::job_claims ? 1 : 0, {});
