@@ -187,6 +187,8 @@ struct Model : NamedSteps {
       t.is_confirmed = 0;
       emit(t, step("the worker replaces the timeout"));
     }
+    // With a crash, some other faults would count it as a timeout before they show their own violation.
+    if (fault != Fault::none && fault != Fault::blind_timeout) return;
     // Only the cluster's view matters after a crash.
     t = s;
     t.has_crashed = 1;
