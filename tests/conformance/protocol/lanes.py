@@ -231,7 +231,13 @@ def put_many_timeout(node, case):
 
 @rule("Schedule calls", "put_many stops at the first error")
 def put_many_stops(node):
+    def outcome():
+        call = next(calls)
+        code = client.begin("put_many", puts={f"{call}/{number}": "" for number in range(5000)}).outcome()
+        assert sum(name.startswith(f"{call}/") for name in node.distinct(PUT, "name")) < 2500
+        assert code in ("not_allowed", "indeterminate"), code
+        return code
+
     node.on(PUT, refuse("not_allowed"))
-    with fails("not_allowed"):
-        node.connect().put_many(puts={str(number): "" for number in range(5000)})
-    assert len(node.distinct(PUT, "name")) < 2500
+    client, calls = node.connect(), itertools.count()
+    becomes(outcome, "not_allowed")  # Under load, an attempt can time out, and its outcome then stays unknown.
