@@ -41,6 +41,7 @@ scripts = [
   'local_indexes.py',
   'managed_freeze.py',
   'managed_node.py',
+  'managed_recovery.py',
   'managed_updates.py',
   'non_voters.py',
   'observers.py',

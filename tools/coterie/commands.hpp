@@ -102,6 +102,7 @@ int dev(const common&, const dev_options&);
 // ---- managed/
 int attach(const common&);
 int run_managed(const common&, const std::string& data);
+int stop_managed(const common&);
 
 // ---- init/init.cpp
 struct init_options {
@@ -220,6 +221,7 @@ struct backup_options {
   std::string file;  ///< of a snapshot
   std::string from;  ///< a data directory to recover from
   std::string data, name, bind = "127.0.0.1:7400", cluster;
+  std::string config;  ///< If it is set, this configuration file supplies the four settings above.
   bool stale = false;
 };
 int cluster_snapshot(const common&, const backup_options&);

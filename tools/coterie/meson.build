@@ -80,6 +80,7 @@ sources = files(
   'managed/project.cpp',
   'managed/request.cpp',
   'managed/reservation.cpp',
+  'managed/stop.cpp',
   'managed/updater.cpp',
   'run/config.cpp',
   'run/local_cluster.cpp',

@@ -2,14 +2,17 @@
 // frame by frame, not what is in them.
 #include <cerrno>
 #include <optional>
+#include <string>
 
 #include <unistd.h>
 
 #include <fmt/format.h>
 
 #include "base/address.hpp"
+#include "base/shell_word.hpp"
 #include "commands.hpp"
 #include "coterie/backup.hpp"
+#include "run/settings.hpp"
 #include "services/snapshots/protocol.hpp"
 #include "shell/new_file.hpp"
 #include "shell/output.hpp"
@@ -18,23 +21,45 @@ namespace coterie::command {
 
 namespace {
 
-new_home new_home_of(const backup_options& o) { return {o.data, o.name, o.bind, o.cluster}; }
+new_home new_home_of(const backup_options& o) {
+  if (o.config.empty()) {
+    if (o.data.empty() || o.name.empty())
+      throw command_error(wrong_usage, fmt::format("{} is required: pass --data and --name, or else --config",
+                                                   o.data.empty() ? "--data" : "--name"));
+    return {o.data, o.name, o.bind, o.cluster};
+  }
+  run_options given;
+  given.config = o.config;
+  const auto node = in_force(configured(given));
+  if (node.local_home.empty())
+    throw command_error(wrong_usage,
+                        fmt::format("{} does not set data: set it there, or pass --data and --name instead", o.config));
+  return {node.local_home, node.name, node.advertise, node.cluster};
+}
 
-int tell(const common& c, const backup_options& o, const restored& r) {
+std::string run_arguments(const backup_options& o, const restored& r) {
+  if (!o.config.empty()) return "--config " + shell_word(o.config);
+  const auto at = address::parse(o.bind);
+  return fmt::format("--name {0} --cluster {1} --bind {2} --seeds {2} --data {3}{4}", shell_word(o.name),
+                     shell_word(r.cluster), shell_word(o.bind), shell_word(o.data),
+                     at && at->is_loopback() ? "" : " --key FILE");
+}
+
+int tell(const common& c, const backup_options& o, const new_home& first, const restored& r) {
   if (c.as_json) {
     print(json{
         {"cluster", r.cluster}, {"cluster_id", r.cluster_id}, {"index", r.index}, {"warning", or_null(r.warning)}});
     return ok;
   }
   if (!r.warning.empty()) print_text(fmt::format("{} {}\n", paint(colour::yellow, "warning:"), r.warning));
-  const auto at = address::parse(o.bind);
-  const bool stays_here = at && at->is_loopback();
   print_text(
-      fmt::format("{} holds the first node of a new cluster {} ({}), with the state after entry {}\n"
-                  "start it with: coterie run --name {} --cluster {} --bind {} --seeds {} --data {}{}\n"
-                  "and the others with the same --seeds and empty directories\n",
-                  o.data, r.cluster, r.cluster_id, r.index, o.name, r.cluster, o.bind, o.bind, o.data,
-                  stays_here ? "" : " --key FILE"));
+      fmt::format("{0} holds the first node of a new cluster {1} ({2}), with the state after entry {3}\n"
+                  "for a managed node, start the application with {4}\n"
+                  "for a standalone node, start it with: coterie run {5}\n"
+                  "then start the other nodes with empty data directories, and with {6} among their seeds\n",
+                  first.local_home.string(), r.cluster, r.cluster_id, r.index,
+                  o.config.empty() ? "this directory as its data setting" : "its settings unchanged",
+                  run_arguments(o, r), first.advertise));
   return ok;
 }
 
@@ -94,7 +119,8 @@ int cluster_snapshot(const common& c, const backup_options& o) {
 
 int cluster_restore(const common& c, const backup_options& o) {
   try {
-    return tell(c, o, restore_snapshot(o.file == "-" ? "/dev/stdin" : o.file, new_home_of(o)));
+    const auto first = new_home_of(o);
+    return tell(c, o, first, restore_snapshot(o.file == "-" ? "/dev/stdin" : o.file, first));
   } catch (const error& e) {
     raise(e);
   }
@@ -102,7 +128,8 @@ int cluster_restore(const common& c, const backup_options& o) {
 
 int cluster_recover(const common& c, const backup_options& o) {
   try {
-    return tell(c, o, recover_from_home(o.from, new_home_of(o)));
+    const auto first = new_home_of(o);
+    return tell(c, o, first, recover_from_home(o.from, first));
   } catch (const error& e) {
     raise(e);
   }

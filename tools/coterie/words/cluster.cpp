@@ -192,19 +192,27 @@ class cluster_words : word_group {
     s->add_flag("--stale", backup_.stale,
                 "Back up the node's local replica. This works without a quorum, but the backup may lack recent writes");
     const auto add_new_home = [&](CLI::App* r) {
-      r->add_option("--data", backup_.data, "Create this data directory for the restored cluster's first node")
+      auto* config = r->add_option("--config", backup_.config,
+                                   "Take the first node's data directory, name, address and cluster name from its "
+                                   "configuration file")
+                         ->type_name("FILE");
+      r->add_option("--data", backup_.data,
+                    "Create this data directory for the restored cluster's first node; required without --config")
           ->type_name("DIR")
-          ->required();
-      r->add_option("--name", backup_.name, "Set the name of the restored cluster's first node")
+          ->excludes(config);
+      r->add_option("--name", backup_.name,
+                    "Set the name of the restored cluster's first node; required without --config")
           ->type_name("NAME")
-          ->required();
+          ->excludes(config);
       r->add_option("--bind", backup_.bind,
                     "Set the address at which the restored cluster's first node will be reachable")
           ->type_name("HOST:PORT")
-          ->capture_default_str();
+          ->capture_default_str()
+          ->excludes(config);
       r->add_option("--cluster", backup_.cluster,
                     "Set the name of the restored cluster [default: the original cluster's name]")
-          ->type_name("NAME");
+          ->type_name("NAME")
+          ->excludes(config);
     };
     auto* r =
         add(g, "restore", "Create a new cluster from a snapshot file", [this] { return cluster_restore(c, backup_); });

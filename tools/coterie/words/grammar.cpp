@@ -28,7 +28,7 @@ struct group_of_words {
 /// In the order of --help.
 constexpr std::array all_groups{
     group_of_words{add_init_words, "Node commands", "init"},
-    group_of_words{add_node_words, "Node commands", "run config doctor debug dev attach"},
+    group_of_words{add_node_words, "Node commands", "run config doctor debug dev attach stop"},
     group_of_words{add_bench_words, "Node commands", "bench"},
     group_of_words{add_lock_words, "Service commands", "lock lead leader"},
     group_of_words{add_job_words, "Service commands", "job"},

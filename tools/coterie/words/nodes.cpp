@@ -37,6 +37,8 @@ class node_words : word_group {
                   [this] { return text_.empty() ? attach(c) : run_managed(c, text_); });
     a->add_option("--managed-node", text_, "Be the node of this directory; only the command itself passes this option")
         ->type_name("DIR");
+    add(&app, "stop", "Stop a managed node that no process uses any more, and wait until it has exited",
+        [this] { return stop_managed(c); });
     auto* b = add(&app, "dashboard", "Open the dashboard of a node on this machine in a browser, and print its address",
                   [this] { return dashboard(c, port_, !no_browser_); });
     b->add_option("--port", port_, "Listen on this port of 127.0.0.1 [default: a free port]")->type_name("PORT");
@@ -90,6 +92,10 @@ void add_node_words(grammar& g) {
              "configuration. It connects to the seeds, but changes nothing. It lists problems first, and ends with a "
              "summary. The exit status is 1 if a check fails.");
   g.add_example("doctor", "coterie doctor --config /etc/coterie/coterie.toml");
+  g.add_note("stop",
+             "The node stops gracefully, without waiting for its linger time. The command also succeeds if the node in "
+             "the given data directory has already stopped. It times out while a process uses the node.");
+  g.add_example("stop", "coterie --node /var/lib/shop/node --timeout 60s stop");
   g.add_note("dashboard",
              "The node needs no --api listener and no token. The address works until you stop the command, and gives "
              "your own rights on the node to anyone on this machine who knows it.");
