@@ -33,6 +33,7 @@ nav:
   - How-to guides:
       - Install: how-to/install.md
       - Deploy an application: how-to/deploy-an-application.md
+      - Runbook for managed nodes: how-to/managed-node-runbook.md
       - Run a cluster: how-to/run-a-cluster.md
       - Production checklist: how-to/production-checklist.md
       - Docker and Kubernetes: how-to/kubernetes.md
