@@ -10,4 +10,6 @@ if is_variable('coterie_command')
   test('long_django_shop', django_shop, args: ['--rounds', '3'], suite: 'long', kwargs: framework_test)
   test('long_django_shop_defects', django_shop, args: '--defects', suite: 'long', kwargs: framework_test)
   test('deploys', files('deploys.py'), suite: ['integration', 'slow'], kwargs: framework_test)
+  test('long_systemd_deploys', files('systemd_deploys.py'), suite: 'long', env: framework_test['env'], depends: coterie_command,
+    is_parallel: false, timeout: 3600)
 endif
