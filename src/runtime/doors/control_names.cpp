@@ -126,7 +126,7 @@ void control_names::listen() {
   warning_.reset();
   // Room for the hidden name that it is bound under.
   const auto in_home = where_.home / where_.file;
-  const bool fits = !where_.home.empty() && in_home.native().size() + 8 <= net::max_socket_path();
+  const bool fits = !where_.home.empty() && !is_displaced_ && in_home.native().size() + 8 <= net::max_socket_path();
   result<int> fd = -1;
   if (fits) fd = listen_on_file(socket_ = in_home, for_its_user);
   // Some volumes of containers, vfat and CIFS hold no sockets.
@@ -148,7 +148,7 @@ void control_names::listen() {
 
 /// The other name, where there is a home.
 void control_names::link() {
-  if (where_.home.empty()) return;
+  if (where_.home.empty() || is_displaced_) return;
   const auto in_home = where_.home / where_.file;
   if (link_.empty()) link_ = socket_ == in_home ? free_name(where_) : in_home;
   if (link_to(socket_, link_)) return;
@@ -156,7 +156,20 @@ void control_names::link() {
   link_.clear();
 }
 
+/// A node whose data directory was deleted keeps running, and another node may have started at the same path.
+bool control_names::has_lost_home() const {
+  if (where_.home.empty()) return false;
+  const auto in_home = where_.home / where_.file;
+  std::error_code ec;
+  const bool is_own = socket_ == in_home ? number_of(in_home) == number_ : fs::read_symlink(in_home, ec) == socket_;
+  return !is_own && fs::is_socket(in_home, ec) && net::socket_answers(in_home);
+}
+
 bool control_names::mend() {
+  is_displaced_ = has_lost_home();
+  // Either the link is now the other node's name, or it leads to that node's socket.
+  if (is_displaced_ && socket_ == where_.home / where_.file) ::unlink(link_.c_str());
+  if (is_displaced_) link_.clear();
   if (socket_.empty() || number_of(socket_) != number_) {
     listen();
     return fd_ >= 0;

@@ -39,7 +39,8 @@ class control_names {
   ~control_names();
 
   /// Puts back what was missing or has been removed: directories for such things are cleaned now and then. True: it
-  /// listens anew. One thread at a time; it alone may look at the names from then on.
+  /// listens anew. One thread at a time; it alone may look at the names from then on. It never takes the name in the
+  /// home from another node that answers there.
   bool mend();
   /// Empty without a socket.
   const std::filesystem::path& path() const { return socket_; }
@@ -51,10 +52,12 @@ class control_names {
   explicit control_names(where);
   void listen();
   void link();
+  bool has_lost_home() const;
 
   where where_;
   std::filesystem::path socket_, link_;
-  std::uint64_t number_ = 0;  // the inode number of the socket's file
+  std::uint64_t number_ = 0;   // the inode number of the socket's file
+  bool is_displaced_ = false;  // Another node has the name in the home.
   std::optional<std::string> warning_;
   std::atomic<int> fd_ = -1;
 };

@@ -158,6 +158,24 @@ TEST_CASE("names that somebody removed come back") {
   REQUIRE_FALSE(names->mend());
 }
 
+TEST_CASE("a node whose directory was deleted leaves the socket to a new node at that path") {
+  for (const bool has_noticed_deletion : {false, true}) {
+    test::temporary_directory place;
+    fs::create_directory(place / "home");
+    auto previous = control_names::open({place / "home", place / "run", "a"});
+    fs::remove_all(place / "home");
+    if (has_noticed_deletion) previous->mend();
+    fs::create_directory(place / "home");
+    const auto next = control_names::open({place / "home", place / "run", "b"});
+    previous->mend();
+    REQUIRE_FALSE(next->mend());
+    REQUIRE(previous->path() != next->path());
+    REQUIRE(net::live_sockets(place / "run").size() == 2);
+    previous.reset();
+    REQUIRE(net::socket_answers(place / "home/control.sock"));
+  }
+}
+
 namespace {
 /// As a service has it from systemd.
 struct as_service {
