@@ -22,6 +22,10 @@ crontab_dep = declare_dependency(
   include_directories: include_directories('../tools/coterie'),
   dependencies: [calendar_dep, base_dep],
 )
+managed_rules_dep = declare_dependency(
+  sources: files('../tools/coterie/managed/node_rules.cpp', '../tools/coterie/managed/process_rules.cpp'),
+  include_directories: include_directories('../tools/coterie'),
+)
 line_writer_dep = declare_dependency(
   sources: files('../tools/coterie/shell/line_writer.cpp'),
   include_directories: include_directories('../tools/coterie'),

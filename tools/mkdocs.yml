@@ -114,3 +114,4 @@ nav:
           - internals/decisions/0034-resends-need-a-proof.md
           - internals/decisions/0035-the-kernel-knows-no-service.md
           - internals/decisions/0036-caches-share-a-stream.md
+          - internals/decisions/0037-managed-nodes-have-a-pure-core.md

@@ -73,11 +73,15 @@ def single(data, **more):
     return {"data": data, "bind": "127.0.0.1:0", "bootstrap": "single", **more}
 
 
+def released_program(folder, version):
+    """Returns the program of that version, or reports a skipped check and returns None."""
+    if COMMITS[version] in os.environ.get("COTERIE_RELEASED", ""):
+        return released(folder / "released", "coterie")[COMMITS[version]]
+    return skip(f"managed nodes beside version {version}", "COTERIE_RELEASED does not name it")
+
+
 def version_0_5(folder):
-    """Returns the program of version 0.5.0, or reports a skipped check and returns None."""
-    if COMMITS["0.5.0"] in os.environ.get("COTERIE_RELEASED", ""):
-        return released(folder / "released", "coterie")[COMMITS["0.5.0"]]
-    return skip("managed nodes beside version 0.5.0", "COTERIE_RELEASED does not name it")
+    return released_program(folder, "0.5.0")
 
 
 def install(program, folder):

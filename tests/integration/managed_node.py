@@ -4,6 +4,7 @@
 usage: COTERIE=path/to/coterie managed_node.py
 """
 
+import contextlib
 import json
 import os
 import pathlib
@@ -271,6 +272,48 @@ def exiting(folder):
     same("an unknown line gets no answer", processes[second].lines.count({"type": "exiting"}), 1)
 
 
+def last_copy(folder):
+    def has_condition(name):
+        return any(c["code"] == "data_deleted" for c in told(name, "status").get("conditions", []))
+
+    def started(name):
+        application = Application(single(folder / name, name=name, linger="100ms", wait_for_stop=None))
+        pid = application.outcome()["pid"]
+        cli(folder / name, "kv", "put", "k", "kept")
+        return application, pid
+
+    application, pid = started("last-copy")
+    try:
+        shutil.rmtree(folder / "last-copy")
+        check("a node reports that its files were deleted", eventually(lambda: has_condition("last-copy"), PATIENCE), application.lines)
+        check("the application's log says so", eventually(lambda: application.logged("were deleted"), PATIENCE), application.lines)
+        application.close()
+        check("the node outlives its last process", not eventually(lambda: not alive(pid), 2))
+        cli("last-copy", "cluster", "snapshot", "--stale", folder / "last.snapshot")
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGTERM)
+    check("a signal stops it", eventually(lambda: not alive(pid), PATIENCE))
+    bind = f"127.0.0.1:{free_ports(1)[0]}"
+    subprocess.run([COTERIE, "cluster", "restore", folder / "last.snapshot", "--data", folder / "restored", "--name", "restored", "--bind", bind],
+                   capture_output=True)
+    Application(single(folder / "restored", name="restored", bind=bind)).outcome()
+    same("its snapshot has the data", cli(folder / "restored", "kv", "get", "k"), "kept")
+
+    application, pid = started("outdated-copy")
+    data = folder / "outdated-copy"
+    newer = Application(single(data, name=data.name, tag={"release": "2"}))
+    newer.outcome()
+    shutil.rmtree(data / "db")
+    assert eventually(lambda: has_condition(data), PATIENCE)
+    application.process.kill()
+    check("no update replaces the last copy", eventually(lambda: newer.logged("an operator to stop it"), PATIENCE) and node_pid(data) == pid, newer.lines)
+    shutil.rmtree(data / "run")
+    os.kill(pid, signal.SIGKILL)
+    check("a process launches no node in a deleted directory", eventually(lambda: newer.process.poll() is not None, PATIENCE)
+          and eventually(lambda: "was deleted while it was in use" in newer.lines[-1].get("message", "")), newer.lines)
+
+
 def identity(folder):
     if subprocess.run(["unshare", "--uts", "true"], capture_output=True).returncode != 0:
         return skip("the name follows the disk", "it needs a namespace with its own host name")
@@ -299,4 +342,4 @@ def non_voter(folder):
 
 if __name__ == "__main__":
     run_parts(development, racing_and_crashing, lingering, refusals, three_machines, external, production_and_development, context, root, reinstalled,
-              two_services, reloading, exiting, identity, non_voter)
+              two_services, reloading, exiting, last_copy, identity, non_voter)

@@ -11,7 +11,7 @@ import signal
 import socket
 import subprocess
 
-from managed_apps import PATIENCE, Application, Machines, cli, install, next_node, node_pid, run_parts, single, told, version_0_5
+from managed_apps import PATIENCE, Application, Machines, cli, install, next_node, node_pid, released_program, run_parts, single, told, version_0_5
 from nodes import COTERIE, alive, check, eventually, same
 from ports import free_ports
 
@@ -211,6 +211,24 @@ def from_0_5(folder):
     check("and keeps it from being updated", warns(folder / "a", "waits for the processes") and not eventually(lambda: not alive(pid), 4))
 
 
+def from_0_6(folder):
+    """That version has the same locks and claims, so its processes take part in every decision."""
+    if not (program := released_program(folder, "0.6.0")):
+        return
+    data = folder / "data"
+    old = Application(single(data, name="a"), command=[program])
+    pid = old.outcome()["pid"]
+    new = Application(single(data, name="a"))
+    same("a new process shares a node of 0.6.0", new.outcome().get("pid"), pid)
+    check("which waits for its processes", warns(data, "waits for the processes"))
+    old.close()
+    pid = next_node(data, pid)
+    check("and is updated once those have gone", pid and told(data, "status")["version"] != "0.6.0", new.lines)
+    back = Application(single(data, name="a"), command=[program])
+    same("a process of 0.6.0 shares a new node", back.outcome().get("pid"), pid)
+    check("and leaves it alone", eventually(lambda: back.logged("does not support the cluster"), PATIENCE) and node_pid(data) == pid, back.lines)
+
+
 def reinstalled_0_5(folder):
     if old := version_0_5(folder):
         pid = Application(single(folder / "data", development=False), command=[install(COTERIE, folder)]).outcome()["pid"]
@@ -220,4 +238,4 @@ def reinstalled_0_5(folder):
 
 
 if __name__ == "__main__":
-    run_parts(overlapping, broken_releases, changing_keys, edited_file, late_failures, rolling, missing_voters, from_0_5, reinstalled_0_5)
+    run_parts(overlapping, broken_releases, changing_keys, edited_file, late_failures, rolling, missing_voters, from_0_5, from_0_6, reinstalled_0_5)

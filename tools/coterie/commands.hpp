@@ -12,6 +12,10 @@
 #include "connection/client.hpp"
 #include "settings/table.hpp"
 
+namespace coterie {
+class node;
+}
+
 namespace coterie::command {
 
 /// Options for the HTTP API, which the commands that use connection/node_view.hpp support.
@@ -81,7 +85,7 @@ class node_owner {
   virtual void on_signal() = 0;
   virtual void on_failed(std::string_view why) = 0;
   /// Returns why the node should stop now, or an empty string. It is called frequently.
-  virtual std::string_view reason_to_stop() = 0;
+  virtual std::string_view reason_to_stop(const node&) = 0;
 
  protected:
   ~node_owner() = default;

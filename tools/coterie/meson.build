@@ -77,6 +77,8 @@ sources = files(
   'managed/launcher.cpp',
   'managed/log_relay.cpp',
   'managed/managed_node.cpp',
+  'managed/node_rules.cpp',
+  'managed/process_rules.cpp',
   'managed/project.cpp',
   'managed/request.cpp',
   'managed/reservation.cpp',

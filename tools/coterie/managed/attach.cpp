@@ -2,14 +2,19 @@
 // the supervisor: each attached one restarts the node if it finds none, and the node stops by itself when all have
 // gone.
 #include <array>
+#include <chrono>
 #include <csignal>
+#include <optional>
 #include <thread>
+#include <utility>
 
 #include <poll.h>
 
 #include "base/hash.hpp"
 #include "managed/admission.hpp"
 #include "managed/context.hpp"
+#include "managed/launcher.hpp"
+#include "managed/process_rules.hpp"
 #include "managed/project.hpp"
 #include "managed/updater.hpp"
 #include "managed/watchdog.hpp"
@@ -24,8 +29,6 @@ namespace coterie::command {
 namespace {
 
 constexpr ms starting_interval{10}, attached_interval{100};
-constexpr ms max_wait_for_stop{25'000}, max_wait_for_announcement{5'000};
-constexpr ms head_start{1'000};  // of the process whose request should run next
 
 constexpr std::string_view rewind_marker_name = "rewind";
 constexpr std::string_view exiting_line = "exiting";
@@ -43,147 +46,213 @@ std::uint64_t fingerprint_of(const node_request& r, const std::filesystem::path&
   return hash64(stored_line(directory / claims_name, secure::new_key()) + r.describe()) & claims::max_value;
 }
 
+bool can_rewind_cursors(std::string_view node_version) {
+  return !node_version.starts_with("0.4.") && !node_version.starts_with("0.5.");
+}
+
+/// Reads the facts for process_rules::decide(), and performs its actions.
 class attachment {
  public:
-  attachment(const node_request& r, const signal_queue* signals, line_writer& out)
-      : request_(r), signals_(signals), out_(out) {}
+  attachment(const node_request& r, ms timeout, const signal_queue* signals, line_writer& out)
+      : request_(r), timeout_(timeout), signals_(signals), out_(out) {}
 
-  /// Returns once the node is ready, or the application has gone.
-  void start(ms timeout) {
-    const auto until = in(timeout);
-    const auto pause = [&] {
-      if (in(ms(0)) > until)
-        throw command_error(
-            timed_out, fmt::format("the node in {} was not ready after {}: see run/log there", data(), human(timeout)),
-            errc::timeout);
-      return is_attached_after(starting_interval);
-    };
-    start_deadline_ = until;
-    if (!join(pause)) return;
-    bool may_restart = true;  // A member that the cluster has forgotten exits once, and then joins as a new node.
-    for (admission rules(request_);;) {
-      const auto exit = launcher_.take_exit();
-      if (exit && !exit->failure.empty() && !(exit->had_started && std::exchange(may_restart, false)))
-        throw command_error(failed, exit->failure);
-      launch_if_needed();
-      if (auto ready = is_serving() ? rules.check() : std::nullopt) {
-        const auto version = ready->at("version").get<std::string>();
-        describe_node(rules, version);
-        const bool can_rewind = !version.starts_with("0.4.") && !version.starts_with("0.5.");
-        (*ready)["rewind"] = can_rewind && exists(directory_ / rewind_marker_name);
-        (*ready)["exiting"] = true;
-        start_deadline_ = deadline::max();
-        return out_.add(json_text(*ready));
-      }
-      if (is_signalled_) throw command_error(failed, "the application was asked to terminate while it was starting");
-      if (!pause()) return;
+  /// Returns once the application has gone and this process has detached. Throws an error for the application.
+  void run() {
+    while (state_.in != process_rules::phase::gone) {
+      const auto d = process_rules::decide(state_, read_facts());
+      enter_state(d.next);
+      known_.exit.reset();
+      known_.last = perform(d);
     }
   }
 
-  void supervise() {
-    while (is_attached_after(attached_interval)) {
-      if (users_.is_deleted()) throw command_error(failed, fmt::format("{} was deleted while it was in use", data()));
-      try {
-        if (const auto exit = launcher_.take_exit(); exit && !exit->failure.empty()) log("error", exit->failure);
-        if (launch_if_needed()) log("warn", "the node is not running, so it is being restarted");
-        if (!is_signalled_ && !is_exiting_) updater_.update_when_due();
-      } catch (const command_error& e) {
-        log("error", e.what());
-      }
-    }
-  }
-
-  /// If this is the last process, it waits until the node is ready to be killed, or else stops it if asked to.
-  void detach(bool has_failed) {
-    updater_.resign();
-    claims_.withdraw(process_fingerprint);
-    claims_.withdraw(process_signalled);
-    claims_.withdraw(process_exiting);
-    users_.unlock();
-    const bool stops_node = has_failed ? launcher_.has_launched() : request_.waits_for_stop == true;
-    if (users_.is_deleted() || own_.order == 0 || (!stops_node && request_.waits_for_stop == false)) return;
-    const lock_file node(directory_ / node_lock_name);
-    const auto until = in(stops_node ? max_wait_for_stop : max_wait_for_announcement);
-    if (claims_.find(process_exiting)) hand_over_unless_used();
-    while (!claims_.find(process_fingerprint) && !relay_.has_old_reader() &&
-           (stops_node ? node.is_held() : claims_.find(node_use).has_value()) && in(ms(0)) < until) {
-      if (stops_node) users_.set_flag(true);
-      std::this_thread::sleep_for(starting_interval);
-      relay_.forward();
-    }
+  /// Detaches after run() has thrown.
+  void detach_after_failure() {
+    known_.has_failed = true;
+    run();
   }
 
  private:
   using enum claims::fact;
+  using outcome = process_rules::outcome;
 
   std::string data() const { return directory_.parent_path().string(); }
 
-  /// Returns false if the application has gone meanwhile.
-  bool join(const std::function<bool()>& pause) {
-    const lock_file entrance(directory_ / entrance_lock_name);
-    while (!entrance.try_lock(LOCK_EX))
-      if (!pause()) return false;
-    if (launcher_.has_started()) refuse_what_cannot_replace(request_.settings);
-    const bool is_first = users_.is_free();
-    while (!users_.try_lock(LOCK_SH))
-      if (!pause()) return false;
-    users_.set_flag(false);
-    own_.order = claims_.next_order();
-    claims_.publish(process_fingerprint, own_.fingerprint);
-    claims_.publish(process_order, own_.order);
-    if (is_first) updater_.update_unused_node();
-    return true;
+  // The node publishes its request before it counts as started, so the request is read afterwards.
+  process_rules::facts read_facts() const {
+    using process_rules::phase;
+    auto f = known_;
+    f.now = std::chrono::steady_clock::now();
+    f.status = updater_.status();
+    f.waits_for_stop = request_.waits_for_stop;
+    f.has_launched = launcher_.has_launched();
+    f.has_failed_update = updater_.has_failed();
+    f.is_program_installed = launcher_.is_program_installed();
+
+    f.is_external = launcher_.is_external();
+    f.is_started = launcher_.has_started();
+    if (const auto node = claims_.node()) f.node = node->request;
+    f.is_serving = claims_.has(node_use, claims::serving);
+    f.is_killable = !claims_.find(node_use);
+    f.is_users_lock_deleted = users_.is_deleted();
+    // Testing a lock can make another process's attempt to take it fail, so these two are tested only if they matter.
+    f.is_node_lock_held = state_.in >= phase::leaving && launcher_.is_node_lock_held();
+    f.is_entrance_held = (state_.in == phase::starting || state_.in == phase::attached) && !f.is_started &&
+                         !f.is_users_lock_deleted && lock_file(directory_ / entrance_lock_name).is_held();
+
+    f.is_request_shared = claims_.has(process_fingerprint, process_rules::current_request(state_, f).fingerprint);
+    f.has_old_process = relay_.has_old_reader();
+    f.has_other_process = claims_.find(process_fingerprint).has_value();
+    f.has_staying_process = claims_.find(process_order).has_value();
+    f.has_later_process = claims_.find(process_order, f.own.order + 1).has_value();
+    f.has_exiting_process = claims_.find(process_exiting).has_value();
+    f.has_waiting_process = claims_.find(process_waits).has_value();
+    f.has_later_waiting_process = claims_.find(process_waits, f.own.order + 1).has_value();
+    return f;
   }
 
-  /// Prepares the node to be killed if the remaining processes are all about to exit. It keeps serving them.
-  void hand_over_unless_used() try {
-    if (claims_.find(process_order) || relay_.has_old_reader() || launcher_.is_external()) return;
+  void enter_state(const process_rules::state& next) {
+    if (next.waits != state_.waits)
+      next.waits ? claims_.publish(process_waits, known_.own.order) : claims_.withdraw(process_waits);
+    if (!may_hold_entrance(next.in)) entrance_.reset();
+    if (!is_updating(next.in)) updater_.end_update();
+    state_ = next;
+  }
+
+  outcome perform(const process_rules::decision& d) {
+    using process_rules::action;
+    switch (d.what) {
+      case action::none:
+        break;
+      case action::wait:
+        wait();
+        break;
+      case action::request_stop:
+        users_.set_flag(true);
+        [[fallthrough]];
+      case action::sleep:
+        std::this_thread::sleep_for(starting_interval);
+        relay_.forward();
+        break;
+      case action::enter:
+        return enter();
+      case action::check_node:
+        refuse_what_cannot_replace(request_.settings);
+        break;
+      case action::join:
+        return join();
+      case action::launch:
+        return launch(d.request);
+      case action::admit:
+        return admit();
+      case action::ask_status:
+        return updater_.ask_status();
+      case action::begin_update:
+        return updater_.begin_update();
+      case action::check_again:
+        return enter() == outcome::done ? updater_.check_again() : outcome::busy;
+      case action::reserve:
+        return updater_.reserve();
+      case action::stop_node:
+        return updater_.stop_node();
+      case action::report:
+        return updater_.report(d.waits_for);
+      case action::release_reservation:
+        return updater_.release_reservation();
+      case action::give_up_update:
+        return updater_.give_up_update(node_failure_);
+      case action::log_failure:
+        log("error", node_failure_);
+        break;
+      case action::leave:
+        leave();
+        break;
+      case action::hand_over:
+        hand_over();
+        break;
+      case action::fail_with_node:
+        throw command_error(failed, node_failure_);
+      case action::fail_with_timeout:
+        throw command_error(
+            timed_out, fmt::format("the node in {} was not ready after {}: see run/log there", data(), human(timeout_)),
+            errc::timeout);
+      case action::fail_with_signal:
+        throw command_error(failed, "the application was asked to terminate while it was starting");
+      case action::fail_with_deletion:
+        throw command_error(failed, fmt::format("{} was deleted while it was in use", data()));
+    }
+    return outcome::none;
+  }
+
+  outcome enter() try {
+    if (!entrance_) entrance_.emplace(directory_ / entrance_lock_name);
+    return entrance_->try_lock(LOCK_EX) ? outcome::done : outcome::busy;
+  } catch (const command_error&) {
+    if (!known_.is_ready) throw;
+    return outcome::failed;
+  }
+
+  outcome join() {
+    known_.is_first_user = users_.is_free();
+    if (!users_.try_lock(LOCK_SH)) return outcome::busy;
+    users_.set_flag(false);
+    known_.own.order = claims_.next_order();
+    claims_.publish(process_fingerprint, known_.own.fingerprint);
+    claims_.publish(process_order, known_.own.order);
+    return outcome::done;
+  }
+
+  outcome launch(const request_id& id) try {
+    if (!launcher_.launch(id)) return outcome::busy;
+    if (state_.in == process_rules::phase::attached) log("warn", "the node is not running, so it is being restarted");
+    return outcome::done;
+  } catch (const command_error& e) {
+    node_failure_ = e.what();
+    return outcome::failed;
+  }
+
+  outcome admit() {
+    auto ready = admission_.check();
+    if (!ready) return outcome::busy;
+    const auto version = ready->at("version").get<std::string>();
+    describe_node(version);
+    (*ready)["rewind"] = can_rewind_cursors(version) && exists(directory_ / rewind_marker_name);
+    (*ready)["exiting"] = true;
+    out_.add(json_text(*ready));
+    known_.is_ready = true;
+    return outcome::done;
+  }
+
+  /// Leaves updates to the other processes.
+  void resign() {
+    claims_.withdraw(process_order);
+    claims_.withdraw(process_waits);
+    if (!claims_.find(process_waits)) updater_.withdraw_report();
+  }
+
+  void leave() {
+    resign();
+    for (const auto f : {process_fingerprint, process_signalled, process_exiting}) claims_.withdraw(f);
+    users_.unlock();
+  }
+
+  /// Prepares the node to be killed. It keeps serving the processes that are about to exit.
+  void hand_over() const try {
     client(request_.settings.local_home / "control.sock")
         .ask(wire::announce_stop{.is_stopping = true, .keeps_serving = true}, announcement_timeout);
   } catch (const command_error&) {  // A node that has gone does not lead.
   }
 
   void on_exiting() {
-    is_exiting_ = true;
+    known_.is_exiting = true;
     claims_.publish(process_exiting);
-    updater_.resign();
-    if (request_.waits_for_stop != false) hand_over_unless_used();
+    resign();
+    if (request_.waits_for_stop != false && must_hand_over(read_facts())) hand_over();
     out_.add(json_text({{"type", exiting_line}}));
   }
 
-  /// A node that has announced its stop must first reverse that.
-  bool is_serving() { return launcher_.has_started() && (!observe_node() || claims_.has(node_use, claims::serving)); }
-
-  /// Remembers the running node's request, which a restart needs when the node's claims have gone.
-  std::optional<claims::running_node> observe_node() {
-    const auto node = claims_.node();
-    if (node) last_node_ = node->request;
-    return node;
-  }
-
-  // A restart keeps the last node's request for as long as a process wants it, and otherwise takes the latest one.
-  bool launch_if_needed() {
-    if (launcher_.has_started() || lock_file(directory_ / entrance_lock_name).is_held()) {
-      others_may_launch_ = in(head_start);
-      return false;
-    }
-    const bool is_same = last_node_.fingerprint == own_.fingerprint;
-    const bool is_wanted = claims_.has(process_fingerprint, last_node_.fingerprint) || relay_.has_old_reader();
-    const bool is_next = is_same || (!is_wanted && !claims_.find(process_order, own_.order + 1));
-    if (is_signalled_ || (!is_next && in(ms(0)) < others_may_launch_)) return false;
-    return launcher_.launch({own_.fingerprint, is_same ? std::min(last_node_.order, own_.order) : own_.order});
-  }
-
-  void launch_next_node() {
-    const auto until = in(max_wait_for_stop);
-    while (!launcher_.launch(own_))
-      if (!is_attached_after(starting_interval) || is_signalled_ || in(ms(0)) > until) return;
-    while (!launcher_.has_started() && is_attached_after(starting_interval) && in(ms(0)) < start_deadline_)
-      if (const auto exit = launcher_.take_exit()) throw command_error(failed, exit->failure);
-  }
-
   void watch_node() {
-    const auto node = observe_node();
+    const auto node = claims_.node();
     if (!watchdog_.is_frozen(node, std::chrono::steady_clock::now())) return;
     const bool is_killed = node->heartbeat.process > 0 && ::kill(node->heartbeat.process, SIGKILL) == 0;
     log("error", fmt::format("the node has not responded for {}, {}", human(watchdog::timeout),
@@ -194,7 +263,7 @@ class attachment {
     out_.add(json_text({{"type", "log"}, {"level", level}, {"message", message}}), line_writer::kind::minor);
   }
 
-  void describe_node(const admission& rules, const std::string& version) {
+  void describe_node(const std::string& version) {
     if (request_.is_development)
       log("warn", fmt::format("this is a development node, which forms a cluster of its own and keeps its data in {}; "
                               "in production, set data and seeds",
@@ -207,24 +276,28 @@ class attachment {
       log("warn",
           "the node has no cluster key, so anyone who can reach its port can join it and read its data, "
           "including other users of this machine: set key-file");
-    if (const auto others = rules.differences(version); !others.empty())
+    if (const auto others = admission_.differences(version); !others.empty())
       log("warn", fmt::format("the running node differs from this process's request in {}; it is updated once no "
                               "process wants it as it is, and coterie status shows what it waits for",
                               others));
   }
 
-  /// Relays the log and watches the node for at most this long. Returns false once standard input has ended.
-  bool is_attached_after(ms interval) {
+  void wait() {
+    const bool is_idle = state_.in == process_rules::phase::attached;
     std::array<pollfd, 3> watched{pollfd{STDIN_FILENO, POLLIN, 0}, pollfd{relay_.fd(), POLLIN, 0},
                                   pollfd{signals_ != nullptr ? signals_->fd() : -1, POLLIN, 0}};
-    ::poll(watched.data(), watched.size(), static_cast<int>(interval.count()));
+    ::poll(watched.data(), watched.size(), static_cast<int>((is_idle ? attached_interval : starting_interval).count()));
     relay_.forward();
     watch_node();
-    if (watched[2].revents != 0 && signals_->next() != SIGHUP && !std::exchange(is_signalled_, true)) {
+    if (watched[2].revents != 0 && signals_->next() != SIGHUP && !std::exchange(known_.is_signalled, true)) {
       claims_.publish(process_signalled);
-      updater_.resign();
+      resign();
     }
-    return watched[0].revents == 0 || read_input();
+    if (watched[0].revents != 0 && !read_input()) known_.is_application_gone = true;
+    if (const auto exit = launcher_.take_exit()) {
+      known_.exit = {.had_started = exit->had_started, .has_failed = !exit->failure.empty()};
+      node_failure_ = exit->failure;
+    }
   }
 
   /// Ignores unknown lines, and returns false at the end of standard input.
@@ -240,20 +313,24 @@ class attachment {
   }
 
   const node_request& request_;
+  const ms timeout_;
   const signal_queue* const signals_;
   line_writer& out_;
   const log_relay::receiver log_ = [this](std::string_view level, std::string_view message) { log(level, message); };
   const std::filesystem::path directory_ = absolute(run_notes{request_.settings.local_home}.directory());
-  request_id own_{fingerprint_of(request_, directory_)}, last_node_;
+  /// The facts that result from this process's own actions.
+  process_rules::facts known_{.own = {.fingerprint = fingerprint_of(request_, directory_)}};
+  process_rules::state state_ = process_rules::initial_state(std::chrono::steady_clock::now(), timeout_);
   const claims claims_{directory_};
   const lock_file users_{directory_ / users_lock_name};
+  std::optional<lock_file> entrance_;
   log_relay relay_{directory_, log_};
   launcher launcher_{request_, directory_};
-  updater updater_{{request_, own_, claims_, launcher_, relay_, directory_, log_, [this] { launch_next_node(); }}};
+  updater updater_{request_, directory_, log_};
+  admission admission_{request_};
   watchdog watchdog_;
-  deadline start_deadline_, others_may_launch_ = in(head_start);
-  std::string line_;  // The beginning of the current line of standard input.
-  bool is_signalled_ = false, is_exiting_ = false;
+  std::string node_failure_;  // Why the last node of this process has exited, or could not be launched.
+  std::string line_;          // The beginning of the current line of standard input.
 };
 
 /// Reads the request, takes on the node's user, and checks that a node could run with the settings.
@@ -296,14 +373,12 @@ int attach(const common& c) {
   std::optional<attachment> node;
   try {
     request = prepare_request();
-    node.emplace(*request, signals ? &*signals : nullptr, out);
-    node->start(c.timeout);
-    node->supervise();
-    node->detach(false);
+    node.emplace(*request, c.timeout, signals ? &*signals : nullptr, out);
+    node->run();
     return ok;
   } catch (const std::exception& e) {
     const auto why = error_of(e);
-    if (node) node->detach(true);
+    if (node) node->detach_after_failure();
     const auto code = why.exit_status() == wrong_usage ? errc::bad_argument : why.code();
     out.add(json_text(
         {{"type", "error"}, {"code", to_string(code == errc{} ? errc::unavailable : code)}, {"message", why.what()}}));

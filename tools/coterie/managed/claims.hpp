@@ -10,16 +10,11 @@
 #include <sys/types.h>
 
 #include "managed/lock_files.hpp"
+#include "managed/request_id.hpp"
 
 namespace coterie::command {
 
 inline constexpr const char* claims_name = "claims.lock";
-
-/// Identifies a version and settings, and the process that has requested them.
-struct request_id {
-  std::uint64_t fingerprint = 0;
-  std::uint64_t order = 0;  ///< A process that attached later has a higher one.
-};
 
 /// A process must open the file only once, because closing any descriptor of it releases all of its record locks.
 /// All functions are thread-safe.

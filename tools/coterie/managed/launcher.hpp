@@ -40,6 +40,8 @@ class launcher {
   std::optional<node_exit> take_exit();
   /// Returns true from a launch until take_exit() has returned a value.
   bool has_launched() const { return output_ >= 0; }
+  /// Returns true while a managed node is starting, running or stopping.
+  bool is_node_lock_held() const { return node_lock_.is_held(); }
   /// Returns true if a node has started and has recorded its settings.
   bool has_started() const { return is_external_ || (node_lock_.is_held() && node_lock_.flag()); }
   /// Returns true if the directory's node is not a managed one. The launcher then leaves it alone for good.

@@ -21,6 +21,8 @@ namespace coterie::command {
 inline constexpr const char* users_lock_name = "users.lock";
 /// A process holds it while it joins the users or exchanges the node. No other process launches a node meanwhile.
 inline constexpr const char* entrance_lock_name = "entrance.lock";
+/// A process holds it during one attempt to update the node.
+inline constexpr const char* update_lock_name = "update.lock";
 /// The process that launches the node takes it, and passes it on to the node. Its flag means that the node has started.
 inline constexpr const char* node_lock_name = "node.lock";
 /// The node's process finds that lock at this descriptor.

@@ -1,16 +1,22 @@
 // The process of a managed node: `coterie run`, whose applications decide when it stops.
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
 #include <sstream>
+#include <system_error>
 #include <thread>
+#include <utility>
 
 #include <sys/prctl.h>
 
+#include "coterie/health.hpp"
+#include "coterie/node.hpp"
 #include "managed/claims.hpp"
 #include "managed/launcher.hpp"
 #include "managed/log_relay.hpp"
+#include "managed/node_rules.hpp"
 #include "run/run_notes.hpp"
 #include "shell/new_file.hpp"
 #include "wire/cluster_requests.hpp"
@@ -18,11 +24,6 @@
 namespace coterie::command {
 
 namespace {
-
-// A container that still runs after this long was not ending, so a node that lingers longer serves again.
-constexpr ms max_announcement{10'000};
-// A service manager signals its processes one by one, and each needs a moment to publish that.
-constexpr ms time_for_signals{500};
 
 void write_to_launcher(std::string_view text) { std::ignore = write_fully(STDOUT_FILENO, as_bytes(text)); }
 
@@ -48,46 +49,64 @@ class attached_applications final : public node_owner {
       ask(wire::set_tags{{{wire::transient_tag, "true"}}, {}});
     own_.set_flag(true);
     write_to_launcher(started_line);
-    last_used_ = clock::now();
+    state_ = {.last_used = clock::now()};
     is_announced_ = false;
   }
 
-  std::string_view reason_to_stop() override {
-    const auto now = clock::now();
-    if (!users_.try_lock(LOCK_EX)) {
-      last_used_ = now;
-      if (announce_stop(false)) claims_.publish(node_use, claims::serving);
-      const bool have_signalled_left = signalled_ && now - *signalled_ >= time_for_signals &&
-                                       !claims_.find(process_signalled) && !old_reader_.is_held();
-      return have_signalled_left ? "received a signal" : "";
-    }
-    // If the node stops, it keeps the lock, so that a new process waits for the exit and then launches another node.
-    is_unused_ = users_.flag() || signalled_ || now - last_used_ >= request_.linger;
-    if (is_unused_) return "no application is attached";
-    claims_.publish(node_use, claims::announcing_stop);
+  std::string_view reason_to_stop(const node& n) override {
+    node_rules::facts f{.now = clock::now(), .linger = request_.linger, .signalled = signalled_};
+    f.is_used = !users_.try_lock(LOCK_EX);
+    f.is_stop_requested = users_.flag();
+    f.has_signalled_process = signalled_ && (claims_.find(process_signalled) || old_reader_.is_held());
+    f.has_deleted_data = needs_health(state_, f) && reports_deleted_data(n);
+    state_ = decide(state_, f);
+    if (state_.in == phase::stopping_unused) return "no application is attached";
+    const bool is_leaving = state_.in == phase::lingering || state_.in == phase::idle;
+    if (is_leaving) claims_.publish(node_use, claims::announcing_stop);
     users_.unlock();
-    announce_stop(now - last_used_ < max_announcement);
-    claims_.withdraw(node_use);
-    return "";
+    const bool is_known = announce_stop(state_.in == phase::lingering);
+    if (is_leaving)
+      claims_.withdraw(node_use);
+    else if (is_known)
+      claims_.publish(node_use, claims::serving);
+    return state_.in == phase::stopping_signalled ? "received a signal" : "";
   }
 
   /// Returns true if the node was stopped for an update, and no other node has started in its place.
   bool must_resume() {
     const lock_file entrance(directory_ / entrance_lock_name);
-    if (is_unused_ || signalled_ || !entrance.is_held()) return false;
-    own_.set_flag(false);
-    for (const auto f : {node_heartbeat, node_fingerprint, node_order, node_use}) claims_.withdraw(f);
-    own_.unlock();
-    while (!own_.flag() && !is_signal_pending()) {
-      if (!entrance.is_held() && own_.try_lock(LOCK_EX)) return true;
-      std::this_thread::sleep_for(ms(10));
+    for (bool has_lock = true;; std::this_thread::sleep_for(ms(10))) {
+      if (is_signal_pending()) on_signal();
+      node_rules::facts f{.signalled = signalled_, .has_stopped = true};
+      f.has_successor = own_.flag();
+      f.is_entrance_held = entrance.is_held();
+      state_ = decide(state_, f);
+      if (state_.in == phase::exiting) return false;
+      if (state_.in == phase::resuming && own_.try_lock(LOCK_EX)) return true;
+      if (std::exchange(has_lock, false)) make_way();
     }
-    return false;
   }
 
  private:
   using clock = std::chrono::steady_clock;
+  using phase = node_rules::phase;
   using enum claims::fact;
+
+  void make_way() {
+    own_.set_flag(false);
+    for (const auto f : {node_heartbeat, node_fingerprint, node_order, node_use}) claims_.withdraw(f);
+    own_.unlock();
+  }
+
+  // The control socket may have been deleted too, so this does not use it.
+  static bool reports_deleted_data(const node& n) {
+    std::error_code has_stopped;
+    const auto health = n.health(has_stopped);
+    return !has_stopped && std::ranges::any_of(health.conditions(), [&](const health_condition& c) {
+      const auto subjects = c.subjects();
+      return c.code() == "data_deleted" && std::ranges::count(subjects, n.name()) != 0;
+    });
+  }
 
   static bool is_signal_pending() {
     sigset_t pending;
@@ -117,10 +136,9 @@ class attached_applications final : public node_owner {
   const claims claims_{directory_};
   request_id id_;
   std::atomic<std::uint64_t> heartbeats_ = 0;
-  clock::time_point last_used_;
+  node_rules::state state_;
   std::optional<clock::time_point> signalled_;
   std::optional<bool> is_announced_;
-  bool is_unused_ = false;
 };
 
 }  // namespace

@@ -1,5 +1,6 @@
 #include "managed/reservation.hpp"
 
+#include "managed/process_rules.hpp"
 #include "services/kv/protocol.hpp"
 #include "services/transactions/protocol.hpp"
 #include "wire/cluster_requests.hpp"
@@ -35,8 +36,9 @@ std::string reserve_restart(client& node, node_id self) try {
   const auto before = current_reservation(node);
   if (before.revision != 0 && before.value != self.str()) return other_voter;
   if (auto obstacle = obstacle_to_stop(node); !obstacle.empty()) return obstacle;
-  if (!change_reservation(node, before,
-                          {.key = reservation_key, .value = self.str(), .lasts = 2 * reservation_validity}))
+  if (!change_reservation(
+          node, before,
+          {.key = reservation_key, .value = self.str(), .lasts = 2 * process_rules::reservation_validity}))
     return other_voter;
   return obstacle_to_stop(node);
 } catch (const command_error& e) {

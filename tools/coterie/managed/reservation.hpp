@@ -9,9 +9,8 @@
 namespace coterie::command {
 
 /// Returns an empty string if this node has its turn and is replaceable, or else what it waits for.
-/// The caller must stop the node within `reservation_validity` of the call.
+/// The caller must stop the node within `process_rules::reservation_validity` of the call.
 std::string reserve_restart(client& node, node_id self);
-inline constexpr ms reservation_validity{60'000};
 
 /// Removes the reservation if it is this node's. Throws command_error if a request fails.
 void release_restart(client& node, node_id self);

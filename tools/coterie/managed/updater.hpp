@@ -1,61 +1,59 @@
-// Decides when the running node is stopped in favour of this process's request, and reports what that waits for
-// (docs/reference/managed-node.md). Every attached process has one, but only the latest that waits is active.
+// Performs the steps with which a process updates its node: the requests, the update lock and the texts that say what
+// the update waits for. process_rules.hpp decides when each is due.
 #pragma once
 
-#include <chrono>
 #include <filesystem>
-#include <functional>
 #include <optional>
 #include <string>
 
 #include "connection/client.hpp"
-#include "managed/claims.hpp"
-#include "managed/launcher.hpp"
+#include "managed/lock_files.hpp"
 #include "managed/log_relay.hpp"
+#include "managed/process_rules.hpp"
+#include "managed/request.hpp"
 #include "wire/cluster_requests.hpp"
 
 namespace coterie::command {
 
+/// Each function that returns an outcome performs the process_rules::action of its name, and throws nothing.
 class updater {
  public:
-  struct parts {
-    const node_request& request;
-    const request_id& own;
-    const command::claims& claims;
-    const command::launcher& launcher;
-    const log_relay& relay;
-    const std::filesystem::path& directory;
-    log_relay::receiver log;
-    /// Launches the next node while the old one stops, and blocks until it has started. Throws if it fails.
-    std::function<void()> launch_next;
-  };
-  explicit updater(parts p) : all_(std::move(p)) {}
+  using outcome = process_rules::outcome;
 
-  /// It must be called frequently. It blocks while it exchanges the node.
-  void update_when_due();
-  /// Exchanges an outdated node that no other process uses, unless it has to wait. The caller holds the entrance.
-  /// Throws command_error if the new node fails.
-  void update_unused_node();
-  /// Leaves the work to the other processes.
-  void resign();
+  /// `directory` holds the lock files. The request must outlive the updater.
+  updater(const node_request&, std::filesystem::path directory, log_relay::receiver log);
+
+  outcome begin_update();
+  /// The other requests use this connection, so they never reach a node that has started since.
+  outcome ask_status();
+  /// The caller holds the entrance lock.
+  outcome check_again();
+  outcome reserve();
+  outcome stop_node();
+  outcome report(process_rules::obstacle);
+  outcome release_reservation();
+  outcome give_up_update(const std::string& why);
+  /// Releases the update lock, and closes the connection.
+  void end_update();
+  /// Removes the tag if this process has set it.
+  void withdraw_report();
+
+  process_rules::status_facts status() const;
+  bool has_failed() const { return !failure_.empty(); }
 
  private:
-  using clock = std::chrono::steady_clock;
-  std::optional<request_id> running() const;
-  bool is_wanted(const request_id&) const;
-  bool is_latest(claims::fact f) const { return !all_.claims.find(f, all_.own.order + 1); }
-  /// These return what the update waits for, or an empty string.
-  std::string obstacle_on_machine(const request_id&) const;
-  std::string obstacle_in_request(const wire::status_info&) const;
-  std::string try_to_update(client&, const wire::status_info&, const request_id&);
-  void exchange(client&);
-  void report(client&, const std::string& obstacle);
-  client connect() const { return client(all_.request.settings.local_home / "control.sock"); }
+  client connect() const { return client(request_.settings.local_home / "control.sock"); }
+  std::string describe(process_rules::obstacle) const;
+  void set_tag(client&, const std::string& obstacle);
 
-  const parts all_;
+  const node_request& request_;
+  const std::filesystem::path directory_;
+  const log_relay::receiver log_;
+  std::optional<lock_file> lock_;
+  std::optional<client> connection_;
+  wire::status_info status_;
+  std::string refusal_;  // Why check_again() or reserve() has failed.
   std::string failure_, reported_;
-  bool is_finished_ = false;  // The node has neither a tag nor a reservation.
-  clock::time_point wanted_at_ = clock::now(), next_attempt_{};
 };
 
 }  // namespace coterie::command

@@ -155,7 +155,7 @@ class foreground {
         owner_->on_signal();
       else if (s != 0)
         return stop("received a signal; a second one exits immediately");
-      if (const auto why = owner_ != nullptr ? owner_->reason_to_stop() : ""; !why.empty()) return stop(why);
+      if (const auto why = owner_ != nullptr ? owner_->reason_to_stop(node_) : ""; !why.empty()) return stop(why);
       std::uint64_t n = 0;
       [[maybe_unused]] const auto r = ::read(over_, &n, sizeof n);
       const auto s = state_.load();
