@@ -217,7 +217,7 @@ K decode_key(const std::string& key) {
 
 /// A handle to a read-through cache. All handles with the same name refer to the same cache. Values are immutable and
 /// shared. Thread-safe. Calls that can load, store or invalidate values fail with errc::closed after the node has
-/// stopped.
+/// stopped, and after cache_manager::remove().
 ///
 /// Each node stores its own entries. Writes and removals also invalidate the key on the other nodes, but wait for those
 /// nodes only if cache_settings::synchronous is set. If too many invalidations are waiting to be sent, the other nodes
@@ -509,8 +509,9 @@ class [[gnu::visibility("default")]] cache_manager {
  public:
   struct impl;
 
-  /// Returns the named cache, creating it on the first call. Later calls ignore their `loader` argument. Invalidations
-  /// reach the caches with the same name on all other nodes, unless cache_settings::local is set.
+  /// Returns the named cache, creating it on the first call. The cache keeps the callbacks of that call until remove(),
+  /// and later calls ignore theirs. Invalidations reach the caches with the same name on all other nodes, unless
+  /// cache_settings::local is set.
   ///
   /// `loader` runs on the thread that calls cache::get(). It may block and may run concurrently for different keys.
   /// `weigher` returns a value's weight (counted as at least 1) for cache_settings::max_weight. `per_entry` returns an
@@ -596,6 +597,15 @@ class [[gnu::visibility("default")]] cache_manager {
     return cached_reference<V>(open(name, std::move(t), settings));
   }
 
+  /// Removes the named cache from this node, and returns false if there is none. Call it before you destroy anything
+  /// that the cache's callbacks use, or unload their code. Other nodes are not affected.
+  ///
+  /// The call blocks until running loads, refreshes and listeners have returned. It then destroys the cache's
+  /// callbacks, listeners and values, except for values that the application still holds. Existing handles fail with
+  /// errc::closed, and the name can be used for a new cache. Fails with errc::in_callback if called from one of this
+  /// cache's own callbacks. It also works after the node has stopped.
+  bool remove(std::string_view name);
+  bool remove(std::string_view name, std::error_code&);
   /// Clears all caches on this node, except those with cache_settings::flushable set to false. Other nodes are not
   /// affected.
   void flush_all();

@@ -85,6 +85,11 @@ class kv_step {
   }
   /// See kv_transaction::only_with().
   kv_step& only_with(held_lock lock) {
+    if (lock_ && (lock_->name != lock.name || lock_->fence != lock.fence))
+      throw error(make_error_code(errc::bad_argument),
+                  "the transaction already depends on the lock '" + lock_->name + "' with fencing token " +
+                      std::to_string(lock_->fence) + ", and cannot also depend on '" + lock.name + "' with token " +
+                      std::to_string(lock.fence) + ": protect its keys with one lock, or use if_revision()");
     lock_ = std::move(lock);
     return *this;
   }
@@ -144,7 +149,8 @@ class kv_transaction {
   /// Makes the transaction conditional on the key's existence, whatever its revision. It needs feature level 6.
   kv_transaction& if_exists(std::string_view key) { return if_revision(key, ~std::uint64_t{0}); }
   /// Makes the transaction conditional on a lock, as returned by cluster_mutex::guard(). If the lock has been released
-  /// or lost since then, the commit fails with errc::lock_lost.
+  /// or lost since then, the commit fails with errc::lock_lost. A transaction can depend on one lock: a second call
+  /// with another name or fencing token throws coterie::error with errc::bad_argument.
   kv_transaction& only_with(held_lock lock) {
     keys_.only_with(std::move(lock));
     return *this;
