@@ -301,6 +301,10 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// Returns an executor that runs application tasks on a pool of up to 16 threads owned by the node. While
   /// accepting_requests() is false, submitting a task throws coterie::error with errc::passive or errc::closed.
   executor bound_executor() const;
+  /// Blocks until the completion handlers of asynchronous calls and the bound_executor() tasks that are running on
+  /// other threads have returned and been destroyed. Call it before you unload their code, once the last of them has
+  /// started. It does not cover a handler that you gave its own executor. Returns false if `timeout` elapses first.
+  [[nodiscard("false means that a handler or task is still running")]] bool wait_for_completions(ms timeout) const;
 
   /// Returns the distributed lock service. The reference is valid as long as this node object exists.
   lock_service& locks() noexcept;
