@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <cmath>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -90,9 +91,6 @@ class bounded_json {
     return body.size() + position;
   }
 
-  std::string text;
-
- private:
   /// Returns a whole string, one space for a run of white space, or one other byte, and advances `i` past it.
   static std::string_view piece_at(std::string_view body, std::size_t& i) {
     const auto start = i++;
@@ -106,6 +104,8 @@ class bounded_json {
     }
     return body.substr(start, i - start);
   }
+
+  std::string text;
 };
 
 }  // namespace
@@ -125,6 +125,22 @@ std::string decoded(std::string_view text) {
     out += *byte;
   }
   return out;
+}
+
+void refuse_repeated_fields(std::string_view valid_json) {
+  std::vector<std::set<std::string>> open_objects;
+  std::string_view quoted;  // the latest string
+  for (std::size_t i = 0; i < valid_json.size();) {
+    const auto piece = bounded_json::piece_at(valid_json, i);
+    if (piece.front() == '"') quoted = piece;
+    if (piece == "{") open_objects.emplace_back();
+    if (piece == "}") open_objects.pop_back();
+    if (piece == "}" && open_objects.empty()) return;  // The parser ignores whatever follows a NUL byte here.
+    if (piece != ":") continue;
+    const auto name = quoted.find('\\') == quoted.npos ? std::string(quoted.substr(1, quoted.size() - 2))
+                                                       : json::parse(quoted).get<std::string>();
+    if (!open_objects.back().insert(name).second) is_not(fmt::format("{:.64}", name), "specified only once");
+  }
 }
 
 arguments arguments::of_query(std::string_view query, std::span<const std::string_view> allowed) {

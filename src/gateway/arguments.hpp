@@ -30,6 +30,8 @@ using milliseconds = std::chrono::milliseconds;
 std::string decoded(std::string_view);
 /// Returns the value of a text that consists of decimal digits.
 std::optional<std::uint64_t> decimal_in(std::string_view);
+/// Refuses valid JSON in which an object has two fields with one name. The parser would keep only the last of them.
+void refuse_repeated_fields(std::string_view valid_json);
 
 class arguments {
  public:

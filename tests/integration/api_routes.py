@@ -94,6 +94,15 @@ def values(a, b):
     same("a transaction has one revision", [done["result"], [some(watch.line(), "type", "key", "after") for _ in range(3)]],
          [-3, [["put", "v/n", None], ["removed", "v/x", None], ["put", "v/ä", done["revision"]]]])
     same("again its condition fails", some(a("POST", "transactions", step).body, "code", "key", "revision"), ["other_revision", "v/x", 0])
+    put = '"then": [{"op": "put", "key": "v/twice", "value": "{\\"if\\": 1, \\"if\\": 2}"}]'
+    unmet = '"if": [{"key": "v/x", "revision": 7}]'
+    repeated = [unmet + ', "if": []', unmet + r', "\u0069f": null', '"if": [{"key": "v/x", "revision": 7, "revision": 0}]',
+                '"delivery": {"queue": "q", "id": 1, "fence": "1"}, "delivery": null']
+    same("a transaction with a repeated field is refused", [a("POST", "transactions", f"{{{part}, {put}}}").code for part in repeated], ["bad_argument"] * 4)
+    two_locks = a.raw(b"POST /v1/transactions?lock=l&lock=m&fence=1 HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
+    check("so is a repeated lock", "'lock' must be specified only once" in str(two_locks).replace("\\", ""), two_locks)
+    same("a name may recur in other objects and in strings", a("POST", "transactions", f"{{{unmet}, {put}}}").code, "other_revision")
+    check("bytes after a NUL do no harm", a("POST", "transactions", f"{{{unmet}, {put}}}\0}}}}:").code in ("other_revision", "bad_argument"))
     page = a("GET", "values", prefix="v/", limit=1).body
     same("lists have pages", [page["items"][0]["value"], a("GET", "values", prefix="v/", after=page["next"]).body["items"][0]["value"]], ["-3", "€"])
     a("PUT", "values/v/brief", "", ttl_ms=1)

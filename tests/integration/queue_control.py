@@ -193,6 +193,7 @@ def mistakes(n: Node) -> None:
         ("kv txn --enqueue safe t --complete", 2, "value is missing"), ("queue purge safe --yes --search --dry-run", 2, "value is missing"),
         ("kv txn --enqueue safe t", 2, "--enqueue"), ("kv txn --put k v --result r", 2, "requires --complete"),
         ("kv txn --if absent 7 --enqueue safe t m", 6, "nothing was changed"),
+        ("kv txn --put k v --lock a --fence 1 --lock b --fence 2", 2, "--lock"), ("kv txn --put k v --if absent 7 --if absent 0", 6, "nothing was changed"),
     ]:
         n.fails(line, status, message)
     for option in ("state", "group", "type", "search"):

@@ -213,6 +213,7 @@ void add_other_services(exchange& x, const arguments& body, machine::step_kv& st
 
 void transact(exchange& x) {
   const auto body = x.body("transaction");
+  refuse_repeated_fields(x.asked.body);
   if (!body.has("enqueue") && !body.has("append") && !body.has("delivery")) body.need({"then"});
   machine::step_kv step{{}, {}, x.guard()};
   for (const auto& c : body.list("if", "condition|existence_condition")) {

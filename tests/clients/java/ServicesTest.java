@@ -54,6 +54,16 @@ final class ServicesTest extends Fixture {
   }
 
   @Test
+  void transactionRefusesASecondGuardAndKeepsTheFirst() {
+    var transaction = a.values().transaction().guard(new Guard("lost", 1))
+        .guard(new Guard("lost", 1)).put("guarded twice", "v");
+    assertThrows(IllegalArgumentException.class, () -> transaction.guard(new Guard("other", 1)));
+    assertThrows(IllegalArgumentException.class, () -> transaction.guard(new Guard("lost", 2)));
+    assertThrows(IllegalArgumentException.class, () -> transaction.guard(null));
+    fails("lock_lost", transaction::commit);
+  }
+
+  @Test
   void staleReadsReturnTheNodesCopy() {
     a.values().put("stale", "v");
     assertEquals("v", a.values().stale().get("stale").orElseThrow().text());

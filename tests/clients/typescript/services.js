@@ -81,6 +81,19 @@ await test("transactions, and lists of several pages", async () => {
   assert.equal((await values.transact({ then })).result, -3);
 });
 
+await test("a condition that would have no effect is refused", async () => {
+  const then = [{ op: "put", key: "unguarded", value: "v" }];
+  const guard = { name: "lost", fence: "1" };
+  const code = "bad_argument";
+  for (const options of [{ guard: [guard, guard] }, { guard: Promise.resolve(guard) },
+    { if: [{ key: "unguarded", revision: 1 }] }, { ifExists: "unguarded" }]) {
+    await assert.rejects(values.transact({ then }, options), { code });
+  }
+  await assert.rejects(values.transact({ then, guard }), { code });
+  await assert.rejects(values.put("unguarded", "v", { guard: [guard] }), { code });
+  assert.deepEqual(await all(values.keys("unguarded")), []);
+});
+
 await test("watches, and how they end", async () => {
   const after = await values.put("w/a", "1");
   const feed = values.watch("w/");

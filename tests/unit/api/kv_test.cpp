@@ -78,6 +78,19 @@ TEST_CASE("a value can end with its node, and need a lock") {
   CHECK(kv.get("guarded")->value == "1");
 }
 
+TEST_CASE("a transaction refuses a second, different lock, and keeps the first") {
+  one_node w;
+  auto m = w.n.locks().get("held");
+  const std::scoped_lock lock(m);
+  auto txn = kv_transaction().only_with({"lost", 1}).only_with({"lost", 1}).put("k", "v");
+  CHECK(code_of([&] { txn.only_with(m.guard()); }) == errc::bad_argument);
+  CHECK(code_of([&] { txn.only_with({"lost", 2}); }) == errc::bad_argument);
+  CHECK(code_of([&] { std::ignore = w.n.kv().commit(txn); }) == errc::lock_lost);
+  CHECK(code_of([&] { std::ignore = w.n.kv().commit(kv_transaction().only_with({}).put("k", "v")); }) ==
+        errc::bad_name);
+  CHECK_FALSE(w.n.kv().get("k"));
+}
+
 TEST_CASE("bad keys and values are refused with what is wrong") {
   one_node w;
   auto& kv = w.n.kv();

@@ -162,7 +162,12 @@ export function headerOf(key: string): string {
   return Buffer.from(key).toString("latin1");
 }
 
+/** Throws `bad_argument` for an array or a promise of guards, which would guard nothing. */
 export function guardQuery(guard: Guard | undefined): Request["query"] {
+  if (guard && !guard.name && !guard.fence) {
+    throw new CoterieError("bad_argument",
+      "'guard' has no name and fencing token: pass one lock that you hold");
+  }
   return { lock: guard?.name, fence: guard?.fence };
 }
 

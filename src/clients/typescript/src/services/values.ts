@@ -12,7 +12,7 @@ import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
 import { copyOf, type Chain } from "./middleware.js";
 import { listSnapshot } from "./snapshot.js";
-import { transactionRequest } from "./transaction-codec.js";
+import { rejectConditions, transactionRequest } from "./transaction-codec.js";
 import type { Transaction, TransactionOutcome } from "./transaction-types.js";
 
 const PUT = [...GUARDED, "ifRevision", "ttlMs", "ephemeral"];
@@ -155,9 +155,8 @@ export class Values {
    */
   async put(key: string, value: Data, options: PutOptions = {}): Promise<number> {
     warnUnknown("values.put", options, PUT);
-    const { ttlMs, guard } = options;
     const ephemeral = options.ephemeral || undefined;
-    const query = { ttlMs, ephemeral, lock: guard?.name, fence: guard?.fence };
+    const query = { ttlMs: options.ttlMs, ephemeral, ...guardQuery(options.guard) };
     const headers = condition(options);
     const request: Request =
       { method: "PUT", path: "values", name: key, query, headers, body: value, returns: REVISION };
@@ -261,6 +260,7 @@ export class Values {
     transaction: Partial<Transaction>,
     options: GuardedOptions = {},
   ): Promise<TransactionOutcome> {
+    rejectConditions(options);
     warnUnknown("values.transact", options, GUARDED);
     if (!this.#chain.interceptsAdds || !Array.isArray(transaction.enqueue)) {
       return this.#commit(transaction, options);

@@ -65,8 +65,14 @@ public final class Transaction {
   /**
    * Makes the commit throw {@link LockLostException} if the lock that the guard identifies is no
    * longer held. Get the guard from {@link Hold#guard}.
+   *
+   * @throws IllegalArgumentException if the transaction already has a different guard
    */
   public Transaction guard(Guard by) {
+    if (guard != null && !guard.equals(by)) {
+      throw new IllegalArgumentException("the transaction already depends on " + guard
+          + ", and cannot also depend on " + by + ": protect its keys with one lock");
+    }
     guard = by;
     return this;
   }
