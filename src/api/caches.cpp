@@ -6,7 +6,12 @@
 #include <cstddef>
 #include <cstdio>
 #include <cstdlib>
+#include <map>
+#include <memory>
+#include <mutex>
 #include <system_error>
+#include <utility>
+#include <vector>
 
 #include <linux/membarrier.h>
 #include <malloc.h>
@@ -21,15 +26,18 @@
 #include <fmt/format.h>
 
 #include "api/cache_copies.hpp"
+#include "api/core/callback_owner.hpp"
 #include "api/core/under_way.hpp"
 #include "base/hash.hpp"
 #include "local/cache_contents.hpp"
 #include "machine/check.hpp"
+#include "threads/callback_gate.hpp"
 
 namespace coterie::detail {
 
 namespace {
 using local::cache_contents;
+using cache_use = runtime::callback_gate::pass;
 using clock_reading = cache_contents::time (*)();
 constexpr ms least_staleness{500};
 constexpr ms ever = std::chrono::years(100);  // a clock of nanoseconds counts not much further
@@ -168,7 +176,7 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
 
   cache_contents::options options() {
     auto o = contents_options(settings);
-    o.weigh = types.weigh;
+    o.weigh = [this](const std::string& key, const void* v) { return types.weigh(key, v); };
     if (terms_of)
       o.terms_of = [this](const std::string& key, const void* v) {
         auto given = terms_of(key, v);
@@ -178,6 +186,8 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
       };
     o.refresh = [this](const std::string& key) {
       const auto again = [self = shared_from_this(), key] {
+        const cache_use use(self->gate);
+        if (!use) return;
         self->contents.refresh(
             key, [&](const value& old) { return self->types.reload(key, old); }, self->now);
       };
@@ -205,6 +215,8 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
     threads.cleaner->post([self = shared_from_this()] { self->tidy(); });
   }
   void tidy() {
+    const cache_use use(gate);
+    if (!use) return;
     const runtime::callback_scope scope(node->host.get());  // values are foreign code
     contents.tidy();
     if (copies) copies->apply(contents, now());
@@ -212,6 +224,8 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
 
   /// Drops what has expired, now and from time to time.
   void drop_expired() {
+    const cache_use use(gate);
+    if (!use) return;
     const runtime::callback_scope scope(node->host.get());
     constexpr ms least_pause{1'000}, longest_pause = std::chrono::hours(24);
     const auto present = now();
@@ -223,6 +237,40 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
     });
   }
 
+  std::vector<std::shared_ptr<owned_callback>> live_listeners() {
+    const std::scoped_lock lock(listeners_mutex);
+    std::vector<std::shared_ptr<owned_callback>> live;
+    for (const auto& weak : listeners)
+      if (auto listener = weak.lock()) live.push_back(std::move(listener));
+    return live;
+  }
+  /// Returns true if this thread is in a callback that close() would have to wait for.
+  bool is_calling() {
+    const auto live = live_listeners();
+    return gate.is_inside() || std::any_of(live.begin(), live.end(), [](const auto& l) { return l->gate.is_inside(); });
+  }
+  /// Waits for the cache's users, and destroys everything that came from the application. Concurrent callers all wait
+  /// for that. Handles and queued tasks keep the rest of this object.
+  void close() {
+    gate.close();
+    const std::scoped_lock lock(closing);
+    if (std::exchange(is_emptied, true)) return;
+    // Calls that were running needed the invalidations until now.
+    node->calls.cancel_and_wait(call);
+    for (const auto& listener : live_listeners()) listener->release();
+    contents.clear();
+    contents.tidy();
+    terms_of = nullptr;
+    types.weigh = nullptr;
+    types.reload = nullptr;
+    types.loader = nullptr;
+  }
+
+  bool is_over() const noexcept { return node->life.over() || gate.is_closed(); }
+  result<void> check_not_removed() const {
+    if (!gate.is_closed()) return {};
+    return fail(errc::closed, fmt::format("cache {} was removed: get a new handle from node::caches()", name));
+  }
   bool follows_node() const noexcept { return activation.load(std::memory_order_acquire) == node->life.activations(); }
   /// From when its node has heard nobody for too long. Its loop finds out, too, but after a pause of the process this
   /// thread may be quicker.
@@ -249,6 +297,7 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
     return !settings.local && settings.synchronous ? node->calls.may_wait() : result<void>();
   }
   result<void> takes(const std::string& key) const {
+    if (auto ok = check_not_removed(); !ok) return ok;
     if (node->life.over())
       return fail(errc::closed, "the node has stopped: its caches are not kept up to date any more");
     if (!settings.local && key.size() > node->max_cached)
@@ -291,6 +340,7 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   /// Does something here and tells the others if it changed anything. `fresh`: what the key has then; null = nothing.
   template <class F>
   bool change(const std::string& key, const value& fresh, F f) {
+    const cache_use use(gate);
     runtime::or_throw(usable(key));
     follow_node();
     std::optional<wire::cache_copy> copy;
@@ -316,14 +366,20 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   const std::shared_ptr<node_core> node;
   const cache_threads threads;
   const std::string name;
-  const cache_types types;
+  /// A thread must hold a pass to call the functions in `types` and `terms_of`, and to store or destroy values.
+  runtime::callback_gate gate;
+  cache_types types;
   const cache_settings settings;
-  const terms_function terms_of;
+  terms_function terms_of;
   const clock_reading now;
   const bool needs_contact = !settings.local && !settings.serve_unverified;  // others may invalidate what it has
   const cache_contents::span staleness = std::min(settings.max_staleness, ever);
   std::mutex forgetting;
   std::atomic<std::uint64_t> activation;
+  std::recursive_mutex closing;  // The destructor of a value or callback may remove the cache again.
+  bool is_emptied = false;
+  std::mutex listeners_mutex;
+  std::vector<std::weak_ptr<owned_callback>> listeners;  // with their executors
   runtime::event_hub<happening> events;
   std::optional<cache_copies> copies;
   local::cache_contents contents;
@@ -335,7 +391,7 @@ cache_core::cache_core(std::shared_ptr<impl> i) noexcept : impl_(std::move(i)) {
 
 cache_core::value cache_core::find(std::string_view key) const {
   auto& c = *impl_;
-  if (c.node->life.over() || !c.follows_node()) return nullptr;
+  if (c.is_over() || !c.follows_node()) return nullptr;
   return c.contents.find(key, c.now, c.trusted_until());
 }
 
@@ -343,7 +399,7 @@ cache_core::borrowed cache_core::borrow(std::string_view key) const noexcept {
   auto& c = *impl_;
   // The usual clock needs no call.
   const auto now = c.now == runtime::contact_page::now ? runtime::contact_page::now() : c.now();
-  if (c.node->life.over() || !c.follows_node() || now >= c.trusted_until()) [[unlikely]]
+  if (c.is_over() || !c.follows_node() || now >= c.trusted_until()) [[unlikely]]
     return {};
   const auto [what, by] = c.contents.borrow(key, now);
   return {what, by};
@@ -352,7 +408,8 @@ cache_core::borrowed cache_core::borrow(std::string_view key) const noexcept {
 void cache_core::give_back(void* loan) noexcept { static_cast<local::loan*>(loan)->end(); }
 
 cache_core::value cache_core::get(const std::string& key, const std::function<value()>& load) {
-  if (impl_->node->life.over()) runtime::or_throw(impl_->usable(key));
+  const cache_use use(impl_->gate);
+  if (impl_->is_over()) runtime::or_throw(impl_->usable(key));
   impl_->follow_node();
   return runtime::or_throw(impl_->contents.get(key, impl_->now(), load, impl_->now));
 }
@@ -360,12 +417,15 @@ cache_core::value cache_core::get(const std::string& key, const std::function<va
 std::vector<cache_core::value> cache_core::get_all(
     const std::vector<std::string>& keys,
     const std::function<std::vector<value>(const std::vector<std::size_t>&)>& load) {
-  if (impl_->node->life.over()) runtime::or_throw(impl_->usable({}));
+  const cache_use use(impl_->gate);
+  if (impl_->is_over()) runtime::or_throw(impl_->usable({}));
   impl_->follow_node();
   return runtime::or_throw(impl_->contents.get_all(keys, impl_->now(), load, impl_->now));
 }
 
 cache_core::value cache_core::peek(const std::string& key) const {
+  // It takes no pass, so that readers do not contend. Its caller may receive a value, so must not race with an unload.
+  runtime::or_throw(impl_->check_not_removed());
   impl_->follow_node();
   return impl_->contents.peek(key, impl_->now());
 }
@@ -398,6 +458,7 @@ bool cache_core::remove(const std::string& key) {
 }
 
 void cache_core::remove_all() {
+  const cache_use use(impl_->gate);
   runtime::or_throw(impl_->usable({}));
   auto copy = impl_->clear();
   runtime::or_throw(impl_->tell(std::nullopt, impl_->settings.synchronous, std::move(copy)));
@@ -408,6 +469,7 @@ void cache_core::remove_marked(std::string_view mark) {
   runtime::or_throw(machine::check_name("tag", mark));
   auto& c = *impl_;
   if (c.copies) return remove_all();
+  const cache_use use(c.gate);
   runtime::or_throw(c.usable({}));
   const wire::invalidate_cache request{c.name, {}, c.settings.synchronous, c.call.load().value,
                                        {},     {}, std::string(mark)};
@@ -418,6 +480,7 @@ void cache_core::remove_marked(std::string_view mark) {
 namespace {
 /// Removes it here at once.
 errand<void> remove_everywhere(cache_core::impl& i, const std::string& key) {
+  const cache_use use(i.gate);
   if (auto ok = i.takes(key); !ok) return tl::unexpected(ok.error());
   std::optional<wire::cache_copy> copy;
   i.contents.remove(key, i.now(), [&] {
@@ -451,7 +514,9 @@ errand<void> remove_with_lock(const std::shared_ptr<cache_core::impl>& i, const 
                        });
 }
 
-void remove_now(cache_core::impl& i, const std::string& key) { i.contents.remove(key, i.now()); }
+void remove_now(cache_core::impl& i, const std::string& key) {
+  if (const cache_use use(i.gate); use) i.contents.remove(key, i.now());
+}
 
 /// The value is the host's, and is destroyed on another thread.
 void forget_on_the_loop(cache_core::impl& i, const std::string& key) {
@@ -492,6 +557,8 @@ async_call<void> cache_core::async_invalidate(std::optional<held_lock> by, std::
 }
 
 std::vector<std::string> cache_core::keys() const {
+  const cache_use use(impl_->gate);
+  runtime::or_throw(impl_->check_not_removed());
   impl_->follow_node();
   return impl_->contents.keys(impl_->now());
 }
@@ -512,9 +579,17 @@ cache_stats cache_core::stats() const {
 }
 
 subscription cache_core::on_event(std::function<void(const happening&)> f, executor e) {
+  const cache_use use(impl_->gate);
+  runtime::or_throw(impl_->check_not_removed());
+  callback_owner owner(f, e);
+  {
+    const std::scoped_lock lock(impl_->listeners_mutex);
+    std::erase_if(impl_->listeners, [](const auto& listener) { return listener.expired(); });
+    impl_->listeners.insert(impl_->listeners.end(), owner.callbacks().begin(), owner.callbacks().end());
+  }
   auto calls = impl_->node->host->make_strand(std::move(e));
   const auto id = impl_->events.add(calls, std::move(f));
-  return made<subscription>(
+  return owner.subscribe(
       std::make_shared<runtime::strand_subscription>(calls, [i = impl_, id] { i->events.remove(id); }));
 }
 
@@ -569,7 +644,10 @@ struct cache_manager::impl {
                                        if (const auto* i = get_if<wire::invalidation_out>(&r)) c->on_invalidation(*i);
                                        if (const auto* v = get_if<wire::cache_verified>(&r)) c->on_verified(v->is);
                                      });
-      if (!stream) return tl::unexpected(stream.error());
+      if (!stream) {
+        c->close();  // The event loop may still refer to it.
+        return tl::unexpected(stream.error());
+      }
       c->call = stream->id;
       // A node publishes its contact with a majority only while it has caches, and only at the end of a turn. Another
       // round trip waits for that, so that its first cache does not discard its first value.
@@ -580,6 +658,30 @@ struct cache_manager::impl {
     caches.emplace(c->name, c);
     if (expires) c->threads.cleaner->post([c] { c->drop_expired(); });
     return c;
+  }
+
+  result<bool> remove(std::string_view name) {
+    if (!node->calls.here()) return tl::unexpected(detail::node_closed(false));
+    std::vector<cache_ptr> named;
+    std::unique_lock lock(mutex);
+    for (const auto& c : being_removed)
+      if (c->name == name) named.push_back(c);
+    const auto found = caches.find(name);
+    const bool exists = found != caches.end();
+    if (exists) named.push_back(found->second);
+    if (std::any_of(named.begin(), named.end(), [](const cache_ptr& c) { return c->is_calling(); }))
+      return fail(errc::in_callback, fmt::format("cache {} cannot be removed from one of its own callbacks: make the "
+                                                 "call on another thread",
+                                                 name));
+    if (exists) {
+      being_removed.push_back(found->second);
+      caches.erase(found);
+    }
+    lock.unlock();
+    for (const auto& c : named) c->close();
+    lock.lock();
+    if (exists) std::erase(being_removed, named.back());
+    return exists;
   }
 
   detail::cache_threads threads_for(const cache_settings& s, bool expires) {
@@ -604,6 +706,7 @@ struct cache_manager::impl {
   const std::shared_ptr<detail::node_core> node;
   mutable std::mutex mutex;
   std::map<std::string, cache_ptr, std::less<>> caches;
+  std::vector<cache_ptr> being_removed;  // Their names are free, but another remove() must wait for them too.
   detail::cache_threads threads;
 };
 
@@ -617,9 +720,14 @@ detail::cache_core cache_manager::open(std::string_view name, detail::cache_type
   return detail::cache_core(runtime::or_throw(impl_->open(name, std::move(types), s, std::move(terms))));
 }
 
+bool cache_manager::remove(std::string_view name) { return runtime::or_throw(impl_->remove(name)); }
+bool cache_manager::remove(std::string_view name, std::error_code& ec) {
+  return runtime::or_code(impl_->remove(name), ec);
+}
+
 void cache_manager::flush_all() {
   for (const auto& c : impl_->all())
-    if (c->settings.flushable) c->contents.clear();
+    if (const runtime::callback_gate::pass use(c->gate); use && c->settings.flushable) c->contents.clear();
 }
 
 std::vector<std::string> cache_manager::names() const {

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "api/core/callback_owner.hpp"
 #include "api/locks.hpp"
 #include "machine/check.hpp"
 
@@ -165,6 +166,7 @@ std::optional<lock_info> election::leader(std::error_code& ec) const {
 subscription election::watch(std::function<void(const std::optional<lock_info>&)> f, executor e) {
   const auto& node = locks_->node();
   if (node->life.over()) runtime::raise(detail::node_closed(node->calls.here()));
+  detail::callback_owner owner(f, e);
   auto strand = node->host->make_strand(std::move(e));
   // The stream begins with an event, which causes the first look.
   const auto id = node->calls.submit(
@@ -173,7 +175,7 @@ subscription election::watch(std::function<void(const std::optional<lock_info>&)
         if (holds_alternative<wire::event_out>(r)) w->look();
       });
   if (!id) runtime::raise({errc::limit, "the node is overloaded: start the watch again later"});
-  return detail::made<subscription>(
+  return owner.subscribe(
       std::make_shared<runtime::strand_subscription>(strand, [node, id] { node->calls.cancel(id); }));
 }
 

@@ -44,6 +44,10 @@ struct index_feed::impl : std::enable_shared_from_this<impl> {
         runtime::start_thread("coterie-index", [self = shared_from_this()] { self->run(); }));
   }
   void stop() noexcept;
+  /// Destroys the callbacks after stop(), because the event loop may keep this object for longer than their code.
+  void release_callbacks() noexcept {
+    if (node->calls.here() && !is_here()) index = {};
+  }
   void want_rebuild() noexcept {
     {
       const std::scoped_lock lock(mutex);
@@ -93,7 +97,7 @@ struct index_feed::impl : std::enable_shared_from_this<impl> {
 
   const std::shared_ptr<detail::node_core> node;
   const std::string name;
-  const index_functions index;
+  index_functions index;
   const index_feed_options opt;
 
   mutable std::mutex mutex;
@@ -352,7 +356,10 @@ index_feed& index_feed::operator=(index_feed&& other) noexcept {
   impl_ = std::move(other.impl_);
   return *this;
 }
-index_feed::~index_feed() { stop(); }
+index_feed::~index_feed() {
+  stop();
+  if (impl_) impl_->release_callbacks();
+}
 
 void index_feed::stop() noexcept {
   if (impl_) impl_->stop();

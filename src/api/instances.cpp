@@ -4,6 +4,7 @@
 #include <mutex>
 #include <optional>
 
+#include "api/core/callback_owner.hpp"
 #include "api/core/under_way.hpp"
 #include "services/clients/protocol.hpp"
 
@@ -112,6 +113,7 @@ async_call<instance_list> instance_registry::async_list(std::string_view applica
 
 subscription instance_registry::watch(std::string_view application, std::function<void(const instance_list&)> f,
                                       executor e) const {
+  detail::callback_owner owner(f, e);
   const auto strand = core_->host->make_strand(std::move(e));
   const auto watcher = std::make_shared<instance_watch>(core_, application, strand, std::move(f));
   const auto on_change = [watcher](const wire::response& r, bool) {
@@ -119,7 +121,7 @@ subscription instance_registry::watch(std::string_view application, std::functio
   };
   const auto id = runtime::or_throw(core_->calls.open(wire::watch_clients{std::string(application)}, on_change)).id;
   watcher->refresh_after(ms(0));
-  return detail::made<subscription>(
+  return owner.subscribe(
       std::make_shared<runtime::strand_subscription>(strand, [core = core_, id] { core->calls.cancel(id); }));
 }
 

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "api/core/callback_owner.hpp"
 #include "api/core/under_way.hpp"
 #include "api/exception_chain.hpp"
 #include "api/job_types.hpp"
@@ -238,9 +239,10 @@ class runner_entry final : public subscription_state, public std::enable_shared_
 // ---- calls ---------------------------------------------------------------------------------------------------------
 
 result<subscription> add_runner(job_core& c, std::string_view key, job_service::runner f, executor e) {
+  callback_owner owner(f, e);
   auto entry = std::make_shared<runner_entry>(c.node, std::move(f), std::move(e));
   if (auto ok = entry->open(std::string(key)); !ok) return tl::unexpected(ok.error());
-  return made<subscription>(std::move(entry));
+  return owner.subscribe(std::move(entry));
 }
 
 result<wire::add_job> job_to_add(std::string_view id, const job_config& config, const job_terms& terms, if_exists how) {

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "api/core/callback_owner.hpp"
 #include "api/core/under_way.hpp"
 #include "machine/check.hpp"
 #include "services/journals/protocol.hpp"
@@ -457,17 +458,19 @@ journal_page journal::read(std::uint64_t after, std::size_t max, std::error_code
 }
 subscription journal::follow(std::uint64_t after, std::function<void(const journal_page&)> f, executor e) const {
   or_throw(machine::check_journal(name_));
+  detail::callback_owner owner(f, e);
   auto s = std::make_shared<following>(core_, wire::read_journal{.journal = name_, .after = after, .wait = true},
                                        core_->host->make_strand(std::move(e)), std::move(f));
   s->read();
-  return detail::made<subscription>(std::move(s));
+  return owner.subscribe(std::move(s));
 }
 
 subscription journal::on_ready(std::function<void()> f, executor e) {
+  detail::callback_owner owner(f, e);
   auto w = std::make_shared<watch>(core_, wire::watch_journal{name_, consumer_}, core_->host->make_strand(std::move(e)),
                                    std::move(f));
   or_throw(w->begin());
-  return detail::made<subscription>(std::move(w));
+  return owner.subscribe(std::move(w));
 }
 
 // ---- without a thread that waits ------------------------------------------------------------------------------------

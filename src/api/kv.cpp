@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "api/core/callback_owner.hpp"
 #include "api/core/under_way.hpp"
 #include "api/queue_types.hpp"
 #include "services/kv/protocol.hpp"
@@ -198,9 +199,10 @@ class kv_watch final : public detail::subscription_state, public std::enable_sha
 };
 
 subscription begin_watch(const std::shared_ptr<node_core>& n, wire::watch_kv w, kv_store::handler f, executor e) {
+  detail::callback_owner owner(f, e);
   auto s = std::make_shared<kv_watch>(n, n->host->make_strand(std::move(e)), std::move(f));
   or_throw(s->begin(std::move(w)));
-  return detail::made<subscription>(std::move(s));
+  return owner.subscribe(std::move(s));
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "api/core/callback_owner.hpp"
 #include "base/assert.hpp"
 #include "machine/check.hpp"
 #include "runtime/clocks.hpp"
@@ -359,9 +360,10 @@ pending_call lock_core::begin_acquire(std::string name, const lock_options& o, s
 
 void lock_core::async_acquire(std::string name, const lock_options& o, lock_service::on_acquired f,
                               std::optional<ms> wait, lock_kind kind) {
-  begin_acquire(std::move(name), o, wait, kind, {}, [host = node_->host, f = std::move(f)](call_result<lock_lease> r) {
+  const auto once = std::make_shared<lock_service::on_acquired>(std::move(f));
+  begin_acquire(std::move(name), o, wait, kind, {}, [host = node_->host, once](call_result<lock_lease> r) {
     auto lease = std::make_shared<lock_lease>(r ? std::move(r.value()) : lock_lease());
-    host->call_surely([f, code = r.code(), lease] { f(code, std::move(*lease)); });
+    host->call_surely([f = std::exchange(*once, nullptr), code = r.code(), lease] { f(code, std::move(*lease)); });
   });
 }
 
@@ -440,9 +442,10 @@ errand<void> take_away(std::string_view name, std::uint64_t fence) {
 }  // namespace
 
 subscription lock_core::on_event(std::function<void(const lock_event&)> f, executor e) {
+  callback_owner owner(f, e);
   auto calls = node_->host->make_strand(std::move(e));
   const auto id = events_.add(calls, std::move(f));
-  return made<subscription>(std::make_shared<runtime::strand_subscription>(
+  return owner.subscribe(std::make_shared<runtime::strand_subscription>(
       calls, [self = shared_from_this(), id] { self->events_.remove(id); }));
 }
 

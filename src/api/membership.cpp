@@ -5,6 +5,7 @@
 #include <mutex>
 #include <utility>
 
+#include "api/core/callback_owner.hpp"
 #include "api/edge.hpp"
 
 namespace coterie {
@@ -115,12 +116,13 @@ member member_from(wire::member_info m) {
 
 subscription watch_members(const std::shared_ptr<node_core>& core, std::function<void(const member_event&)> f,
                            executor e) {
+  callback_owner owner(f, e);
   const auto strand = core->host->make_strand(std::move(e));
   const auto on_event = [watch = std::make_shared<member_watch>(strand, std::move(f))](const wire::response& r, bool) {
     if (const auto* event = get_if<wire::membership_event>(&r)) watch->add(*event);
   };
   const auto id = runtime::or_throw(core->calls.open_anywhere(wire::watch_members{}, on_event)).id;
-  return made<subscription>(
+  return owner.subscribe(
       std::make_shared<runtime::strand_subscription>(strand, [core, id] { core->calls.cancel(id); }));
 }
 

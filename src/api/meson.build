@@ -8,6 +8,7 @@ sources = files(
   'c/transactions.cpp',
   'cache_copies.cpp',
   'caches.cpp',
+  'core/callback_owner.cpp',
   'core/calls.cpp',
   'core/host_calls.cpp',
   'core/life.cpp',

@@ -1,4 +1,5 @@
 // Messages behind the public API: limits checked here, the rest is the engine's (bus). Keeps nothing.
+#include "api/core/callback_owner.hpp"
 #include "api/core/node_core.hpp"
 #include "services/messages/message_rules.hpp"
 #include "services/messages/protocol.hpp"
@@ -35,6 +36,7 @@ void messenger::publish(std::string_view channel, std::string_view body, std::er
 
 subscription messenger::listen(std::string_view channel, std::function<void(const message&)> f, executor e) {
   or_throw(told(*core_, check_channel(core_->messages, channel)));
+  detail::callback_owner owner(f, e);
   auto calls = core_->host->make_strand(std::move(e));
   // From when the node has said that it listens.
   const auto stream = core_->calls.open_anywhere(
@@ -44,7 +46,7 @@ subscription messenger::listen(std::string_view channel, std::function<void(cons
       });
   if (!stream && stream.error().code == errc::limit) runtime::raise(stream.error());
   const auto id = stream ? stream->id : engine::call_id();  // a node that has stopped hears nothing
-  return detail::made<subscription>(
+  return owner.subscribe(
       std::make_shared<runtime::strand_subscription>(calls, [c = core_, id] { c->calls.cancel(id); }));
 }
 

@@ -1,4 +1,7 @@
 // The node of the public API: it makes the services, and passes all else on to api/core.
+#include <chrono>
+#include <cstdio>
+#include <cstdlib>
 #include <tuple>
 #include <utility>
 
@@ -7,7 +10,6 @@
 #include "api/health.hpp"
 #include "api/membership.hpp"
 #include "api/queue_types.hpp"
-#include "base/assert.hpp"
 #include "machine/check.hpp"
 #include "services/journals/protocol.hpp"
 
@@ -58,8 +60,12 @@ struct node::impl {
         messages(detail::made<messenger>(core)),
         kv(detail::made<kv_store>(core)) {}
   ~impl() {
-    const auto r = core->stop(ms(5'000));
-    COTERIE_ASSERT(r);  // not inside one of the node's own callbacks
+    if (!core->host->is_callback_thread() && !core->calls.on_loop_thread() && core->stop(ms(5'000))) return;
+    std::fputs(
+        "coterie: a node was destroyed in one of its own callbacks, e.g. because a completion handler held the last "
+        "shared_ptr to the node's owner: capture a weak_ptr, or destroy the node on another thread\n",
+        stderr);
+    std::abort();
   }
 
   const std::shared_ptr<detail::node_core> core;
@@ -200,6 +206,9 @@ node_state node::state() const noexcept { return impl_->core->life.state(); }
 std::string node::end_reason() const { return impl_->core->life.end_reason(); }
 subscription node::on_state(std::function<void(node_state)> f, executor e) {
   return detail::life::on_state(impl_->core->shared_life(), std::move(f), std::move(e));
+}
+bool node::wait_for_completions(ms timeout) const {
+  return impl_->core->host->completions.wait_for_others(std::chrono::steady_clock::now() + detail::bounded(timeout));
 }
 bool node::ready() const {
   const auto s = impl_->core->calls.ask(wire::get_status{});

@@ -5,6 +5,7 @@
 #include <future>
 #include <utility>
 
+#include "api/core/callback_owner.hpp"
 #include "api/core/under_way.hpp"
 #include "base/assert.hpp"
 #include "services/messages/protocol.hpp"
@@ -139,6 +140,7 @@ const char* to_string(node_answer::kind k) noexcept {
 }
 
 subscription messenger::answer(std::string_view channel, std::function<std::string(const message&)> f, executor e) {
+  detail::callback_owner owner(f, e);
   auto calls = core_->host->make_strand(std::move(e));
   const auto stream =
       core_->calls.open_anywhere(wire::take_questions{std::string(channel)},
@@ -159,7 +161,7 @@ subscription messenger::answer(std::string_view channel, std::function<std::stri
                                  });
   if (!stream && stream.error().code != errc::closed) runtime::raise(stream.error());
   const auto id = stream ? stream->id : engine::call_id();  // a node that has stopped is asked nothing
-  return detail::made<subscription>(
+  return owner.subscribe(
       std::make_shared<runtime::strand_subscription>(calls, [c = core_, id] { c->calls.cancel_and_wait(id); }));
 }
 
@@ -197,8 +199,8 @@ async_call<std::vector<node_answer>> messenger::async_ask_all(std::string_view c
 void messenger::async_ask(std::string_view node, std::string_view channel, std::string_view body, on_answers f,
                           std::optional<ms> timeout) {
   gather(*core_, {std::string(node), std::string(channel), std::string(body)}, timeout,
-         [core = core_, f = std::move(f)](result<answers> r) {
-           core->host->call_surely([f, r = std::move(r)]() mutable {
+         [core = core_, once = std::make_shared<on_answers>(std::move(f))](result<answers> r) {
+           core->host->call_surely([f = std::exchange(*once, nullptr), r = std::move(r)]() mutable {
              if (r)
                f({}, from_wire(std::move(*r)));
              else

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "api/core/callback_owner.hpp"
 #include "api/exception_chain.hpp"
 #include "api/queue_types.hpp"
 #include "machine/limits.hpp"
@@ -282,9 +283,10 @@ result<subscription> start_worker(std::shared_ptr<node_core> n, std::string queu
     return fail(at_a_time < 1 ? errc::bad_argument : errc::limit,
                 fmt::format("a worker's concurrency must be 1 to {}, not {}", most, at_a_time));
   if (auto ok = n->calls.may_wait(); !ok) return tl::unexpected(ok.error());
+  callback_owner owner(f, e);
   auto w = std::make_shared<queue_worker>(std::move(n), std::move(queue_name), std::move(f), at_a_time, std::move(e));
   if (auto ok = w->open(); !ok) return tl::unexpected(ok.error());
-  return made<subscription>(std::move(w));
+  return owner.subscribe(std::move(w));
 }
 
 }  // namespace coterie::detail

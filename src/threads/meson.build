@@ -1,5 +1,6 @@
 sources = files(
   'call_limit.cpp',
+  'callback_gate.cpp',
   'callbacks.cpp',
   'forked_descriptors.cpp',
   'host_process.cpp',

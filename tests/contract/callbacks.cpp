@@ -82,3 +82,30 @@ TEST_CASE("async_ask completes with closed on a stopped node") {
   w[0].messages().async_ask("a", "c", "", [&](std::error_code ec, const std::vector<node_answer>&) { codes.put(ec); });
   CHECK(codes.take() == errc::closed);
 }
+
+TEST_CASE("bound_executor() advises activation only on a passive node") {
+  three_nodes cluster(20s);
+  const std::vector seeds{cluster[0].address(), cluster[1].address(), cluster[2].address()};
+  for (auto& n : cluster.list) n.stop(0ms);
+  const auto alone = start_node("a", cluster.home, seeds, {.bind = seeds[0], .session_ttl = 20s});
+  CHECK(thrown([&] { alone.bound_executor()([] {}); }).says("has no quorum"));
+  hosts w(1);
+  w[0].passivate();
+  CHECK(thrown([&] { w[0].bound_executor()([] {}); }).says("activate it"));
+}
+
+TEST_CASE("wait_for_completions() waits for a running completion handler, and for its destruction") {
+  mailbox<bool> started, may_return;
+  hosts w(1);
+  auto captured = std::make_shared<int>();
+  const std::weak_ptr<int> handler = captured;
+  w[0].async_members().start([&, captured = std::move(captured)](const auto&) {
+    started.put(true);
+    may_return.take();
+  });
+  started.take();
+  CHECK_FALSE(w[0].wait_for_completions(1ms));
+  may_return.put(true);
+  CHECK(w[0].wait_for_completions(patience));
+  CHECK(handler.expired());
+}

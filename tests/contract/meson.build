@@ -11,8 +11,8 @@ contracts = {
   # The same, of what only hosts' own threads touch.
   'hosts': {
     'uses': [api_dep, asio_dep],
-    'cases': ['async', 'c_interface', 'caches', 'call_limits', 'callbacks', 'config', 'elections', 'health', 'index_feed',
-      'membership', 'messages', 'node_settings', 'outcomes'],
+    'cases': ['async', 'c_interface', 'cache_removal', 'caches', 'call_limits', 'callbacks', 'config', 'elections', 'health',
+      'index_feed', 'membership', 'messages', 'node_settings', 'outcomes'],
     'apart': ['cache_options', 'instances', 'standard_names'], # One specializes a template; the others include Asio.
   },
   'queues': {'uses': api_dep, 'cases': ['queue_control', 'queue_history', 'queues']},

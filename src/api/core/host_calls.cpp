@@ -1,6 +1,7 @@
 #include "api/core/host_calls.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -61,9 +62,12 @@ void host_calls::retry_later(std::function<void()> f) {
 
 void host_calls::call(std::function<void()> f) {
   runtime::guarded(error_log(), "an executor", [&] {
-    executor_([self = shared_from_this(), f = std::move(f)] {
+    executor_([self = shared_from_this(), shared = std::make_shared<std::function<void()>>(std::move(f))] {
+      const runtime::callback_gate::pass running(self->completions);
+      // The executor may keep copies of this task. The handler is destroyed outside the scope, as it may own the node.
+      const auto handler = std::exchange(*shared, nullptr);
       const runtime::callback_scope scope(self.get(), self->opt_.callbacks != nullptr);
-      runtime::guarded(self->error_log(), "a callback", f);
+      runtime::guarded(self->error_log(), "a callback", handler);
     });
   });
 }

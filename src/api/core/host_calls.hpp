@@ -10,6 +10,7 @@
 #include "base/log.hpp"
 #include "runtime/log_thread.hpp"
 #include "settings/words.hpp"
+#include "threads/callback_gate.hpp"
 #include "threads/callbacks.hpp"
 #include "threads/host_process.hpp"
 
@@ -36,6 +37,10 @@ class host_calls : public std::enable_shared_from_this<host_calls> {
   bool is_calling() const noexcept { return runtime::callback_scope::inside(this); }
   /// Whether that callback runs on a thread of the node, which others need.
   bool forbids_waiting() const noexcept { return runtime::callback_scope::forbids_waiting(this); }
+  /// Returns true on the node's own callback thread, also while that destroys a callback.
+  bool is_callback_thread() const noexcept {
+    return callback_thread_ && runtime::callback_scope::inside(callback_thread_.get());
+  }
 
   void report(log_level, const std::string&) const;
   /// Reports as errors what runtime::guarded catches. The function may outlive the node.
@@ -46,6 +51,9 @@ class host_calls : public std::enable_shared_from_this<host_calls> {
 
   /// The node's thread calls what it was handed; then no callback begins.
   void close();
+
+  /// A thread holds a pass while it runs and destroys a completion handler or a task of the application.
+  runtime::callback_gate completions;
 
  private:
   /// Runs `f` after a short delay, unless the node closes first.

@@ -1,9 +1,11 @@
 #include "api/core/life.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
+#include "api/core/callback_owner.hpp"
 #include "api/edge.hpp"
 
 namespace coterie::detail {
@@ -63,6 +65,15 @@ tl::unexpected<failure> waits_for_callbacks() {
       "a node cannot be activated or passivated from one of its own callbacks: make the call on another thread");
 }
 
+/// Returns why a node in this state accepts no tasks, and what the application can do.
+const char* refusal_of_tasks(node_state s) noexcept {
+  if (s == node_state::passive || s == node_state::passivating)
+    return "the node is not active: activate it, or use another node";
+  if (s == node_state::stopping || s == node_state::leaving) return "the node is stopping: use another node";
+  return "the node is not active yet, because it has not joined its cluster or has no quorum: wait with wait_ready(), "
+         "or use another node";
+}
+
 }  // namespace
 
 void life::on_phase(const engine::phase_changed& p) {
@@ -83,11 +94,12 @@ void life::on_halted(const engine::halted& h) {
 }
 
 subscription life::on_state(const std::shared_ptr<life>& self, std::function<void(node_state)> f, executor e) {
+  callback_owner owner(f, e);
   auto strand = self->host_.make_strand(std::move(e));
   const std::scoped_lock lock(self->state_mutex_);
   const auto id = self->state_hub_.add(strand, f);
   strand->post([f, s = self->state_.load()] { f(s); });
-  return made<subscription>(
+  return owner.subscribe(
       std::make_shared<runtime::strand_subscription>(strand, [self, id] { self->state_hub_.remove(id); }));
 }
 
@@ -223,10 +235,11 @@ executor life::bound_executor(std::weak_ptr<life> of) {
     const auto self = weak.lock();
     if (!self || self->over()) runtime::raise(node_closed(!self || self->here()));
     const std::scoped_lock lock(self->work_mutex_);
-    if (!self->gate())
-      runtime::raise({errc::passive, "the node is not active: activate it, or use another node", 0, 0});
-    self->work_.post(
-        [log = self->host_.error_log(), f = std::move(f)] { runtime::guarded(log, "a task posted to the node", f); });
+    if (!self->gate()) runtime::raise({errc::passive, refusal_of_tasks(self->state()), 0, 0});
+    self->work_.post([host = self->host_.shared_from_this(), f = std::move(f)]() mutable {
+      const runtime::callback_gate::pass running(host->completions);
+      runtime::guarded(host->error_log(), "a task posted to the node", std::exchange(f, nullptr));
+    });
   };
 }
 

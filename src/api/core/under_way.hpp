@@ -12,6 +12,7 @@
 #include "api/core/errand.hpp"
 #include "api/core/node_core.hpp"
 #include "coterie/async.hpp"
+#include "threads/callback_gate.hpp"
 
 namespace coterie::detail {
 
@@ -134,7 +135,14 @@ enum class effect { none, some };
 template <class T, class Begin>
 async_call<T> beginning_with(const node_core& n, effect e, Begin begin) {
   const executor callbacks = [host = n.host](std::function<void()> f) { host->call_surely(std::move(f)); };
-  return made<async_call<T>>(std::move(begin), callbacks, e == effect::none);
+  // The finish<T> is code of the application, so it is destroyed right after its call, whoever still has a copy.
+  auto begin_tracked = [host = n.host, begin = std::move(begin)](std::optional<ms> limit, finish<T> f) mutable {
+    return begin(limit, [host, once = std::make_shared<finish<T>>(std::move(f))](call_result<T> r) {
+      const runtime::callback_gate::pass running(host->completions);
+      std::exchange(*once, nullptr)(std::move(r));
+    });
+  };
+  return made<async_call<T>>(std::move(begin_tracked), callbacks, e == effect::none);
 }
 
 template <class T>
