@@ -17,7 +17,7 @@ int main() {
   const std::scoped_lock only_one(turn);  // Excludes all other threads in the cluster.
 
   auto orders = node.open_journal("shop.orders");
-  orders.enqueue("created", R"({"id": 17})");  // The entry is durable on a quorum when this returns.
+  orders.append({.type = "created", .message = R"({"id": 17})"});  // It is durable on a quorum when this returns.
   const auto done = orders.process(100, [](auto entries) {
     for (const auto& e : entries) std::cout << e.id << ' ' << e.type << ' ' << e.message << '\n';
     return coterie::processed::all();

@@ -1,26 +1,29 @@
 # Each example is compiled as a host would compile it, against the public headers and libcoterie alone, and run.
 examples = [
+  'catalogue_plugin',
   'embed_min',
   'search_service',
   'session_store',
 ]
 if have_libcoterie
+  # The examples must use only the standard forms of the API.
+  example_dep = declare_dependency(compile_args: ['-DCOTERIE_WARN_DEPRECATED', '-Werror=deprecated-declarations'], dependencies: coterie_dep)
   foreach name : examples
-    test('example_' + name, executable('example_' + name, name + '.cpp', dependencies: coterie_dep, override_options: hardly_run),
+    test('example_' + name, executable('example_' + name, name + '.cpp', dependencies: example_dep, override_options: hardly_run),
       suite: 'examples',
       timeout: 60,
     )
   endforeach
   test('example_asio_service',
-    executable('example_asio_service', 'asio_service.cpp', dependencies: [coterie_dep, asio_dep], override_options: 'optimization=0'),
+    executable('example_asio_service', 'asio_service.cpp', dependencies: [example_dep, asio_dep], override_options: 'optimization=0'),
     suite: 'examples',
     timeout: 60,
   )
   if add_languages('c', native: false, required: false)
-    c_host = executable('example_c_host', 'c_host.c', dependencies: [coterie_dep, dependency('threads')], override_options: 'c_std=c11')
+    c_host = executable('example_c_host', 'c_host.c', dependencies: [example_dep, dependency('threads')], override_options: 'c_std=c11')
     in_a_new_home = 'home=$(mktemp -d) && "$0" "$home" | grep -x "welcome: ann" && rm -r "$home"'
     test('example_c_host', find_program('sh'), args: ['-c', in_a_new_home, c_host], suite: 'examples', timeout: 60)
   endif
   # A server: tests/integration/balancers.py runs it.
-  executable('example_web_host', 'web_host.cpp', dependencies: [coterie_dep, beast_dep, dependency('threads')], override_options: hardly_run)
+  executable('example_web_host', 'web_host.cpp', dependencies: [example_dep, beast_dep, dependency('threads')], override_options: hardly_run)
 endif

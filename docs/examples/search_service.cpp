@@ -142,7 +142,9 @@ class search_node {
   coterie::node& node() { return node_; }
 
   /// Adds a document. It is durable on a quorum when this returns, and every node indexes it soon afterwards.
-  void add(const std::string& id, const std::string& text) { documents_.enqueue(id, text, "doc-" + id); }
+  void add(const std::string& id, const std::string& text) {
+    documents_.append({.type = id, .message = text}, coterie::append_options().idempotency_key("doc-" + id));
+  }
 
   std::set<std::string> find(const std::string& word) const { return index_.find(word); }
   coterie::index_feed& feed() { return feed_; }
@@ -271,7 +273,7 @@ int main() try {
     const auto all_here = [&] {
       return std::all_of(nodes.begin(), nodes.end(), [](auto& n) {
         const auto members = n->node().members();
-        return std::count_if(members.begin(), members.end(), [](const auto& m) { return m.state == "alive"; }) == 3;
+        return std::ranges::count(members, coterie::member_state::alive, &coterie::member::typed_state) == 3;
       });
     };
     expect(eventually(all_here), "three nodes know each other");

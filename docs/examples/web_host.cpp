@@ -55,7 +55,8 @@ class counters {
     if (!entries_.wait_visible(5s)) throw coterie::error(coterie::errc::timeout, "the cluster is too slow");
     auto c = latest(session);
     if (!key.empty() && key == c.key) return c.count;
-    entries_.enqueue(session, std::to_string(turn.fence()) + ' ' + std::to_string(++c.count) + ' ' + key);
+    const auto record = std::to_string(turn.fence()) + ' ' + std::to_string(++c.count) + ' ' + key;
+    entries_.append({.type = session, .message = record});
     if (!turn.held()) throw coterie::error(coterie::errc::lock_lost, "another host may have been faster");
     return c.count;
   }
@@ -266,7 +267,9 @@ int main(int count, char** words) try {
   settings.set("name", words[1]).set("cluster", "web").set("bind", words[2]).set("data", words[3]);
   settings.set("seeds", std::vector<std::string>(words + 4, words + count));
   settings.set("insecure", true);  // No encryption: use only on a trusted network.
-  settings.on_log([](const std::string& line) { std::cerr << line << std::endl; });
+  settings.on_log_message([](coterie::log_severity severity, const std::string& message) {
+    std::cerr << to_string(severity) << ' ' << message << std::endl;
+  });
   auto node = coterie::node::start(settings);
   site web(node);
   web.open(words[2]);

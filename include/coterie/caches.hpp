@@ -20,6 +20,7 @@
 
 #include "coterie/async.hpp"
 #include "coterie/common.hpp"
+#include "coterie/legacy/deprecation.h"
 #include "coterie/serializer.hpp"
 
 namespace coterie {
@@ -69,7 +70,7 @@ struct entry_terms;
 /// calls it for each value that is loaded, put or received from another node.
 using entry_options = entry_terms;
 /// Older name of entry_options.
-struct entry_terms {
+struct COTERIE_DEPRECATED_NAME("use entry_options") entry_terms {
   /// This entry's TTL, counted from when the value was loaded or put. If cache_settings also sets an expiry, the entry
   /// expires at whichever time comes first.
   std::optional<ms> expire_after{};
@@ -311,8 +312,6 @@ class cache {
   /// no `per_entry` callback was passed to cache_manager::get(), the cache does not track tags and this call clears all
   /// of its entries. Fails with errc::bad_name unless the tag is 1 to 255 bytes of printable UTF-8.
   void remove_tagged(std::string_view tag) { core_.remove_marked(tag); }
-  /// Older name of remove_tagged().
-  void remove_marked(std::string_view tag) { remove_tagged(tag); }
   /// Invalidates the key and blocks until every live node has applied the invalidation. Fails with errc::indeterminate
   /// after `timeout`, and with errc::limit if 65,536 calls are already pending on this node; in both cases the
   /// invalidation continues in the background. Fails with errc::in_callback on the node's callback thread.
@@ -340,10 +339,10 @@ class cache {
   async_call<void> async_invalidate(const held_lock& by, const K& key, ms timeout) {
     return core_.async_invalidate(by, detail::encode_key(key), timeout);
   }
-  auto async_invalidate(const K& key, ms timeout, auto token) {
+  auto async_invalidate(const K& key, any_duration timeout, auto token) {
     return async_invalidate(key, timeout)(std::move(token));
   }
-  auto async_invalidate(const held_lock& by, const K& key, ms timeout, auto token) {
+  auto async_invalidate(const held_lock& by, const K& key, any_duration timeout, auto token) {
     return async_invalidate(by, key, timeout)(std::move(token));
   }
 
@@ -369,6 +368,28 @@ class cache {
         },
         std::move(on));
   }
+
+  // ---- Overloads that round other durations (see coterie/chrono.hpp)
+  void invalidate_and_wait(const K& key, detail::inexact_duration timeout) {
+    invalidate_and_wait(key, timeout.rounded);
+  }
+  void invalidate_and_wait(const K& key, detail::inexact_duration timeout, std::error_code& ec) {
+    invalidate_and_wait(key, timeout.rounded, ec);
+  }
+  void invalidate_and_wait(const held_lock& by, const K& key, detail::inexact_duration timeout) {
+    invalidate_and_wait(by, key, timeout.rounded);
+  }
+  void invalidate_and_wait(const held_lock& by, const K& key, detail::inexact_duration timeout, std::error_code& ec) {
+    invalidate_and_wait(by, key, timeout.rounded, ec);
+  }
+  async_call<void> async_invalidate(const K& key, detail::inexact_duration timeout) {
+    return async_invalidate(key, timeout.rounded);
+  }
+  async_call<void> async_invalidate(const held_lock& by, const K& key, detail::inexact_duration timeout) {
+    return async_invalidate(by, key, timeout.rounded);
+  }
+
+#include "coterie/legacy/cache.ipp"
 
  private:
   friend class cache_manager;
@@ -432,8 +453,6 @@ class local_cache {
   void remove_all() { core_.remove_all(); }
   /// Invalidates all entries that have the tag. See cache::remove_tagged().
   void remove_tagged(std::string_view tag) { core_.remove_marked(tag); }
-  /// Older name of remove_tagged().
-  void remove_marked(std::string_view tag) { remove_tagged(tag); }
   /// Returns the cached keys, in no particular order.
   std::vector<K> keys() const {
     std::vector<K> r;
@@ -445,6 +464,8 @@ class local_cache {
   cache_stats stats() const { return core_.stats(); }
   /// Returns the name of the cache.
   const std::string& name() const noexcept { return core_.name(); }
+
+#include "coterie/legacy/cache.ipp"
 
  private:
   friend class cache_manager;

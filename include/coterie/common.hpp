@@ -1,21 +1,20 @@
-// Types that all services share: time units, executors, timeouts and subscriptions.
+// Types that all services share: executors, timeouts and subscriptions.
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <initializer_list>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "coterie/abi.hpp"
+#include "coterie/chrono.hpp"  // IWYU pragma: export
 #include "coterie/error.hpp"
 
 namespace coterie {
-
-/// A duration in milliseconds.
-using ms = std::chrono::milliseconds;
-using wall_time = std::chrono::sys_time<std::chrono::milliseconds>;  ///< A point in time, in UTC.
 
 /// A function that decides where callbacks run. It must schedule its argument to run once, soon, on any thread. It must
 /// not run the argument inline or block, and it may be called from any thread. If no executor is given, callbacks run
@@ -53,6 +52,11 @@ class [[gnu::visibility("default")]] call_within {
   call_within(const call_within&) = delete;
   call_within& operator=(const call_within&) = delete;
 
+  // ---- Overloads that round other durations (see coterie/chrono.hpp)
+  [[nodiscard("the timeout lasts only as long as this object: store it in a variable")]] explicit call_within(
+      detail::inexact_duration limit) noexcept
+      : call_within(limit.rounded) {}
+
  private:
   const std::optional<ms> before_;
 };
@@ -61,6 +65,14 @@ namespace detail {
 struct subscription_state;
 /// Gives the library access to the private constructors of public classes.
 struct maker;
+
+/// Implements the inline to_string() functions. Those are templates, so that an application's own to_string() for the
+/// same enumeration takes precedence.
+template <class Enum>
+constexpr const char* enumerator_name(Enum value, std::initializer_list<const char*> names) noexcept {
+  const auto index = static_cast<std::size_t>(value);
+  return index < names.size() ? names.begin()[index] : "unknown";
+}
 
 /// The base of results that later versions can extend with further functions. Their layout never changes. They are
 /// immutable, thread-safe and cheap to copy, and may outlive their node. A default-constructed one is empty.

@@ -138,13 +138,15 @@ class config {
     return c->value ? std::shared_ptr<const T>(c, &*c->value) : initial_;
   }
   /// Stores a value of up to 64 KiB, and blocks until it is durable on a quorum. The value is retained for ten years.
-  /// If two calls race, the last writer wins. Has the same errors as journal::enqueue().
+  /// If two calls race, the last writer wins. Has the same errors as journal::append().
   void set(const T& value) {
     bytes out;
     S().encode(value, out);
-    const auto items = detail::config_entries::split(out, S::schema_version);
-    journal_.keep(std::chrono::days(3'650));
-    journal_.enqueue(items);
+    std::vector<journal_item> items;
+    for (auto& [type, message] : detail::config_entries::split(out, S::schema_version))
+      items.push_back({std::move(type), std::move(message)});
+    journal_.set_retention(std::chrono::days(3'650));
+    journal_.append(items);
     newest_.reset();
   }
 

@@ -14,6 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "coterie/legacy/deprecation.h"
 #include "coterie/version.h"
 
 #ifdef __cplusplus
@@ -108,7 +109,8 @@ int coterie_options_set(coterie_options*, const char* name, const char* text);
 /* Applies the process's COTERIE_NODE_... environment variables, which replace the values that were set before. Returns
  * COTERIE_BAD_ARGUMENT, and changes nothing, if a value is invalid or a name is misspelled. */
 int coterie_options_read_environment(coterie_options*);
-/* Passes the node's log lines to `f`, one at a time, on a dedicated thread. A line is valid until `f` returns. */
+/* Passes the node's log lines to `f`, one at a time, on a dedicated thread. A line is valid until `f` returns. It
+ * starts with its severity, which is "debug", "info", "warn" or "error", padded with spaces to six characters. */
 int coterie_options_on_log(coterie_options*, void (*f)(void* user, const char* line), void* user);
 /* Sets a string option, named as for `coterie run` (`data`, `bind`, `seeds`, ...). For a list, each call appends one
  * element. `tag` takes KEY=VALUE. Returns COTERIE_BAD_ARGUMENT if the option is unknown or is not a string. */
@@ -294,8 +296,8 @@ void coterie_lease_free(coterie_lease*);
 
 /* Campaigns in the named election. Whenever this node is the leader, `f` runs on a dedicated thread. It must return
  * when its stop token is triggered. */
-int coterie_stand(coterie_node*, const char* name, void (*f)(void* user, uint64_t fence, const coterie_stop*),
-                  void* user, coterie_subscription**);
+int coterie_campaign(coterie_node*, const char* name, void (*f)(void* user, uint64_t fence, const coterie_stop*),
+                     void* user, coterie_subscription**);
 /* Looks up an election's leader or a lock's owner. The result has no item if there is none. Otherwise, the item's
  * `name` is the node, `value` is the label and `number` is the fencing token. */
 coterie_call* coterie_leader(coterie_node*, const char* name);
@@ -310,11 +312,11 @@ coterie_call* coterie_queue_add(coterie_node*, const char* queue, const char* ty
                                 const char* key, const char* group, int64_t delay);
 /* The outcomes that a queue handler can return. */
 enum coterie_work {
-  COTERIE_DONE = 0,                  /* The entry is complete and leaves the queue. */
-  COTERIE_RETRY = 1,                 /* Retry after the backoff; dead-letter after the last attempt. */
-  COTERIE_REJECT = 2,                /* Dead-letter the entry now. */
-  COTERIE_TRY_AGAIN = COTERIE_RETRY, /* Older name of COTERIE_RETRY. */
-  COTERIE_REFUSED = COTERIE_REJECT   /* Older name of COTERIE_REJECT. */
+  COTERIE_DONE = 0,   /* The entry is complete and leaves the queue. */
+  COTERIE_RETRY = 1,  /* Retry after the backoff; dead-letter after the last attempt. */
+  COTERIE_REJECT = 2, /* Dead-letter the entry now. */
+  COTERIE_TRY_AGAIN COTERIE_DEPRECATED("use COTERIE_RETRY") = COTERIE_RETRY,
+  COTERIE_REFUSED COTERIE_DEPRECATED("use COTERIE_REJECT") = COTERIE_REJECT
 };
 /* Starts a worker that calls `f` for up to `concurrency` entries in parallel, each on its own thread. The item's `more`
  * is the fencing token. `f` returns a coterie_work and may write an error message to `why`, which holds 1,000 bytes
@@ -411,6 +413,12 @@ int coterie_publish(coterie_node*, const char* channel, const void* body, size_t
 /* Subscribes to a channel. In each item, `name` is the sending node, `value` is the message body and `number` is the
  * sender's sequence number. */
 int coterie_listen(coterie_node*, const char* channel, coterie_listener, void* user, coterie_subscription**);
+
+/* ---- Superseded functions */
+
+COTERIE_DEPRECATED("use coterie_campaign()")
+int coterie_stand(coterie_node*, const char* name, void (*f)(void* user, uint64_t fence, const coterie_stop*),
+                  void* user, coterie_subscription**);
 
 #pragma GCC visibility pop
 #ifdef __cplusplus

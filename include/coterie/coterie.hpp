@@ -4,6 +4,7 @@
 #include "coterie/async.hpp"          // IWYU pragma: export
 #include "coterie/backup.hpp"         // IWYU pragma: export
 #include "coterie/caches.hpp"         // IWYU pragma: export
+#include "coterie/chrono.hpp"         // IWYU pragma: export
 #include "coterie/common.hpp"         // IWYU pragma: export
 #include "coterie/config.hpp"         // IWYU pragma: export
 #include "coterie/election.hpp"       // IWYU pragma: export

@@ -9,7 +9,10 @@
 #include <utility>
 
 #include "coterie/common.hpp"
+#include "coterie/legacy/deprecation.h"
 #include "coterie/locks.hpp"
+
+COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
@@ -33,8 +36,6 @@ class [[gnu::visibility("default"), nodiscard("call campaign() to become a candi
   /// call fails with errc::limit if this node already runs 1,000 campaigns. It can also fail with errc::bad_name or
   /// errc::closed.
   subscription campaign(term lead, std::string label = {}) { return stand(std::move(lead), std::move(label)); }
-  /// Older name of campaign().
-  subscription stand(term, std::string label = {});
 
   /// Returns the current leader, or nullopt if there is none. Needs a quorum and has the same errors as
   /// cluster_mutex::info().
@@ -53,6 +54,8 @@ class [[gnu::visibility("default"), nodiscard("call campaign() to become a candi
   /// Returns the name of the election.
   const std::string& name() const noexcept { return name_; }
 
+#include "coterie/legacy/election.ipp"
+
  private:
   friend struct detail::maker;
   explicit election(std::shared_ptr<detail::lock_core>, std::string name) noexcept;
@@ -61,3 +64,5 @@ class [[gnu::visibility("default"), nodiscard("call campaign() to become a candi
 };
 
 }  // namespace coterie
+
+COTERIE_END_LEGACY_USE

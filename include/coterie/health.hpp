@@ -18,6 +18,12 @@ enum class health_severity : std::uint8_t {
   critical,  ///< Data is at risk, or this node cannot write.
 };
 
+/// Returns the name of the enumerator.
+template <class = void>
+constexpr const char* to_string(health_severity value) noexcept {
+  return detail::enumerator_name(value, {"notice", "warning", "critical"});
+}
+
 /// A problem of the cluster, or of some of its nodes, applications, queues or jobs.
 class [[gnu::visibility("default")]] health_condition : public detail::opaque_result {
  public:

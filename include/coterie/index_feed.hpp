@@ -101,6 +101,15 @@ class [[gnu::visibility("default")]] index_feed {
   /// does not wait.
   void stop() noexcept;
 
+  // ---- Overloads that round other durations (see coterie/chrono.hpp)
+  [[nodiscard("false means that the wait timed out")]] bool wait_current(detail::inexact_duration timeout) {
+    return wait_current(timeout.rounded);
+  }
+  [[nodiscard("false means that the wait timed out")]] bool wait_current(detail::inexact_duration timeout,
+                                                                         std::error_code & ec) {
+    return wait_current(timeout.rounded, ec);
+  }
+
  private:
   struct impl;
   std::shared_ptr<impl> impl_;

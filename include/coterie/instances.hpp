@@ -27,6 +27,12 @@ enum class instance_state : std::uint8_t {
   revoked,  ///< The session cannot be renewed, and keeps what it holds until it expires.
 };
 
+/// Returns the name of the enumerator.
+template <class = void>
+constexpr const char* to_string(instance_state value) noexcept {
+  return detail::enumerator_name(value, {"active", "passive", "revoked"});
+}
+
 /// Describes one client session. Processes that share an instance name have one session each.
 struct instance_info {
   std::uint64_t session = 0;                      ///< The session's id.

@@ -16,6 +16,9 @@
 
 #include "coterie/async.hpp"
 #include "coterie/common.hpp"
+#include "coterie/legacy/deprecation.h"
+
+COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
@@ -86,6 +89,17 @@ using schedule = std::variant<cron_schedule, interval, once>;
 [[gnu::visibility("default")]] std::optional<wall_time> next_run(const schedule&, wall_time after);
 [[gnu::visibility("default")]] std::optional<wall_time> next_run(const schedule&, wall_time after, std::error_code&);
 
+// ---- Overloads that round other times (see coterie/chrono.hpp)
+template <class Clock, class Duration>
+std::optional<wall_time> next_run(const schedule& when, std::chrono::time_point<Clock, Duration> after) {
+  return next_run(when, detail::round_time_down(after));
+}
+template <class Clock, class Duration>
+std::optional<wall_time> next_run(const schedule& when, std::chrono::time_point<Clock, Duration> after,
+                                  std::error_code& ec) {
+  return next_run(when, detail::round_time_down(after), ec);
+}
+
 // ---- Job definitions and results
 
 /// Selects how a job makes up for missed runs. A run is missed if it cannot be assigned to a node within a second of
@@ -125,6 +139,12 @@ enum class outcome {
   lost,     ///< The run was interrupted because its node crashed, stopped, was drained or lost its lease.
 };
 
+/// Returns the name of the enumerator.
+template <class = void>
+constexpr const char* to_string(outcome value) noexcept {
+  return detail::enumerator_name(value, {"success", "failed", "aborted", "unavailable", "skipped", "lost"});
+}
+
 /// A scalar value of a job parameter.
 using job_param = std::variant<std::int64_t, double, bool, std::string>;
 /// A job's named parameters. Each is a scalar or a list, and the total size is limited to 64 KiB.
@@ -160,7 +180,7 @@ struct job_terms;
 /// Additional settings of a job. They are separate from job_config to preserve binary compatibility.
 using job_options = job_terms;
 /// Older name of job_options.
-struct job_terms {
+struct COTERIE_DEPRECATED_NAME("use job_options") job_terms {
   std::map<std::string, std::string> tags{};  ///< The job runs only on nodes that have all of these tags (up to 16).
   /// How long to keep a finished job. A job with no future runs is deleted this long after its last run.
   ms keep = std::chrono::hours(7 * 24);
@@ -274,9 +294,6 @@ class [[gnu::visibility("default")]] job_service {
   /// stopped.
   void set_concurrency(std::size_t concurrency) { set_places(concurrency); }
   void set_concurrency(std::size_t concurrency, std::error_code & ec) { set_places(concurrency, ec); }
-  /// Older name of set_concurrency().
-  void set_places(std::size_t);
-  void set_places(std::size_t, std::error_code&);
 
   /// Creates a job with the given id. If the job already exists, `if_exists` decides whether it is kept or replaced.
   /// Returns true if the job was created or changed. The call is atomic, so several nodes can safely schedule the same
@@ -406,12 +423,40 @@ class [[gnu::visibility("default")]] job_service {
   auto async_output(std::string_view id, std::uint64_t run, auto token) const {
     return async_output(id, run)(std::move(token));
   }
-  auto async_stale_jobs(std::string_view of_runner, std::optional<ms> max_age, auto token) const {
+  auto async_stale_jobs(std::string_view of_runner, std::optional<any_duration> max_age, auto token) const {
     return async_stale_jobs(of_runner, max_age)(std::move(token));
   }
-  auto async_stale_history(std::string_view id, std::size_t max, std::optional<ms> max_age, auto token) const {
+  auto async_stale_history(std::string_view id, std::size_t max, std::optional<any_duration> max_age, auto token)
+      const {
     return async_stale_history(id, max, max_age)(std::move(token));
   }
+
+  // ---- Overloads that round other durations (see coterie/chrono.hpp)
+  stale<std::vector<job_details>> stale_jobs(std::string_view of_runner, detail::inexact_duration max_age) const {
+    return stale_jobs(of_runner, max_age.rounded);
+  }
+  stale<std::vector<job_details>> stale_jobs(std::string_view of_runner, detail::inexact_duration max_age,
+                                             std::error_code & ec) const {
+    return stale_jobs(of_runner, max_age.rounded, ec);
+  }
+  stale<std::vector<run_details>> stale_history(std::string_view id, std::size_t max, detail::inexact_duration max_age)
+      const {
+    return stale_history(id, max, max_age.rounded);
+  }
+  stale<std::vector<run_details>> stale_history(std::string_view id, std::size_t max, detail::inexact_duration max_age,
+                                                std::error_code & ec) const {
+    return stale_history(id, max, max_age.rounded, ec);
+  }
+  async_call<stale<std::vector<job_details>>> async_stale_jobs(std::string_view of_runner,
+                                                               detail::inexact_duration max_age) const {
+    return async_stale_jobs(of_runner, max_age.rounded);
+  }
+  async_call<stale<std::vector<run_details>>> async_stale_history(std::string_view id, std::size_t max,
+                                                                  detail::inexact_duration max_age) const {
+    return async_stale_history(id, max, max_age.rounded);
+  }
+
+#include "coterie/legacy/job_service.ipp"
 
  private:
   friend struct detail::maker;
@@ -420,3 +465,5 @@ class [[gnu::visibility("default")]] job_service {
 };
 
 }  // namespace coterie
+
+COTERIE_END_LEGACY_USE

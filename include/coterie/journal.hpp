@@ -15,13 +15,43 @@
 
 #include "coterie/async.hpp"
 #include "coterie/common.hpp"
+#include "coterie/legacy/deprecation.h"
+
+COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
 namespace detail {
 class node_core;
 class journal_turn;
+struct append_options_state;
 }  // namespace detail
+
+/// The contents of an entry to pass to journal::append() or kv_transaction::append_to_journal(). Both are UTF-8.
+struct journal_item {
+  std::string type{};     ///< An application-defined label of up to 255 characters.
+  std::string message{};  ///< The payload, up to 2,047 characters unless journal::set_max_message_length() allows more.
+};
+
+/// The settings of one call of journal::append():
+///
+///     orders.append({.type = "paid", .message = "17"}, coterie::append_options().only_with(mutex.guard()));
+///
+/// The layout of this class never changes. Copies are independent. An object must be modified by one thread at a time.
+class [[gnu::visibility("default")]] append_options {
+ public:
+  /// Sets an idempotency key for the whole call, which makes it safe to retry after errc::indeterminate. The journal
+  /// remembers the last 4,096 keys, but forgets a key once retention deletes its entry.
+  append_options& idempotency_key(std::string);
+  /// Makes the call conditional on a lock, as returned by cluster_mutex::guard(). The call fails with errc::lock_lost
+  /// if the lock has been lost or has passed to another owner, even one on this node. A call can depend on one lock, so
+  /// passing a second, different one fails with errc::bad_argument.
+  append_options& only_with(held_lock);
+
+ private:
+  friend struct detail::append_options_state;
+  std::shared_ptr<const detail::append_options_state> state_;
+};
 
 /// A journal entry. Ids increase in the order in which entries were appended.
 struct journal_entry {
@@ -91,26 +121,13 @@ class [[gnu::visibility("default")]] journal_batch {
 /// the call timeout and can also fail with errc::no_quorum, errc::timeout or errc::indeterminate.
 class [[gnu::visibility("default")]] journal {
  public:
-  /// Appends an entry and returns its id once it is durable on a quorum. Fails with errc::limit if `type` exceeds 255
-  /// UTF-8 characters or `message` exceeds 2,047. Use allow() to raise the limit for `message`.
-  ///
-  /// `key` is an optional idempotency key, which makes it safe to retry after errc::indeterminate. The journal
-  /// remembers the last 4,096 keys, but forgets a key once retention deletes its entry.
-  std::uint64_t enqueue(std::string_view type, std::string_view message, std::string_view key = {});
-  std::uint64_t enqueue(std::string_view type, std::string_view message, std::string_view key, std::error_code&);
-  /// A batch of (type, message) pairs to append.
-  using items = std::span<const std::pair<std::string, std::string>>;
+  /// Appends an entry and returns its id once it is durable on a quorum. Fails with errc::limit if the item's type or
+  /// message is too long.
+  std::uint64_t append(const journal_item&, const append_options& = {});
+  std::uint64_t append(const journal_item&, const append_options&, std::error_code&);
   /// Atomically appends up to 10,000 entries with a total size of up to 24 MiB, and returns their consecutive ids.
-  /// `key` is an optional idempotency key for the whole batch, which makes it safe to retry after errc::indeterminate.
-  std::vector<std::uint64_t> enqueue(items, std::string_view key = {});
-  std::vector<std::uint64_t> enqueue(items, std::string_view key, std::error_code&);
-
-  /// Appends an entry and returns its id, but only if the given lock is still held. The call fails with errc::lock_lost
-  /// if the lock has been lost or has passed to another owner, even one on this node. `key` is an optional idempotency
-  /// key, which makes it safe to retry after errc::indeterminate.
-  std::uint64_t enqueue(const held_lock&, std::string_view type, std::string_view message, std::string_view key = {});
-  std::uint64_t enqueue(const held_lock&, std::string_view type, std::string_view message, std::string_view key,
-                        std::error_code&);
+  std::vector<std::uint64_t> append(std::span<const journal_item>, const append_options& = {});
+  std::vector<std::uint64_t> append(std::span<const journal_item>, const append_options&, std::error_code&);
 
   /// A function that processes a batch of entries and returns how much of it succeeded.
   using handler = std::function<processed(std::span<const journal_entry>)>;
@@ -164,13 +181,13 @@ class [[gnu::visibility("default")]] journal {
   [[nodiscard("false means that the wait timed out")]] bool wait_visible(ms timeout, std::error_code&);
 
   /// Sets how long all nodes retain the journal's entries, from 1 s to 10 years. Needs a quorum.
-  void keep(ms retention);
-  void keep(ms retention, std::error_code&);
+  void set_retention(any_duration retention) { keep(retention); }
+  void set_retention(any_duration retention, std::error_code & ec) { keep(retention, ec); }
   /// Sets this journal's maximum message length, from 2,047 to 1,048,576 characters, on all nodes. Regardless of this
   /// setting, a message cannot exceed 1 MiB in bytes. Existing entries are not affected. Needs a quorum. Fails with
   /// errc::unavailable while any member runs coterie 0.1.0.
-  void allow(std::size_t characters);
-  void allow(std::size_t characters, std::error_code&);
+  void set_max_message_length(std::size_t characters) { allow(characters); }
+  void set_max_message_length(std::size_t characters, std::error_code & ec) { allow(characters, ec); }
 
   /// Returns a handle that reads this journal as the named consumer. Each consumer has its own durable read cursor on
   /// this node, which starts at the oldest entry. The returned handle uses that cursor for peek(), process(), count(),
@@ -212,10 +229,9 @@ class [[gnu::visibility("default")]] journal {
   const std::string& consumer_name() const noexcept { return consumer_; }
 
   // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
-  async_call<std::uint64_t> async_enqueue(std::string_view type, std::string_view message, std::string_view key = {});
-  async_call<std::vector<std::uint64_t>> async_enqueue_all(items list, std::string_view key = {});
-  async_call<std::uint64_t> async_enqueue(const held_lock& by, std::string_view type, std::string_view message,
-                                          std::string_view key = {});
+  async_call<std::uint64_t> async_append(const journal_item& item, const append_options& options = {});
+  async_call<std::vector<std::uint64_t>> async_append(std::span<const journal_item> list,
+                                                      const append_options& options = {});
   /// Fetches the next batch of up to `max` unprocessed entries asynchronously. If another batch from the same cursor is
   /// still being processed, the call waits for it first. Acknowledge the entries with journal_batch::async_finish().
   async_call<journal_batch> async_take(std::size_t max);
@@ -226,31 +242,23 @@ class [[gnu::visibility("default")]] journal {
   async_call<std::uint64_t> async_cursor() const;
   async_call<void> async_reset();
   async_call<bool> async_wait_visible(ms timeout);
-  async_call<void> async_keep(ms retention);
-  async_call<void> async_allow(std::size_t characters);
+  async_call<void> async_set_retention(any_duration retention) { return async_keep(retention); }
+  async_call<void> async_set_max_message_length(std::size_t characters) { return async_allow(characters); }
   async_call<std::vector<std::string>> async_consumers() const;
   async_call<void> async_remove_consumer(std::string_view name);
   /// Appends an entry asynchronously and delivers its id to an Asio completion token. Include coterie/asio.hpp to use
   /// any overload that takes a token.
-  auto async_enqueue(std::string_view type, std::string_view message, detail::token_but<std::string_view> auto token) {
-    return async_enqueue(type, message)(std::move(token));
+  auto async_append(const journal_item& item, detail::token_but<append_options> auto token) {
+    return async_append(item)(std::move(token));
   }
-  auto async_enqueue(std::string_view type, std::string_view message, std::string_view key, auto token) {
-    return async_enqueue(type, message, key)(std::move(token));
+  auto async_append(const journal_item& item, const append_options& options, auto token) {
+    return async_append(item, options)(std::move(token));
   }
-  auto async_enqueue_all(items list, detail::token_but<std::string_view> auto token) {
-    return async_enqueue_all(list)(std::move(token));
+  auto async_append(std::span<const journal_item> list, detail::token_but<append_options> auto token) {
+    return async_append(list)(std::move(token));
   }
-  auto async_enqueue_all(items list, std::string_view key, auto token) {
-    return async_enqueue_all(list, key)(std::move(token));
-  }
-  auto async_enqueue(const held_lock& by, std::string_view type, std::string_view message,
-                     detail::token_but<std::string_view> auto token) {
-    return async_enqueue(by, type, message)(std::move(token));
-  }
-  auto async_enqueue(const held_lock& by, std::string_view type, std::string_view message, std::string_view key,
-                     auto token) {
-    return async_enqueue(by, type, message, key)(std::move(token));
+  auto async_append(std::span<const journal_item> list, const append_options& options, auto token) {
+    return async_append(list, options)(std::move(token));
   }
   auto async_take(std::size_t max, auto token) { return async_take(max)(std::move(token)); }
   auto async_peek(std::size_t max, auto token) const { return async_peek(max)(std::move(token)); }
@@ -261,13 +269,29 @@ class [[gnu::visibility("default")]] journal {
   auto async_size(auto token) const { return async_size()(std::move(token)); }
   auto async_cursor(auto token) const { return async_cursor()(std::move(token)); }
   auto async_reset(auto token) { return async_reset()(std::move(token)); }
-  auto async_wait_visible(ms timeout, auto token) { return async_wait_visible(timeout)(std::move(token)); }
-  auto async_keep(ms retention, auto token) { return async_keep(retention)(std::move(token)); }
-  auto async_allow(std::size_t characters, auto token) { return async_allow(characters)(std::move(token)); }
+  auto async_wait_visible(any_duration timeout, auto token) { return async_wait_visible(timeout)(std::move(token)); }
+  auto async_set_retention(any_duration retention, auto token) {
+    return async_set_retention(retention)(std::move(token));
+  }
+  auto async_set_max_message_length(std::size_t characters, auto token) {
+    return async_set_max_message_length(characters)(std::move(token));
+  }
   auto async_consumers(auto token) const { return async_consumers()(std::move(token)); }
   auto async_remove_consumer(std::string_view name, auto token) {
     return async_remove_consumer(name)(std::move(token));
   }
+
+  // ---- Overloads that round other durations (see coterie/chrono.hpp)
+  [[nodiscard("false means that the wait timed out")]] bool wait_visible(detail::inexact_duration timeout) {
+    return wait_visible(timeout.rounded);
+  }
+  [[nodiscard("false means that the wait timed out")]] bool wait_visible(detail::inexact_duration timeout,
+                                                                         std::error_code & ec) {
+    return wait_visible(timeout.rounded, ec);
+  }
+  async_call<bool> async_wait_visible(detail::inexact_duration timeout) { return async_wait_visible(timeout.rounded); }
+
+#include "coterie/legacy/journal.ipp"
 
  private:
   friend class index_feed;
@@ -278,3 +302,5 @@ class [[gnu::visibility("default")]] journal {
 };
 
 }  // namespace coterie
+
+COTERIE_END_LEGACY_USE

@@ -12,7 +12,12 @@
 
 #include "coterie/async.hpp"
 #include "coterie/common.hpp"
+#include "coterie/journal.hpp"
+#include "coterie/legacy/deprecation.h"
+#include "coterie/legacy/kv_step.hpp"  // IWYU pragma: export
 #include "coterie/queue.hpp"
+
+COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
@@ -68,78 +73,27 @@ struct kv_change {
   bool more = false;
 };
 
+/// Returns the name of the enumerator.
+template <class = void>
+constexpr const char* to_string(kv_change::kind value) noexcept {
+  return detail::enumerator_name(value, {"put", "removed", "ended", "missed"});
+}
+
 /// The outcome of a committed transaction.
 struct transaction_result {
   std::uint64_t revision = 0;             ///< The store revision after the transaction.
-  std::vector<std::uint64_t> enqueued{};  ///< The entry id for each kv_transaction::enqueue(), in order.
-  std::vector<std::uint64_t> appended{};  ///< The entry id for each kv_transaction::append(), in order.
-};
-
-/// The older form of kv_transaction, which holds only operations on keys. It converts to a kv_transaction.
-class kv_step {
- public:
-  /// See kv_transaction::if_revision().
-  kv_step& if_revision(std::string_view key, std::uint64_t revision) {
-    conditions_.push_back({std::string(key), revision});
-    return *this;
-  }
-  /// See kv_transaction::only_with().
-  kv_step& only_with(held_lock lock) {
-    if (lock_ && (lock_->name != lock.name || lock_->fence != lock.fence))
-      throw error(make_error_code(errc::bad_argument),
-                  "the transaction already depends on the lock '" + lock_->name + "' with fencing token " +
-                      std::to_string(lock_->fence) + ", and cannot also depend on '" + lock.name + "' with token " +
-                      std::to_string(lock.fence) + ": protect its keys with one lock, or use if_revision()");
-    lock_ = std::move(lock);
-    return *this;
-  }
-  /// See kv_transaction::put().
-  kv_step& put(std::string_view key, std::string_view value, ms ttl = {}) {
-    return with({action::put, std::string(key), std::string(value), 0, ttl});
-  }
-  /// See kv_transaction::add().
-  kv_step& add(std::string_view key, std::int64_t amount, ms ttl = {}) {
-    return with({action::add, std::string(key), {}, amount, ttl});
-  }
-  /// See kv_transaction::touch().
-  kv_step& touch(std::string_view key, ms ttl) { return with({action::touch, std::string(key), {}, 0, ttl}); }
-  /// See kv_transaction::remove().
-  kv_step& remove(std::string_view key) { return with({action::remove, std::string(key), {}, 0, {}}); }
-  /// See kv_transaction::remove_all().
-  kv_step& remove_all(std::string_view prefix) { return with({action::remove_all, std::string(prefix), {}, 0, {}}); }
-
- private:
-  friend struct detail::kv_steps;
-  enum class action { put, add, touch, remove, remove_all };
-  struct condition {
-    std::string key;
-    std::uint64_t revision;
-  };
-  struct change {
-    action what;
-    std::string key, value;
-    std::int64_t amount;
-    ms lasts;
-  };
-  kv_step& with(change c) {
-    changes_.push_back(std::move(c));
-    return *this;
-  }
-  std::vector<condition> conditions_;
-  std::vector<change> changes_;
-  std::optional<held_lock> lock_;
+  std::vector<std::uint64_t> enqueued{};  ///< The entry id for each kv_transaction::add_to_queue(), in order.
+  std::vector<std::uint64_t> appended{};  ///< The entry id for each kv_transaction::append_to_journal(), in order.
 };
 
 /// Builds an atomic transaction for kv_store::commit(). It can hold up to 1,000 conditions and operations with a total
 /// size of 8 MiB. Each operation sees the effects of the earlier ones. The builder is not thread-safe.
 ///
-/// A transaction can span keys, queues and journals. If it uses enqueue(), append(), if_current() or complete(), the
+/// A transaction can span keys, queues and journals. If it uses a queue or a journal, the
 /// commit fails with errc::unavailable below feature level 5 (see docs/how-to/upgrade.md).
 class kv_transaction {
  public:
   kv_transaction() = default;
-  /// Starts with the conditions and operations of a kv_step.
-  kv_transaction(kv_step keys) : keys_(std::move(keys)) {}
 
   /// Adds the condition that the key has this revision. Revision 0 requires that the key does not exist.
   kv_transaction& if_revision(std::string_view key, std::uint64_t revision) {
@@ -156,18 +110,18 @@ class kv_transaction {
     return *this;
   }
   /// Sets the key's value and TTL. A `ttl` of 0 means no expiry.
-  kv_transaction& put(std::string_view key, std::string_view value, ms ttl = {}) {
+  kv_transaction& put(std::string_view key, std::string_view value, any_duration ttl = {}) {
     keys_.put(key, value, ttl);
     return *this;
   }
   /// Adds `amount` to the counter stored at `key`, like kv_store::add(). `ttl` applies only if the operation creates
   /// the key.
-  kv_transaction& add(std::string_view key, std::int64_t amount, ms ttl = {}) {
+  kv_transaction& add(std::string_view key, std::int64_t amount, any_duration ttl = {}) {
     keys_.add(key, amount, ttl);
     return *this;
   }
   /// Resets the key's TTL, like kv_store::touch(). A `ttl` of 0 removes the expiry.
-  kv_transaction& touch(std::string_view key, ms ttl) {
+  kv_transaction& touch(std::string_view key, any_duration ttl) {
     keys_.touch(key, ttl);
     return *this;
   }
@@ -184,13 +138,12 @@ class kv_transaction {
   }
   /// Adds an item to a queue, like queue::add(). An item whose idempotency key is in use adds no entry, and the rest of
   /// the transaction is still applied.
-  kv_transaction& enqueue(std::string_view queue_name, queue_item item, enqueue_options options = {}) {
-    entries_.push_back({std::string(queue_name), std::move(item), std::move(options)});
-    return *this;
-  }
-  /// Appends an entry to a journal.
-  kv_transaction& append(std::string_view journal_name, std::string_view message, std::string_view type = {}) {
-    appends_.push_back({std::string(journal_name), std::string(type), std::string(message)});
+  [[gnu::visibility("default")]] kv_transaction& add_to_queue(std::string_view queue_name, queue_item item,
+                                                              const add_options& options = {});
+  /// Appends an entry to a journal, like journal::append(). Instead of append_options, use the transaction's own
+  /// conditions: only_with() for a lock, and if_revision() to make a retry safe.
+  kv_transaction& append_to_journal(std::string_view journal_name, journal_item item) {
+    appends_.push_back({std::string(journal_name), std::move(item.type), std::move(item.message)});
     return *this;
   }
   /// Makes the transaction conditional on the delivery that a queue handler received. The commit fails with
@@ -207,6 +160,8 @@ class kv_transaction {
     deliveries_.push_back({delivery.queue_name, delivery.id, delivery.fence, std::string(result)});
     return *this;
   }
+
+#include "coterie/legacy/kv_transaction.ipp"
 
  private:
   friend struct detail::kv_steps;
@@ -297,9 +252,6 @@ class [[gnu::visibility("default")]] kv_store {
   std::uint64_t put_with_ttl(std::string_view key, std::string_view value, ms ttl, std::error_code & ec) {
     return put_for(key, value, ttl, {}, ec);
   }
-  /// Older name of put_with_ttl().
-  std::uint64_t put_for(std::string_view key, std::string_view value, ms ttl, const kv_options& = {});
-  std::uint64_t put_for(std::string_view key, std::string_view value, ms ttl, const kv_options&, std::error_code&);
   /// Makes the key expire `ttl` from now, or never if `ttl` is 0. The revision does not change, and watches are not
   /// notified. Returns false if the key does not exist.
   bool touch(std::string_view key, ms ttl);
@@ -346,10 +298,6 @@ class [[gnu::visibility("default")]] kv_store {
       const kv_transaction&);
   [[nodiscard("check whether the transaction was applied")]] std::optional<transaction_result> commit(
       const kv_transaction&, std::error_code&);
-  /// The older form of commit(), which takes a kv_step and returns only the revision.
-  [[nodiscard("check whether the transaction was applied")]] std::optional<std::uint64_t> change(const kv_step&);
-  [[nodiscard("check whether the transaction was applied")]] std::optional<std::uint64_t> change(const kv_step&,
-                                                                                                 std::error_code&);
 
   /// A callback that receives the events of a watch.
   using handler = std::function<void(const kv_change&)>;
@@ -394,18 +342,21 @@ class [[gnu::visibility("default")]] kv_store {
   auto async_put(std::string_view key, std::string_view value, const kv_options& how, auto token) {
     return async_put(key, value, how)(std::move(token));
   }
-  auto async_put_with_ttl(std::string_view key, std::string_view value, ms ttl,
+  auto async_put_with_ttl(std::string_view key, std::string_view value, any_duration ttl,
                           detail::token_but<kv_options> auto token) {
     return async_put_with_ttl(key, value, ttl)(std::move(token));
   }
-  auto async_put_with_ttl(std::string_view key, std::string_view value, ms ttl, const kv_options& how, auto token) {
+  auto async_put_with_ttl(std::string_view key, std::string_view value, any_duration ttl, const kv_options& how,
+                          auto token) {
     return async_put_with_ttl(key, value, ttl, how)(std::move(token));
   }
-  auto async_touch(std::string_view key, ms ttl, auto token) { return async_touch(key, ttl)(std::move(token)); }
-  auto async_add(std::string_view key, std::int64_t amount, detail::token_but<ms> auto token) {
+  auto async_touch(std::string_view key, any_duration ttl, auto token) {
+    return async_touch(key, ttl)(std::move(token));
+  }
+  auto async_add(std::string_view key, std::int64_t amount, detail::token_but<any_duration> auto token) {
     return async_add(key, amount)(std::move(token));
   }
-  auto async_add(std::string_view key, std::int64_t amount, ms ttl, auto token) {
+  auto async_add(std::string_view key, std::int64_t amount, any_duration ttl, auto token) {
     return async_add(key, amount, ttl)(std::move(token));
   }
   auto async_compare_and_set(std::string_view key, std::uint64_t revision, std::string_view value,
@@ -432,18 +383,42 @@ class [[gnu::visibility("default")]] kv_store {
   }
   auto async_remove_all(std::string_view prefix, auto token) { return async_remove_all(prefix)(std::move(token)); }
   auto async_commit(const kv_transaction& txn, auto token) { return async_commit(txn)(std::move(token)); }
-  /// Older name of async_put_with_ttl().
-  async_call<std::uint64_t> async_put_for(std::string_view key, std::string_view value, ms ttl,
-                                          const kv_options& how = {});
-  auto async_put_for(std::string_view key, std::string_view value, ms ttl, detail::token_but<kv_options> auto token) {
-    return async_put_for(key, value, ttl)(std::move(token));
+
+  // ---- Overloads that round other durations (see coterie/chrono.hpp)
+  std::uint64_t put_with_ttl(std::string_view key, std::string_view value, detail::inexact_duration ttl,
+                             const kv_options& how = {}) {
+    return put_with_ttl(key, value, ttl.rounded, how);
   }
-  auto async_put_for(std::string_view key, std::string_view value, ms ttl, const kv_options& how, auto token) {
-    return async_put_for(key, value, ttl, how)(std::move(token));
+  std::uint64_t put_with_ttl(std::string_view key, std::string_view value, detail::inexact_duration ttl,
+                             const kv_options& how, std::error_code& ec) {
+    return put_with_ttl(key, value, ttl.rounded, how, ec);
   }
-  /// The asynchronous form of change(). It returns only the revision.
-  async_call<std::optional<std::uint64_t>> async_change(const kv_step&);
-  auto async_change(const kv_step& txn, auto token) { return async_change(txn)(std::move(token)); }
+  std::uint64_t put_with_ttl(std::string_view key, std::string_view value, detail::inexact_duration ttl,
+                             std::error_code & ec) {
+    return put_with_ttl(key, value, ttl.rounded, ec);
+  }
+  bool touch(std::string_view key, detail::inexact_duration ttl) { return touch(key, ttl.rounded); }
+  bool touch(std::string_view key, detail::inexact_duration ttl, std::error_code & ec) {
+    return touch(key, ttl.rounded, ec);
+  }
+  std::int64_t add(std::string_view key, std::int64_t amount, detail::inexact_duration ttl) {
+    return add(key, amount, ttl.rounded);
+  }
+  std::int64_t add(std::string_view key, std::int64_t amount, detail::inexact_duration ttl, std::error_code & ec) {
+    return add(key, amount, ttl.rounded, ec);
+  }
+  async_call<std::uint64_t> async_put_with_ttl(std::string_view key, std::string_view value,
+                                               detail::inexact_duration ttl, const kv_options& how = {}) {
+    return async_put_with_ttl(key, value, ttl.rounded, how);
+  }
+  async_call<bool> async_touch(std::string_view key, detail::inexact_duration ttl) {
+    return async_touch(key, ttl.rounded);
+  }
+  async_call<std::int64_t> async_add(std::string_view key, std::int64_t amount, detail::inexact_duration ttl) {
+    return async_add(key, amount, ttl.rounded);
+  }
+
+#include "coterie/legacy/kv_store.ipp"
 
  private:
   friend struct detail::maker;
@@ -452,3 +427,5 @@ class [[gnu::visibility("default")]] kv_store {
 };
 
 }  // namespace coterie
+
+COTERIE_END_LEGACY_USE

@@ -13,6 +13,9 @@
 
 #include "coterie/async.hpp"
 #include "coterie/common.hpp"
+#include "coterie/legacy/deprecation.h"
+
+COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
@@ -79,6 +82,12 @@ struct lock_event {
   std::string name;
   std::uint64_t fence = 0;
 };
+
+/// Returns the name of the enumerator.
+template <class = void>
+constexpr const char* to_string(lock_event::kind value) noexcept {
+  return detail::enumerator_name(value, {"lost", "released_at_exit_of_thread"});
+}
 
 /// An RAII owner of an acquired lock or semaphore permit. Ownership is not tied to a thread, so you can use it in
 /// coroutines and for work that moves between threads. The destructor releases the lock. Move-only. All operations
@@ -208,8 +217,8 @@ class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock
   /// Returns the fencing token, which increases with each new owner of the lock. It remains available until unlock(),
   /// even if the lock is lost. Returns 0 if this thread has not acquired the lock.
   std::uint64_t fence() const noexcept;
-  /// Returns the lock's name and fencing token. Pass the result to journal::enqueue(), kv_options::only_with or
-  /// cache::invalidate_and_wait() to make the write fail with errc::lock_lost if the lock is no longer held.
+  /// Returns the lock's name and fencing token. Pass the result to append_options::only_with(), kv_options::only_with
+  /// or cache::invalidate_and_wait() to make the write fail with errc::lock_lost if the lock is no longer held.
   held_lock guard() const;
   /// Returns true if this thread owns the lock and its lease is still valid.
   bool held() const noexcept;
@@ -245,9 +254,17 @@ class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock
   /// any overload that takes a token.
   auto async_lock(auto token) { return async_lock()(std::move(token)); }
   auto async_lock_shared(auto token) { return async_lock_shared()(std::move(token)); }
-  auto async_try_lock(ms wait, auto token) { return async_try_lock(wait)(std::move(token)); }
-  auto async_try_lock_shared(ms wait, auto token) { return async_try_lock_shared(wait)(std::move(token)); }
+  auto async_try_lock(any_duration wait, auto token) { return async_try_lock(wait)(std::move(token)); }
+  auto async_try_lock_shared(any_duration wait, auto token) { return async_try_lock_shared(wait)(std::move(token)); }
   auto async_info(auto token) const { return async_info()(std::move(token)); }
+
+  // ---- Overloads that round other durations (see coterie/chrono.hpp)
+  async_call<std::optional<lock_lease>> async_try_lock(detail::inexact_duration wait) {
+    return async_try_lock(wait.rounded);
+  }
+  async_call<std::optional<lock_lease>> async_try_lock_shared(detail::inexact_duration wait) {
+    return async_try_lock_shared(wait.rounded);
+  }
 
  private:
   friend struct detail::maker;
@@ -286,7 +303,20 @@ class [[gnu::visibility("default"), nodiscard("the handle holds no permit: call 
   /// Starts async_acquire() with an Asio completion token, such as asio::use_awaitable. Include coterie/asio.hpp to use
   /// any overload that takes a token.
   auto async_acquire(auto token) { return async_acquire()(std::move(token)); }
-  auto async_try_acquire(ms wait, auto token) { return async_try_acquire(wait)(std::move(token)); }
+  auto async_try_acquire(any_duration wait, auto token) { return async_try_acquire(wait)(std::move(token)); }
+
+  // ---- Overloads that round other durations (see coterie/chrono.hpp)
+  [[nodiscard("discarding the permit releases it")]] std::optional<lock_lease> try_acquire(
+      detail::inexact_duration wait) {
+    return try_acquire(wait.rounded);
+  }
+  [[nodiscard("discarding the permit releases it")]] std::optional<lock_lease> try_acquire(
+      detail::inexact_duration wait, std::error_code & ec) {
+    return try_acquire(wait.rounded, ec);
+  }
+  async_call<std::optional<lock_lease>> async_try_acquire(detail::inexact_duration wait) {
+    return async_try_acquire(wait.rounded);
+  }
 
  private:
   friend struct detail::maker;
@@ -310,18 +340,6 @@ class [[gnu::visibility("default")]] lock_service {
   /// 1 to 1,000. `name` must be 1 to 255 bytes of printable UTF-8.
   cluster_semaphore semaphore(std::string_view name, std::uint32_t permits, lock_options = {});
 
-  /// The callback of async_acquire(). It receives either an error or a lock_lease that owns the acquired lock.
-  using on_acquired = std::function<void(std::error_code, lock_lease)>;
-  /// Requests the named lock without blocking, and calls the callback once with the result, on the node's callback
-  /// executor. If the lock is still taken after `wait`, the callback receives errc::held. If `wait` is omitted, the
-  /// request waits indefinitely. Other errors are the same as for cluster_mutex::lock(). If the node's callback thread
-  /// has stopped, the callback runs on the calling thread and receives errc::closed.
-  void async_acquire(std::string_view name, lock_options, on_acquired, std::optional<ms> wait = {});
-  /// Requests a shared (reader) lock or a semaphore permit without blocking. If `permits` is 0, `name` is a lock;
-  /// otherwise it is a semaphore with that total number of permits. The callback is called once, with a lock_lease or
-  /// an error. `wait` limits the waiting time, which is unlimited by default. See async_acquire() for errors.
-  void async_acquire_shared(std::string_view name, lock_options, on_acquired, std::optional<ms> wait = {},
-                            std::uint32_t permits = 0);
   /// Forcibly releases the lock or permit that is held with this fencing token, on any node. The next owner may acquire
   /// it before the previous one is notified. Fails with errc::not_found if there is no such holder.
   void break_lock(std::string_view name, std::uint64_t fence);
@@ -351,9 +369,22 @@ class [[gnu::visibility("default")]] lock_service {
     return async_break_lock(name, fence)(std::move(token));
   }
   auto async_list(auto token) const { return async_list()(std::move(token)); }
-  auto async_stale_list(std::optional<ms> max_age, auto token) const {
+  auto async_stale_list(std::optional<any_duration> max_age, auto token) const {
     return async_stale_list(max_age)(std::move(token));
   }
+
+  // ---- Overloads that round other durations (see coterie/chrono.hpp)
+  stale<std::vector<lock_info>> stale_list(detail::inexact_duration max_age) const {
+    return stale_list(max_age.rounded);
+  }
+  stale<std::vector<lock_info>> stale_list(detail::inexact_duration max_age, std::error_code & ec) const {
+    return stale_list(max_age.rounded, ec);
+  }
+  async_call<stale<std::vector<lock_info>>> async_stale_list(detail::inexact_duration max_age) const {
+    return async_stale_list(max_age.rounded);
+  }
+
+#include "coterie/legacy/lock_service.ipp"
 
  private:
   friend struct detail::maker;
@@ -362,3 +393,5 @@ class [[gnu::visibility("default")]] lock_service {
 };
 
 }  // namespace coterie
+
+COTERIE_END_LEGACY_USE

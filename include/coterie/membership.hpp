@@ -8,12 +8,15 @@
 #include <vector>
 
 #include "coterie/common.hpp"
+#include "coterie/legacy/deprecation.h"
+
+COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
 /// The state of a member, as seen from this node.
 enum class member_state : std::uint8_t {
-  unknown,      ///< member::state names none of the other states.
+  unknown,      ///< The state is none of the others.
   alive,        ///< The member responds.
   suspect,      ///< The member has missed probes. It becomes alive again or unreachable.
   stopping,     ///< The member has announced a graceful shutdown. It remains a member.
@@ -21,6 +24,12 @@ enum class member_state : std::uint8_t {
   failed,       ///< The cluster has agreed, through the replicated log, that the member is down.
   left,         ///< The member has left the cluster or was removed from it.
 };
+
+/// Returns the name of the enumerator.
+template <class = void>
+constexpr const char* to_string(member_state value) noexcept {
+  return detail::enumerator_name(value, {"unknown", "alive", "suspect", "stopping", "unreachable", "failed", "left"});
+}
 
 /// The role of a member in consensus.
 enum class member_role : std::uint8_t {
@@ -30,15 +39,22 @@ enum class member_role : std::uint8_t {
   observer,  ///< The member only receives the replicated log.
 };
 
+/// Returns the name of the enumerator.
+template <class = void>
+constexpr const char* to_string(member_role value) noexcept {
+  return detail::enumerator_name(value, {"none", "voter", "standby", "observer"});
+}
+
 /// A cluster member, as seen from this node.
 struct member {
   std::string name;
   /// The node id, as 32 hexadecimal digits. It is stored in the node's data directory and survives restarts.
   std::string id;
   std::string address;  ///< The member's address, as HOST:PORT.
-  std::string state;    ///< One of "alive", "suspect", "stopping", "unreachable", "failed" and "left".
+  /// One of "alive", "suspect", "stopping", "unreachable", "failed" and "left".
+  COTERIE_DEPRECATED("use typed_state()") std::string state;
   /// The member's consensus role: "voter", "standby" or "observer". Empty while the local node has no replicated log.
-  std::string role;
+  COTERIE_DEPRECATED("use typed_role()") std::string role;
   std::string version;
   wall_time since;               ///< When the member entered its current state.
   std::optional<double> rtt_ms;  ///< The round-trip time to the member in milliseconds, if known.
@@ -46,9 +62,9 @@ struct member {
   bool leader = false, self = false;
   bool passive = false;  ///< True if the member is passive: it acquires no locks and runs no jobs or queue handlers.
 
-  /// Returns `state` as an enumerator.
+  /// Returns the member's state.
   [[gnu::visibility("default")]] member_state typed_state() const noexcept;
-  /// Returns `role` as an enumerator.
+  /// Returns the member's role in consensus.
   [[gnu::visibility("default")]] member_role typed_role() const noexcept;
 };
 
@@ -76,3 +92,5 @@ struct member_event {
 };
 
 }  // namespace coterie
+
+COTERIE_END_LEGACY_USE

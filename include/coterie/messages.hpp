@@ -11,6 +11,9 @@
 
 #include "coterie/async.hpp"
 #include "coterie/common.hpp"
+#include "coterie/legacy/deprecation.h"
+
+COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
@@ -104,14 +107,6 @@ class [[gnu::visibility("default")]] messenger {
   std::vector<node_answer> ask_all(std::string_view channel, std::string_view body, std::optional<ms> timeout,
                                    std::error_code&);
 
-  /// A callback that receives the replies to async_ask(), or an error code if the request failed.
-  using on_answers = std::function<void(std::error_code, std::vector<node_answer>)>;
-  /// Sends a request to `node`, or to all live nodes if `node` is empty, without blocking. The handler registered for
-  /// `channel` receives `body`. The callback is called once, when every target has replied or failed, or when `timeout`
-  /// elapses (by default the call timeout).
-  void async_ask(std::string_view node, std::string_view channel, std::string_view body, on_answers,
-                 std::optional<ms> timeout = {});
-
   // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
   /// Sends a request to one node asynchronously; see ask() for the result and errors. To set a timeout, call within()
   /// on the returned object.
@@ -128,6 +123,25 @@ class [[gnu::visibility("default")]] messenger {
     return async_ask_all(channel, body)(std::move(token));
   }
 
+  // ---- Overloads that round other durations (see coterie/chrono.hpp)
+  std::string ask(std::string_view node, std::string_view channel, std::string_view body,
+                  detail::inexact_duration timeout) {
+    return ask(node, channel, body, timeout.rounded);
+  }
+  std::string ask(std::string_view node, std::string_view channel, std::string_view body,
+                  detail::inexact_duration timeout, std::error_code & ec) {
+    return ask(node, channel, body, timeout.rounded, ec);
+  }
+  std::vector<node_answer> ask_all(std::string_view channel, std::string_view body, detail::inexact_duration timeout) {
+    return ask_all(channel, body, timeout.rounded);
+  }
+  std::vector<node_answer> ask_all(std::string_view channel, std::string_view body, detail::inexact_duration timeout,
+                                   std::error_code & ec) {
+    return ask_all(channel, body, timeout.rounded, ec);
+  }
+
+#include "coterie/legacy/messenger.ipp"
+
  private:
   friend struct detail::maker;
   explicit messenger(std::shared_ptr<detail::node_core>) noexcept;
@@ -135,3 +149,5 @@ class [[gnu::visibility("default")]] messenger {
 };
 
 }  // namespace coterie
+
+COTERIE_END_LEGACY_USE

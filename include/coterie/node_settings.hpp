@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "coterie/common.hpp"
+#include "coterie/legacy/deprecation.h"
 #include "coterie/version.h"
 
 namespace coterie {
@@ -24,6 +25,15 @@ struct settings_state;
 using setting_value =
     std::variant<bool, std::int64_t, ms, std::string, std::vector<std::string>, std::map<std::string, std::string>>;
 }  // namespace detail
+
+/// The severity of a log message, in ascending order.
+enum class log_severity : std::uint8_t { debug, info, warning, error };
+
+/// Returns the name of the enumerator.
+template <class = void>
+constexpr const char* to_string(log_severity value) noexcept {
+  return detail::enumerator_name(value, {"debug", "info", "warning", "error"});
+}
 
 /// The settings of a node, under the names that they have in the configuration file:
 ///
@@ -84,13 +94,18 @@ class [[gnu::visibility("default")]] node_settings {
   /// misspelled. The variables stay in the environment, so the application's child processes inherit them.
   node_settings& read_environment();
 
-  /// Sets the function that receives log lines, one at a time, on a dedicated thread. By default, warnings and errors
-  /// go to standard error.
-  node_settings& on_log(std::function<void(const std::string& line)>);
+  /// Sets the function that receives log messages of all severities, one at a time, on a dedicated thread. By default,
+  /// warnings and errors go to standard error.
+  node_settings& on_log_message(std::function<void(log_severity, const std::string& message)>);
   /// Sets the executor that runs the application's callbacks. By default, they run on a dedicated thread of the node.
   node_settings& run_callbacks_on(executor);
   /// If true, the node neither sends nor receives cache invalidations, regardless of each cache's own settings.
   node_settings& local_caches_only(bool = true);
+
+  // ---- Overloads that round other durations (see coterie/chrono.hpp)
+  node_settings& set(std::string_view name, detail::inexact_duration time) { return assign(name, time.rounded); }
+
+#include "coterie/legacy/node_settings.ipp"
 
  private:
   friend struct detail::settings_state;

@@ -1,7 +1,6 @@
 // Durable work queues. Each entry is delivered at least once, to one worker at a time. See docs/services/queues.md.
 #pragma once
 
-#include <algorithm>
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
@@ -17,6 +16,10 @@
 
 #include "coterie/async.hpp"
 #include "coterie/common.hpp"
+#include "coterie/legacy/deprecation.h"
+#include "coterie/legacy/enqueue_options.hpp"  // IWYU pragma: export
+
+COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
@@ -69,14 +72,6 @@ struct queue_controls_update {
   std::optional<ms> rate_period{}, handler_timeout{}, result_ttl{};
 };
 
-/// Returns a value for queue_item::delay that makes the entry ready at `time`, however long the cluster is down
-/// meanwhile. A time in the past means now, and the time must be before the year 2200. The value only encodes the time,
-/// so do not calculate with it. Adding such an item fails with errc::not_found below feature level 6.
-/// Prefer add_options::not_before(), except in kv_transaction::enqueue().
-constexpr ms not_before(wall_time time) {
-  return ms::min() + std::clamp(time.time_since_epoch(), ms(1), ms::max() / 4);
-}
-
 /// A unit of work to pass to queue::add(). `type` and `message` must be UTF-8. `key` and `group` are optional and hold
 /// up to 255 bytes of printable UTF-8.
 struct queue_item {
@@ -111,32 +106,24 @@ struct queue_entry : queue_item {
   std::string error{};  ///< The error message of the last failed attempt.
 };
 
-/// Additional settings for the entries that one call of queue::add() or kv_transaction::enqueue() creates.
-struct enqueue_options {
-  ms handler_timeout{0};  ///< If not 0, this overrides queue_controls::handler_timeout.
-  /// An optional W3C trace context, which is passed on to the handler. It is dropped below feature level 5.
-  std::string traceparent{};
-  bool binary = false;  ///< If true, queue_item::message may contain arbitrary bytes instead of UTF-8.
-};
-
-/// All settings for the entries that one call of queue::add() creates, including those of enqueue_options:
+/// The settings for the entries that one call of queue::add() or kv_transaction::add_to_queue() creates:
 ///
 ///     mail.add({.type = "welcome"}, coterie::add_options().attempts(3).handler_timeout(30s));
 ///
-/// queue::add() validates the values. The layout of this class never changes. Copies are independent. An object must be
-/// modified by one thread at a time.
+/// The call that adds the entries validates the values. The layout of this class never changes. Copies are independent.
+/// An object must be modified by one thread at a time.
 class [[gnu::visibility("default")]] add_options {
  public:
   /// Overrides queue_options::attempts with 1 to 1,000,000, or with 0 uses the queue's. It needs feature level 6.
   add_options& attempts(std::uint32_t);
   /// Makes the entries ready at this time, however long the cluster is down meanwhile. A time in the past means now,
   /// and the time must be before the year 2200. The items must have no `delay`. It needs feature level 6.
-  add_options& not_before(wall_time);
-  /// See enqueue_options::handler_timeout.
-  add_options& handler_timeout(ms);
-  /// See enqueue_options::traceparent.
+  add_options& not_before(any_time);
+  /// Overrides queue_controls::handler_timeout, unless the timeout is 0.
+  add_options& handler_timeout(any_duration);
+  /// Sets a W3C trace context, which is passed on to the handler. It is dropped below feature level 5.
   add_options& traceparent(std::string);
-  /// See enqueue_options::binary.
+  /// If true, queue_item::message may contain arbitrary bytes instead of UTF-8.
   add_options& binary(bool = true);
 
  private:
@@ -150,7 +137,7 @@ struct added_entry {
   bool duplicate = false;  ///< True if the key was in use, so that nothing was added.
 };
 
-/// A queue entry with its queue's name and its enqueue_options. A handler that takes this type can pass it to
+/// A queue entry with its queue's name and its add_options. A handler that takes this type can pass it to
 /// kv_transaction::complete() and kv_transaction::if_current().
 struct queue_delivery : queue_entry {
   std::string queue_name{};   ///< The name of the entry's queue.
@@ -170,6 +157,13 @@ enum class entry_state {
   cancelled,  ///< The entry was cancelled.
   expired,    ///< The entry was not delivered within queue_item::expires.
 };
+
+/// Returns the name of the enumerator.
+template <class = void>
+constexpr const char* to_string(entry_state value) noexcept {
+  return detail::enumerator_name(
+      value, {"ready", "blocked", "delayed", "active", "dead", "completed", "cancelled", "expired"});
+}
 
 /// A queue entry in any state, as returned by queue::entry(), queue::entries() and queue::wait().
 struct entry_status : queue_delivery {
@@ -201,6 +195,12 @@ enum class delivery_outcome : std::uint8_t {
   timed_out,  ///< The handler timeout passed.
   lost,       ///< The worker crashed or lost its session.
 };
+
+/// Returns the name of the enumerator.
+template <class = void>
+constexpr const char* to_string(delivery_outcome value) noexcept {
+  return detail::enumerator_name(value, {"failed", "rejected", "timed_out", "lost"});
+}
 
 /// An unsuccessful delivery of a queue entry.
 class [[gnu::visibility("default")]] failed_delivery : public detail::opaque_result {
@@ -260,19 +260,17 @@ struct [[nodiscard("return this result from the handler")]] work_result {
   /// Reports that this attempt failed, with the error message `why`. The entry is retried after `backoff` (by default
   /// the queue's backoff), or dead-lettered if it has no attempts left. If the worker is stopping, the entry is
   /// requeued immediately and the attempt is not counted.
-  static work_result retry(std::string why, std::optional<ms> backoff = {}) {
+  static work_result retry(std::string why, std::optional<any_duration> backoff = {}) {
     return {kind::failed, std::move(why), backoff};
   }
   /// Delivers the entry again after `delay` without using an attempt, for example when an external service is busy. A
   /// `reason` that is not empty replaces queue_entry::error. Below feature level 6, this acts like retry().
-  [[gnu::visibility("default")]] static work_result postpone(ms delay, std::string reason = {});
+  [[gnu::visibility("default")]] static work_result postpone(any_duration delay, std::string reason = {});
   /// Dead-letters the entry immediately, with the error message `why`. Use it for permanent failures that a retry
   /// cannot fix.
   static work_result reject(std::string why) { return {kind::refused, std::move(why), {}}; }
-  /// Older name of retry().
-  static work_result failed(std::string why, std::optional<ms> backoff = {}) { return retry(std::move(why), backoff); }
-  /// Older name of reject().
-  static work_result refused(std::string why) { return reject(std::move(why)); }
+
+#include "coterie/legacy/work_result.ipp"
 };
 
 /// A function that a queue handler calls to report its progress as a string of up to 255 bytes. The latest string
@@ -313,11 +311,12 @@ struct queue_worker_info {
   std::uint32_t stopping = 0;     ///< The number of handlers that were cancelled or timed out and have not returned.
 };
 
-/// The settings and statistics of a queue.
+/// The settings and statistics of a queue, which are part of queue_details.
 struct queue_info {
   queue_options options{};
   std::uint64_t length = 0;  ///< The total number of waiting entries, which are ready, blocked or delayed.
   /// Aliases of ready(), blocked(), delayed(), active() and dead(), in that order.
+  COTERIE_DEPRECATED("use ready(), blocked(), delayed(), active() or dead()")
   std::uint64_t due = 0, behind = 0, later = 0, taken = 0, aside = 0;
   std::uint64_t bytes = 0;   ///< The total size of the entries in bytes. The limit is queue_options::most_bytes.
   std::uint64_t places = 0;  ///< The total concurrency of the queue's workers on all nodes.
@@ -368,11 +367,6 @@ class [[gnu::visibility("default")]] queue {
   /// Atomically adds up to 10,000 items with a total size of up to 24 MiB. Returns one id per item.
   std::vector<std::uint64_t> add(std::span<const queue_item>);
   std::vector<std::uint64_t> add(std::span<const queue_item>, std::error_code&);
-  /// Adds one or several items with a handler timeout, a trace context or binary messages.
-  std::uint64_t add(const queue_item&, const enqueue_options&);
-  std::uint64_t add(const queue_item&, const enqueue_options&, std::error_code&);
-  std::vector<std::uint64_t> add(std::span<const queue_item>, const enqueue_options&);
-  std::vector<std::uint64_t> add(std::span<const queue_item>, const enqueue_options&, std::error_code&);
   /// Adds one or several items with add_options. Fails with errc::not_found if the cluster is below the feature level
   /// that an option needs.
   std::uint64_t add(const queue_item& item, const std::same_as<add_options> auto& options) {
@@ -413,10 +407,8 @@ class [[gnu::visibility("default")]] queue {
     return start_worker(std::move(handler), concurrency, std::move(on), ec);
   }
 
-  /// Returns the queue's settings and statistics. The read is linearizable. A queue that does not exist appears empty.
-  queue_info info() const;
-  queue_info info(std::error_code&) const;
-  /// Like info(), but also returns the queue's controls and workers.
+  /// Returns the queue's settings, statistics, controls and workers. The read is linearizable. A queue that does not
+  /// exist appears empty.
   queue_details details() const;
   queue_details details(std::error_code&) const;
   /// Returns the number of failed or lost deliveries since the queue last completed an entry. The read is linearizable.
@@ -430,13 +422,6 @@ class [[gnu::visibility("default")]] queue {
   std::vector<queue_entry> dead_letters(std::uint64_t after, std::size_t max, std::error_code & ec) const {
     return aside(after, max, ec);
   }
-  /// Older name of dead_letters().
-  std::vector<queue_entry> aside(std::uint64_t after = 0, std::size_t max = 100) const;
-  std::vector<queue_entry> aside(std::uint64_t after, std::size_t max, std::error_code&) const;
-  /// Moves a dead-lettered entry back into the queue and resets its attempt count. Returns false if there is no dead
-  /// letter with this id.
-  bool retry(std::uint64_t id);
-  bool retry(std::uint64_t id, std::error_code&);
   /// Removes a waiting or dead-lettered entry. Returns false if it does not exist. Fails with errc::held if a worker is
   /// processing it; use cancel() for such an entry.
   bool remove(std::uint64_t id);
@@ -520,8 +505,6 @@ class [[gnu::visibility("default")]] queue {
   // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
   async_call<std::uint64_t> async_add(const queue_item& item);
   async_call<std::vector<std::uint64_t>> async_add(std::span<const queue_item> items);
-  async_call<std::uint64_t> async_add(const queue_item& item, const enqueue_options& options);
-  async_call<std::vector<std::uint64_t>> async_add(std::span<const queue_item> items, const enqueue_options& options);
   async_call<std::uint64_t> async_add(const queue_item& item, const std::same_as<add_options> auto& options) {
     return async_add_with(item, options);
   }
@@ -529,13 +512,11 @@ class [[gnu::visibility("default")]] queue {
                                                    const std::same_as<add_options> auto& options) {
     return async_add_with(items, options);
   }
-  async_call<queue_info> async_info() const;
   async_call<queue_details> async_details() const;
   async_call<std::uint64_t> async_failure_streak() const;
   async_call<std::vector<queue_entry>> async_dead_letters(std::uint64_t after, std::size_t max) const {
     return async_aside(after, max);
   }
-  async_call<bool> async_retry(std::uint64_t id);
   async_call<bool> async_remove(std::uint64_t id);
   async_call<bool> async_drop();
   async_call<void> async_pause();
@@ -565,12 +546,6 @@ class [[gnu::visibility("default")]] queue {
   auto async_add(std::span<const queue_item> items, detail::token_but<add_options> auto token) {
     return async_add(items)(std::move(token));
   }
-  auto async_add(const queue_item& item, const enqueue_options& options, auto token) {
-    return async_add(item, options)(std::move(token));
-  }
-  auto async_add(std::span<const queue_item> items, const enqueue_options& options, auto token) {
-    return async_add(items, options)(std::move(token));
-  }
   auto async_add(const queue_item& item, const std::same_as<add_options> auto& options, auto token) {
     return async_add(item, options)(std::move(token));
   }
@@ -580,13 +555,11 @@ class [[gnu::visibility("default")]] queue {
   auto async_add_if_absent(const queue_item& item, const add_options& options, auto token) {
     return async_add_if_absent(item, options)(std::move(token));
   }
-  auto async_info(auto token) const { return async_info()(std::move(token)); }
   auto async_details(auto token) const { return async_details()(std::move(token)); }
   auto async_failure_streak(auto token) const { return async_failure_streak()(std::move(token)); }
   auto async_dead_letters(std::uint64_t after, std::size_t max, auto token) const {
     return async_dead_letters(after, max)(std::move(token));
   }
-  auto async_retry(std::uint64_t id, auto token) { return async_retry(id)(std::move(token)); }
   auto async_remove(std::uint64_t id, auto token) { return async_remove(id)(std::move(token)); }
   auto async_drop(auto token) { return async_drop()(std::move(token)); }
   auto async_pause(auto token) { return async_pause()(std::move(token)); }
@@ -603,7 +576,9 @@ class [[gnu::visibility("default")]] queue {
   }
   auto async_entry(std::uint64_t id, auto token) const { return async_entry(id)(std::move(token)); }
   auto async_history(std::uint64_t id, auto token) const { return async_history(id)(std::move(token)); }
-  auto async_wait(std::uint64_t id, ms timeout, auto token) const { return async_wait(id, timeout)(std::move(token)); }
+  auto async_wait(std::uint64_t id, any_duration timeout, auto token) const {
+    return async_wait(id, timeout)(std::move(token));
+  }
   auto async_retry_now(std::uint64_t id, auto token) { return async_retry_now(id)(std::move(token)); }
   auto async_cancel(std::uint64_t id, auto token) { return async_cancel(id)(std::move(token)); }
   auto async_retry_all(const entry_filter& filter, auto token) { return async_retry_all(filter)(std::move(token)); }
@@ -613,11 +588,17 @@ class [[gnu::visibility("default")]] queue {
   }
   auto async_release_key(std::string_view key, auto token) { return async_release_key(key)(std::move(token)); }
   auto async_declare(const queue_options& options, auto token) { return async_declare(options)(std::move(token)); }
-  /// Older name of async_dead_letters().
-  async_call<std::vector<queue_entry>> async_aside(std::uint64_t after, std::size_t max) const;
-  auto async_aside(std::uint64_t after, std::size_t max, auto token) const {
-    return async_aside(after, max)(std::move(token));
+
+  // ---- Overloads that round other durations (see coterie/chrono.hpp)
+  entry_status wait(std::uint64_t id, detail::inexact_duration timeout) const { return wait(id, timeout.rounded); }
+  entry_status wait(std::uint64_t id, detail::inexact_duration timeout, std::error_code & ec) const {
+    return wait(id, timeout.rounded, ec);
   }
+  async_call<entry_status> async_wait(std::uint64_t id, detail::inexact_duration timeout) const {
+    return async_wait(id, timeout.rounded);
+  }
+
+#include "coterie/legacy/queue.ipp"
 
  private:
   friend struct detail::maker;
@@ -635,3 +616,5 @@ class [[gnu::visibility("default")]] queue {
 };
 
 }  // namespace coterie
+
+COTERIE_END_LEGACY_USE

@@ -14,6 +14,14 @@ namespace coterie {
 using runtime::or_code;
 using runtime::or_throw;
 
+/// The contents of an append_options object. Copies of that object share it, so a change replaces it.
+struct detail::append_options_state {
+  std::string key{};
+  std::optional<machine::lock_guard> guard{};
+
+  static append_options_state of(const append_options& o) { return o.state_ ? *o.state_ : append_options_state(); }
+};
+
 namespace {
 
 using detail::errand;
@@ -69,6 +77,19 @@ errand<std::vector<std::uint64_t>> append_all(const std::string& name, journal::
   for (const auto& [type, message] : items) list.push_back({type, message});
   return append<std::vector<std::uint64_t>>({name, std::string(key), std::move(list), {}},
                                             [](std::vector<std::uint64_t> ids) { return ids; });
+}
+
+errand<std::uint64_t> append_item(const std::string& name, const journal_item& item, const append_options& options) {
+  const auto how = detail::append_options_state::of(options);
+  return append_one(name, item.type, item.message, how.key, how.guard);
+}
+
+errand<std::vector<std::uint64_t>> append_items(const std::string& name, std::span<const journal_item> items,
+                                                const append_options& options) {
+  auto how = detail::append_options_state::of(options);
+  wire::append_journal what{name, std::move(how.key), {}, std::move(how.guard)};
+  for (const auto& item : items) what.items.push_back({item.type, item.message});
+  return append<std::vector<std::uint64_t>>(std::move(what), [](std::vector<std::uint64_t> ids) { return ids; });
 }
 
 /// Where the cursor goes; 0 = it stays. An id that is not in the batch is the handler's mistake.
@@ -353,6 +374,38 @@ async_call<std::size_t> journal_batch::async_finish(processed how) {
 journal::journal(std::shared_ptr<detail::node_core> c, std::string name) noexcept
     : core_(std::move(c)), name_(std::move(name)) {}
 
+append_options& append_options::idempotency_key(std::string key) {
+  auto changed = detail::append_options_state::of(*this);
+  changed.key = std::move(key);
+  state_ = std::make_shared<const detail::append_options_state>(std::move(changed));
+  return *this;
+}
+append_options& append_options::only_with(held_lock lock) {
+  auto changed = detail::append_options_state::of(*this);
+  if (const auto& first = changed.guard; first && (first->lock != lock.name || first->fence != lock.fence))
+    runtime::raise(
+        {errc::bad_argument, fmt::format("the append already depends on the lock '{}' with fencing token {}, and "
+                                         "cannot also depend on '{}' with token {}: protect the journal with one lock",
+                                         first->lock, first->fence, lock.name, lock.fence)});
+  changed.guard = machine::lock_guard{std::move(lock.name), lock.fence};
+  state_ = std::make_shared<const detail::append_options_state>(std::move(changed));
+  return *this;
+}
+
+std::uint64_t journal::append(const journal_item& item, const append_options& options) {
+  return or_throw(core_->calls.wait_for(append_item(name_, item, options)));
+}
+std::uint64_t journal::append(const journal_item& item, const append_options& options, std::error_code& ec) {
+  return or_code(core_->calls.wait_for(append_item(name_, item, options)), ec);
+}
+std::vector<std::uint64_t> journal::append(std::span<const journal_item> list, const append_options& options) {
+  return or_throw(core_->calls.wait_for(append_items(name_, list, options)));
+}
+std::vector<std::uint64_t> journal::append(std::span<const journal_item> list, const append_options& options,
+                                           std::error_code& ec) {
+  return or_code(core_->calls.wait_for(append_items(name_, list, options)), ec);
+}
+
 std::uint64_t journal::enqueue(std::string_view type, std::string_view message, std::string_view key) {
   return or_throw(core_->calls.wait_for(append_one(name_, type, message, key)));
 }
@@ -475,6 +528,13 @@ subscription journal::on_ready(std::function<void()> f, executor e) {
 
 // ---- without a thread that waits ------------------------------------------------------------------------------------
 
+async_call<std::uint64_t> journal::async_append(const journal_item& item, const append_options& options) {
+  return not_waiting(core_, append_item(name_, item, options));
+}
+async_call<std::vector<std::uint64_t>> journal::async_append(std::span<const journal_item> list,
+                                                             const append_options& options) {
+  return not_waiting(core_, append_items(name_, list, options));
+}
 async_call<std::uint64_t> journal::async_enqueue(std::string_view type, std::string_view message,
                                                  std::string_view key) {
   return not_waiting(core_, append_one(name_, type, message, key));

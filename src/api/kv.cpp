@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <mutex>
+#include <string>
 #include <utility>
 
 #include <fmt/format.h>
@@ -214,14 +215,32 @@ struct detail::kv_steps {
                                  kv_action::remove_all};
     return actions.at(static_cast<std::size_t>(a));
   }
+  /// The layout of kv_transaction is released, and has no room for an entry's attempts and time. They therefore travel
+  /// among the operations on keys, with an action that no released header produces. Its key is the entry's position.
+  static void add_to_queue(kv_transaction& txn, std::string_view name, queue_item item,
+                           const add_options_state& options) {
+    const auto position = txn.entries_.size();
+    // The engine takes the time 0 for none.
+    const auto time = options.not_before ? std::max(options.not_before->time_since_epoch(), ms(1)) : ms(0);
+    txn.entries_.push_back({std::string(name), std::move(item), static_cast<const enqueue_options&>(options)});
+    txn.keys_.with({kv_step::action::queue_options, std::to_string(position), {}, options.attempts, time});
+  }
   /// `make` receives the response if the transaction was applied.
   template <class T, class Make>
   static errand<std::optional<T>> submit(const kv_transaction& txn, Make make) {
     const auto& step = txn.keys_;
     wire::step_kv s{{{}, {}, guard_of(step.lock_)}};
     for (const auto& c : step.conditions_) s.step.conditions.push_back({c.key, c.revision});
-    for (const auto& c : step.changes_) s.step.ops.push_back({action_of(c.what), c.key, c.value, c.amount, c.lasts});
     for (const auto& e : txn.entries_) s.step.entries.push_back({e.queue_name, to_machine(e.item, e.options)});
+    for (const auto& c : step.changes_) {
+      if (c.what != kv_step::action::queue_options) {
+        s.step.ops.push_back({action_of(c.what), c.key, c.value, c.amount, c.lasts});
+        continue;
+      }
+      auto& item = s.step.entries.at(std::stoul(c.key)).item;
+      item.attempts = static_cast<std::uint32_t>(c.amount);
+      if (c.lasts != ms(0)) item.not_before = wall_time(c.lasts);
+    }
     for (const auto& a : txn.appends_) s.step.appends.push_back({a.journal_name, a.type, a.message});
     auto& guard = s.step.delivery;
     for (const auto& d : txn.deliveries_) {
@@ -278,6 +297,11 @@ class detail::kv_reader : public std::enable_shared_from_this<kv_reader> {
   std::uint64_t revision_ = 0;
   bool is_over_ = false;
 };
+
+kv_transaction& kv_transaction::add_to_queue(std::string_view queue_name, queue_item item, const add_options& options) {
+  detail::kv_steps::add_to_queue(*this, queue_name, std::move(item), detail::add_options_state::of(options));
+  return *this;
+}
 
 kv_pages::kv_pages(std::shared_ptr<detail::kv_reader> r) noexcept : reader_(std::move(r)) {}
 std::vector<kv_entry> kv_pages::next() { return or_throw(reader_->node()->calls.wait_for(reader_->next())); }

@@ -5,6 +5,7 @@
 
 #include <unistd.h>
 
+#include "api/core/host_calls.hpp"
 #include "api/edge.hpp"
 #include "base/version.hpp"
 #include "settings/assign.hpp"
@@ -45,6 +46,10 @@ node_settings& node_settings::read_environment() {
 node_settings& node_settings::on_log(std::function<void(const std::string&)> f) {
   state_->all.log = std::move(f);
   return *this;
+}
+
+node_settings& node_settings::on_log_message(std::function<void(log_severity, const std::string&)> f) {
+  return on_log(f ? detail::with_severity(std::move(f)) : nullptr);
 }
 
 node_settings& node_settings::run_callbacks_on(executor e) {

@@ -7,29 +7,7 @@
 
 namespace coterie::detail {
 
-/// The contents of an add_options object. Copies of that object share it, so a change replaces it.
-struct add_options_state : enqueue_options {
-  std::uint32_t attempts = 0;
-  std::optional<wall_time> not_before{};
-
-  static add_options_state of(const add_options& o) { return o.state_ ? *o.state_ : add_options_state(); }
-  static add_options& set(add_options& o, auto member, auto value) {
-    auto changed = of(o);
-    changed.*member = std::move(value);
-    o.state_ = std::make_shared<const add_options_state>(std::move(changed));
-    return o;
-  }
-};
-
 namespace {
-
-machine::queue_item item_with(const queue_item& i, const add_options_state& options) {
-  auto item = to_machine(i, options);
-  item.attempts = options.attempts;
-  // The engine takes the time 0 for none.
-  if (options.not_before) item.not_before = std::max(*options.not_before, wall_time(ms(1)));
-  return item;
-}
 
 errand<std::vector<std::uint64_t>> add_items(const node_core& n, const std::string& name,
                                              std::span<const queue_item> items, const add_options_state& options) {
@@ -137,11 +115,11 @@ using runtime::or_throw;
 add_options& add_options::attempts(std::uint32_t count) {
   return detail::add_options_state::set(*this, &detail::add_options_state::attempts, count);
 }
-add_options& add_options::not_before(wall_time time) {
-  return detail::add_options_state::set(*this, &detail::add_options_state::not_before, time);
+add_options& add_options::not_before(any_time time) {
+  return detail::add_options_state::set(*this, &detail::add_options_state::not_before, wall_time(time));
 }
-add_options& add_options::handler_timeout(ms timeout) {
-  return detail::add_options_state::set(*this, &detail::add_options_state::handler_timeout, timeout);
+add_options& add_options::handler_timeout(any_duration timeout) {
+  return detail::add_options_state::set(*this, &detail::add_options_state::handler_timeout, ms(timeout));
 }
 add_options& add_options::traceparent(std::string text) {
   return detail::add_options_state::set(*this, &detail::add_options_state::traceparent, std::move(text));

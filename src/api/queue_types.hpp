@@ -2,12 +2,28 @@
 #pragma once
 
 #include <algorithm>
+#include <memory>
+#include <optional>
 #include <utility>
 
 #include "coterie/queue.hpp"
 #include "services/queues/protocol.hpp"
 
 namespace coterie::detail {
+
+/// The contents of an add_options object. Copies of that object share it, so a change replaces it.
+struct add_options_state : enqueue_options {
+  std::uint32_t attempts = 0;
+  std::optional<wall_time> not_before{};
+
+  static add_options_state of(const add_options& o) { return o.state_ ? *o.state_ : add_options_state(); }
+  static add_options& set(add_options& o, auto member, auto value) {
+    auto changed = of(o);
+    changed.*member = std::move(value);
+    o.state_ = std::make_shared<const add_options_state>(std::move(changed));
+    return o;
+  }
+};
 
 inline machine::queue_options to_machine(const queue_options& o) {
   const auto longest =
@@ -25,6 +41,14 @@ inline machine::queue_item to_machine(const queue_item& i, const enqueue_options
   // The public structs cannot grow, so not_before() encodes its time in the delay.
   if (i.delay >= not_before(wall_time::min()) && i.delay <= not_before(wall_time::max()))
     item.not_before = wall_time(std::exchange(item.delay, ms(0)) - ms::min());
+  return item;
+}
+
+inline machine::queue_item item_with(const queue_item& i, const add_options_state& options) {
+  auto item = to_machine(i, options);
+  item.attempts = options.attempts;
+  // The engine takes the time 0 for none.
+  if (options.not_before) item.not_before = std::max(*options.not_before, wall_time(ms(1)));
   return item;
 }
 

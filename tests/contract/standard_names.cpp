@@ -1,7 +1,12 @@
-// The effect of each standard name that forwards to an older, exported name.
+// The effect of each standard form that supersedes an older one, and the rounding of durations and times.
 #include <atomic>
+#include <chrono>
 #include <string>
+#include <string_view>
+#include <tuple>
 #include <type_traits>
+#include <utility>
+#include <vector>
 
 #include <asio/use_future.hpp>
 
@@ -15,6 +20,14 @@ using namespace coterie::test;
 static_assert(std::is_convertible_v<kv_step, kv_transaction> && std::is_same_v<start_options, start_terms> &&
               std::is_same_v<job_options, job_terms> && std::is_same_v<entry_options, entry_terms>);
 static_assert(COTERIE_RETRY == 1 && COTERIE_TRY_AGAIN == 1 && COTERIE_REJECT == 2 && COTERIE_REFUSED == 2);
+
+static_assert(ms(any_duration(1ns)) == 1ms && ms(any_duration(-1ns)) == -1ms && ms(any_duration(0ns)) == 0ms);
+static_assert(ms(any_duration(1.5s)) == 1'500ms && ms(any_duration(2'000us)) == 2ms);
+static_assert(ms(any_duration(std::chrono::hours::max())) == ms::max() && ms(any_duration(ms::max())) == ms::max());
+static_assert(wall_time(any_time(wall_time(1s) + 1ns)) == wall_time(1'001ms));
+static_assert(to_string(outcome::lost) == std::string_view("lost") &&
+              to_string(health_severity::critical) == std::string_view("critical") &&
+              to_string(static_cast<delivery_outcome>(200)) == std::string_view("unknown"));
 
 TEST_CASE("retry uses all attempts, and reject dead-letters at once") {
   one_node c;
@@ -127,4 +140,101 @@ TEST_CASE("a node reports its data directory and whether it accepts requests") {
   CHECK(eventually([&] { return c.n.accepting_requests(); }));
   c.n.passivate(0ms);
   CHECK(!c.n.accepting_requests());
+}
+
+TEST_CASE("a journal and a transaction append the same item") {
+  one_node c({.session_ttl = 60s});
+  auto j = c.n.open_journal("j");
+  const journal_item item{.type = "type", .message = "message"};
+  const std::vector batch{item, item};
+  const auto first = append_options().idempotency_key("first"), second = append_options().idempotency_key("second");
+  const auto id = j.append(item, first);
+  CHECK(j.async_append(item, first, asio::use_future).get() == id);
+  const auto ids = j.append(batch, second);
+  CHECK(j.async_append(batch, second, asio::use_future).get() == ids);
+  CHECK(c.n.kv().commit(kv_transaction().append_to_journal("j", item)).value().appended.size() == 1);
+
+  auto mutex = c.n.locks().get("l");
+  mutex.lock();
+  auto fenced = append_options().only_with(mutex.guard()).only_with(mutex.guard());
+  CHECK(thrown([&] { fenced.only_with({"other", 1}); }).code == errc::bad_argument);
+  j.append(batch, fenced);
+  mutex.unlock();
+  std::error_code ec;
+  j.append(item, append_options().only_with({"unheld", 1}), ec);
+  CHECK(ec == errc::lock_lost);
+  CHECK(thrown([&] { j.append(batch, append_options().only_with({"unheld", 1})); }).code == errc::lock_lost);
+
+  const auto entries = j.read(0).entries;
+  CHECK(entries.size() == 6);
+  for (const auto& e : entries) CHECK((e.type == "type" && e.message == "message"));
+
+  const journal_item large{.message = std::string(3'000, 'x')};
+  CHECK(thrown([&] { j.append(large); }).code == errc::limit);
+  j.set_max_message_length(3'000);
+  CHECK(j.append(large) > id);
+  j.set_retention(1.5h);
+  CHECK(thrown([&] { j.set_retention(1us); }).code);
+}
+
+TEST_CASE("a transaction applies add_options to their own entry") {
+  one_node c;
+  const auto due = std::chrono::system_clock::now() + 1h;
+  const auto options = add_options().attempts(3).not_before(due).handler_timeout(1.5s).binary();
+  const auto txn = kv_transaction()
+                       .enqueue("q", {})
+                       .put("a", "1")
+                       .add_to_queue("q", {.message = "\xff"}, options)
+                       .add_to_queue("q", {});
+  const auto ids = c.n.kv().commit(txn).value().enqueued;
+  REQUIRE(ids.size() == 3);
+  auto q = c.n.open_queue("q");
+  const auto entry = q.entry(ids[1]).value();
+  CHECK(entry.due == std::chrono::ceil<ms>(due));
+  CHECK(entry.handler_timeout == 1'500ms);
+  CHECK(entry.binary);
+  CHECK(q.history(ids[1]).value().attempts() == 3);
+  for (const auto plain : {ids[0], ids[2]}) {
+    CHECK(q.entry(plain).value().state == entry_state::ready);
+    CHECK(!q.history(plain).value().attempts());
+  }
+  CHECK(c.n.kv().list().entries.size() == 1);
+
+  std::error_code ec;
+  CHECK(!c.n.kv().commit(kv_transaction().add_to_queue("q", {.delay = 1s}, options), ec));
+  CHECK(ec == errc::bad_argument);
+}
+
+TEST_CASE("durations and times of any type keep their meaning") {
+  one_node c;
+  auto& kv = c.n.kv();
+  CHECK(c.n.wait_ready(std::chrono::steady_clock::duration(patience)));
+  CHECK(kv.commit(kv_transaction().put("brief", "", 1ns)));
+  CHECK(eventually([&] { return !kv.get("brief"); }));
+  CHECK(kv.async_add("count", 1, 1.5h, asio::use_future).get() == 1);
+  CHECK(kv.time_left("count").value() > 80min);
+
+  CHECK(next_run(cron{"0 * * * * ?"}, wall_time(1min) - 1ns) == wall_time(1min));
+  const wall_time later = any_time(std::chrono::steady_clock::now() + 24h);
+  CHECK(std::chrono::round<std::chrono::hours>(later - std::chrono::system_clock::now()) == 24h);
+
+  mailbox<std::string> values;
+  kv.async_get("count").start([&](const auto& result) { values.put(result.value().value().value); });
+  CHECK(values.take() == "1");
+}
+
+TEST_CASE("on_log_message receives the severity apart from the message") {
+  const temporary_directory home;
+  mailbox<std::pair<log_severity, std::string>> log;
+  node_settings settings;
+  settings.set("bind", "127.0.0.1:0")
+      .set("data", static_cast<const std::filesystem::path&>(home))
+      .set("bootstrap", "single");
+  settings.on_log_message([&](log_severity severity, const std::string& message) { log.put({severity, message}); });
+  auto n = node::start(settings);
+  const auto failing = n.on_state([](node_state) { throw std::runtime_error("planted"); });
+  auto [severity, message] = log.take();
+  while (message.find("planted") == std::string::npos) std::tie(severity, message) = log.take();
+  CHECK(severity == log_severity::error);
+  CHECK(!message.starts_with("error"));
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the diagnostics for incompatible compiler options and for discarded results, and that released source patterns compile."""
+"""Checks the diagnostics for incompatible compiler options and for discarded results and for older forms, and that released source patterns compile."""
 
 import concurrent.futures
 import os
@@ -90,6 +90,109 @@ subscription released_patterns(queue& q) {
     return succeed();
   });
 }
+
+// The names of functions without overloads stay unambiguous, and so do braced arguments.
+void released_pointers(node& n, journal& j, kv_transaction& t) {
+  std::invoke(&node::wait_ready, n, 1s);
+  std::ignore = std::tuple(&add_options::not_before, &add_options::handler_timeout, &work_result::retry, &work_result::postpone,
+                           &kv_transaction::put, &kv_transaction::enqueue, &kv_transaction::append, &node_settings::on_log,
+                           &call_result<int>::value, &async_call<int>::within, &not_before);
+  std::ignore = static_cast<void (node::*)(ms)>(&node::stop);
+  n.stop({});
+  n.wait_ready({});
+  n.open_journal("j", {});
+  n.kv().add("k", 1, {});
+  n.open_queue("q").add({"type", "message"}, {.binary = true});
+  j.enqueue("type", "message", {});
+  t.put("k", "v", {}).enqueue("q", {}, {1s});
+  std::ignore = work_result::retry("why", {});
+  std::ignore = work_result::retry("why", std::optional(1s));
+  struct own_duration { operator ms() const { return 1s; } };
+  n.wait_ready(own_duration());
+  n.stop(own_duration());
+}
+
+// A program may have written a to_string() that the library lacked.
+std::string to_string(outcome);
+static_assert(std::is_same_v<decltype(to_string(outcome::lost)), std::string>);
+"""
+
+ARGUMENTS = "node& n, cluster_mutex& m, journal& j, queue& q, index_feed& feed, cache<int, int>& c, std::error_code& ec"
+
+# An older form -> the advice that the compiler gives, but only with COTERIE_WARN_DEPRECATED.
+OLDER = {
+    "node_options();": "use node_settings",
+    "start_options options;": "use node_settings",
+    "node::check({});": "pass node_settings",
+    "n.gate();": "use accepting_requests()",
+    "n.local_home();": "use data_directory()",
+    "node_settings().on_log({});": "use on_log_message()",
+    "member().state;": "use typed_state()",
+    "enqueue_options();": "use add_options",
+    "q.add(queue_item(), {.binary = true});": "pass add_options",
+    "not_before({});": "use add_options::not_before()",
+    "q.info();": "use details()",
+    "q.aside();": "use dead_letters()",
+    "q.retry(1);": "use retry_now()",
+    "q.details().due;": "use ready()",
+    'work_result::failed("x");': "use retry()",
+    'work_result::refused("x");': "use reject()",
+    'j.enqueue("type", "message");': "use append()",
+    "j.keep(1s);": "use set_retention()",
+    "j.allow(3000);": "use set_max_message_length()",
+    "kv_step();": "use kv_transaction",
+    'kv_transaction().enqueue("q", {});': "use add_to_queue()",
+    'kv_transaction().append("j", "message");': "use append_to_journal()",
+    'n.kv().put_for("k", "v", 1s);': "use put_with_ttl()",
+    "n.kv().change({});": "use commit()",
+    "n.jobs().set_places(1);": "use set_concurrency()",
+    'n.election("e").stand({});': "use campaign()",
+    'n.locks().async_acquire("l", {}, {});': "use cluster_mutex::async_lock()",
+    'n.messages().async_ask("", "c", "", {});': "use async_ask_one()",
+    'c.remove_marked("x");': "use remove_tagged()",
+    "coterie_stand(nullptr, nullptr, nullptr, nullptr, nullptr);": "use coterie_campaign()",
+    "COTERIE_TRY_AGAIN;": "use COTERIE_RETRY",
+}
+if "clang" not in os.environ.get("CXX", ""):  # See COTERIE_DEPRECATED_NAME.
+    OLDER |= {"job_terms();": "use job_options", "entry_terms();": "use entry_options"}
+
+# These standard forms cause no warning with COTERIE_WARN_DEPRECATED, and accept any duration and any time.
+STANDARD = """
+template <class Duration, class Time>
+void standard_forms(""" + ARGUMENTS + """, Duration d, Time t) {
+  call_within limit(d);
+  node_settings().set("session-ttl", d);
+  n.wait_ready(d), n.stop(d), n.stop(d, ec), n.leave(d), n.leave(d, ec), n.activate(d), n.activate(d, ec);
+  n.passivate(d), n.passivate(d, ec), n.passivate(d, passive_until::activated), n.open_journal("j", d), n.open_journal("j", d, ec);
+  n.async_wait_ready(d).within(d), n.async_activate(d), n.async_passivate(d), n.wait_for_completions(d);
+  q.add({.delay = any_duration(d)}, add_options().not_before(t).handler_timeout(d)), q.wait(1, d), q.wait(1, d, ec), q.async_wait(1, d);
+  work_result::retry("why", d), work_result::postpone(d);
+  j.set_retention(d), j.async_set_retention(d), j.wait_visible(d), j.wait_visible(d, ec), j.async_wait_visible(d);
+  feed.wait_current(d), feed.wait_current(d, ec);
+  auto& kv = n.kv();
+  kv.put_with_ttl("k", "v", d), kv.put_with_ttl("k", "v", d, ec), kv.put_with_ttl("k", "v", d, {.ends_with_node = true}, ec);
+  kv.touch("k", d), kv.touch("k", d, ec), kv.add("k", 1, d), kv.add("k", 1, d, ec);
+  kv.async_put_with_ttl("k", "v", d), kv.async_touch("k", d), kv.async_add("k", 1, d);
+  kv.commit(kv_transaction().put("k", "v", d).add("k", 1, d).touch("k", d));
+  next_run(once{.at = any_time(t)}, t), next_run(once(), t, ec);
+  n.jobs().schedule_job("id", {}, job_options{.keep = any_duration(d)});
+  n.jobs().stale_jobs("", d), n.jobs().stale_jobs("", d, ec), n.jobs().async_stale_jobs("", d);
+  n.jobs().stale_history("id", 1, d), n.jobs().stale_history("id", 1, d, ec), n.jobs().async_stale_history("id", 1, d);
+  auto permits = n.locks().semaphore("s", 2);
+  m.async_try_lock(d), m.async_try_lock_shared(d), permits.try_acquire(d), permits.try_acquire(d, ec), permits.async_try_acquire(d);
+  n.locks().stale_list(d), n.locks().stale_list(d, ec), n.locks().async_stale_list(d);
+  n.messages().ask("n", "c", "", d), n.messages().ask("n", "c", "", d, ec), n.messages().ask_all("c", "", d), n.messages().ask_all("c", "", d, ec);
+  c.invalidate_and_wait(1, d), c.invalidate_and_wait(1, d, ec), c.invalidate_and_wait(m.guard(), 1, d), c.async_invalidate(1, d);
+}
+void standard_forms(""" + ARGUMENTS + """) {
+  standard_forms(n, m, j, q, feed, c, ec, 1s, wall_time());
+  standard_forms(n, m, j, q, feed, c, ec, 1ns, std::chrono::system_clock::now());
+  standard_forms(n, m, j, q, feed, c, ec, 1.5s, std::chrono::steady_clock::now());
+  n.caches().get<int, int>("c", {}, {}, {}, [](int, int) { return entry_options{.marks = {"tag"}}; });
+  config<int>(n, "c").set(1);
+  auto copies = std::tuple(member(), queue_details(), kv_transaction());
+  copies = decltype(copies)(copies);
+}
 """
 
 
@@ -110,11 +213,24 @@ def refused(header: str, option: str) -> str | None:
     return None if status != 0 and OTHERWISE[option] in said[0] else f"{header} with {option}: {said[:2]}"
 
 
+def older_forms(*options: str) -> list[str]:
+    """Returns what is wrong with the warnings about older forms. They must appear only with COTERIE_WARN_DEPRECATED."""
+    head = "#include <coterie/coterie.h>\n#include <coterie/coterie.hpp>\nusing namespace coterie;\nusing namespace std::chrono_literals;\n"
+    head += STANDARD + f"void f({ARGUMENTS}) {{\n"
+    status, said = errors_of(head + "\n".join(OLDER) + "\n}\n", "-Wno-unused-result", "-Wno-unused-value", *options)
+    expected = dict(enumerate(OLDER.items(), head.count("\n") + 1)) if options else {}
+    wrong = [f"{statement} does not advise '{advice}'" for line, (statement, advice) in expected.items()
+             if not any(f".cpp:{line}:" in warning and advice in warning for warning in said)]
+    return wrong + [f"with {options}: {message}" for message in said if status != 0 or not any(f".cpp:{line}:" in message for line in expected)]
+
+
 def main() -> int:
     wrong = []
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         cases = [(header, option) for header in HEADERS for option in OTHERWISE]
         wrong += [what for what in pool.map(lambda case: refused(*case), cases) if what]
+        for found in pool.map(lambda options: older_forms(*options), [[], ["-DCOTERIE_WARN_DEPRECATED"]]):
+            wrong += found
     _, said = errors_of("#include <coterie/coterie.hpp>\n", "-std=c++17")
     if len(said) != 2:
         wrong.append(f"a host hears more than that it needs C++20: {len(said)} errors")
@@ -125,6 +241,7 @@ def main() -> int:
     status, said = errors_of(source, "-Wall", "-Wextra")
     if status != 0:
         wrong.append(f"a host does not compile: {said}")
+    wrong += [f"a released program gets a warning: {line}" for line in said if "unused-result" not in line and "unused-value" not in line]
     first = source[: source.index("void f(")].count("\n") + 2
     told = {int(match[1]): match[2] for line in said if (match := re.search(r"\.cpp:(\d+):\d+: warning: (.*)", line))}
     for line, (statement, reason) in enumerate(IGNORED.items(), first):
@@ -132,7 +249,7 @@ def main() -> int:
             wrong.append(f"{statement} warns: {told.get(line)}")
     for what in wrong:
         print(what)
-    print(f"{len(cases) + len(IGNORED) + 2 - len(wrong)} passed, {len(wrong)} failed")
+    print(f"{len(cases) + len(IGNORED) + len(OLDER) + 3 - len(wrong)} passed, {len(wrong)} failed")
     return 1 if wrong else 0
 
 

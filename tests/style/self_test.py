@@ -89,6 +89,7 @@ PLANTED = [
     ({"tools/a": "#!/usr/bin/env python3\n\n\ndef a(b):\n    return b\n"}, "tools/a:4: mypy: error: Function is missing a type annotation"),
     ({"README.md": "# A\n\n```cpp\nint f( {\n```\n"}, "README.md:3: does not compile"),
     ({"include/coterie/coterie.hpp": HOSTS, "docs/a.md": "```cpp\nint a = 1;\n```\n\n```cpp\n++a;\n++b;\n```\n"}, "docs/a.md:7: does not compile"),
+    ({"README.md": "```cpp\n#ifdef COTERIE_WARN_DEPRECATED\n[[deprecated]]\n#endif\nint f();\nint a = f();\n```\n"}, "README.md:1: does not compile"),
 ]
 CLEAN = {
     "src/base/a.hpp": HEADER + '#include <fmt/format.h>\n#include <tl/expected.hpp>\n#include "coterie/error.hpp"\n',

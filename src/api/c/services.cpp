@@ -118,17 +118,22 @@ coterie_call* coterie_lock(coterie_node* n, const char* name, std::int64_t wait)
       });
 }
 
-int coterie_stand(coterie_node* n, const char* name, void (*f)(void*, std::uint64_t, const coterie_stop*), void* user,
-                  coterie_subscription** to) {
+int coterie_campaign(coterie_node* n, const char* name, void (*f)(void*, std::uint64_t, const coterie_stop*),
+                     void* user, coterie_subscription** to) {
   using namespace coterie;
   return c::subscribe(n, f != nullptr, to, [&](node& x, const auto&) {
     return x.election(c::text_of(name))
-        .stand([f, user, of = n->callbacks](const held_lock& lock, std::stop_token token) {
+        .campaign([f, user, of = n->callbacks](const held_lock& lock, std::stop_token token) {
           const runtime::callback_scope here(of.get(), true);
           const coterie_stop stop{std::move(token)};
           f(user, lock.fence, &stop);
         });
   });
+}
+
+int coterie_stand(coterie_node* n, const char* name, void (*f)(void*, std::uint64_t, const coterie_stop*), void* user,
+                  coterie_subscription** to) {
+  return coterie_campaign(n, name, f, user, to);
 }
 
 coterie_call* coterie_leader(coterie_node* n, const char* name) {

@@ -29,6 +29,18 @@ const char* prefix(log_level l) noexcept {
 
 }  // namespace
 
+std::function<void(const std::string&)> with_severity(std::function<void(log_severity, const std::string&)> f) {
+  return [f = std::move(f)](const std::string& line) {
+    for (const auto& [level, severity] : {std::pair{log_level::debug, log_severity::debug},
+                                          {log_level::info, log_severity::info},
+                                          {log_level::warn, log_severity::warning},
+                                          {log_level::error, log_severity::error}})
+      if (const std::string start = prefix(level); line.starts_with(start))
+        return f(severity, line.substr(start.size()));
+    f(log_severity::info, line);
+  };
+}
+
 host_calls::host_calls(options o) : opt_(std::move(o)), executor_(opt_.callbacks) {
   if (opt_.log) log_ = std::make_unique<runtime::log_thread>(opt_.log, this);
   if (executor_) return;

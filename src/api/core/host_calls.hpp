@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/log.hpp"
+#include "coterie/node_settings.hpp"
 #include "runtime/log_thread.hpp"
 #include "settings/words.hpp"
 #include "threads/callback_gate.hpp"
@@ -15,6 +16,9 @@
 #include "threads/host_process.hpp"
 
 namespace coterie::detail {
+
+/// Returns a function for host_calls::options::log that passes each line to `f` as a severity and a message.
+std::function<void(const std::string&)> with_severity(std::function<void(log_severity, const std::string&)> f);
 
 /// Thread-safe. A shared_ptr owns it: an executor of the host may run a callback after the node is gone.
 class host_calls : public std::enable_shared_from_this<host_calls> {
