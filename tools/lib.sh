@@ -46,7 +46,7 @@ jar_packages=(libcaffeine-java libspring-context-java junit5)
 command -v javac >/dev/null || jar_packages+=(default-jdk-headless)
 # Without these some tests are skipped.
 more_test_packages=("${wheel_packages[@]}" "${npm_packages[@]}" "${jar_packages[@]}" buildah checkstyle chromium cmake fish
-  libfelix-framework-java libh2-java python3-kubernetes python3-yaml zsh libmimalloc-dev libgoogle-perftools-dev mkdocs
+  libfelix-framework-java libh2-java python3-kubernetes python3-yaml zsh libmimalloc-dev libgoogle-perftools-dev mkdocs doxygen
   python3-gevent python3-freezegun python3-gunicorn python3-django python3-pytest python3-venv python3-fastapi python3-uvicorn
   python3-httpx python3-sentry-sdk)
 fuzz_packages=(clang libclang-rt-dev)

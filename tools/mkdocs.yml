@@ -5,6 +5,8 @@ site_dir: ../build/site
 theme:
   name: mkdocs  # Debian 12 ships the readthedocs theme without some of its scripts.
   highlightjs: false  # The theme would load it from a CDN.
+hooks:
+  - doxygen/cpp_reference.py  # Adds reference/cpp-api.
 markdown_extensions:
   - toc:
       permalink: true

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Checks that the manual lists every page, and builds as a searchable site that needs no network."""
+"""Checks that the manual lists every page, and builds as a searchable site with a C++ reference that needs no network."""
 
+import html
 import json
 import os
 import pathlib
@@ -18,6 +19,29 @@ from nodes import check, finish, skip  # noqa: E402
 DOCS = ROOT / "docs"
 CONFIGURATION = ROOT / "tools/mkdocs.yml"
 
+# A class of the C++ reference -> members that it must list, and older forms that it must not list.
+MEMBERS = {
+    "node": ("start accepting_requests data_directory wait_ready open_queue async_health", "gate local_home"),
+    "node_settings": ("set on_log_message", "on_log"),
+    "queue": ("add work details retry_now dead_letters async_add", "info retry aside async_info"),
+    "queue_info": ("length ready dead", "due aside"),
+    "work_result": ("done retry reject postpone", ""),
+    "journal": ("append async_append set_retention process", "enqueue keep allow items"),
+    "index_feed": ("rebuild wait_current", ""),
+    "kv_store": ("put put_with_ttl commit", "put_for change"),
+    "kv_transaction": ("add_to_queue append_to_journal only_with", "enqueue append"),
+    "job_service": ("register_runner schedule_job set_concurrency", "set_places"),
+    "job_options": ("tags keep", ""),
+    "lock_service": ("get semaphore", "async_acquire"),
+    "cluster_mutex": ("lock guard async_lock", ""),
+    "cache_manager": ("get local remove", ""),
+    "cache": ("get remove_tagged", "remove_marked"),
+    "election": ("campaign", "stand"),
+    "messenger": ("ask async_ask_one", "async_ask"),
+    "member": ("name typed_state", "state role"),
+}
+NEVER_SHOWN = r"\b(node_options|start_options|\w+_terms|enqueue_options|enqueue\(|kv_step|inexact_duration|detail::|COTERIE_DEPRECATED|Older name)"
+
 
 def check_lists(pages: set[pathlib.Path]) -> None:
     navigation = {DOCS / name for name in re.findall(r"^ +- .*?(\S+\.md)$", CONFIGURATION.read_text(), re.M)}
@@ -25,6 +49,23 @@ def check_lists(pages: set[pathlib.Path]) -> None:
     linked = {index.parent / link for index in DOCS.rglob("index.md") for link in re.findall(r"\]\((\S+?\.md)", index.read_text())}
     missing = pages - linked - {DOCS / "index.md"}
     check("an index.md links to every page", not missing, missing)
+
+
+def check_cpp_reference(site: pathlib.Path) -> None:
+    reference = site / "reference/cpp-api"
+    for name, (standard, older) in MEMBERS.items():
+        pages = reference.glob(f"*coterie_1_1{name.replace('_', '__')}-members.html")
+        listed = {member for page in pages for member in re.findall(r'<td class="entry"><a [^>]*>(\w+)</a>', page.read_text())}
+        wrong = set(standard.split()) - listed | set(older.split()) & listed
+        check(f"the C++ reference has only the standard forms of {name}", not wrong, wrong)
+    texts = {page.name: html.unescape(re.sub(r"<[^>]*>", "", page.read_text())) for page in reference.glob("*.html")}
+    shown = {(name, word) for name, text in texts.items() for word in re.findall(NEVER_SHOWN, text)}
+    check("the C++ reference mentions no older type and no internals", not shown, shown)
+    check("its main page shows the plugin", "class catalogue_plugin" in texts.get("index.html", ""))
+    links = {page.parent / link for page in reference.glob("*.html") for link in re.findall(r'href="(\.\./[^"#]+)', page.read_text())}
+    links |= {site / "reference/cpp" / link for link in re.findall(r'href="(\S*cpp-api\S*)"', (site / "reference/cpp/index.html").read_text())}
+    broken = {link for link in links if not link.exists()}
+    check("the links between the manual and the C++ reference work", links and not broken, broken)
 
 
 def check_site(site: pathlib.Path, page_count: int) -> None:
@@ -35,16 +76,17 @@ def check_site(site: pathlib.Path, page_count: int) -> None:
     check("the search index covers every page", len(indexed) == page_count, f"{len(indexed)} of {page_count}")
     remote = {url for page in site.rglob("*.html") for url in re.findall(r'<(?:script|link|img)\b[^>]*"((?:https?:)?//[^"]+)', page.read_text())}
     check("no page loads anything from the network", not remote, remote)
+    check_cpp_reference(site)
 
 
 def main() -> None:
     pages = set(DOCS.rglob("*.md"))
     check_lists(pages)
-    if shutil.which("mkdocs"):
+    if shutil.which("mkdocs") and shutil.which("doxygen"):
         with tempfile.TemporaryDirectory(prefix="coterie-docs-") as site:
             check_site(pathlib.Path(site), len(pages))
     else:
-        skip("the site", "mkdocs is not installed")
+        skip("the site", "mkdocs or doxygen is not installed")
     finish()
 
 
