@@ -17,7 +17,7 @@ namespace coterie {
 
 /// The argument that an index_feed passes to the application's index_functions::rebuild callback.
 struct index_rebuild {
-  /// The journal entry id to store with the rebuilt index. Indexing resumes after this entry.
+  /// The position to store with the rebuilt index. Indexing resumes after it. It need not be the id of an entry.
   std::uint64_t position = 0;
   /// A stop token that is triggered when the index_feed stops. The rebuild callback should then return or throw
   /// promptly.
@@ -37,7 +37,8 @@ struct index_functions {
   /// must then return that id. An entry may be delivered more than once.
   std::function<void(std::span<const journal_entry>)> add{};
   /// A callback that must rebuild the index from scratch. It is called if there is no index yet, if the journal has
-  /// deleted entries that were not indexed, or if you call index_feed::rebuild(). Implement it in one of two ways:
+  /// deleted entries that were not indexed, if the index is from another cluster or from before a restore, or if you
+  /// call index_feed::rebuild(). Implement it in one of two ways:
   /// - Build the index from the application's own data, then store index_rebuild::position as the last indexed id.
   ///   Until you finish, keep the old index or store the id 0, so that a partial index is never used after a crash.
   /// - Clear the index and store 0 as the last indexed id. The feed then replays all retained journal entries.

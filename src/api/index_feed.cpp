@@ -113,6 +113,7 @@ struct index_feed::impl : std::enable_shared_from_this<impl> {
   std::optional<std::uint64_t> position;  // none = to be asked for
   bool emptied = false;                   // by a rebuild: 0 is where to begin, not the lack of an index
   std::uint64_t expired_at_rebuild = 0;   // The journal reports no gap after 0, so later expiries show in this.
+  bool replaying = false;                 // See wire::read_journal::replaying.
   bool idle = false;                      // nothing is behind
 };
 
@@ -165,6 +166,7 @@ void index_feed::impl::go_on() {
   if (!position) {
     position = index.position();
     idle = false;
+    replaying = *position == 0 && emptied;
     if (ending.stop_requested()) return;  // by that function, maybe: the index may be gone
   }
   bool wanted = false;
@@ -190,6 +192,7 @@ void index_feed::impl::take(wire::entries found) {
     emptied = false;
   }
   position = next;
+  replaying = found.replaying;
   idle = behind == 0;
   {
     const std::scoped_lock lock(mutex);
@@ -228,6 +231,7 @@ void index_feed::impl::rebuild() {
   position = index.position();
   emptied = *position == 0;
   expired_at_rebuild = now->trimmed;
+  replaying = *position < now->next;
   idle = false;
 }
 
@@ -257,8 +261,13 @@ std::optional<wire::entries> index_feed::impl::read(std::uint64_t after, bool wa
     const std::scoped_lock lock(mutex);
     better = false;
   }
-  const auto call =
-      node->calls.submit(wire::read_journal{name, after, static_cast<std::uint32_t>(opt.batch), wait}, on_answer);
+  const auto call = node->calls.submit(wire::read_journal{.journal = name,
+                                                          .after = after,
+                                                          .max = static_cast<std::uint32_t>(opt.batch),
+                                                          .wait = wait,
+                                                          .for_index = true,
+                                                          .replaying = replaying && after != wire::from_now},
+                                       on_answer);
   std::unique_lock lock(mutex);
   changed.wait(lock, ending.get_token(), [&] { return answer->what || (wait && anew); });
   if (!answer->what) {

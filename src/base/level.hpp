@@ -138,6 +138,8 @@ inline constexpr feature_level aborted_cancellations = 7;
 inline constexpr feature_level kept_next_times = 7;
 /// Caches that have no digest of their own in gossip share one stream of invalidations.
 inline constexpr feature_level shared_cache_stream = 7;
+/// A cluster that feeds an index issues journal ids from a range of its own.
+inline constexpr feature_level own_id_ranges = 7;
 }  // namespace level_with
 
 }  // namespace coterie

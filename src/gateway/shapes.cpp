@@ -196,12 +196,11 @@ constexpr auto all_shapes = std::to_array<shape>({
      "items:[journal_entry] next:integer? after:integer gap:boolean behind:integer"},
     {"index_step",
      "What an index must do next. Unless `rebuild` is present, add `items` and continue at `after`, which `behind` "
-     "entries "
-     "follow.",
-     "items:[journal_entry] after:integer behind:integer rebuild?:index_rebuild"},
+     "entries follow. `after` is negative during some replays. `history` identifies the cluster.",
+     "items:[journal_entry] after:integer behind:integer history?:integer rebuild?:index_rebuild"},
     {"index_rebuild",
      "An index that is rebuilt from the application's data continues at `position`, and one that replays the journal "
-     "at `oldest`. `gap` means that entries have expired or were lost in a restore.",
+     "at `oldest`. `gap` means that entries have expired, or that the position is from another history.",
      "position:integer oldest:integer gap:boolean"},
     {"journal_patch",
      "A change to a journal. Specify exactly one field. `retention_ms` is at least 1000, and `max_message_length` is "
@@ -212,8 +211,9 @@ constexpr auto all_shapes = std::to_array<shape>({
      "items:[journal_entry] next:integer? as_of?:as_of"},
     {"cursor",
      "A position in a journal. `cursor` is the ID of the last processed entry or 0, `count` is the number of entries "
-     "after it, `retained` is the number of entries in the journal, and `last` is the ID of its newest entry.",
-     "count:integer retained:integer cursor:integer last?:integer as_of?:as_of"},
+     "after it, `retained` is the number of entries in the journal, and `last` is the ID of its newest entry. "
+     "`history` identifies the cluster.",
+     "count:integer retained:integer cursor:integer last?:integer history?:integer as_of?:as_of"},
     {"consumer", "A journal consumer, with its cursor and the number of entries after it.",
      "name:string cursor:integer count:integer"},
     {"consumer_list", "All consumers of a journal on this node.", "items:[consumer] next:string?"},

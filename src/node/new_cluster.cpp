@@ -6,6 +6,7 @@
 #include "base/big_endian.hpp"
 #include "kernel/log/recovery.hpp"
 #include "services/clients/clients.hpp"
+#include "services/journals/id_ranges.hpp"
 #include "wire/codec.hpp"
 
 namespace coterie::engine {
@@ -25,17 +26,6 @@ constexpr distance_ahead entries{1ull << 32, 16};
 // Many languages read numbers above 2^53 as others.
 constexpr distance_ahead ids{1ull << 40, 1'000};
 constexpr std::chrono::milliseconds longest = std::chrono::hours(24 * 365 * 10);  // a clock may be wrong
-constexpr std::size_t max_other_ids = 32;
-
-/// Those behind the state's last one belong to the clusters before.
-void leave_out(machine::global_record& g, std::uint64_t count) {
-  const auto last = g.last_journal_id;
-  g.last_journal_id += count;
-  g.other_ids.push_back({last + 1, g.last_journal_id});
-  if (g.other_ids.size() <= max_other_ids) return;
-  g.other_ids[1].first = g.other_ids[0].first;  // who stands between them is told of a gap too many
-  g.other_ids.erase(g.other_ids.begin());
-}
 
 }  // namespace
 
@@ -74,7 +64,7 @@ disk::batch first_node(const new_cluster& c, const machine::machine& state) {
   globals.level = newest_level;
   globals.keys_tracked_since = base.index;
   if (ahead) {
-    leave_out(globals, ids.in(since));
+    machine::skip_lost_ids(globals, ids.in(since));
     globals.revision += ids.in(since);
     globals.last_entry_id += ids.in(since);
   }

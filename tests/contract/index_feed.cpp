@@ -134,12 +134,41 @@ TEST_CASE("an index that has what a restore took back is made anew") {
     index_feed feed(n.open_journal("docs"), index.functions(), quick);
     REQUIRE(feed.wait_current(patience));
   };
-  add_at("a", {"kept"});
+  add_at("a", {"kept", "for", "several", "batches"});
   std::filesystem::copy(at / "a", at / "copy", std::filesystem::copy_options::recursive);
   add_at("a", {"lost"});
   recover_from_home(at / "copy", {.local_home = at / "b", .name = "b", .advertise = "127.0.0.1"});
   add_at("b", {"new", "newer"});
-  CHECK(index.words() == std::set<std::string>{"kept", "new", "newer"});
+  CHECK(index.words() == std::set<std::string>{"kept", "for", "several", "batches", "new", "newer"});
+}
+
+TEST_CASE("an index is rebuilt once after a recovery that lost entries it never saw, and in a new cluster") {
+  temporary_directory home;
+  const std::filesystem::path at = home;
+  host_index index;
+  index.keeps_data = true;
+  std::set<std::string> all;
+  const auto run = [&](const std::string& name, std::initializer_list<const char*> words) {
+    auto n = start_node(name, home, {});
+    REQUIRE(n.wait_ready(patience));
+    for (const auto* word : words) {
+      index.keep(word);
+      all.insert(word);
+      n.open_journal("docs").enqueue("doc", word);
+    }
+    index_feed feed(n.open_journal("docs"), index.functions(), quick);
+    REQUIRE(feed.wait_current(patience));
+    CHECK(index.words() == all);
+  };
+  run("a", {"first"});
+  index.keep("lost");
+  all.insert("lost");
+  recover_from_home(at / "a", {.local_home = at / "b", .name = "b", .advertise = "127.0.0.1"});
+  run("b", {});
+  run("b", {"recovered"});
+  CHECK(index.rebuilds == 2);
+  run("c", {"one", "two", "three"});
+  CHECK(index.rebuilds == 3);
 }
 
 TEST_CASE("an index is made anew where the journal does not reach back to it, and when the host wants it") {

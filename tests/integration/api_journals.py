@@ -19,22 +19,23 @@ def cursors(a: door, b: door) -> None:
     def pending(**options: object) -> list[str]:
         return [e["message"] for e in b("GET", "pending/orders", **options).body["items"]]
 
+    history = a("GET", "cursors/orders").body["history"]
     same("an unused journal is empty", [pending(), b("GET", "cursors/orders").body, b("GET", "consumers/orders").body["items"]],
-         [[], {"count": 0, "retained": 0, "cursor": 0, "last": 0}, []])
+         [[], {"count": 0, "retained": 0, "cursor": 0, "last": 0, "history": history}, []])
     ids = a("POST", "journals/orders", {"entries": [{"message": m} for m in "123"]}, batch=True).body["ids"]
     same("another node sees the entries at once, and peeking consumes none", [pending(limit=2), pending()], [["1", "2"], ["1", "2", "3"]])
     work = b("POST", "work/journals/orders", consumer="index", limit=1)
     work.line()
     b("POST", "results", {"ticket": work.line()["ticket"], "what": "done"})
     same("peek and count start at the consumer's cursor", [pending(consumer="index"), b("GET", "cursors/orders", consumer="index").body],
-         [["2", "3"], {"count": 2, "retained": 3, "cursor": ids[0], "last": ids[2]}])
+         [["2", "3"], {"count": 2, "retained": 3, "cursor": ids[0], "last": ids[2], "history": history}])
     same("only its node lists the consumer", [n("GET", "consumers/orders").body["items"] for n in (a, b)],
          [[], [{"name": "index", "cursor": ids[0], "count": 2}]])
     same("a running consumer cannot be removed", b("DELETE", "consumers/orders", consumer="index").code, "unavailable")
     work.close()
     same("a reset moves only that cursor",
          [b("POST", "cursors/orders", consumer="index").status, b("GET", "cursors/orders", consumer="index").body, pending()],
-         [204, {"count": 0, "retained": 3, "cursor": ids[2], "last": ids[2]}, ["1", "2", "3"]])
+         [204, {"count": 0, "retained": 3, "cursor": ids[2], "last": ids[2], "history": history}, ["1", "2", "3"]])
     check("a stopped consumer can be removed", eventually(lambda: b("DELETE", "consumers/orders", consumer="index").status == 204))
     same("its cursor is then gone", [b("DELETE", "consumers/orders", consumer="index").code, pending(consumer="index")], ["not_found", ["1", "2", "3"]])
     for method, route in (("GET", "pending"), ("GET", "cursors"), ("POST", "cursors"), ("DELETE", "consumers")):

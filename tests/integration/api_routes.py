@@ -197,7 +197,8 @@ def journals(a, b):
     same("a reset skips it", [some(c, "name", "count") for c in b("GET", "consumers/orders").body["items"]], [["index", 0]])
     check("the consumer is removed", eventually(lambda: b("DELETE", "consumers/orders", consumer="index").status == 204))
     end = b("GET", "index-feeds/orders").body["rebuild"]["position"]
-    same("an index feed's wait ends without entries", b("GET", "index-feeds/orders", after=end, wait_ms=1).body, {"items": [], "after": end, "behind": 0})
+    same("an index feed's wait ends without entries", b("GET", "index-feeds/orders", after=end, wait_ms=1).body,
+         {"items": [], "after": end, "behind": 0, "history": a("GET", "cursors/orders").body["history"]})
     same("the retention is set", a("PATCH", "journals/orders", {"retention_ms": 3_600_000}).status, 204)
 
 

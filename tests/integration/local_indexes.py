@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The node's side of local indexes: rewound cursors, shared cursors, and an index feed after a restore.
+"""The node's side of local indexes: rewound and shared cursors.
 
 usage: COTERIE=path/to/coterie local_indexes.py
 """
@@ -12,8 +12,8 @@ import subprocess
 import sys
 
 from api import door
-from managed_apps import PATIENCE, Application, Machines, cli, next_node, node_pid, run_parts, single, told, version_0_5
-from nodes import COTERIE, check, eventually, same
+from managed_apps import PATIENCE, Application, Machines, next_node, node_pid, run_parts, single, told, version_0_5
+from nodes import check, eventually, same
 from session_routes import session
 
 CURSOR = "session/cursors/pages"
@@ -96,20 +96,5 @@ def shared_cursor(folder: pathlib.Path) -> None:
     check("the warning ends with one of their sessions", eventually(lambda: not is_warned(), PATIENCE))
 
 
-def restored_cluster(folder: pathlib.Path) -> None:
-    Application(single(folder / "old")).outcome()
-    old, new = (door(folder / name / "api.sock") for name in ("old", "new"))
-    kept = append(old)
-    cli(folder / "old", "cluster", "snapshot", folder / "backup")
-    lost = append(old)
-    subprocess.run([COTERIE, "cluster", "restore", folder / "backup", "--data", folder / "new", "--name", "new"], check=True, capture_output=True)
-    same("a restored directory is new", Application(single(folder / "new", name="new")).outcome().get("rewind"), True)
-    same("an index with lost entries is rebuilt", new("GET", "index-feeds/pages", after=lost).body.get("rebuild"),
-         {"position": kept, "oldest": 0, "gap": True})
-    last = append(new, "later")
-    same("also once the journal has grown", new("GET", "index-feeds/pages", after=lost).body.get("rebuild"), {"position": last, "oldest": 0, "gap": True})
-    same("an index without them continues", [e["message"] for e in new("GET", "index-feeds/pages", after=kept).body["items"]], ["later"])
-
-
 if __name__ == "__main__":
-    run_parts(lost_disk, upgraded_directory, shared_cursor, restored_cluster)
+    run_parts(lost_disk, upgraded_directory, shared_cursor)

@@ -29,6 +29,7 @@ scripts = [
   'guest.py',
   'homes.py',
   'http_pages.py',
+  'index_histories.py',
   'init.py',
   'inspection.py',
   'inspection_mock.py',

@@ -1,5 +1,8 @@
 // Journals, their options and their cursors. The stream that delivers batches to a consumer is in work_kinds.cpp.
 #include <algorithm>
+#include <charconv>
+#include <cstdint>
+#include <system_error>
 
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
@@ -91,11 +94,29 @@ void read_journal(exchange& x) {
 
 // ---- index feeds (docs/reference/session-protocol.md) ---------------------------------------------------------------
 
+/// Clients return a position without interpreting it. A negative one continues a replay after the id `-position - 1`.
+json index_position(std::uint64_t id, bool is_replaying) {
+  return is_replaying ? json(-static_cast<std::int64_t>(id) - 1) : json(id);
+}
+
+wire::read_journal index_read(exchange& x) {
+  wire::read_journal r{.journal = x.name, .max = x.limit(), .for_index = true};
+  const auto text = x.query.text("after");
+  std::int64_t position = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), position);
+  r.replaying = error == std::errc() && end == text.data() + text.size() && position < 0;
+  r.after = r.replaying ? static_cast<std::uint64_t>(-(position + 1)) : x.query.number("after");
+  return r;
+}
+
 // The application changes its own data before it appends. Every entry that this node has is therefore contained in a
 // rebuild that starts now, even if the node lags.
 void reply_rebuild(exchange& x, bool has_gap) {
-  x.ask(wire::read_journal{x.name, wire::from_now, 1}, [&x, has_gap](const wire::entries& end) {
-    const json rebuild{{"position", end.next}, {"oldest", end.trimmed}, {"gap", has_gap || end.trimmed != 0}};
+  const wire::read_journal read{.journal = x.name, .after = wire::from_now, .max = 1, .for_index = true};
+  x.ask(read, [&x, has_gap](const wire::entries& end) {
+    const json rebuild{{"position", end.next},
+                       {"oldest", index_position(end.trimmed, end.replaying)},
+                       {"gap", has_gap || end.trimmed != 0}};
     x.reply({{"items", json::array()}, {"after", 0}, {"behind", 0}, {"rebuild", rebuild}});
   });
 }
@@ -107,16 +128,21 @@ void reply_index_step(exchange& x, std::uint64_t position, const wire::entries& 
   if (has_gap_after(position, page)) return reply_rebuild(x, true);
   auto items = json::array();
   for (const auto& e : page.list) items.push_back(render::to_json(x.name, e));
-  const auto after = page.list.empty() ? position : page.next;
-  x.reply({{"items", std::move(items)}, {"after", after}, {"behind", page.behind}});
+  x.reply({{"items", std::move(items)},
+           {"after", index_position(page.next, page.replaying)},
+           {"behind", page.behind},
+           {"history", page.history}});
 }
 
 class index_wait final : public activity {
  public:
-  index_wait(exchange& of, std::uint64_t position, milliseconds wait)
-      : activity(of), timeout_(x.all, x.guarded([this, position] { reply_index_step(x, position, {}); })) {
+  /// `empty` is the response if no entry arrives.
+  index_wait(exchange& of, wire::read_journal read, const wire::entries& empty, milliseconds wait)
+      : activity(of), timeout_(x.all, x.guarded([this, empty] { reply_index_step(x, empty.next, empty); })) {
     timeout_.set_in(wait);
-    x.follow(wire::read_journal{x.name, position, x.limit(), true}, [this, position](const wire::response& r, bool) {
+    const auto position = read.after;
+    read.wait = true;
+    x.follow(std::move(read), [this, position](const wire::response& r, bool) {
       timeout_.set(never);
       if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
       reply_index_step(x, position, get<wire::entries>(r));
@@ -130,11 +156,12 @@ class index_wait final : public activity {
 void next_index_step(exchange& x) {
   constexpr milliseconds max_wait = 1min;
   if (!x.query.has("after")) return reply_rebuild(x, false);
-  const auto position = x.query.number("after");
+  const auto read = index_read(x);
   const auto wait = std::min(x.query.span("wait_ms").value_or(0ms), max_wait);
-  x.ask(wire::read_journal{x.name, position, x.limit()}, [&x, position, wait](const wire::entries& page) {
-    if (wait == 0ms || !page.list.empty() || has_gap_after(position, page)) return reply_index_step(x, position, page);
-    x.start<index_wait>(position, wait);
+  x.ask(read, [&x, read, wait](const wire::entries& page) {
+    if (wait == 0ms || !page.list.empty() || has_gap_after(read.after, page))
+      return reply_index_step(x, read.after, page);
+    x.start<index_wait>(read, page, wait);
   });
 }
 
@@ -179,8 +206,9 @@ void show_cursor(exchange& x) {
   const auto stale = x.staleness();
   const wire::count_journal count{x.name, stale.value_or(wire::staleness{}), consumer_in(x.query)};
   read_locally(x, count, [&x, stale](const wire::journal_counts& n) {
-    x.reply(with_age({{"count", n.count}, {"retained", n.retained}, {"cursor", n.cursor}, {"last", n.last}},
-                     stale ? n.as_of : std::nullopt));
+    x.reply(with_age(
+        {{"count", n.count}, {"retained", n.retained}, {"cursor", n.cursor}, {"last", n.last}, {"history", n.history}},
+        stale ? n.as_of : std::nullopt));
   });
 }
 

@@ -299,6 +299,8 @@ struct Request $C.variant("wire") {
       max @122 :UInt32;
       wait @123 :Bool;  # until there is one
       maxBytes @161 :UInt32;  # as for getValues
+      forIndex @223 :Bool;
+      replaying @224 :Bool;
     }
     listConsumers :group {
       journal @124 :Text $C.name;
@@ -678,12 +680,15 @@ struct Response $C.variant("wire") {
       behind @96 :UInt64;  # entries after that
       gap @97 :Bool;  # entries before these are gone
       trimmed @148 :UInt64;
+      replaying @151 :Bool;
+      history @152 :UInt64;
     }
     journalCounts :group {  # countJournal
       count @34 :UInt64;
       retained @35 :UInt64;
       cursor @36 :UInt64;
       last @146 :UInt64;
+      history @153 :UInt64;
     }
     journalReady @37 :Void;  # watchJournal, each time there is more
     invalidation :group $C.type("invalidation_out") {  # registerCache, each

@@ -226,6 +226,7 @@ struct Command $C.variant("machine") {
     queueReleaseKey @114 :QueueReleaseKey;
     queueConfirmStop @116 :QueueConfirmStop;
     queueSetDelivery @117 :QueueSetDelivery;
+    journalOwnRange @118 :UInt64 $C.member("start");
   }
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/limit_kind.hpp"
 #include "machine/check.hpp"
+#include "services/journals/id_ranges.hpp"
 #include "services/journals/types.hpp"
 
 namespace coterie::machine {
@@ -43,6 +44,10 @@ struct journal_checker {
       return fail(errc::bad_argument, fmt::format("a journal's message size limit must be {} to {} characters, not {}",
                                                   max.journal_message_points, max.journal_message_most, c.points));
     return check_journal(c.journal);
+  }
+  result<void> operator()(const journal_own_range& c) const {
+    if (c.start >= own_ranges_begin && c.start < own_ranges_end) return {};
+    return fail(errc::bad_argument, fmt::format("a cluster's range of journal ids cannot begin at {}", c.start));
   }
 };
 

@@ -8,6 +8,8 @@
 #include "kernel/rows.hpp"
 #include "machine/check.hpp"
 #include "machine/machine.hpp"
+#include "services/journals/id_ranges.hpp"
+#include "services/journals/index_history.hpp"
 #include "services/journals/journals.hpp"
 #include "wire/request.hpp"
 
@@ -26,15 +28,23 @@ const machine::journal_record* record_of(std::string_view journal, const machine
   return j == journals_in(m).all().end() ? nullptr : &j->second;
 }
 
-/// Who has read up to there has read entries that were lost when the cluster was restored.
-bool is_lost(std::uint64_t id, const machine::machine& m) {
-  return std::ranges::any_of(m.globals().other_ids, [&](const auto& x) { return x.first <= id && id <= x.last; });
+/// Returns the position that includes every entry of the journal. For an index, it also names the cluster's history.
+std::uint64_t end_for(const wire::read_journal& r, const machine::machine& m) {
+  const auto* j = record_of(r.journal, m);
+  return std::max(j == nullptr ? 0 : j->last, r.for_index ? machine::history_start(m.globals()) : 0);
+}
+
+/// Returns true if the reader has seen entries of another cluster, such as those that a restore has lost.
+bool is_foreign(const wire::read_journal& r, const machine::machine& m) {
+  return machine::is_skipped(r.after, m.globals()) && !(r.for_index && r.after == machine::history_start(m.globals()));
 }
 
 }  // namespace
 
-journal_calls::journal_calls(context& c, disk_queue& d, std::optional<replica>& r, cursor_map cursors)
-    : ctx_(c), disk_(d), replica_(r), cursors_(std::move(cursors)) {
+journal_calls::journal_calls(context& c, disk_queue& d, std::optional<replica>& r, const index_history& h,
+                             cursor_map cursors)
+    : ctx_(c), disk_(d), replica_(r), history_(h), cursors_(std::move(cursors)) {
+  cursors_.erase(std::string(index_history::move_record));
   std::erase_if(cursors_, [](const auto& x) { return x.first.starts_with('/'); });  // These belong to cursor_rewinds.
   named_ = static_cast<std::size_t>(std::ranges::count_if(cursors_, [](const auto& x) { return is_named(x.first); }));
 }
@@ -69,8 +79,7 @@ bool journal_calls::is_ahead(const wire::begin_process& b, const machine::machin
 }
 
 bool journal_calls::is_ahead(const wire::read_journal& r, const machine::machine& m) {
-  const auto* j = record_of(r.journal, m);
-  return r.after != wire::from_now && r.after > (j == nullptr ? 0 : j->last);
+  return r.after != wire::from_now && r.after > end_for(r, m);
 }
 
 // ---- reading -------------------------------------------------------------------------------------------------------
@@ -110,7 +119,7 @@ void journal_calls::count(call_id id, const wire::count_journal& c, const wire::
   if (!place) return ctx_.reply(id, place.error());
   const auto* j = record_of(c.journal, rep.machine());
   ctx_.reply(id, wire::journal_counts{left(*place, j), j == nullptr ? 0 : j->count, at(*place).id, now,
-                                      j == nullptr ? 0 : j->last});
+                                      j == nullptr ? 0 : j->last, machine::own_range_of(ctx_.cluster)});
 }
 
 void journal_calls::read(call_id id, wire::read_journal r, replica& rep) {
@@ -119,15 +128,33 @@ void journal_calls::read(call_id id, wire::read_journal r, replica& rep) {
   const auto* j = record_of(r.journal, rep.machine());
   const auto last = j == nullptr ? 0 : j->last;
   const auto requested = r.after == wire::from_now ? 0 : r.after;
-  if (r.after == wire::from_now || (r.after == 0 && (j == nullptr || j->count == 0))) r.after = last;
-  if (r.after < last)
-    return read_entries({.call = id, .journal = r.journal, .from = r.after + 1, .max = r.max, .asked = r}, rep);
-  if (r.after == last && r.wait) return void(readers_.emplace(id, std::move(r)));
+  const auto end = end_for(r, rep.machine());
   wire::entries none;
-  none.next = last;
   none.trimmed = j == nullptr ? 0 : j->trimmed_for(requested);
-  none.gap = r.after > last;  // the cluster was restored
-  ctx_.reply(id, std::move(none));
+  if (r.after == wire::from_now) {
+    r.after = end;
+    none.replaying = r.for_index && none.trimmed < history_.first_valid_position();
+  } else if (r.for_index) {
+    none.gap = is_foreign(r, rep.machine()) || (!r.replaying && r.after < history_.first_valid_position());
+  }
+  none.gap = none.gap || r.after > end;  // the cluster was restored or replaced
+  if (r.after == 0 && (j == nullptr || j->count == 0)) r.after = last;
+  if (!none.gap && r.after < last)
+    return read_entries({.call = id, .journal = r.journal, .from = r.after + 1, .max = r.max, .asked = r}, rep);
+  if (!none.gap && r.wait && !r.replaying) return void(readers_.emplace(id, std::move(r)));
+  none.next = none.gap ? last : r.after;
+  reply_page(id, r, std::move(none));
+}
+
+// A replay needs no proof until it has delivered every entry from before the first valid position.
+void journal_calls::reply_page(call_id id, const wire::read_journal& r, wire::entries page) {
+  if (r.for_index) page.history = machine::own_range_of(ctx_.cluster);
+  if (r.replaying && !page.gap) {
+    const auto first_valid = history_.first_valid_position();
+    if (page.behind == 0) page.next = std::max(page.next, first_valid);
+    page.replaying = page.next < first_valid;
+  }
+  ctx_.reply(id, std::move(page));
 }
 
 // ---- processing ----------------------------------------------------------------------------------------------------
@@ -288,8 +315,8 @@ void journal_calls::answer_read(reading r, replica& rep) {
   out.next = out.list.empty() ? std::max(r.asked->after, j->trimmed) : out.list.back().id;
   out.behind = out.list.empty() ? 0 : j->total - out.list.back().ordinal;
   out.trimmed = j->trimmed_for(r.asked->after);
-  out.gap = r.asked->after != 0 && (j->trimmed > r.asked->after || is_lost(r.asked->after, rep.machine()));
-  ctx_.reply(r.call, std::move(out));
+  out.gap = r.asked->after != 0 && (j->trimmed > r.asked->after || is_foreign(*r.asked, rep.machine()));
+  reply_page(r.call, *r.asked, std::move(out));
 }
 
 void journal_calls::end(call_id id, const wire::end_process& e, replica& rep) {

@@ -21,10 +21,12 @@
 
 namespace coterie::engine {
 
+class index_history;
+
 class journal_calls final : public disk_reader {
  public:
   using cursor_map = std::map<std::string, cursor, std::less<>>;
-  journal_calls(context& c, disk_queue& d, std::optional<replica>&, cursor_map cursors);
+  journal_calls(context& c, disk_queue& d, std::optional<replica>&, const index_history&, cursor_map cursors);
 
   /// Fails with bad_name. An empty consumer is the node itself.
   static result<std::string> place_of(const std::string& journal, const std::string& consumer);
@@ -91,6 +93,7 @@ class journal_calls final : public disk_reader {
   static bool take(reading&, const disk::item&);
   void answer(reading, replica&);
   void answer_read(reading, replica&);
+  void reply_page(call_id, const wire::read_journal&, wire::entries);
   void erase_cursor(const std::string& place, call_id);
   void save(const std::string& place, cursor, call_id, std::uint64_t token = 0);
   cursor at(std::string_view place) const;
@@ -106,6 +109,7 @@ class journal_calls final : public disk_reader {
   context& ctx_;
   disk_queue& disk_;
   std::optional<replica>& replica_;
+  const index_history& history_;
   cursor_map cursors_;     // by place, as those below
   std::size_t named_ = 0;  // how many of cursors_ are named
   std::map<std::string, queue> queues_;

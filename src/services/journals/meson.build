@@ -1,6 +1,8 @@
 sources += files(
   'check.cpp',
   'codec.cpp',
+  'id_ranges.cpp',
+  'index_history.cpp',
   'journal_calls.cpp',
   'journals.cpp',
   'service.cpp',

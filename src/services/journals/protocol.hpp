@@ -30,6 +30,9 @@ struct entries {
   std::uint64_t behind = 0;   ///< entries after that
   bool gap = false;           ///< entries before these were removed, or the cluster was restored from an older state
   std::uint64_t trimmed = 0;  ///< The id of the last entry that the journal has removed.
+  // These are set only for read_journal::for_index.
+  bool replaying = false;     ///< The next read must set read_journal::replaying.
+  std::uint64_t history = 0;  ///< It identifies the cluster.
 
   std::size_t payload_size() const { return response_size(list); }
 };
@@ -37,7 +40,8 @@ struct entries {
 struct journal_counts {
   std::uint64_t count = 0, retained = 0, cursor = 0;
   std::optional<wire::as_of> as_of{};
-  std::uint64_t last = 0;  ///< This is the ID of the journal's newest entry.
+  std::uint64_t last = 0;     ///< This is the ID of the journal's newest entry.
+  std::uint64_t history = 0;  ///< It identifies the cluster, as in `entries`.
 };
 
 struct journal_ready {};
@@ -124,6 +128,11 @@ struct read_journal {
   bool wait = false;  ///< answered when there is one, or a gap
   /// If not 0, a larger response is not built: the call fails with limit_kind::response_too_large.
   std::uint32_t max_bytes = 0;
+  /// The caller feeds an index. There is then also a gap if `after` cannot prove that the index is complete, and
+  /// from_now returns the position for a rebuild.
+  bool for_index = false;
+  /// `after` continues a replay that began with a rebuild in this cluster, so it needs no proof.
+  bool replaying = false;
 
   using response_type = entries;
   static constexpr operation traits() {

@@ -29,9 +29,8 @@ void journal_service::on_call(const admitted_call& c, wire::request& r) {
                  k.submit(c, machine::journal_message_limit{x.journal, x.points}, respond_done());
                },
                [&](const wire::read_journal& x) {
-                 if (!journal_calls::is_ahead(x, k.replica->machine())) return calls.read(c.id, x, *k.replica);
-                 k.reads.wait(c.id, x.wait ? never : c.deadline,
-                              [this, x](const ready_read& read) { calls.read(read.id, x, *k.replica); });
+                 if (!x.for_index) return serve_read(c, x);
+                 history.admit(c, x, [this, c, x] { serve_read(c, x); });
                },
                [&](const wire::list_consumers& x) { calls.list(c.id, x, *k.replica); },
                [&](const wire::remove_consumer& x) { calls.remove(c.id, x); },
@@ -60,6 +59,12 @@ void journal_service::on_call(const admitted_call& c, wire::request& r) {
                  k.serve(c, [this](const ready_read& read) { k.ctx.reply(read.id, wire::done{}); });
                },
            });
+}
+
+void journal_service::serve_read(const admitted_call& c, const wire::read_journal& r) {
+  if (!journal_calls::is_ahead(r, k.replica->machine())) return calls.read(c.id, r, *k.replica);
+  k.reads.wait(c.id, r.wait ? never : c.deadline,
+               [this, r](const ready_read& ready) { calls.read(ready.id, r, *k.replica); });
 }
 
 void journal_service::append(const admitted_call& c, machine::journal_append command) {
@@ -101,6 +106,7 @@ void journal_service::announce(const machine::happening& h) {
 
 // A batch may have thousands of appends, so consumers are notified once per journal.
 void journal_service::on_log_settled() {
+  history.on_log_settled();
   for (const auto& [journal, last] : std::exchange(grown, {})) {
     calls.on_grew(journal, last, *k.replica);
     k.events.say("journal.appended", {{"journal", journal}, {"last", std::to_string(last)}});

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "kernel/kernel.hpp"
+#include "services/journals/index_history.hpp"
 #include "services/journals/journal_calls.hpp"
 #include "services/journals/journals.hpp"
 #include "services/journals/protocol.hpp"
@@ -27,13 +28,15 @@ struct journal_service final : service {
   pending_work pending(work_stage) const override;
   void on_log_settled() override;
   void append(const admitted_call&, machine::journal_append);
+  void serve_read(const admitted_call&, const wire::read_journal&);
 
   kernel& k;
   fenced_calls& fenced;
   shared_cursors sharing{k.ctx, k.replica};
-  journal_calls calls{k.ctx, k.disk, k.replica, k.initial.cursors};
+  index_history history{k};
+  journal_calls calls{k.ctx, k.disk, k.replica, history, k.initial.cursors};
   std::map<std::string, std::uint64_t> grown;  ///< The journals that grew in this batch, with their last ids.
 };
-COTERIE_COMPONENTS(journal_service, k, fenced, sharing, calls, grown)
+COTERIE_COMPONENTS(journal_service, k, fenced, sharing, history, calls, grown)
 
 }  // namespace coterie::engine

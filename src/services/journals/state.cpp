@@ -1,5 +1,6 @@
 // Connects journals to the state machine: see machine/service_state.hpp.
 #include "base/overloaded.hpp"
+#include "services/journals/id_ranges.hpp"
 #include "services/journals/journals.hpp"
 #include "services/locks/locks.hpp"
 
@@ -27,6 +28,10 @@ answer journal_table::execute(turn& t, command_body& body) {
                       [&](const journal_trim& c) { return trim(t, c); },
                       [&](const journal_retention& c) { return retain(t, c); },
                       [&](const journal_message_limit& c) { return limit_messages(t, c); },
+                      [&](const journal_own_range& c) {
+                        begin_own_range(t.globals, c.start);
+                        return done();
+                      },
                   });
 }
 

@@ -70,7 +70,16 @@ struct journal_message_limit {
   }
 };
 
-using journal_commands = type_list<journal_append, journal_trim, journal_retention, journal_message_limit>;
+/// Continues the ids of all journals after `start`, unless the cluster already has its own range (see id_ranges.hpp).
+struct journal_own_range {
+  std::uint64_t start = 0;
+  static constexpr command_traits traits() {
+    return {level_with::own_id_ranges, sender::any_node, effect::housekeeping, resubmit::if_asked, own_entry};
+  }
+};
+
+using journal_commands =
+    type_list<journal_append, journal_trim, journal_retention, journal_message_limit, journal_own_range>;
 template <listed_in<journal_commands> T>
 struct command_list<T> : journal_commands {};
 result<void> check(journal_commands, const command_body&, const limits&);

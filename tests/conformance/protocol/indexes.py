@@ -21,6 +21,24 @@ def older_node(node: ScriptedNode) -> None:
     equal(node.distinct(STEP, "after"), ["5"])
 
 
+@rule("Feed an index", "An index is not current on the word of another cluster")
+def other_history(node: ScriptedNode) -> None:
+    node.on(STEP, when(lambda request: request.wait_ms, hold, ok(items=[], after=5, behind=0, history=1)))
+    node.on("GET cursors", ok(count=0, retained=0, cursor=0, last=3, history=1))
+    feed = node.connect().index_feed(name="j", limit=10, position=5)
+    assert feed.wait_current(timeout=600)
+    node.on("GET cursors", ok(count=0, retained=0, cursor=0, last=3, history=2))
+    assert not feed.wait_current(timeout=1)
+
+
+@rule("Feed an index", "A replay returns negative positions unchanged")
+def negative_position(node: ScriptedNode) -> None:
+    node.on(STEP, when(lambda request: request.after == "5", ok(items=[], after=-8, behind=1), hold))
+    feed = node.connect().index_feed(name="j", limit=10, position=5)
+    node.wait(STEP, after="-8")
+    equal(feed.index_progress()["position"], 7)
+
+
 @rule("Rewind the cursors of a new data directory", "A request that an older fallback node refuses returns to the managed node",
       {"read": "count", "write": "process"})
 def older_fallback(node: ScriptedNode, operation: str) -> None:

@@ -21,6 +21,11 @@ def finish_step(feed: Remote, *step: object, **ending: object) -> None:
     call.finish(**{"outcome": "done", **ending})
 
 
+def history_start(bed: Testbed) -> int:
+    """Gives the cluster its own range of ids, and returns the position of an index of an empty journal."""
+    return bed.http("a", "GET", "index-feeds/indexes.empty")["rebuild"]["position"]
+
+
 def expire_all(bed: Testbed, journal: str) -> None:
     bed.http("a", "PATCH", f"journals/{journal}", {"retention_ms": 1000})
     becomes(lambda: bed.http("a", "GET", f"cursors/{journal}")["retained"], 0)
@@ -32,6 +37,7 @@ def rebuild(bed: Testbed) -> None:
     writer = bed.connect("b")
     for asynchronous in (None, True) if bed.language == "Python" else (None,):
         name = f"indexes.rebuild_{bool(asynchronous):d}"
+        history_start(bed)
         before = writer.append(name=name, message="before")
         client = bed.connect(asynchronous=asynchronous)
         assert client.wait_visible(name=name, timeout=TIMEOUT)
@@ -85,9 +91,10 @@ def resume(bed: Testbed) -> None:
 @scenario("Journals", "An index feed reports expired entries as a gap")
 def expiry(bed: Testbed) -> None:
     name, client = "indexes.expiry", bed.connect()
+    start = history_start(bed)
     early = client.index_feed(name=name, limit=10)
     slow_rebuild = early.take()
-    equal(slow_rebuild.step, ["rebuild", 0, False])
+    equal(slow_rebuild.step, ["rebuild", start, False])
     first, _ = (client.append(name=name, message=message) for message in "12")
     expire_all(bed, name)
     last = client.append(name=name, message="3")

@@ -35,7 +35,10 @@ export interface Index {
 export interface IndexRebuild {
   /** The id to store with an index that you build from your own data. */
   readonly position: number;
-  /** True if entries have expired or were lost in a restore, so a replay would be incomplete. */
+  /**
+   * True if entries have expired, or if the index is from before a restore or from another cluster,
+   * so that a replay may be incomplete.
+   */
   readonly gap: boolean;
   /** Aborts when the feed closes. */
   readonly signal: AbortSignal;
@@ -60,6 +63,7 @@ interface Step {
   items: JournalEntry[];
   after: number;
   behind: number;
+  history?: number;
   rebuild?: { position: number; oldest: number; gap: boolean };
 }
 
@@ -83,6 +87,8 @@ export class IndexFeed implements AsyncDisposable {
   #mustAsk = true;
   /** Whether the node has found no gap after the position. */
   #isVerified = false;
+  /** It names the cluster of that node, from 0.7.0 on. */
+  #history: number | undefined;
   /** Whether the previous step was a rebuild. */
   #wasRebuilt = false;
   /** These count the calls of `rebuild`. */
@@ -129,7 +135,7 @@ export class IndexFeed implements AsyncDisposable {
   async waitCurrent(options: CallOptions = {}): Promise<boolean> {
     rejectUnknown("indexFeed.waitCurrent", options, CALL);
     const deadline = now() + this.#transport.timeoutOf(options);
-    let cursor: { last?: number };
+    let cursor: { last?: number; history?: number };
     try {
       const request = { path: "cursors", name: this.#journal, returns: ["count"] };
       cursor = await this.#transport.read(request, options);
@@ -138,12 +144,14 @@ export class IndexFeed implements AsyncDisposable {
       if (isOutage(error)) return false;
       throw error;
     }
-    const { last } = cursor;
+    const { last, history } = cursor;
     if (last === undefined) {
       throw new Unsupported("the node does not support index feeds: upgrade all nodes to 0.6.0");
     }
+    const isVerified = (): boolean => this.#isVerified &&
+      (history === undefined || this.#history === undefined || this.#history === history);
     const isSettled = (): boolean => this.#stop.aborted ||
-      (this.#isVerified && this.#served === this.#requested && this.#progress.position >= last);
+      (isVerified() && this.#served === this.#requested && this.#progress.position >= last);
     const isCurrent = await this.#changed.until(isSettled, deadline - now(), options.signal);
     this.#stop.throwIfAborted();
     return isCurrent;
@@ -211,8 +219,10 @@ export class IndexFeed implements AsyncDisposable {
       await this.#invoke("add", () => this.#index.add(items));
     }
     [this.#position, this.#isVerified, this.#wasRebuilt] = [after, true, false];
+    this.#history = step.history;
     const state = behind > 0 ? "catching_up" : "current";
-    this.#show({ state, position: after, behind, error: null });
+    // A replay may have negative positions.
+    this.#show({ state, position: Math.max(after, -after - 1), behind, error: null });
   }
 
   async #rebuild({ position, oldest, gap }: NonNullable<Step["rebuild"]>): Promise<void> {

@@ -32,8 +32,8 @@ class IndexRebuild(Generic[S]):
     """The argument of an index's `rebuild` method.
 
     Store `position` with an index that you build from your own data. `gap` is True if entries have
-    expired or were lost in a restore, so that a replay of the journal would be incomplete. The
-    event `stop` is set when the feed closes.
+    expired, or if the index is from before a restore or from another cluster, so that a replay of
+    the journal may be incomplete. The event `stop` is set when the feed closes.
     """
 
     position: int
@@ -66,6 +66,7 @@ class IndexLoop:
         self._position: int | None = None  # It is None while there is no index.
         self._must_ask = True  # Only the index knows its position.
         self._is_verified = False  # The node has found no gap after the position.
+        self._history: int | None = None  # It names the cluster of that node, from 0.7.0 on.
         self._was_rebuilt = False  # The previous step was a rebuild.
         self._requested = self._served = 0  # These count the calls of `rebuild`.
         self.task = client.spawn(self._run(), registration_context())
@@ -97,7 +98,9 @@ class IndexLoop:
                               "or later")
 
         def is_current() -> bool:
-            return (self._is_verified and self._served == self._requested
+            history = reply.json.get("history", self._history)
+            return (self._is_verified and self._history in (None, history)
+                    and self._served == self._requested
                     and self.progress.position >= reply.json["last"])
 
         await self._bell.until(lambda: self.task.done() or is_current(), tries.left())
@@ -156,7 +159,9 @@ class IndexLoop:
             self._show(state="catching_up", behind=len(step["items"]) + step["behind"])
             await self._invoke("add", [parse(Entry, item) for item in step["items"]])
         self._position, self._is_verified, self._was_rebuilt = step["after"], True, False
-        self._show(state="catching_up" if step["behind"] else "current", position=step["after"],
+        self._history = step.get("history")
+        last_id = max(step["after"], -step["after"] - 1)  # A replay may have negative positions.
+        self._show(state="catching_up" if step["behind"] else "current", position=last_id,
                    behind=step["behind"], error=None)
 
     async def _rebuild(self, order: Json) -> None:

@@ -60,6 +60,8 @@ public final class IndexFeed implements AutoCloseable {
   private Thread runner;
   /** Whether the node has found no gap after the position. */
   private boolean isVerified;
+  /** This names the cluster of that node, or is 0 for a node before 0.7.0. */
+  private long history;
   /** The number of calls of rebuild(), and how many of them a finished rebuild covers. */
   private long requested;
   private long served;
@@ -96,8 +98,8 @@ public final class IndexFeed implements AutoCloseable {
    * The argument of {@link Index#rebuild}.
    *
    * @param position the id to store with an index that you build from your own data
-   * @param gap whether entries have expired or were lost in a restore, so that a replay of the
-   *     journal would be incomplete
+   * @param gap whether entries have expired, or the index is from before a restore or from another
+   *     cluster, so that a replay of the journal may be incomplete
    * @param stop a signal that is set when the feed closes
    */
   public record Rebuild(long position, boolean gap, Signal stop) { }
@@ -157,9 +159,11 @@ public final class IndexFeed implements AutoCloseable {
     } else if (!cursor.has("last")) {
       throw Errors.of(OlderNodes.unsupported(FEATURE, OlderNodes.INDEX_FEEDS_VERSION, null));
     }
+    long expected = historyOf(cursor);
     synchronized (lock) {
       while (!stop.isSet()) {
-        if (isVerified && served == requested && progress.position() >= cursor.number("last")) {
+        if (isVerified && (history == expected || history == 0 || expected == 0)
+            && served == requested && progress.position() >= cursor.number("last")) {
           return true;
         } else if (deadline - System.nanoTime() <= 0) {
           return false;
@@ -233,7 +237,7 @@ public final class IndexFeed implements AutoCloseable {
     if (step == null) {
       return;
     } else if (!step.has("rebuild")) {
-      add(step.objects("items", Journal.Entry::of), step.number("after"), step.number("behind"));
+      add(step);
     } else if (wasRebuilt && !isRequested) {
       throw new Problem("index_failed", "the rebuilt index already has a gap: store the position"
           + " that rebuild receives, and keep the retention longer than a rebuild");
@@ -243,7 +247,14 @@ public final class IndexFeed implements AutoCloseable {
     }
   }
 
-  private void add(List<Journal.Entry> entries, long after, long behind) throws Problem {
+  private static long historyOf(Json response) {
+    return response.has("history") ? response.number("history") : 0;
+  }
+
+  private void add(Json step) throws Problem {
+    List<Journal.Entry> entries = step.objects("items", Journal.Entry::of);
+    long after = step.number("after");
+    long behind = step.number("behind");
     if (!entries.isEmpty()) {
       update(() -> show(State.CATCHING_UP, progress.position(), entries.size() + behind));
       invoke("add", () -> {
@@ -255,8 +266,10 @@ public final class IndexFeed implements AutoCloseable {
     wasRebuilt = false;
     update(() -> {
       isVerified = true;
+      history = historyOf(step);
       var state = behind > 0 ? State.CATCHING_UP : State.CURRENT;
-      progress = new Progress(state, after, behind, Optional.empty());
+      // A replay may have negative positions.
+      progress = new Progress(state, Math.max(after, -after - 1), behind, Optional.empty());
     });
   }
 
