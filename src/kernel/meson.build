@@ -13,6 +13,7 @@ sources = files(
   'leader/lead_placement.cpp',
   'leader/lead_rules.cpp',
   'leader/leadership.cpp',
+  'leader/succession.cpp',
   'leader/views.cpp',
   'leader/vote_report.cpp',
   'leader/voters.cpp',

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/shell_word.hpp"
+#include "kernel/leader/succession.hpp"
 #include "kernel/leader/vote_report.hpp"
 #include "kernel/members/key_names.hpp"
 #include "kernel/members/leader_findings.hpp"

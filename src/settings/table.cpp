@@ -143,8 +143,9 @@ constexpr setting rows[] = {
      "Prevent this node from becoming a Raft voter or leader; use this for short-lived nodes", "",
      "Stopping such nodes cannot cost the cluster its quorum."},
     {"transfer-vote-on-stop", "", &values::transfer_vote_on_stop, any, "0.6.0", membership_heading, "",
-     "If this node is the only voter, transfer its vote to another member before a graceful stop, so that a two-node "
-     "cluster stays available; use the same value on both nodes",
+     "If this node is the only voter, transfer its vote to another member before a graceful stop, when its machine is "
+     "passive, and at 'coterie cluster transfer', so that a two-node cluster stays available; use the same value on "
+     "both nodes",
      "", "After both nodes have stopped, only the last voter can start alone."},
     {"passive", "node_options::start_passive", &values::start_passive, any, "0.2.0", membership_heading, "",
      "Start in passive mode: the node does not hold locks, run jobs or process queue entries until you run 'coterie "

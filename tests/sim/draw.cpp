@@ -313,27 +313,43 @@ bool needs_third_node(const fault& f) {
   return std::ranges::count(kinds, f.what) != 0;
 }
 
-/// One node or both stop gracefully. Often, another fault strikes at about the time when the vote moves.
-void draw_switchovers(rng& r, schedule& s) {
+constexpr std::uint64_t gracefully = 2 * outage_how;
+
+/// Often adds a fault at about the time when that node's vote moves.
+void draw_interruption(rng& r, schedule& s, virtual_time t, std::uint32_t node) {
   using enum fault_kind;
-  constexpr std::uint64_t gracefully = 2 * outage_how;
+  fault next{t + draw_time(r, 0ms, 220ms), crash, static_cast<std::uint32_t>(r.below(2)), 0, draw_time(r, 100ms, 3s)};
+  const auto how = r.below(8);
+  if (how < 2) {
+    next.x = r.below(crash_point_names.size()) + (r.chance(0.5) ? power_goes : 0);
+  } else if (how == 2) {
+    next.what = outage;
+    next.x = gracefully + (2u >> node);
+  } else if (how == 3) {
+    next.what = r.chance(0.5) ? isolate : disk_stall;
+  } else {
+    return;
+  }
+  s.faults.push_back(next);
+}
+
+/// One node or both stop gracefully.
+void draw_switchovers(rng& r, schedule& s) {
   const auto end = std::chrono::milliseconds(s.set.end_ms) - 1s;
   for (virtual_time t = time_to_form + draw_time(r, 0s, 3s); t < end; t += draw_time(r, 2s, 7s)) {
     const auto node = static_cast<std::uint32_t>(r.below(2));
-    s.faults.push_back({t, outage, 0, 0, draw_time(r, 50ms, 1s), gracefully + (1u << node)});
-    fault next{t + draw_time(r, 0ms, 220ms), crash, static_cast<std::uint32_t>(r.below(2)), 0, draw_time(r, 100ms, 3s)};
-    const auto how = r.below(8);
-    if (how < 2) {
-      next.x = r.below(crash_point_names.size()) + (r.chance(0.5) ? power_goes : 0);
-    } else if (how == 2) {
-      next.what = outage;
-      next.x = gracefully + (2u >> node);
-    } else if (how == 3) {
-      next.what = r.chance(0.5) ? isolate : disk_stall;
-    } else {
-      continue;
-    }
-    s.faults.push_back(next);
+    s.faults.push_back({t, fault_kind::outage, 0, 0, draw_time(r, 50ms, 1s), gracefully + (1u << node)});
+    draw_interruption(r, s, t, node);
+  }
+}
+
+/// An operator passivates a node, or asks for it to have the vote.
+void draw_role_changes(rng& r, schedule& s) {
+  const auto end = std::chrono::milliseconds(s.set.end_ms) - 1s;
+  for (virtual_time t = time_to_form + draw_time(r, 0s, 3s); t < end; t += draw_time(r, 1s, 5s)) {
+    const auto node = static_cast<std::uint32_t>(r.below(2));
+    s.operations.push_back({t, r.chance(0.4) ? operation_kind::passivate : operation_kind::lead, node, 0, r.next()});
+    if (r.chance(0.5)) draw_interruption(r, s, t, static_cast<std::uint32_t>(r.below(2)));
   }
 }
 
@@ -361,7 +377,9 @@ schedule as_pair(schedule s) {
     o.node %= 2;
   }
   draw_switchovers(r, s);
+  draw_role_changes(r, s);
   std::ranges::stable_sort(s.faults, {}, &fault::at);
+  std::ranges::stable_sort(s.operations, {}, &operation::at);
   return s;
 }
 

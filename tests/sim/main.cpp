@@ -58,7 +58,7 @@ int usage() {
              "  --values           the same faults, with steps of the kv store and values that end\n"
              "  --clients          the same faults, with applications that have client sessions\n"
              "  --reloads          in addition, nodes announce stops, and usually reverse them\n"
-             "  --pairs            on two nodes, which transfer their vote when they stop\n"
+             "  --pairs            on two nodes, which transfer their vote at stops, passivations and requests\n"
              "  --seeds N          that many seeds (200; in the matrix 360, four of each cell)\n"
              "  --first S          beginning with this one (1)\n"
              "  --seed S           this one alone\n"

@@ -94,7 +94,7 @@ foreach bug : ['repeated_client_write', 'stale_renewal', 'silent_isolation', 'mi
 endforeach
 # Managed nodes announce stops, and reverse them.
 test('sim_reloads', sim, args: ['--clients', '--reloads', '--seeds', '20', '--repeat-every', '10'], suite: 'sim', timeout: 300)
-# Two nodes transfer their vote when they stop.
+# Two nodes transfer their vote at stops, passivations and requests.
 test('sim_pairs', sim, args: ['--pairs', '--reloads', '--seeds', '10', '--repeat-every', '10', '--marks', files('pair_marks.txt')],
   suite: 'sim', timeout: 300)
 # Seeds above 1,000 add queue controls and a pipeline of transactions.

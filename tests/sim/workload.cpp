@@ -19,6 +19,11 @@ constexpr std::uint64_t hasty = 7, patient = 9;  // of ten ways to hold a lock
 using linearizability::value;
 
 std::string journal_of(const operation& o) { return journal_names[o.name % journal_names.size()]; }
+
+bool has_vote(world& w, std::size_t node) {
+  const auto* core = w.node(node).look().raft;
+  return core != nullptr && core->conf().is_voter(core->self());
+}
 }  // namespace
 
 workload::workload(world& w)
@@ -187,8 +192,7 @@ void workload::perform(const operation& o) {
     case operation_kind::passivate:
       return passivate(o);
     case operation_kind::lead:
-      world_.call(o.node, wire::transfer_leadership{world_.name(o.node)});
-      return;
+      return lead(o.node);
     case operation_kind::lead_from:
       world_.call(o.node, wire::set_tags{{{"zone", world_.name(o.node)}}, {}});
       world_.call(o.node, wire::set_lead_zone{o.x == 0 ? "" : world_.name(o.node)});
@@ -227,6 +231,17 @@ void workload::flood(std::size_t node, std::uint64_t thousands, std::uint64_t x)
   }
 }
 
+void workload::lead(std::size_t node) {
+  const wire::transfer_leadership request{world_.name(node)};
+  if (!world_.is_pair() || has_vote(world_, node)) return void(world_.call(node, request));
+  call(node, request, [this, node](auto, const wire::response& w, bool) {
+    if (!holds_alternative<wire::done>(w)) return;
+    marks.add("world.vote_transferred_on_request");
+    if (!has_vote(world_, node))
+      world_.watch.violation(fmt::format("the transfer to {} has succeeded, but it has no vote", world_.name(node)));
+  });
+}
+
 // ---- passive nodes
 
 void workload::passivate(const operation& o) {
@@ -237,6 +252,10 @@ void workload::passivate(const operation& o) {
     const auto it = resting_.find(node);  // maybe of a later time
     if (it != resting_.end() && it->second.asked == id && holds_alternative<wire::done>(w)) it->second.passive = true;
   });
+  if (world_.is_pair() && has_vote(world_, o.node))
+    on_node(o.node, 1s, [this, node = o.node] {
+      if (!has_vote(world_, node)) marks.add("world.vote_left_passive_node");
+    });
   const auto lasts = asleep_[o.node] = r.between(100ms, 12s);
   on_node(o.node, lasts, [this, node = o.node] { activate(node); });
 }

@@ -193,6 +193,7 @@ class workload {
   void change_entries(std::size_t node, const wire::change_entries&);
   void race_with_load(std::size_t node, const std::string& queue, std::uint64_t id, duration ready_in);
 
+  void lead(std::size_t node);
   void passivate(const operation&);
   void activate(std::size_t node);
   void works(std::size_t node, const char* what);

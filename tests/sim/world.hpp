@@ -95,6 +95,7 @@ class world {
   bool has_controls() const { return set_.queue_controls != 0; }
   bool has_pipeline() const { return set_.pipeline != 0; }
   bool has_steps() const { return set_.value_bytes != 0; }
+  bool is_pair() const { return set_.transfer_vote != 0; }
   machine::limits limits() const;                                  ///< of all nodes
   bool zones_were_missing() const { return zones_were_missing_; }  ///< on any node, ever
   /// What a node is told instead of the list of all founders: machines that are its seeds, and the rest as options.

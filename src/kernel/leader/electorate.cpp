@@ -62,6 +62,7 @@ void electorate::on_lead() {
   kept_up_.clear();
   tried_.clear();
   readiness_.reset();
+  succession_.on_lead();
 }
 
 void electorate::offer_vote_until(instant until) {
@@ -75,9 +76,12 @@ bool electorate::offers_vote() const {
   return !conf.joint() && conf.voters == std::vector{ctx_.self};
 }
 
-// The joint configuration needs both nodes, so it must not begin with a member that failed just before the stop.
+// The joint configuration needs both nodes, so it must not begin with a member that failed just before the stop,
+// the request or the passivation.
 void electorate::renew_readiness_check() {
-  if (!offers_vote()) return readiness_.reset();
+  const auto successors = offers_vote() ? std::vector<node_id>() : succession_.successors();
+  if (std::exchange(successors_, successors) != successors) readiness_.reset();
+  if (!offers_vote() && successors_.empty()) return readiness_.reset();
   auto& core = replica_->core();
   const auto now = ctx_.now.steady;
   if (!readiness_ || now >= readiness_->expires)
@@ -103,6 +107,7 @@ std::vector<voter_candidate> electorate::candidates() {
     v.follows = replica_->machine().has_session(id);
     v.non_voter = is_non_voter(id, members_);
     v.active = active.contains(id);
+    v.is_successor = std::ranges::binary_search(successors_, id);
     if (const auto* seen = members_.find(id)) {
       v.zone = zone_of(seen->info);
       v.lead_zone = !lead_zone.empty() && v.zone == lead_zone;
@@ -118,12 +123,13 @@ std::vector<voter_candidate> electorate::candidates() {
     const bool is_disk_failing = id != ctx_.self && has_failing_disk(id, members_);
     if (id == ctx_.self) {
       v.living = v.caught_up = true;
-      v.offers_vote = readiness_.has_value();
+      v.offers_vote = offers_vote();
     } else if (p != progress.end()) {
       v.living |= p->recently_active;
       v.silent_for = now - std::max(p->last_contact, led_since_);
-      v.caught_up = readiness_ ? may_take_sole_vote(*p, readiness_->round, readiness_->last_entry, *replica_, members_)
-                               : keeps_up(*p, core.last_index()) && !is_disk_failing;
+      v.caught_up = offers_vote() || v.is_successor
+                        ? may_take_sole_vote(*p, readiness_->round, readiness_->last_entry, *replica_, members_)
+                        : keeps_up(*p, core.last_index()) && !is_disk_failing;
       auto& kept_up = kept_up_.try_emplace(id, now).first->second;
       if (v.caught_up) kept_up = now;
       v.behind_for = now - kept_up;
@@ -225,8 +231,6 @@ std::vector<machine::command_body> electorate::forgettable(wall_time lived) cons
 
 // Seldom but when fewer may fail than was told.
 void electorate::chore() {
-  if (ctx_.opt->transfer_vote_on_stop && !transfers_vote_on_stop(ctx_.self, members_))
-    std::ignore = members_.set_user(std::string(transfer_key), to_bytes("on"), ctx_.now);
   if (!replica_ || !replica_->leading()) {
     tells_ = false;
     return;

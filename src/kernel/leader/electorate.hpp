@@ -8,6 +8,7 @@
 
 #include "kernel/context.hpp"
 #include "kernel/leader/lead_placement.hpp"
+#include "kernel/leader/succession.hpp"
 #include "kernel/leader/vote_report.hpp"
 #include "kernel/leader/voters.hpp"
 #include "kernel/links.hpp"
@@ -21,8 +22,8 @@ namespace coterie::engine {
 class electorate {
  public:
   electorate(context& c, links& l, swim::membership& m, std::optional<replica>& r, const names& n,
-             const lead_placement& p)
-      : ctx_(c), links_(l), members_(m), replica_(r), names_(n), placement_(p) {}
+             const lead_placement& p, succession& s)
+      : ctx_(c), links_(l), members_(m), replica_(r), names_(n), placement_(p), succession_(s) {}
 
   void on_member(const swim::event&);
   void on_forgotten(node_id id) { gone_since_.erase(id); }
@@ -63,12 +64,14 @@ class electorate {
   std::optional<replica>& replica_;
   const names& names_;
   const lead_placement& placement_;
+  succession& succession_;
   std::map<node_id, instant> living_since_, gone_since_;  // by gossip
   std::map<node_id, instant> kept_up_;                    // when each voter and standby last kept up
   std::map<node_id, instant> tried_;                      // without an answer at their address, since then
   instant led_since_ = instant::min(), next_spread_ = instant::min(), next_told_ = instant::min();
   instant offers_vote_until_ = instant::min();
-  std::optional<readiness_check> readiness_;  // It is set while this leader offers its vote.
+  std::vector<node_id> successors_;           // as of the latest reconcile()
+  std::optional<readiness_check> readiness_;  // It is set while this leader offers its vote or has successors.
   vote_report told_;
   bool tells_ = false;
 };

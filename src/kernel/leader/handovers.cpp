@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "kernel/members/health_report.hpp"
+#include "kernel/members/non_voters.hpp"
 #include "kernel/requests/outbox.hpp"
 
 namespace coterie::engine {
@@ -55,14 +56,40 @@ void handovers::relieve() {
                                         ctx_.low_disk ? "nearly full" : "failing"));
 }
 
+bool handovers::has_movable_vote() const {
+  const auto& conf = replica_->core().conf();
+  const auto transfers = [this](node_id id) { return transfers_vote_on_request(id, members_); };
+  return conf.voters.size() == 1 && conf.outgoing.size() <= 1 &&
+         (transfers(conf.voters.front()) || std::ranges::any_of(conf.outgoing, transfers));
+}
+
+std::string handovers::obstacle(node_id to) const {
+  const auto& voters = replica_->core().conf().voters;
+  if (replica_->core().conf().is_voter(to)) return "";
+  const auto name = names_.of(to);
+  if (voters.size() != 1 || is_non_voter(to, members_))
+    return fmt::format("{} has no vote, and only a voter can lead: see coterie cluster voters", name);
+  if (has_movable_vote()) return "";
+  const auto voter = names_.of(voters.front());
+  if (transfers_vote_on_stop(voters.front(), members_))
+    return fmt::format("{} has no vote, and the version of {} transfers it only at a stop: restart {}", name, voter,
+                       voter);
+  return fmt::format("{} has no vote: to move the only one, {} must be running with transfer-vote-on-stop", name,
+                     voter);
+}
+
+// While the only vote is moving, either node may lead for a moment.
+bool handovers::is_fulfilled(node_id to) const {
+  const auto& conf = replica_->core().conf();
+  return replica_->leader() == to && (!has_movable_vote() || (!conf.joint() && conf.is_voter(to)));
+}
+
 void handovers::begin(call_id id, const std::string& node, instant deadline) {
   node_id to;
   for (const auto& [m, x] : replica_->machine().members())
     if (!x.removed && x.name == node) to = m;
   if (!to) return ctx_.refuse(id, errc::not_found, fmt::format("there is no member '{}': see coterie members", node));
-  if (!replica_->core().conf().is_voter(to))
-    return ctx_.refuse(id, errc::bad_argument,
-                       fmt::format("{} has no vote, and only a voter can lead: see coterie cluster voters", node));
+  if (const auto why = obstacle(to); !why.empty()) return ctx_.refuse(id, errc::bad_argument, why);
   wishes_[id] = {to, deadline, ctx_.now.steady};
   retry();
 }
@@ -76,7 +103,9 @@ void handovers::pass_on(node_id to) {
 
 void handovers::on_wish(node_id to) {
   if (!replica_ || replica_->leader() != ctx_.self) return;
-  if (to == ctx_.self)
+  if (has_movable_vote())
+    succession_.on_request(to);
+  else if (to == ctx_.self)
     placement_.hold();
   else if (replica_->leading())
     std::ignore = replica_->core().transfer_leadership(to, ctx_.now.steady, static_cast<std::uint8_t>(motive::asked));
@@ -86,7 +115,7 @@ void handovers::retry() {
   const auto now = ctx_.now.steady;
   for (auto it = wishes_.begin(); it != wishes_.end();) {
     auto& [to, deadline, again] = it->second;
-    if (replica_->leader() == to) {
+    if (is_fulfilled(to)) {
       pass_on(to);  // it is to stay, however it came to lead
       ctx_.reply(it->first, wire::done{});
     } else if (now >= deadline) {

@@ -38,12 +38,4 @@ bool follows_votes(node_id leader, const swim::membership&);
 /// Its key in gossip.
 inline constexpr std::string_view votes_key = "votes";
 
-/// A node that has the setting transfer-vote-on-stop gossips this key.
-inline constexpr std::string_view transfer_key = "transfer";
-inline bool transfers_vote_on_stop(node_id id, const swim::membership& members) {
-  const auto* member = members.find(id);
-  const auto* datum = members.datum(id, transfer_key);
-  return member != nullptr && datum != nullptr && datum->epoch >= member->inc.epoch;
-}
-
 }  // namespace coterie::engine

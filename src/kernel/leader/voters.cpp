@@ -50,7 +50,7 @@ class selection {
     const auto wanted = std::clamp(wanted_voters(living, rules_), std::min(fewest_voters, most), most);
     if (voters_.size() > most)
       take_out(voters_.size() - most);
-    else if (!replace() && !grow(wanted) && !drop_dead(wanted) && !make_odd(wanted))
+    else if (!pass_to_successor() && !replace() && !grow(wanted) && !drop_dead(wanted) && !make_odd(wanted))
       rebalance(may_spread);
     choose_standbys(wanted);
     // Everybody with a vote is gone from the registry: they keep it until a standby is there to take it.
@@ -174,6 +174,12 @@ class selection {
     });
     order.resize(count);
     return change(order);
+  }
+
+  bool pass_to_successor() {
+    const auto in =
+        std::ranges::find_if(learners_, [this](node_id id) { return of(id).is_successor && fit(id, true); });
+    return in != learners_.end() && change({self_}, *in);
   }
 
   /// V3, V4 and V9: replaces one voter, or as many as it takes to give the majority to members that keep running.
@@ -318,7 +324,8 @@ class selection {
     std::vector<node_id> candidates, chosen;
     for (const auto& [id, m] : members_) {
       if (std::ranges::find(voters_, id) != voters_.end()) continue;
-      const bool fresh = m->living && !m->stopping && m->follows && (hurry || m->alive_for >= rules_.stable_after);
+      const bool fresh =
+          m->living && !m->stopping && m->follows && (hurry || m->is_successor || m->alive_for >= rules_.stable_after);
       // Who has just given its vote away is fed until it has ended.
       if (is_now(id) && stops_now(id))
         chosen.push_back(id);
@@ -331,8 +338,8 @@ class selection {
     auto awaited = awaited_among(candidates);
     const auto rank = [&](node_id id) {
       const auto& m = of(id);
-      return std::tuple(dead(id), hurry && !m.living, !awaited.contains(id), crowded.contains(m.zone), !is_now(id),
-                        !m.active, crowd[m.zone], farness(id), -m.alive_for.count(), id);
+      return std::tuple(dead(id), hurry && !m.living, !m.is_successor, !awaited.contains(id), crowded.contains(m.zone),
+                        !is_now(id), !m.active, crowd[m.zone], farness(id), -m.alive_for.count(), id);
     };
     if (!awaited.empty()) count = std::max(count, chosen.size() + 1);
     while (chosen.size() < count && !candidates.empty()) {

@@ -28,7 +28,8 @@ struct voter_candidate {
   duration distance{};     ///< from the voter that leads best
   bool lead_zone = false;  ///< an operator wants its zone to lead
   bool non_voter = false;  ///< it has declared that it must not vote
-  bool offers_vote = false;  ///< It leads as the only voter, and wants another member to take its vote.
+  bool offers_vote = false;   ///< It leads as the only voter, and wants another member to take its vote.
+  bool is_successor = false;  ///< The only voter leads, and wants this member to take its vote.
 };
 
 /// Failures and stops never reduce the voters below this number.
@@ -41,7 +42,7 @@ inline constexpr std::size_t fewest_voters = 3;
 /// Only a standby gets a vote, and a non-voter never becomes a standby. The first rule that applies decides:
 ///
 /// 1. Standbys replace voters that are stopping, dead, non-voters or far behind. The leader replaces itself only if it
-///    is a non-voter or offers its vote.
+///    is a non-voter, offers its vote or has a successor.
 /// 2. The voters grow by two, up to the largest odd number of living members.
 /// 3. Two voters go, of which one or both are dead.
 /// 4. One vote moves if that strictly improves the placement: toward the preferred zone, away from a crowded zone (only

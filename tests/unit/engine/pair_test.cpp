@@ -1,5 +1,6 @@
 // Two nodes with the setting transfer-vote-on-stop, and what the status says when the only voter is missing.
 #include "catch.hpp"
+#include "services/clients/protocol.hpp"
 #include "services/journals/protocol.hpp"
 #include "services/locks/protocol.hpp"
 #include "unit/engine/expect.hpp"
@@ -28,6 +29,25 @@ struct node_pair : active_nodes {
   bool writes(std::size_t i) { return is<wire::appended>(ask(i, wire::append_journal{"orders", "", {{"t", "m"}}})); }
   void stop(std::size_t i) { REQUIRE(is<wire::done>(ask(i, wire::stop_node{}, 5'100ms))); }
   void announce(std::size_t i, bool is_stopping) { REQUIRE(is<wire::done>(ask(i, wire::announce_stop{is_stopping}))); }
+  void passivate(std::size_t i) { REQUIRE(is<wire::done>(ask(i, wire::passivate_node{}))); }
+  void activate(std::size_t i) { REQUIRE(is<wire::done>(ask(i, wire::activate_node{}))); }
+  bool transfers(std::size_t asked, std::size_t to) {
+    return is<wire::done>(ask(asked, wire::transfer_leadership{name(to)}));
+  }
+  bool gets_vote(std::size_t i) {
+    return run_until([&] { return votes_alone(i) && leader() == i; }, 3s);
+  }
+  bool keeps_vote(std::size_t i) {
+    return !run_until([&] { return !votes_alone(i); }, 5s);
+  }
+  void open_instance(std::size_t i, const std::string& instance) {
+    expect<wire::client_opened>(
+        ask(i, wire::client_open{{.credential = {++last_key, 0}, .instance = {"shop", instance}, .ttl = 60s}}));
+  }
+  void passivate_instance(const std::string& instance) {
+    REQUIRE(is<wire::done>(ask(voter, wire::set_instance_state{{{"shop", instance}, true}})));
+  }
+  std::uint64_t last_key = 0;
   wire::replaceable_info replaceable(std::size_t i) {
     return expect<wire::replaceable_info>(ask(i, wire::get_replaceable{}));
   }
@@ -92,8 +112,100 @@ TEST_CASE("without the setting, the only voter keeps its vote") {
   node_pair w(false);
   CHECK(w.condition(w.voter, "sole_voter").code.empty());
   CHECK(!w.replaceable(w.voter).is);
+  CHECK(!w.transfers(w.voter, w.standby));
+  w.passivate(w.voter);
+  CHECK(w.keeps_vote(w.voter));
   w.stop(w.voter);
   CHECK(!w.writes(w.standby));
+}
+
+TEST_CASE("an operator moves the only vote from either node") {
+  node_pair w(true, GENERATE(0s, 15s));
+  const std::size_t asked = GENERATE(0, 1);
+  for (const auto to : {w.standby, w.voter, w.voter, w.standby}) {
+    REQUIRE(w.transfers(asked, to));
+    CHECK(w.votes_alone(to));
+  }
+  CHECK(w.keeps_vote(w.standby));
+  w.kill(w.voter);
+  CHECK(w.writes(w.standby));
+}
+
+TEST_CASE("the only vote follows the active node") {
+  node_pair w;
+  w.passivate(w.voter);
+  REQUIRE(w.gets_vote(w.standby));
+  w.passivate(w.standby);
+  CHECK(w.keeps_vote(w.standby));
+  w.activate(w.voter);
+  REQUIRE(w.gets_vote(w.voter));
+  // The vote returns to the active node after its restart.
+  w.stop(w.voter);
+  w.restart(w.voter);
+  REQUIRE(w.run_until([&] { return w.active(w.voter); }));
+  REQUIRE(w.gets_vote(w.voter));
+  w.kill(w.standby);
+  CHECK(w.writes(w.voter));
+}
+
+TEST_CASE("the only vote leaves a machine whose instances are all passive") {
+  node_pair w;
+  for (const auto* instance : {"web", "worker"}) w.open_instance(w.voter, instance);
+  w.open_instance(w.standby, "other");
+  w.passivate_instance("web");
+  CHECK(w.keeps_vote(w.voter));
+  w.passivate_instance("worker");
+  CHECK(w.gets_vote(w.standby));
+  w.passivate_instance("other");
+  CHECK(w.keeps_vote(w.standby));
+}
+
+TEST_CASE("a passive voter that an operator has chosen keeps its vote until the roles change") {
+  node_pair w;
+  w.passivate(w.standby);
+  REQUIRE(w.transfers(GENERATE(0, 1), w.standby));
+  CHECK(w.keeps_vote(w.standby));
+  w.activate(w.standby);
+  w.run(1s);
+  w.passivate(w.standby);
+  CHECK(w.gets_vote(w.voter));
+}
+
+TEST_CASE("a running voter keeps its vote if its partner is not fit to take it") {
+  node_pair w;
+  SECTION("it has just been cut off") { w.cut(w.standby); }
+  SECTION("it has announced its stop") { w.announce(w.standby, true); }
+  SECTION("its disk does not keep up") { w.hold_disk(w.standby); }
+  SECTION("its disk is full") {
+    w.tell(w.standby, engine::disk_space{true});
+    w.run(2s);
+  }
+  w.passivate(w.voter);
+  CHECK(!w.transfers(w.voter, w.standby));
+  CHECK(w.votes_alone(w.voter));
+  CHECK(w.writes(w.voter));
+}
+
+TEST_CASE("a standby does not take the vote of a passive voter that has crashed") {
+  node_pair w;
+  w.passivate(w.standby);
+  w.passivate(w.voter);
+  w.kill(w.voter);
+  w.call(w.standby, wire::activate_node{});
+  CHECK(!w.transfers(w.standby, w.standby));
+  CHECK(!w.conf(w.standby).is_voter(w.id(w.standby)));
+}
+
+TEST_CASE("the vote does not return to an active node that may be about to be killed") {
+  node_pair w;
+  w.passivate(w.standby);
+  REQUIRE(is<wire::done>(w.ask(w.voter, wire::announce_stop{.is_stopping = true, .keeps_serving = true})));
+  CHECK(w.keeps_vote(w.standby));
+  if (GENERATE(true, false))
+    w.announce(w.voter, false);
+  else
+    w.run(55s);
+  CHECK(w.gets_vote(w.voter));
 }
 
 TEST_CASE("a member that has only just joined takes the only vote") {

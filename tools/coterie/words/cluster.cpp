@@ -287,6 +287,9 @@ void add_cluster_words(grammar& g) {
              "Each node adds the key to its own key file. To finish the rotation, run 'coterie key use' with the new "
              "key, then 'coterie key remove' with the old one.");
   g.add_example("key install", "coterie key install new.key");
+  g.add_note("cluster transfer",
+             "In a cluster of two nodes with --transfer-vote-on-stop, the command also moves the only vote. Both nodes "
+             "must be running.");
   g.add_example("cluster snapshot", "coterie cluster snapshot backup.snapshot");
   g.add_example("cluster restore", "coterie cluster restore backup.snapshot --data /var/lib/coterie --name a");
   g.add_note("plugin check", "The exit status is 0 if no problems were found, and 1 otherwise.");
