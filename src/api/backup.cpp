@@ -27,6 +27,7 @@ using disk_items = std::vector<disk::item>;
 /// Where the state comes from: gives it in key order, a part at a time.
 struct origin {
   std::string cluster;
+  cluster_id id;
   log_index index;
   term_number term;
   std::string warning;
@@ -82,7 +83,7 @@ class building {
   result<restored> commit(const origin& from, const machine::machine& m, disk::batch rest) {
     engine::new_cluster c;
     c.cluster = options_.cluster.empty() ? from.cluster : options_.cluster;
-    c.nonce = runtime::random_word();
+    c.set_origin(from.id);
     c.self = node_id{runtime::random_word(), runtime::random_word() | 1};
     c.name = options_.name;
     c.at = at_;
@@ -165,7 +166,7 @@ result<restored> from_snapshot(const std::filesystem::path& file, const new_home
   if (in.peek() != std::ifstream::traits_type::eof())
     return fail(errc::bad_argument,
                 fmt::format("{} has extra data after the end of the snapshot: use another copy", file.string()));
-  return home->commit({first.cluster, first.index, first.term, {}}, home->memory(), {});
+  return home->commit({first.cluster, first.id, first.index, first.term, {}}, home->memory(), {});
 }
 
 // ---- from the home of a node that is stopped -----------------------------------------------------------------------
@@ -210,7 +211,7 @@ result<restored> from_home_once(const std::filesystem::path& old, const new_home
   std::string warning;
   if (const auto lost = s.damage().value_or(r.left_out); !lost.empty())
     warning = fmt::format("entries that this node had acknowledged may be missing: {}", lost);
-  return home->commit({r.acceptor.committed->cluster, last, term, warning}, m, engine::state_writes(m));
+  return home->commit({r.acceptor.committed->cluster, r.acceptor.id, last, term, warning}, m, engine::state_writes(m));
 }
 
 /// Who meets a damaged table ends there, and the next one knows what is left.

@@ -10,19 +10,23 @@
 #include "base/planted_bug.hpp"
 #include "base/time.hpp"
 #include "machine/machine.hpp"
+#include "swim/genesis.hpp"
 
 namespace coterie::engine {
 
 struct new_cluster {
   std::string cluster;      ///< its name
-  std::uint64_t nonce = 0;  ///< random: with it the id is a new one, so nothing of the old cluster ever merges
-  node_id self;             ///< random
+  std::uint64_t nonce = 0;  ///< See set_origin().
+  node_id self;             ///< random: with it the id is a new one, so nothing of the old cluster ever merges
   std::string name;         ///< the name of its first node, which is the only voter until others join
   address at;
   log_index index;  ///< the state is the one after this entry
   term_number term;
   wall_time now;  ///< by the machine that makes it
   planted_bug bug = planted_bug::none;
+
+  /// Records whose state this is, so that both clusters can report it if they meet.
+  void set_origin(cluster_id old) { nonce = swim::nonce_for_copy_of(old); }
 };
 
 /// For an empty disk, together with the state itself. The old members are marked as removed; their sessions are kept

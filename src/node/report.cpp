@@ -35,6 +35,13 @@ wire::member_standing standing_of(swim::member_state s) {
   }
   return unknown;
 }
+
+/// The founders of an empty cluster join in view 1, whereas the first node of a restored one continues the old views.
+bool is_restored(const swim::acceptor_state& genesis, const machine::machine& state) {
+  if (!genesis.committed || genesis.committed->voters.empty()) return false;
+  const auto* founder = state.member(genesis.committed->voters.front());
+  return founder != nullptr && founder->view_joined > 1;
+}
 }  // namespace
 
 wire::node_phase reporter::phase() const {
@@ -84,6 +91,7 @@ wire::status_info reporter::status() const {
     s.ready = s.state == wire::node_phase::active && shown_ == s.state && s.quorum && keeps_up() &&
               !all_.disk_watch.is_hung();
     s.has_recovered = has_had_session_ || all_.reads.age().has_value();
+    s.is_restored = all_.genesis && is_restored(all_.genesis->state(), all_.replica->machine());
   } else {
     s.ready = ctx_.opt->gossip_only;
   }

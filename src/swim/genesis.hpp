@@ -46,11 +46,15 @@ struct seed_slot {
   friend bool operator==(const seed_slot&, const seed_slot&) = default;
 };
 
+/// A cluster that is made from another one's state names its origin in the nonce, which every version stores and sends
+/// in its hellos. The random id of its first node still makes the record unique.
+constexpr std::uint64_t nonce_for_copy_of(cluster_id origin) { return origin.hi; }
+
 /// R, the genesis record. cluster_id = XXH3-128 of its canonical bytes.
 struct genesis_record {
   std::string cluster;
   std::uint64_t digest = 0;  ///< The digest of the sorted seed list, plus the expected number of founders.
-  std::uint64_t nonce = 0;
+  std::uint64_t nonce = 0;   ///< It is random, or nonce_for_copy_of() in a cluster that was restored or recovered.
   std::vector<seed_slot> seeds;
   std::vector<node_id> voters;    ///< the first 5, 3 or 1 of the non-empty slots
   std::vector<node_id> standbys;  ///< the next 2
@@ -64,6 +68,8 @@ struct genesis_record {
   bytes canonical() const;
   cluster_id id() const;
   bool lists(node_id) const;  ///< never true for id zero
+  /// Returns true if this record's cluster was restored or recovered from that cluster's state.
+  bool is_copy_of(cluster_id origin) const { return nonce == nonce_for_copy_of(origin); }
   friend bool operator==(const genesis_record&, const genesis_record&) = default;
 };
 

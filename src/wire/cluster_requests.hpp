@@ -82,6 +82,8 @@ struct status_info {
   std::string lead_zone{};      ///< as of set_lead_zone
   /// The node has applied everything that was committed before it started. Versions up to 0.4.0 report false.
   bool has_recovered = false;
+  /// The cluster was made by `cluster restore` or `cluster recover`. Versions up to 0.6.0 report false.
+  bool is_restored = false;
   /// How long the node has been without a quorum. Versions up to 0.5.0 report 0.
   std::uint64_t without_quorum_ms = 0;
   wire::conditions conditions{};  ///< The most severe come first. Read them with conditions_of().

@@ -88,7 +88,7 @@ void hellos::tell_all() {
 void hellos::on_formed() {
   tell_all();
   for (const auto& [id, h] : std::exchange(early_, {}))
-    if (h.cluster_known != ctx_.cluster && !h.asks) others_.on_other(h, h.advertise);
+    if (h.cluster_known != ctx_.cluster && !h.asks) others_.on_other(h, h.advertise, genesis_);
   links_.close_to(ctx_.self);
   for (const auto& [id, h] : std::exchange(out_of_scope_, {}))
     if (links_.up(id)) introduce(h);
@@ -187,7 +187,7 @@ void hellos::on_other_cluster(stream_id id, const swim::hello& h) {
   if (crossing_.asks()) {
     if (ctx_.seeds.contains(at)) crossing_.on_other(h);
   } else if (!h.asks) {
-    others_.on_other(h, at);
+    others_.on_other(h, at, genesis_);
   }
   links_.mute(id);
 }

@@ -29,7 +29,7 @@ std::string_view next_word(std::string_view& s, char separator) {
 }
 }  // namespace
 
-// Each line: id, address, since, heard, used and accepted, name. Names have no control characters.
+// Each line: id, address, since, heard, flags, name. Names have no control characters.
 other_clusters::other_clusters(context& c, disk_queue& d, byte_view kept, bool lone) : ctx_(c), disk_(d) {
   for (auto text = as_text(kept); !text.empty() && all_.size() < max_other_clusters;) {
     auto line = next_word(text, '\n');
@@ -41,7 +41,9 @@ other_clusters::other_clusters(context& c, disk_queue& d, byte_view kept, bool l
     all_.push_back({{*id, std::string(line), *at, wall_time(std::chrono::milliseconds(*since))},
                     wall_time(std::chrono::milliseconds(*heard)),
                     (*flags & 1) != 0,
-                    (*flags & 2) != 0});
+                    (*flags & 2) != 0,
+                    (*flags & 4) != 0,
+                    (*flags & 8) != 0});
   }
   stand_back(lone);
 }
@@ -50,16 +52,19 @@ void other_clusters::keep() {
   kept_ = ctx_.now.wall;
   std::string text;
   for (const auto& s : all_)
-    text +=
-        fmt::format("{} {} {} {} {} {}\n", s.what.id.str(), s.what.at.str(), s.what.since.time_since_epoch().count(),
-                    s.heard.time_since_epoch().count(), int(s.used) | int(s.accepted) << 1, s.what.node);
+    text += fmt::format("{} {} {} {} {} {}\n", s.what.id.str(), s.what.at.str(),
+                        s.what.since.time_since_epoch().count(), s.heard.time_since_epoch().count(),
+                        int(s.used) | int(s.accepted) << 1 | int(s.is_origin) << 2 | int(s.is_copy) << 3, s.what.node);
   disk_.write({keep_other_clusters(to_bytes(text))}, false, nobody{});
 }
 
-void other_clusters::on_other(const swim::hello& h, const address& at) {
+void other_clusters::on_other(const swim::hello& h, const address& at, const std::optional<swim::genesis>& own) {
   const auto now = ctx_.now.wall;
+  const bool is_origin = own && own->state().committed && own->state().committed->is_copy_of(h.cluster_known);
+  const bool is_copy = h.record && h.record->is_copy_of(ctx_.cluster);
   const auto it = std::ranges::find(all_, at, [](const seen& s) { return s.what.at; });
-  if (it != all_.end() && it->what.id == h.cluster_known && it->what.node == h.name && it->used == !h.unused) {
+  if (it != all_.end() && it->what.id == h.cluster_known && it->what.node == h.name && it->used == !h.unused &&
+      it->is_origin == is_origin && it->is_copy == is_copy) {
     it->heard = now;
     if (now - kept_ > kept_each) keep();
     return;
@@ -68,8 +73,9 @@ void other_clusters::on_other(const swim::hello& h, const address& at) {
   if (it == all_.end() && all_.size() >= max_other_clusters) return ctx_.stats.add("other_clusters.over_limit");
   auto& s = it == all_.end() ? all_.emplace_back() : *it;
   const bool same = s.what.id == h.cluster_known;
-  s = {{h.cluster_known, h.name, at, same ? s.what.since : now}, now, !h.unused, same && s.accepted};
-  if (!known) ctx_.log(log_level::warn, message_of(describe(s.what)));
+  s = {
+      {h.cluster_known, h.name, at, same ? s.what.since : now}, now, !h.unused, same && s.accepted, is_origin, is_copy};
+  if (!known) ctx_.log(log_level::warn, message_of(describe(s)));
   keep();
 }
 
@@ -110,7 +116,22 @@ std::vector<wire::other_cluster> other_clusters::list() const {
   return r;
 }
 
-wire::condition other_clusters::describe(const wire::other_cluster& o) const {
+// Only an operator knows whether a recovery was a drill, so neither side stops, and both give the same advice.
+wire::condition other_clusters::describe(const seen& s) const {
+  const auto& o = s.what;
+  if (s.is_origin || s.is_copy) {
+    const auto own = ctx_.cluster.short_str(), other = o.id.short_str();
+    const auto &recovered = s.is_origin ? own : other, &old = s.is_origin ? other : own;
+    return wire::make_condition(
+        "several_clusters",
+        fmt::format("there are several clusters named '{}', because {} was recovered from {}: the node is in the {} "
+                    "one, but {} at {} is in the {} one",
+                    ctx_.opt->cluster, recovered, old, s.is_origin ? "recovered" : "old", o.node, o.at.str(),
+                    s.is_origin ? "old" : "recovered"),
+        fmt::format("keep {0}, and restart each node of the old cluster with --rejoin={1} and seeds from {0}. If the "
+                    "recovery was only a drill, stop the nodes of {0} instead",
+                    recovered, old));
+  }
   return wire::make_condition(
       "several_clusters",
       fmt::format(
@@ -125,7 +146,7 @@ wire::condition other_clusters::describe(const wire::other_cluster& o) const {
 void other_clusters::add_conditions(wire::conditions& out) const {
   std::set<cluster_id> told;
   for (const auto& s : all_)
-    if (told.insert(s.what.id).second) out.push_back(describe(s.what));
+    if (told.insert(s.what.id).second) out.push_back(describe(s));
 }
 
 }  // namespace coterie::engine

@@ -2,6 +2,7 @@
 // people are told (docs/internals/membership.md 3). Knows neither streams nor how a node joins or moves.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,7 +20,7 @@ class other_clusters {
   other_clusters(context&, disk_queue&, byte_view kept, bool lone);
 
   /// Somebody at this address (as it was dialled, or as it tells) is in another cluster.
-  void on_other(const swim::hello&, const address&);
+  void on_other(const swim::hello&, const address&, const std::optional<swim::genesis>& own);
   /// Somebody there is in this one.
   void on_ours(const address&);
   void look(bool lone);
@@ -34,8 +35,9 @@ class other_clusters {
     wire::other_cluster what;
     wall_time heard;
     bool used = true, accepted = false;
+    bool is_origin = false, is_copy = false;  // This cluster was recovered from it, or it from this one.
   };
-  wire::condition describe(const wire::other_cluster&) const;
+  wire::condition describe(const seen&) const;
   void keep();
   void stand_back(bool lone);
 

@@ -522,6 +522,7 @@ struct Status {
   hasRecovered @36 :Bool;
   withoutQuorumMs @37 :UInt64;
   conditions @38 :List(HealthCondition) $C.omitEmpty;
+  isRestored @39 :Bool;
 }
 
 struct OtherCluster {

@@ -146,13 +146,13 @@ void refuse_what_cannot_replace(const run_options& wanted) {
   if (!wanted.rejoin) refuse_unusable_keys(running, wanted, node->members);
 }
 
-bool admission::has_foreign_seeds(const wire::member_info& self) const {
-  const auto own = net::addresses_of(self.at.host);
-  return std::ranges::none_of(request_.settings.seeds, [&](const std::string& text) {
+bool admission::is_seed(const address& at) const {
+  const auto resolved = net::addresses_of(at.host);
+  return std::ranges::any_of(request_.settings.seeds, [&](const std::string& text) {
     const auto seed = address::parse(text);
-    if (!seed || seed->port != self.at.port) return false;
+    if (!seed || seed->port != at.port) return false;
     const auto there = net::addresses_of(seed->host);
-    return seed->host == self.at.host || std::ranges::find_first_of(there, own) != there.end();
+    return seed->host == at.host || std::ranges::find_first_of(there, resolved) != there.end();
   });
 }
 
@@ -165,10 +165,11 @@ std::optional<json> admission::check() {
   const bool is_alone = members.size() == 1 && (s.id ? s.quorum_size == 1 : wanted.seeds.empty());
   const bool has_recovered = s.has_recovered || s.version.starts_with("0.4.");  // That version does not report it.
   if (is_alone && !(s.quorum && has_recovered)) return std::nullopt;
-  if (is_alone && !wanted.seeds.empty() && !wanted.rejoin) {
-    if (!s.other_clusters.empty())
-      refuse_seeds(request_, fmt::format("the seed {} is in another cluster", s.other_clusters.front().at.str()));
-    if (!seeds_answered_ && has_foreign_seeds(members.front())) refuse_seeds(request_, "it is not among the seeds");
+  // The first node of a restored or recovered cluster is alone on purpose, whatever its seeds are.
+  if (is_alone && !s.is_restored && !wanted.seeds.empty() && !wanted.rejoin) {
+    for (const auto& other : s.other_clusters)
+      if (is_seed(other.at)) refuse_seeds(request_, fmt::format("the seed {} is in another cluster", other.at.str()));
+    if (!seeds_answered_ && !is_seed(members.front().at)) refuse_seeds(request_, "it is not among the seeds");
     if (!seeds_answered_) seeds_answered_ = in(wanted.seeds.size() > 1 ? time_for_seeds : ms(0));
     if (in(ms(0)) < *seeds_answered_) return std::nullopt;
   }

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/address.hpp"
 #include "connection/client.hpp"
 #include "managed/request.hpp"
 #include "shell/output.hpp"
@@ -25,7 +26,7 @@ class admission {
   std::string differences(const std::string& node_version) const;
 
  private:
-  bool has_foreign_seeds(const wire::member_info& self) const;
+  bool is_seed(const address&) const;
 
   const node_request& request_;
   std::optional<deadline> seeds_answered_;
