@@ -4,6 +4,7 @@
 usage: COTERIE=path/to/coterie pair.py [PART...]
 """
 
+import os
 import pathlib
 import re
 import shlex
@@ -12,7 +13,8 @@ import subprocess
 
 from load import load, messages
 from managed_apps import PATIENCE, Machines, cli, node_pid, run_parts, told, version_0_5
-from nodes import COTERIE, check, cluster, eventually, same
+from nodes import COTERIE, check, cluster, eventually, same, skip
+from released import COMMITS, released
 
 SETTING = "--transfer-vote-on-stop"
 
@@ -103,6 +105,71 @@ def managed(folder: pathlib.Path) -> None:
           eventually(lambda: told(folder / partner(voter), "status")["leader"] == partner(voter), PATIENCE))
 
 
+def passive_voter(folder: pathlib.Path) -> None:
+    machines = Machines(folder, transfer_vote_on_stop=True)
+    del machines.binds["c"]
+    machines.start()
+    first = machines.leader()
+    second = partner(first)
+    cli(folder / first, "passivate")
+    check("the vote leaves a passive node", eventually(lambda: told(folder / second, "status")["leader"] == second, PATIENCE))
+    same("cluster transfer moves it", told(folder / second, "cluster", "transfer", first), {"leader": first})
+    same("and the partner has become a standby", told(folder / first, "status")["leader"], first)
+
+
+def old_voter_returns(folder: pathlib.Path) -> None:
+    machines = Machines(folder, transfer_vote_on_stop=True)
+    del machines.binds["c"]
+    processes = machines.start()
+    voter = machines.leader()
+    survivor = partner(voter)
+    old = told(folder / voter, "status")["cluster_id"]
+    for name in (survivor, voter):
+        processes[name].close()
+    subprocess.run([COTERIE, "cluster", "recover", "--from", folder / survivor, "--data", folder / "recovered", "--name", survivor,
+                    "--bind", machines.binds[survivor]], check=True, capture_output=True)
+    shutil.rmtree(folder / survivor)
+    (folder / "recovered").rename(folder / survivor)
+
+    def starts(name: str, **more) -> bool:
+        return machines.application(name, **more).outcome().get("type") == "ready"
+
+    def conflict(name: str) -> dict:
+        return next((x for x in told(folder / name, "status").get("conditions", []) if x["code"] == "several_clusters"), {})
+
+    only_the_voter = {"seeds": [machines.binds[voter]]}
+    check("the survivor starts, although it is not among its seeds", starts(survivor, **only_the_voter))
+    cli(folder / survivor, "kv", "put", "order", "new")
+    stale = machines.application(voter)
+    same("the old voter starts too, because the recovery might be a drill", stale.outcome().get("type"), "ready")
+    for name, side in ((survivor, "recovered"), (voter, "old")):
+        found = eventually(lambda: conflict(name), PATIENCE)
+        check(f"{name} says that it is in the {side} cluster", f"the node is in the {side} one" in found["summary"], found)
+        abandoned = re.search(r"--rejoin=(\w+)", found["remedy"])[1]
+        check("and that the old cluster is to be abandoned", old.startswith(abandoned), found)
+        check("and stays ready", eventually(lambda: told(folder / name, "status")["ready"], PATIENCE))
+    check("another process starts on the survivor", starts(survivor, **only_the_voter))
+    stale.close()
+    check("the old voter rejoins as advised", starts(voter, rejoin=abandoned))
+    check("and has the survivor's data", eventually(lambda: cli(folder / voter, "kv", "get", "order") == "new", PATIENCE))
+    check("the conflict is over", eventually(lambda: not conflict(survivor), PATIENCE))
+
+
+def drill(folder: pathlib.Path) -> None:
+    machines = Machines(folder)
+    production = {"seeds": [machines.binds["a"]], "bootstrap": "single"}
+    machines.application("a", **production).outcome()
+    check("a single node is in production", eventually(lambda: cli(folder / "a", "kv", "put", "k", "v", "--json"), PATIENCE))
+    cli(folder / "a", "cluster", "snapshot", folder / "backup")
+    subprocess.run([COTERIE, "cluster", "restore", folder / "backup", "--data", folder / "b", "--name", "b", "--bind", machines.binds["b"]],
+                   check=True, capture_output=True)
+    machines.application("b", seeds=production["seeds"]).outcome()
+    check("production reports a restored copy that contacts it",
+          eventually(lambda: any("the node is in the old one" in w for w in told(folder / "a", "status")["warnings"]), PATIENCE))
+    same("and still admits processes", machines.application("a", **production).outcome().get("type"), "ready")
+    same("and stays active", told(folder / "a", "status")["state"], "active")
+
+
 def older_partner(folder: pathlib.Path) -> None:
     folder.mkdir()
     if not (program := version_0_5(folder)):
@@ -126,4 +193,32 @@ def older_partner(folder: pathlib.Path) -> None:
         c.end()
 
 
-run_parts(switchover, managed, older_partner)
+def partner_of_0_6(folder: pathlib.Path) -> None:
+    folder.mkdir()
+    if COMMITS["0.6.0"] not in os.environ.get("COTERIE_RELEASED", ""):
+        return skip("a pair with version 0.6.0", "COTERIE_RELEASED does not name it")
+    c = cluster(folder, "a")
+    old = released(folder / "released", "coterie")[COMMITS["0.6.0"]]
+
+    def start(name: str, program: str | None, *more: str) -> None:
+        c.program = program
+        c.start(name, SETTING, *more)
+        c.program = None
+
+    try:
+        start("a", old, "--bootstrap", "single")
+        c.all_ready("a", PATIENCE)
+        start("b", None)
+        check("a pair forms with a voter of version 0.6.0", c.all_ready("ab", PATIENCE))
+        check("a request for its vote says what to do", eventually(lambda: "restart a" in c.run("b", "cluster", "transfer", "b")[2], PATIENCE))
+        c.stop("a")
+        start("a", old)
+        check("and that helps", c.all_ready("ab", PATIENCE) and c.leader() == "b")
+        same("that version takes the vote on request", c.run("b", "--timeout", "50s", "cluster", "transfer", "a")[0], 0)
+        c.kill("b")
+        check("and writes alone", eventually(lambda: c.run("a", "kv", "put", "k", "v")[0] == 0, PATIENCE))
+    finally:
+        c.end()
+
+
+run_parts(switchover, managed, passive_voter, old_voter_returns, drill, older_partner, partner_of_0_6)
