@@ -30,7 +30,7 @@ int store_probe_file(const std::filesystem::path& directory) {
   static constexpr std::array<char, 4'096> block{'c'};
   const file_descriptor file(open_probe_file(directory));
   // A lack of descriptors is no fault of the disk, and the store has spare ones.
-  if (!file) return errno == EMFILE ? 0 : errno;
+  if (!file) return errno == EMFILE || errno == ENFILE ? 0 : errno;
   const auto written = ::write(file.get(), block.data(), block.size());
   if (written != std::ssize(block)) return written < 0 ? errno : ENOSPC;
   return ::fdatasync(file.get()) == 0 ? 0 : errno;

@@ -22,9 +22,9 @@ std::size_t size_of(const disk::batch& b) {
 }  // namespace
 
 store_thread::store_thread(std::unique_ptr<store> s, sink to, options o)
-    : store_(std::move(s)),
+    : opt_(std::move(o)),
+      store_(std::move(s)),
       sink_(std::move(to)),
-      opt_(o),
       reads_("coterie-read", [this](const range_read& r) { read_page(r); }),
       thread_(start_thread("coterie-store", [this] { run(); })) {}
 
@@ -34,6 +34,7 @@ store_thread::~store_thread() {
     stop_ = true;
   }
   more_.notify_one();
+  end_of_waiting_.request_stop();
   thread_.join();
 }
 
@@ -60,6 +61,7 @@ histogram store_thread::sync_latency() {
 }
 
 void store_thread::run() {
+  store_->wait_for_descriptors(end_of_waiting_.get_token(), [this] { report_descriptor_wait(); });
   auto next_watch = std::chrono::steady_clock::now();
   for (;;) {
     std::vector<task> todo;
@@ -185,6 +187,13 @@ void store_thread::do_one(const engine::open_view& v) { check(store_->open_view(
 void store_thread::do_one(const engine::close_view& v) { check(store_->close_view(v.view)); }
 
 // ---- watching -----------------------------------------------------------------------------------------------------
+
+void store_thread::report_descriptor_wait() {
+  const auto now = std::chrono::steady_clock::now();
+  auto next = next_wait_report_.load();
+  if (now < next || !next_wait_report_.compare_exchange_strong(next, now + std::chrono::minutes(1))) return;
+  if (opt_.on_descriptor_wait) opt_.on_descriptor_wait();
+}
 
 void store_thread::watch() {
   if (failed_) return;

@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <stop_token>
 #include <thread>
 #include <variant>
 #include <vector>
@@ -30,6 +31,8 @@ class store_thread {
     std::size_t max_joined_bytes = 16u << 20;       ///< bytes of values in one step
     std::size_t max_quiet_bytes = 1u << 20;         ///< bytes of quiet writes that wait for something urgent
     std::size_t watch_bytes = 4u << 20;  ///< after writing so many bytes of values it looks at free space, too
+    /// Called on any thread, at most once a minute, when the store begins to wait for a file descriptor.
+    std::function<void()> on_descriptor_wait{};
   };
 
   store_thread(std::unique_ptr<store>, sink, options);
@@ -58,6 +61,7 @@ class store_thread {
   void do_one(const engine::install_chunk&);
   void do_one(const engine::install_commit&);
   void read_page(const range_read&);
+  void report_descriptor_wait();
   void watch();
   void watch_space();
   void on_grown(std::size_t bytes);
@@ -65,9 +69,13 @@ class store_thread {
   bool is_data_deleted();
   void fail_disk(const std::string& reason);
 
+  // RocksDB's threads can use these until the store is closed.
+  const options opt_;
+  std::atomic<std::chrono::steady_clock::time_point> next_wait_report_{};
+
   const std::unique_ptr<store> store_;
   const sink sink_;
-  const options opt_;
+  std::stop_source end_of_waiting_;
 
   std::atomic<bool> failed_{false};
 

@@ -16,8 +16,8 @@
 #include <fmt/format.h>
 
 #include "base/hash.hpp"
+#include "store/descriptor_wait.hpp"
 #include "store/manifest_end.hpp"
-#include "store/spare_descriptors.hpp"
 #include "store/table_properties.hpp"
 
 namespace coterie {
@@ -33,16 +33,22 @@ constexpr std::size_t step = 64 << 10;  // of reading a whole file
 
 /// Opens a file by what RocksDB's own file system does.
 template <class Open>
-auto opened(Open open) {
-  return spare_descriptors::use(open, [](const rocksdb::Status& s) {
-    return s.IsIOError() && s.ToString().find(std::strerror(EMFILE)) != std::string::npos;
+auto opened(const std::string& name, Open open) {
+  return descriptor_wait::retry(name, open, [](const rocksdb::Status& s) {
+    if (!s.IsIOError()) return false;
+    const auto text = s.ToString();
+    return text.ends_with(std::strerror(EMFILE)) || text.ends_with(std::strerror(ENFILE));
   });
 }
 
-std::ifstream to_read(const fs::path& file) {
-  return spare_descriptors::use([&] { return std::ifstream(file, std::ios::binary); },
-                                [](const std::ifstream& f) { return !f.is_open() && errno == EMFILE; });
+template <class Stream>
+Stream open_stream(const fs::path& file) {
+  return descriptor_wait::retry(
+      file, [&] { return Stream(file, std::ios::binary); },
+      [](const Stream& f) { return !f.is_open() && is_lack_of_descriptors(errno); });
 }
+
+std::ifstream to_read(const fs::path& file) { return open_stream<std::ifstream>(file); }
 
 /// What FSRandomAccessFile::ReadAsync takes for its end; its type is not the same in all versions of RocksDB.
 template <class Done, class... Others>
@@ -92,7 +98,7 @@ std::optional<page_sums> sums_of(std::ifstream in, std::uint64_t size) {
 
 /// Without them a table is read whole once more, so they need not be durable, nor there.
 void write_sums(const std::string& table, const page_sums& s) {
-  std::ofstream(table + sums_suffix, std::ios::binary) << s.encode();
+  open_stream<std::ofstream>(table + sums_suffix) << s.encode();
 }
 
 void remove_sums(const std::string& table) {
@@ -218,7 +224,7 @@ rocksdb::Status checked_files::compare(const std::string& table, std::optional<p
   // Its own checksums, by the plain file.
   rocksdb::SstFileReader reader{rocksdb::Options()};
   if (s.ok()) s = check_properties(table);
-  if (s.ok()) s = opened([&] { return reader.Open(table); });
+  if (s.ok()) s = opened(table, [&] { return reader.Open(table); });
   if (s.ok()) s = reader.VerifyChecksum();
   if (s.ok() && !known) write_sums(table, *to);
   if (!s.ok()) to.reset();
@@ -238,7 +244,7 @@ rocksdb::Status checked_files::examine(const std::string& table) {
 IOStatus checked_files::NewRandomAccessFile(const std::string& name, const rocksdb::FileOptions& o,
                                             std::unique_ptr<rocksdb::FSRandomAccessFile>* to,
                                             rocksdb::IODebugContext* d) {
-  auto s = opened([&] { return FileSystemWrapper::NewRandomAccessFile(name, o, to, d); });
+  auto s = opened(name, [&] { return FileSystemWrapper::NewRandomAccessFile(name, o, to, d); });
   if (!is_table(name)) return s;
   if (s.IsPathNotFound()) s = rocksdb::status_to_io_status(damaged(name, "is missing"));
   if (s.ok() && !believed(name)) s = rocksdb::status_to_io_status(check_properties(name));
@@ -249,7 +255,7 @@ IOStatus checked_files::NewRandomAccessFile(const std::string& name, const rocks
 
 IOStatus checked_files::NewSequentialFile(const std::string& name, const rocksdb::FileOptions& o,
                                           std::unique_ptr<rocksdb::FSSequentialFile>* to, rocksdb::IODebugContext* d) {
-  if (!is_table(name)) return opened([&] { return FileSystemWrapper::NewSequentialFile(name, o, to, d); });
+  if (!is_table(name)) return opened(name, [&] { return FileSystemWrapper::NewSequentialFile(name, o, to, d); });
   std::unique_ptr<rocksdb::FSRandomAccessFile> file;
   auto s = NewRandomAccessFile(name, o, &file, d);
   if (s.ok()) *to = std::make_unique<from_the_start>(std::move(file));
@@ -310,9 +316,25 @@ IOStatus checked_files::NewWritableFile(const std::string& name, const rocksdb::
   if (auto s = may_write(); !s.ok()) return s;
   // A number may be used again after a crash. RocksDB makes this durable with the table's name.
   remove_sums(name);
-  auto s = opened([&] { return FileSystemWrapper::NewWritableFile(name, o, to, d); });
+  auto s = opened(name, [&] { return FileSystemWrapper::NewWritableFile(name, o, to, d); });
   if (s.ok()) *to = std::make_unique<writer>(*this, name, std::move(*to));
   return s;
+}
+
+// RocksDB reopens an ingested table to sync it.
+IOStatus checked_files::ReopenWritableFile(const std::string& name, const rocksdb::FileOptions& o,
+                                           std::unique_ptr<rocksdb::FSWritableFile>* to, rocksdb::IODebugContext* d) {
+  return opened(name, [&] { return FileSystemWrapper::ReopenWritableFile(name, o, to, d); });
+}
+
+IOStatus checked_files::NewDirectory(const std::string& name, const rocksdb::IOOptions& o,
+                                     std::unique_ptr<rocksdb::FSDirectory>* to, rocksdb::IODebugContext* d) {
+  return opened(name, [&] { return FileSystemWrapper::NewDirectory(name, o, to, d); });
+}
+
+IOStatus checked_files::GetChildren(const std::string& name, const rocksdb::IOOptions& o, std::vector<std::string>* to,
+                                    rocksdb::IODebugContext* d) {
+  return opened(name, [&] { return FileSystemWrapper::GetChildren(name, o, to, d); });
 }
 
 IOStatus checked_files::DeleteFile(const std::string& name, const rocksdb::IOOptions& o, rocksdb::IODebugContext* d) {

@@ -1,4 +1,5 @@
 #include "store/directory.hpp"
+#include "store/descriptor_wait.hpp"
 #include "store/spare_descriptors.hpp"
 
 #include <cerrno>
@@ -53,7 +54,7 @@ bool file_descriptor::close() { return fd_ < 0 || ::close(std::exchange(fd_, -1)
 
 bool sync_directory(const fs::path& path) {
   const file_descriptor fd(
-      spare_descriptors::use([&] { return ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
+      descriptor_wait::retry(path, [&] { return ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
   if (!fd) return errno == EACCES;  // a parent that we may enter but not read: nothing more can be done about it
   return ::fsync(fd.get()) == 0 || errno == EINVAL;  // some file systems have no such thing
 }

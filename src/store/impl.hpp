@@ -15,6 +15,7 @@
 #include <rocksdb/write_batch.h>
 
 #include "base/assert.hpp"
+#include "store/descriptor_wait.hpp"
 #include "store/directory.hpp"
 #include "store/durable_mark.hpp"
 #include "store/erased_ranges.hpp"
@@ -78,7 +79,8 @@ struct store::impl {
         flush_at(opts.max_log),
         repeat_at(longest_log * opts.max_log) {}
 
-  const spare_descriptors spares{};  ///< before anything is opened
+  const spare_descriptors spares{};        ///< before anything is opened
+  std::optional<descriptor_wait> waiting;  ///< outlives the database and its threads
 
   std::filesystem::path damage_file() const { return directory.path() / "damaged"; }
   std::filesystem::path incoming() const { return directory.path() / "db" / "incoming"; }

@@ -2,6 +2,7 @@ sources = files(
   'background_threads.cpp',
   'checked_files.cpp',
   'rocksdb_log.cpp',
+  'descriptor_wait.cpp',
   'directory.cpp',
   'durable_mark.cpp',
   'erased_ranges.cpp',

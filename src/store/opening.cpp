@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "store/descriptor_wait.hpp"
 #include "store/impl.hpp"
-#include "store/spare_descriptors.hpp"
 
 namespace coterie {
 namespace {
@@ -26,12 +26,12 @@ std::string read_note(const std::filesystem::path& file) {
   std::ifstream in(file);
   std::string r;
   std::getline(in, r);
-  return r.empty() && in.is_open() ? "an earlier start found damage in this directory" : r;
+  return r.empty() && !is_missing(file) ? "an earlier start found damage in this directory" : r;
 }
 
 bool write_note(const std::filesystem::path& file, const std::string& text) {
-  const file_descriptor fd(
-      spare_descriptors::use([&] { return ::open(file.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600); }));
+  const file_descriptor fd(descriptor_wait::retry(
+      file, [&] { return ::open(file.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600); }));
   const auto line = text + "\n";
   return fd && ::write(fd.get(), line.data(), line.size()) == std::ssize(line) && ::fsync(fd.get()) == 0 &&
          sync_directory(file.parent_path());
@@ -282,6 +282,10 @@ result<std::unique_ptr<store>> store::open(const std::filesystem::path& director
     // A refusal is told as it is, an error of the disk as damage that can't be read.
     return i->latch->closed() ? fail(errc::unavailable, i->latch->why().message) : tl::unexpected(r.error());
   }
+}
+
+void store::wait_for_descriptors(std::stop_token stop, std::function<void()> on_wait) {
+  impl_->waiting.emplace(impl_->directory.path(), std::move(stop), std::move(on_wait));
 }
 
 store::store(std::unique_ptr<impl> i) : impl_(std::move(i)) {}

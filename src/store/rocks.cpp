@@ -144,6 +144,8 @@ rocksdb::Status rocks::merge_tables(bool on) {
 
 bool rocks::exists(const std::string& directory) {
   std::error_code error;
+  // This needs no descriptor, so a lack of them cannot make a database look new.
+  if (std::filesystem::exists(std::filesystem::path(directory) / "CURRENT", error)) return true;
   for (const auto& file : std::filesystem::directory_iterator(directory, error)) {
     const auto name = file.path().filename().string();
     if (name == "CURRENT" || name.ends_with(".log") || name.ends_with(".sst")) return true;

@@ -1,10 +1,13 @@
 // Descriptors that are kept for the store: a host may use up all others for a moment, and a store that can't open its
-// next file would have to give up. Private to src/store.
+// next file would have to wait. Private to src/store.
 #pragma once
 
 #include <cerrno>
 
 namespace coterie {
+
+/// Returns whether the errno value means that the process or the system has reached its limit of open files.
+constexpr bool is_lack_of_descriptors(int error) { return error == EMFILE || error == ENFILE; }
 
 /// While one of these lives some are kept for the whole process.
 class spare_descriptors {
@@ -28,7 +31,7 @@ class spare_descriptors {
   /// This form is for calls that return what open(2) and its like do.
   template <class Open>
   static int use(Open open) {
-    return use(open, [](int fd) { return fd < 0 && errno == EMFILE; });
+    return use(open, [](int fd) { return fd < 0 && is_lack_of_descriptors(errno); });
   }
 
  private:

@@ -6,9 +6,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
+#include <stop_token>
 #include <string>
 #include <vector>
 
@@ -77,6 +79,10 @@ class store {
   ~store();
   store(const store&) = delete;
   store& operator=(const store&) = delete;
+
+  /// From now on, the store waits if it cannot open a file that it needs for lack of descriptors. Each such open first
+  /// calls `on_wait`, on any thread. After a stop request, the lack counts as an error of the disk. Call it only once.
+  void wait_for_descriptors(std::stop_token stop, std::function<void()> on_wait);
 
   // ---- what the engine asks for ------------------------------------------------------------------------------------
   /// Applies the batches in order as one atomic step; with `sync`, it and everything before it is durable on return.

@@ -18,6 +18,7 @@
 #include <fmt/format.h>
 
 #include "base/hash.hpp"
+#include "store/descriptor_wait.hpp"
 #include "store/little_endian.hpp"
 #include "store/spare_descriptors.hpp"
 
@@ -68,7 +69,7 @@ bool whole(std::string_view all, const found_record& r, std::uint64_t salt) {
 /// Reads a segment. A bad block becomes zeros, so only its records are lost. An unreadable header or tail is an error:
 /// the disk may be away for a moment, and recovery would delete or cut a segment that is intact.
 result<std::string> read_all(const fs::path& file) {
-  const file_descriptor fd(spare_descriptors::use([&] { return ::open(file.c_str(), O_RDONLY | O_CLOEXEC); }));
+  const file_descriptor fd(descriptor_wait::retry(file, [&] { return ::open(file.c_str(), O_RDONLY | O_CLOEXEC); }));
   struct stat s {};
   if (!fd || ::fstat(fd.get(), &s) != 0) return failed(file, errno);
   std::string all(static_cast<std::size_t>(s.st_size), '\0');
@@ -365,8 +366,8 @@ result<void> write_ahead_log::begin_segment() {
     if (::rename(spares_.back().c_str(), file.c_str()) != 0) return failed(file, errno);
     spares_.pop_back();
   }
-  file_ =
-      file_descriptor(spare_descriptors::use([&] { return ::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600); }));
+  file_ = file_descriptor(
+      descriptor_wait::retry(file, [&] { return ::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600); }));
   if (!file_ || !sync_directory(directory_)) return failed(file, errno);
   length_ = length_of(file_);
   salt_ = fresh_salt();

@@ -2,7 +2,8 @@
 contracts = {
   # The real store and the simulated disk. In store_bytes one byte of a home turns over: COTERIE_BYTES says how often,
   # COTERIE_SEED where.
-  'disks': {'uses': [world_dep, store_dep], 'cases': ['store', 'store_bytes', 'store_crash'], 'apart': ['store_failure']},
+  'disks': {'uses': [world_dep, store_dep], 'cases': ['store', 'store_bytes', 'store_crash', 'store_descriptors'],
+    'apart': ['store_failure']},
   # The same promises on clusters of 1, 3 and 5 nodes.
   'engines': {
     'uses': nodes_dep,

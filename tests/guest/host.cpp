@@ -453,6 +453,41 @@ void runs_out_of_descriptors() {
   check(orders.enqueue("t", "x") > 0, "it does not go on");
 }
 
+/// Unlike descriptors that the host holds, a limit of three also makes the node's spare ones useless.
+void waits_for_descriptors() {
+  rlimit usual{};
+  ::getrlimit(RLIMIT_NOFILE, &usual);
+  const rlimit none{3, usual.rlim_max};
+  for (const bool stops : {false, true}) {
+    std::atomic<bool> is_waiting = false;
+    auto o = single();
+    o.call_timeout = o.session_ttl = 60s;
+    o.log = [&](const std::string& line) {
+      if (line.find("waiting for a file descriptor") != line.npos) is_waiting = true;
+    };
+    std::optional node(ready(o));
+    ::setrlimit(RLIMIT_NOFILE, &none);
+    int acknowledged = 0;
+    std::error_code code;
+    std::thread writer([&, kv = node->kv()]() mutable {
+      const std::string value(500'000, 'x');
+      for (int i = 0; i < 50 && !code; ++i) {  // more than a log segment
+        kv.put(std::to_string(i), value, {}, code);
+        if (!code) ++acknowledged;
+      }
+    });
+    wait_for([&] { return is_waiting || !node->end_reason().empty(); }, "the node does not report that it waits");
+    check(is_waiting, "the node is over: " + node->end_reason());
+    if (stops) node->stop(0ms);
+    ::setrlimit(RLIMIT_NOFILE, &usual);
+    writer.join();
+    check(stops || !code, "a write fails: " + code.message());
+    node.reset();
+    node.emplace(ready(o));
+    for (int i = 0; i < acknowledged; ++i) check(node->kv().get(std::to_string(i)).has_value(), "a write is lost");
+  }
+}
+
 // ---- code of the host ----------------------------------------------------------------------------------------------
 
 void throws_everywhere() {
@@ -661,7 +696,7 @@ struct one_case {
   bool abandons_memory = false;
 };
 bool ignores_leaks = false;
-constexpr std::array<one_case, 29> cases{{
+constexpr std::array<one_case, 30> cases{{
     {"waits for a signal", waits_for_a_signal},
     {"reads a signal", reads_a_signal},
     {"starts programs", starts_programs},
@@ -684,6 +719,7 @@ constexpr std::array<one_case, 29> cases{{
     {"starts a node in a child", starts_a_node_in_a_child, true},
     {"selects among many descriptors", selects_among_many_descriptors},
     {"runs out of descriptors", runs_out_of_descriptors},
+    {"waits for descriptors", waits_for_descriptors},
     {"throws everywhere", throws_everywhere},
     {"has no log", has_no_log},
     {"has such libraries of its own", has_such_libraries_of_its_own},
@@ -710,7 +746,7 @@ int main(int argc, char** argv) {
   for (const auto& c : cases) {
     if (!wanted.empty() && std::find(wanted.begin(), wanted.end(), c.name) == wanted.end()) continue;
 #ifdef __SANITIZE_ADDRESS__
-    if (c.run == runs_out_of_descriptors) {
+    if (c.run == runs_out_of_descriptors || c.run == waits_for_descriptors) {
       std::printf("skipped a host that %s: UBSan's own checks need descriptors\n", c.name);
       continue;
     }
