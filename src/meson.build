@@ -68,7 +68,7 @@ if have_libcoterie
   if isolated
     python = find_program('python3')
     scripts = meson.project_source_root() / 'tools/libraries'
-    copy = [python, scripts / 'renamed_copy.py', words, '__cxa_atexit=coter_atexit', originals]
+    copy = [python, scripts / 'renamed_copy.py', words, '__cxa_atexit=coter_atexit', originals, '--gflags', 'coter_ignore_flag']
     copies = custom_target('copies',
       output: run_command(copy, check: true).stdout().strip().split('\n'),
       command: [copy, '--to', '@OUTDIR@'],

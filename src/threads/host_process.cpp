@@ -99,3 +99,7 @@ extern "C" [[gnu::visibility("default")]] int coter_atexit(void (*call)(void*), 
   knows_forks = true;
   return ::__cxa_atexit(destroy, new destruction{call, object, birthplace::forks}, library);
 }
+
+/// Our copy of RocksDB calls this function instead of those of gflags, whose registry belongs to the application. Only
+/// RocksDB's command-line tools read the flags. The callers' arguments are ignored.
+extern "C" [[gnu::visibility("default")]] void coter_ignore_flag() {}

@@ -9,6 +9,28 @@ if have_libcoterie
     export_dynamic: true, # its functions come before those of libraries
   )
   test('guest_host', guest_host, args: [plugin], suite: 'contract', timeout: 300, priority: 1)
+  # An application with the real libraries. Its parts are compiled once, and libraries.py links them in several ways.
+  parts = []
+  can_link = isolated and get_option('b_sanitize') == 'none'
+  foreach header : ['gflags/gflags.h', 'snappy.h', 'lz4.h', 'zstd.h', 'zlib.h', 'bzlib.h']
+    can_link = can_link and cpp.has_header(header)
+  endforeach
+  if can_link
+    foreach part : ['main', 'node', 'own', 'flags']
+      parts += static_library('libraries_' + part, 'libraries' / part + '.cpp', include_directories: public_include,
+        override_options: 'optimization=0', pic: true)
+    endforeach
+  endif
+  test('guest_libraries', files('libraries.py'),
+    args: [libcoterie, parts],
+    env: {
+      'CXX': ' '.join(cpp.cmd_array()),
+      'COTERIE': '',
+      'PYTHONPATH': meson.project_source_root() / 'tests/integration',
+    },
+    suite: 'contract',
+    timeout: 300,
+  )
   if is_variable('coterie_command')
     test('guest_allocators', files('allocators.py'),
       args: [
