@@ -26,6 +26,13 @@
 #include <boost/asio/execution_context.hpp>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/post.hpp>
+#if __has_include(<boost/asio/cancel_after.hpp>)
+#define COTERIE_DETAIL_ASIO_TIMEOUTS
+#include <boost/asio/cancel_after.hpp>
+#include <boost/asio/cancel_at.hpp>
+#include <boost/asio/deferred.hpp>
+#include <boost/asio/system_executor.hpp>
+#endif
 namespace coterie::detail {
 namespace their_asio = ::boost::asio;
 using their_error_code = ::boost::system::error_code;
@@ -39,6 +46,13 @@ using their_error_code = ::boost::system::error_code;
 #include <asio/execution_context.hpp>
 #include <asio/executor_work_guard.hpp>
 #include <asio/post.hpp>
+#if __has_include(<asio/cancel_after.hpp>)
+#define COTERIE_DETAIL_ASIO_TIMEOUTS
+#include <asio/cancel_after.hpp>
+#include <asio/cancel_at.hpp>
+#include <asio/deferred.hpp>
+#include <asio/system_executor.hpp>
+#endif
 namespace coterie::detail {
 namespace their_asio = ::asio;
 using their_error_code = std::error_code;
@@ -121,14 +135,31 @@ class asio_call final : public asio_users::user, public std::enable_shared_from_
     asio_users::add(work_->get_executor(), this->shared_from_this());
     if (auto slot = their_asio::get_associated_cancellation_slot(*handler_); slot.is_connected())
       slot.assign([weak = this->weak_from_this(), is_harmless](their_asio::cancellation_type type) {
-        using kind = their_asio::cancellation_type;
-        const auto self = weak.lock();
-        if (self && (type & (is_harmless ? kind::all : kind::terminal)) != kind::none) self->pending().cancel();
+        if (const auto self = weak.lock(); self && supports(type, is_harmless)) self->cancel();
       });
   }
+#ifdef COTERIE_DETAIL_ASIO_TIMEOUTS
+  /// Cancels the call when a timer expires. The timer lives in the handler's execution context, and ends with the call.
+  template <class Timer, class Expiry>
+  void cancel_on(Expiry expiry, their_asio::cancellation_type type, bool is_harmless) {
+    if (!supports(type, is_harmless)) return;
+    std::shared_ptr<Timer> timer;
+    if constexpr (std::is_constructible_v<typename Timer::executor_type, executor_type>)
+      timer = std::make_shared<Timer>(work_->get_executor(), expiry);
+    else
+      timer = std::make_shared<Timer>(their_asio::system_executor(), expiry);
+    timer->async_wait([weak = this->weak_from_this()](const their_error_code& code) {
+      if (const auto self = weak.lock(); self && !code) self->cancel();
+    });
+    timer_ = std::move(timer);
+  }
+#endif
   void has_begun(pending_call p) {
-    const std::scoped_lock lock(mutex_);
+    std::unique_lock lock(mutex_);
     pending_ = std::move(p);
+    const bool was_cancelled = is_cancelled_;
+    lock.unlock();
+    if (was_cancelled) cancel();
   }
   /// Stores the result and posts the handler to its executor. May be called from any thread.
   void finish(call_result<T> r) {
@@ -142,7 +173,8 @@ class asio_call final : public asio_users::user, public std::enable_shared_from_
       const std::scoped_lock lock(mutex_);
       work_.reset();
     }
-    pending().cancel();
+    cancel();
+    timer_.reset();
     result_.reset();
     handler_.reset();
   }
@@ -150,9 +182,17 @@ class asio_call final : public asio_users::user, public std::enable_shared_from_
  private:
   using executor_type = their_asio::associated_executor_t<Handler>;
 
-  pending_call pending() {
-    const std::scoped_lock lock(mutex_);
-    return pending_;
+  static bool supports(their_asio::cancellation_type type, bool is_harmless) {
+    using kind = their_asio::cancellation_type;
+    return (type & (is_harmless ? kind::all : kind::terminal)) != kind::none;
+  }
+
+  void cancel() {
+    std::unique_lock lock(mutex_);
+    is_cancelled_ = true;
+    const auto pending = pending_;
+    lock.unlock();
+    pending.cancel();
   }
 
   void call_handler() {
@@ -160,6 +200,7 @@ class asio_call final : public asio_users::user, public std::enable_shared_from_
     const auto work = std::move(*work_);
     work_.reset();
     lock.unlock();
+    timer_.reset();
     auto handler = std::move(*handler_);
     auto result = std::move(*result_);
     handler_.reset();
@@ -182,6 +223,8 @@ class asio_call final : public asio_users::user, public std::enable_shared_from_
   std::optional<Handler> handler_;
   std::optional<call_result<T>> result_{};
   pending_call pending_{};
+  bool is_cancelled_ = false;  // A timer can expire before the call has begun.
+  std::shared_ptr<void> timer_{};
 };
 
 template <class T>
@@ -195,10 +238,11 @@ struct signature_of<void> {
 
 template <class Token>
 struct token_of_asio {
-  template <class T>
-  static auto begin(async_call<T> call, Token token) {
-    const auto initiate = [](auto handler, async_call<T> what) {
+  template <class T, class... Timeout>
+  static auto begin(async_call<T> call, Token token, Timeout... timeout) {
+    const auto initiate = [=](auto handler, async_call<T> what) {
       const auto c = std::make_shared<asio_call<T, decltype(handler)>>(std::move(handler));
+      (timeout.apply_to(*c, is_harmless(what)), ...);
       c->prepare(is_harmless(what));
       c->has_begun(begin_now(std::move(what), [c](call_result<T> r) { c->finish(std::move(r)); }));
     };
@@ -215,6 +259,55 @@ struct token_of_asio {
     return std::move(call).begin(std::move(f));
   }
 };
+
+#ifdef COTERIE_DETAIL_ASIO_TIMEOUTS
+// Asio's cancel_after and cancel_at create their timer on the executor of an I/O object, which a call does not have.
+// The call therefore unwraps these tokens, and creates the timer once it has its handler.
+
+template <class Clock, class Traits, class Expiry>
+struct asio_timeout {
+  Expiry expiry;
+  their_asio::cancellation_type type;
+
+  template <class Call>
+  void apply_to(Call& call, bool is_harmless) const {
+    call.template cancel_on<their_asio::basic_waitable_timer<Clock, Traits>>(expiry, type, is_harmless);
+  }
+};
+
+template <class Token, class Clock, class Traits>
+struct token_of_asio<their_asio::cancel_after_t<Token, Clock, Traits>> {
+  template <class T>
+  static auto begin(async_call<T> call, their_asio::cancel_after_t<Token, Clock, Traits> t) {
+    const asio_timeout<Clock, Traits, typename Clock::duration> timeout{t.timeout_, t.cancel_type_};
+    return token_of_asio<Token>::begin(std::move(call), std::move(t.token_), timeout);
+  }
+};
+
+template <class Token, class Clock, class Traits>
+struct token_of_asio<their_asio::cancel_at_t<Token, Clock, Traits>> {
+  template <class T>
+  static auto begin(async_call<T> call, their_asio::cancel_at_t<Token, Clock, Traits> t) {
+    const asio_timeout<Clock, Traits, typename Clock::time_point> timeout{t.expiry_, t.cancel_type_};
+    return token_of_asio<Token>::begin(std::move(call), std::move(t.token_), timeout);
+  }
+};
+
+/// Without a token of their own, the adapters return a deferred operation.
+template <class Partial>
+struct partial_token_of_asio {
+  template <class T>
+  static auto begin(async_call<T> call, Partial adapter) {
+    return std::move(call)(adapter(their_asio::deferred));
+  }
+};
+template <class Clock, class Traits>
+struct token_of_asio<their_asio::partial_cancel_after<Clock, Traits>>
+    : partial_token_of_asio<their_asio::partial_cancel_after<Clock, Traits>> {};
+template <class Clock, class Traits>
+struct token_of_asio<their_asio::partial_cancel_at<Clock, Traits>>
+    : partial_token_of_asio<their_asio::partial_cancel_at<Clock, Traits>> {};
+#endif
 
 }  // namespace detail
 

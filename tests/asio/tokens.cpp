@@ -18,6 +18,13 @@
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/strand.hpp>
 #include <boost/asio/use_future.hpp>
+#if __has_include(<boost/asio/cancel_after.hpp>)
+#define HAS_CANCEL_AFTER
+#include <boost/asio/as_tuple.hpp>
+#include <boost/asio/cancel_after.hpp>
+#include <boost/asio/cancel_at.hpp>
+#include <boost/asio/steady_timer.hpp>
+#endif
 namespace asio = boost::asio;
 using error_code = boost::system::error_code;
 #else
@@ -28,6 +35,13 @@ using error_code = boost::system::error_code;
 #include <asio/redirect_error.hpp>
 #include <asio/strand.hpp>
 #include <asio/use_future.hpp>
+#if __has_include(<asio/cancel_after.hpp>)
+#define HAS_CANCEL_AFTER
+#include <asio/as_tuple.hpp>
+#include <asio/cancel_after.hpp>
+#include <asio/cancel_at.hpp>
+#include <asio/steady_timer.hpp>
+#endif
 using error_code = std::error_code;
 #endif
 
@@ -183,3 +197,55 @@ TEST_CASE("add_options are not mistaken for a token, and histories and health ta
   CHECK(q.async_failure_streak(asio::use_future).get() == 0);
   CHECK(w.n.async_health(asio::use_future).get().members().size() == 1);
 }
+
+// Debian 12's Asio is too old for these cases. `tools/test --toolchains` runs them with that of conda-forge.
+#ifdef HAS_CANCEL_AFTER
+namespace {
+
+/// Returns how many of five requests for a lock that is held elsewhere were aborted.
+asio::awaitable<int> time_out_in_every_form(cluster_mutex lock) {
+  const auto is_aborted = [](const auto& result) { return std::get<0>(result) == asio::error::operation_aborted; };
+  const auto tuple = asio::as_tuple(use_awaitable);
+  int aborted = is_aborted(co_await lock.async_lock(asio::cancel_after(1ms, tuple)));
+  asio::steady_timer timer(co_await asio::this_coro::executor);
+  aborted += is_aborted(co_await lock.async_lock(asio::as_tuple(asio::cancel_after(timer, 1ms, use_awaitable))));
+  aborted += is_aborted(co_await lock.async_lock(asio::cancel_at(std::chrono::steady_clock::now(), tuple)));
+  aborted += is_aborted(co_await lock.async_lock(asio::cancel_at(std::chrono::steady_clock::now()))(tuple));
+  aborted += is_aborted(co_await lock.async_lock(asio::cancel_after(1ms))(tuple));
+  co_return aborted;
+}
+
+}  // namespace
+
+TEST_CASE("cancel_after cancels a call that takes too long") {
+  one_node w;
+  auto lock = w.n.locks().get("l");
+  const auto lease = lock.async_lock(asio::use_future).get();
+  asio::io_context io;
+  auto aborted = asio::co_spawn(asio::make_strand(io), time_out_in_every_form(lock), asio::use_future);
+  io.run();
+  CHECK(aborted.get() == 5);
+  // A future has no strand, and the timer expires while the call is being started.
+  for (int i = 0; i < 100; ++i)
+    CHECK_THROWS_WITH(lock.async_lock(asio::cancel_after(0ms, asio::use_future)).get(),
+                      Catch::Matchers::ContainsSubstring(error_code(asio::error::operation_aborted).message()));
+}
+
+TEST_CASE("the timer of cancel_after ends with its call or its context") {
+  one_node w;
+  auto lock = w.n.locks().get("l");
+  const auto lease = lock.async_lock(asio::cancel_after(1h, asio::use_future)).get();
+  const auto calls = std::make_shared<int>();
+  {
+    asio::io_context io;
+    const auto count = [&io, calls] {
+      return asio::cancel_after(1h, asio::bind_executor(io, [calls](error_code e, auto) { *calls += e ? 10 : 1; }));
+    };
+    w.n.kv().async_put("k", "v", count());
+    io.run();
+    lock.async_lock(count());
+  }
+  CHECK(*calls == 1);
+  CHECK(calls.use_count() == 1);
+}
+#endif
