@@ -138,6 +138,10 @@ if have_libcoterie
       install_dir: get_option('libdir') / 'cmake' / 'coterie')
   endforeach
 
+  if get_option('b_sanitize').contains('thread')
+    install_data('../tools/packaging/tsan.supp', install_dir: get_option('datadir') / 'coterie')
+  endif
+
   # Programs find a library in /usr/local only when the linker's cache has it.
   if not meson.is_subproject()
     meson.add_install_script('sh', '-c', '[ ! -w /etc/ld.so.cache ] || ldconfig', skip_if_destdir: true)
