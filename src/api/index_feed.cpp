@@ -166,8 +166,8 @@ void index_feed::impl::go_on() {
   if (!position) {
     position = index.position();
     idle = false;
-    replaying = *position == 0 && emptied;
-    if (ending.stop_requested()) return;  // by that function, maybe: the index may be gone
+    if (*position == 0) replaying = emptied;  // Otherwise, a replay continues after an error.
+    if (ending.stop_requested()) return;      // by that function, maybe: the index may be gone
   }
   bool wanted = false;
   {

@@ -46,6 +46,7 @@ class host_index {
                 [this](std::span<const journal_entry> list) {
                   const std::scoped_lock lock(mutex_);
                   if (fails > 0 && fails-- > 0) throw std::runtime_error("the index is locked");
+                  if (position_ != 0 && fails_midway.exchange(false)) throw std::runtime_error("the disk is full");
                   for (const auto& e : list) {
                     if (e.id <= position_) out_of_order = true;
                     words_.insert(e.message);
@@ -76,7 +77,7 @@ class host_index {
 
   bool keeps_data = false;
   std::atomic<int> rebuilds = 0, fails = 0, breaks = 0;
-  std::atomic<bool> out_of_order = false;
+  std::atomic<bool> out_of_order = false, fails_midway = false;
 
  private:
   mutable std::mutex mutex_;
@@ -138,7 +139,10 @@ TEST_CASE("an index that has what a restore took back is made anew") {
   std::filesystem::copy(at / "a", at / "copy", std::filesystem::copy_options::recursive);
   add_at("a", {"lost"});
   recover_from_home(at / "copy", {.local_home = at / "b", .name = "b", .advertise = "127.0.0.1"});
+  index.fails_midway = true;
   add_at("b", {"new", "newer"});
+  CHECK_FALSE(index.fails_midway);
+  CHECK(index.rebuilds == 2);
   CHECK(index.words() == std::set<std::string>{"kept", "for", "several", "batches", "new", "newer"});
 }
 

@@ -28,10 +28,15 @@ const machine::journal_record* record_of(std::string_view journal, const machine
   return j == journals_in(m).all().end() ? nullptr : &j->second;
 }
 
+/// Returns the id of the journal's last entry. For an index, a missing journal may be any of the removed ones.
+std::uint64_t last_for(const wire::read_journal& r, const machine::machine& m) {
+  if (const auto* j = record_of(r.journal, m)) return j->last;
+  return r.for_index ? m.globals().removed.last_journal_id : 0;
+}
+
 /// Returns the position that includes every entry of the journal. For an index, it also names the cluster's history.
 std::uint64_t end_for(const wire::read_journal& r, const machine::machine& m) {
-  const auto* j = record_of(r.journal, m);
-  return std::max(j == nullptr ? 0 : j->last, r.for_index ? machine::history_start(m.globals()) : 0);
+  return std::max(last_for(r, m), r.for_index ? machine::history_start(m.globals()) : 0);
 }
 
 /// Returns true if the reader has seen entries of another cluster, such as those that a restore has lost.
@@ -126,7 +131,7 @@ void journal_calls::read(call_id id, wire::read_journal r, replica& rep) {
   if (auto ok = machine::check_journal(r.journal); !ok) return ctx_.reply(id, ok.error());
   if (r.max < 1 || r.max > 10'000) return ctx_.refuse(id, errc::limit, "the batch size must be 1 to 10000 entries");
   const auto* j = record_of(r.journal, rep.machine());
-  const auto last = j == nullptr ? 0 : j->last;
+  const auto last = last_for(r, rep.machine());
   const auto requested = r.after == wire::from_now ? 0 : r.after;
   const auto end = end_for(r, rep.machine());
   wire::entries none;
@@ -135,7 +140,9 @@ void journal_calls::read(call_id id, wire::read_journal r, replica& rep) {
     r.after = end;
     none.replaying = r.for_index && none.trimmed < history_.first_valid_position();
   } else if (r.for_index) {
-    none.gap = is_foreign(r, rep.machine()) || (!r.replaying && r.after < history_.first_valid_position());
+    const bool may_be_removed = j == nullptr && r.after != 0 && r.after < last;
+    none.gap =
+        may_be_removed || is_foreign(r, rep.machine()) || (!r.replaying && r.after < history_.first_valid_position());
   }
   none.gap = none.gap || r.after > end;  // the cluster was restored or replaced
   if (r.after == 0 && (j == nullptr || j->count == 0)) r.after = last;

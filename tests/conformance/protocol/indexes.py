@@ -2,7 +2,7 @@
 
 from expect import becomes, equal, fails
 from rules import rule
-from scripted_node import ScriptedNode
+from scripted_node import EPOCH, ScriptedNode
 from wire import hold, lacking, ok, refuse, when
 
 STEP = "GET index-feeds"
@@ -37,6 +37,16 @@ def negative_position(node: ScriptedNode) -> None:
     feed = node.connect().index_feed(name="j", limit=10, position=5)
     node.wait(STEP, after="-8")
     equal(feed.index_progress()["position"], 7)
+
+
+@rule("Feed an index", "A replay continues after an error of the index")
+def error_in_replay(node: ScriptedNode) -> None:
+    entry = {"id": 9, "journal": "j", "created": EPOCH, "type": "t", "message": "m"}
+    replies = when(lambda request: request.after == "-8", ok(items=[entry], after=-10, behind=1), hold)
+    node.on(STEP, when(lambda request: request.after == "5", ok(items=[], after=-8, behind=1), replies))
+    feed = node.connect(on_error=True).index_feed(name="j", limit=10, position=5)
+    feed.take().finish(outcome="throw", reason="the disk is full")
+    node.wait(STEP, after="-6")
 
 
 @rule("Rewind the cursors of a new data directory", "A request that an older fallback node refuses returns to the managed node",

@@ -297,6 +297,25 @@ TEST_CASE("a position in a journal that was removed to make room is told once, a
   REQUIRE(w.process().list.size() == 1);
 }
 
+TEST_CASE("an index is rebuilt once if its journal was removed to make room") {
+  engine::options o;
+  o.limits.journals = 1;
+  journal_world w(0, o);
+  const auto next_page = [&](std::uint64_t after) {
+    return expect<wire::entries>(w.ask(0, wire::read_journal{.journal = "orders", .after = after, .for_index = true}));
+  };
+  const auto position = next_page(wire::from_now).next;
+  REQUIRE(position != 0);
+  REQUIRE(!next_page(position).gap);
+  w.append();
+  REQUIRE(is<wire::done>(w.ask(0, wire::keep_journal{"orders", 1s})));
+  REQUIRE(w.run_until([&] { return journals_in(*w[0].look().machine).all().at("orders").count == 0; }));
+  REQUIRE(is<wire::done>(w.ask(0, wire::keep_journal{"other", 1s})));
+
+  REQUIRE(next_page(position).gap);
+  REQUIRE(!next_page(next_page(wire::from_now).next).gap);
+}
+
 TEST_CASE("a cursor beyond the journal's end says that the cluster was restored, and goes back") {
   journal_world w(2);
   const auto bad = engine::cursor_value({1'000, 900});

@@ -196,7 +196,9 @@ export class IndexFeed implements AsyncDisposable {
 
   async #step(): Promise<void> {
     if (this.#mustAsk) {
-      this.#position = await this.#storedPosition() || undefined;
+      const stored = await this.#storedPosition();
+      const resumed = (this.#position ?? 0) < 0 ? -stored - 1 : stored; // A replay continues.
+      this.#position = stored === 0 ? undefined : resumed;
       this.#mustAsk = false;
     }
     const requested = this.#requested;

@@ -142,7 +142,9 @@ class IndexLoop:
 
     async def _step(self) -> None:
         if self._must_ask:
-            self._position = await self._stored_position() or None
+            stored = await self._stored_position()
+            is_replaying = self._position is not None and self._position < 0
+            self._position = None if stored == 0 else -stored - 1 if is_replaying else stored
             self._must_ask = False
         requested = self._requested
         step = await self._next_step(None if requested > self._served else self._position)

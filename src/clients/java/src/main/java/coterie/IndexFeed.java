@@ -224,7 +224,8 @@ public final class IndexFeed implements AutoCloseable {
   private void step() throws Problem {
     if (mustAsk) {
       long stored = storedPosition();
-      position = stored == 0 ? null : Long.valueOf(stored);
+      boolean isReplaying = position != null && position < 0;
+      position = stored == 0 ? null : Long.valueOf(isReplaying ? -stored - 1 : stored);
       mustAsk = false;
     }
     long seen;
