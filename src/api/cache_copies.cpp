@@ -35,6 +35,11 @@ std::uint64_t cache_copies::stamp_all() {
   return order_.next_of_all(microseconds()).time;
 }
 
+void cache_copies::start_after(std::uint64_t time) {
+  const std::scoped_lock lock(mutex_);
+  order_.hear_of_all({time, {}});
+}
+
 bool cache_copies::hear(const wire::invalidation_out& i, local::cache_contents& contents) {
   const std::scoped_lock lock(mutex_);
   if (!i.key) {

@@ -27,6 +27,8 @@ class cache_copies {
   /// The time of a change that is being made.
   std::uint64_t stamp(const std::string& key);
   std::uint64_t stamp_all();
+  /// Orders all further changes after this time, and accepts no earlier value.
+  void start_after(std::uint64_t time);
 
   /// What the loop hears, in force when it returns. True: have apply() called soon.
   bool hear(const wire::invalidation_out&, local::cache_contents&);

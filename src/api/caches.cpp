@@ -634,6 +634,7 @@ struct cache_manager::impl {
     const bool expires = terms || s.expire_after_access || s.expire_after_write;
     auto c = std::make_shared<detail::cache_core::impl>(node, threads_for(s, expires), std::string(name),
                                                         std::move(types), s, std::move(terms), copies_as);
+    if (c->copies) c->copies->start_after(last_removed_stamp);
     if (!s.local) {
       // Before the first load, so that no invalidation can be missed.
       auto stream = node->calls.open(wire::register_cache{.cache = c->name,
@@ -662,6 +663,8 @@ struct cache_manager::impl {
 
   result<bool> remove(std::string_view name) {
     if (!node->calls.here()) return tl::unexpected(detail::node_closed(false));
+    if (node->calls.on_loop_thread())
+      return fail(errc::in_callback, "a cache cannot be removed on the node's event loop: call it on another thread");
     std::vector<cache_ptr> named;
     std::unique_lock lock(mutex);
     for (const auto& c : being_removed)
@@ -674,6 +677,7 @@ struct cache_manager::impl {
                                                  "call on another thread",
                                                  name));
     if (exists) {
+      if (auto& copies = found->second->copies) last_removed_stamp = std::max(last_removed_stamp, copies->stamp_all());
       being_removed.push_back(found->second);
       caches.erase(found);
     }
@@ -707,6 +711,7 @@ struct cache_manager::impl {
   mutable std::mutex mutex;
   std::map<std::string, cache_ptr, std::less<>> caches;
   std::vector<cache_ptr> being_removed;  // Their names are free, but another remove() must wait for them too.
+  std::uint64_t last_removed_stamp = 0;  // A cache that is opened again continues the order of its copies.
   detail::cache_threads threads;
 };
 

@@ -90,6 +90,7 @@ struct index_feed::impl : std::enable_shared_from_this<impl> {
     {
       const std::scoped_lock lock(mutex);
       shown.state = index_state::stopped;
+      runs_on = {};  // A later thread can get the same id.
       if (!why.empty()) shown.error = why;
     }
     changed.notify_all();

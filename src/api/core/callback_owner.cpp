@@ -22,8 +22,11 @@ class owning_subscription final : public subscription_state {
     // Closing the state lets the event loop drop its proxies, which must not be the last references.
     const std::array callbacks{callbacks_[0].lock(), callbacks_[1].lock()};
     state_->close();
-    for (const auto& callback : callbacks)
-      if (callback) callback->release();
+    for (const auto& callback : callbacks) {
+      if (!callback) continue;
+      callback->release();
+      if (callback->gate.is_inside()) return;  // The executor must outlive the callback that it is running.
+    }
   }
 
  private:
