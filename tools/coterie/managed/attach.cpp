@@ -98,7 +98,7 @@ class attachment {
     // Testing a lock can make another process's attempt to take it fail, so these two are tested only if they matter.
     f.is_node_lock_held = state_.in >= phase::leaving && launcher_.is_node_lock_held();
     f.is_entrance_held = (state_.in == phase::starting || state_.in == phase::attached) && !f.is_started &&
-                         !f.is_users_lock_deleted && lock_file(directory_ / entrance_lock_name).is_held();
+                         !f.is_users_lock_deleted && is_entrance_held();
 
     f.is_request_shared = claims_.has(process_fingerprint, process_rules::current_request(state_, f).fingerprint);
     f.has_old_process = relay_.has_old_reader();
@@ -109,6 +109,13 @@ class attachment {
     f.has_waiting_process = claims_.find(process_waits).has_value();
     f.has_later_waiting_process = claims_.find(process_waits, f.own.order + 1).has_value();
     return f;
+  }
+
+  // If the file cannot be opened, the launch fails too, and reports why.
+  bool is_entrance_held() const try {
+    return lock_file(directory_ / entrance_lock_name).is_held();
+  } catch (const command_error&) {
+    return false;
   }
 
   void enter_state(const process_rules::state& next) {
@@ -163,6 +170,7 @@ class attachment {
         return updater_.give_up_update(node_failure_);
       case action::log_failure:
         log("error", node_failure_);
+        if (known_.last == outcome::failed) wait();  // The next attempt may fail at once too.
         break;
       case action::leave:
         leave();

@@ -37,7 +37,9 @@ int stop_managed(const common& c) {
   if (!exists(directory / node_lock_name)) throw not_managed();
   const lock_file node(directory / node_lock_name), users(directory / users_lock_name);
   if (!node.is_held() && net::socket_answers(data / "control.sock")) throw not_managed();
-  for (const auto until = in(c.timeout); node.is_held(); std::this_thread::sleep_for(stop_poll_interval)) {
+  // An attached process restarts a node that has crashed.
+  const auto is_in_use = [&] { return node.is_held() || !users.is_free(); };
+  for (const auto until = in(c.timeout); is_in_use(); std::this_thread::sleep_for(stop_poll_interval)) {
     const bool is_late = in(ms(0)) > until;
     users.set_flag(!is_late);
     if (is_late)
