@@ -12,6 +12,7 @@
 #include <span>
 #include <string>
 #include <thread>
+#include <tuple>
 
 using namespace std::chrono_literals;
 
@@ -49,7 +50,8 @@ class catalogue_plugin {
                                  .put("title/" + id, entry.message)
                                  .append_to_journal("catalogue.articles", {.type = "added", .message = id})
                                  .complete(entry);
-    if (!node_.kv().commit(transaction)) return coterie::work_result::retry("a condition was not met");
+    // Without if_revision(), the result is never empty. If this delivery has ended, commit() throws.
+    std::ignore = node_.kv().commit(transaction);
     titles_.remove(id);  // Invalidates the title on all nodes, after the commit.
     return coterie::work_result::done();
   }

@@ -83,7 +83,8 @@ class opaque_result {
 }  // namespace detail
 
 /// Keeps a callback registered until this object is destroyed. The calls of one subscription run one at a time and in
-/// order. If the callback throws, the exception is logged and the subscription continues.
+/// order, except those of queue workers and job runners. If the callback throws, the exception is logged and the
+/// subscription continues.
 ///
 /// On the node's callback thread, blocking calls fail with errc::in_callback unless documented otherwise. A callback
 /// that runs on an application's executor may block. A subscription is move-only and is not thread-safe.

@@ -34,7 +34,7 @@ struct index_functions {
   /// Store this id atomically with the index so that the two cannot diverge.
   std::function<std::uint64_t()> position{};
   /// A callback that must add the journal entries to the index and save the id of the last one. The `position` callback
-  /// must then return that id. An entry may be delivered more than once.
+  /// must then return that id. An entry may be delivered more than once. The span is never empty.
   std::function<void(std::span<const journal_entry>)> add{};
   /// A callback that must rebuild the index from scratch. It is called if there is no index yet, if the journal has
   /// deleted entries that were not indexed, if the index is from another cluster or from before a restore, or if you

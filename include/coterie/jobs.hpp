@@ -156,8 +156,11 @@ using job_params = std::map<std::string, std::variant<job_param, std::vector<job
 struct job_config {
   /// The name of the callback that executes the job, as passed to job_service::register_runner().
   std::string runner{};
+  /// When the job runs: a cron_schedule, an interval, or once.
   schedule when{};
+  /// The parameters that each run receives.
   job_params params{};
+  /// What happens to runs that were missed.
   misfire on_misfire = misfire::fire_once;
   /// Missed runs that are overdue by more than this duration are dropped instead of run late.
   ms catch_up = std::chrono::hours(1);

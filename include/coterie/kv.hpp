@@ -234,7 +234,7 @@ class [[gnu::visibility("default")]] kv_store {
   std::optional<ms> time_left(std::string_view key, std::error_code&) const;
 
   /// Sets the key's value, removes any TTL, and returns the new revision. After errc::indeterminate, the write may have
-  /// been applied or may still be applied later.
+  /// been applied or may still be applied later. The options make the key ephemeral, or the write depend on a lock.
   std::uint64_t put(std::string_view key, std::string_view value, const kv_options& = {});
   std::uint64_t put(std::string_view key, std::string_view value, const kv_options&, std::error_code&);
   std::uint64_t put(std::string_view key, std::string_view value, std::error_code & ec) {
@@ -293,7 +293,8 @@ class [[gnu::visibility("default")]] kv_store {
   std::uint64_t remove_all(std::string_view prefix);
   std::uint64_t remove_all(std::string_view prefix, std::error_code&);
   /// Applies all operations of the transaction atomically, and returns the store revision and the ids of the new
-  /// entries. If an if_revision() condition is not met, the call changes nothing and returns nullopt.
+  /// entries. If an if_revision() or if_exists() condition is not met, the call changes nothing and returns nullopt,
+  /// so the result must be used. If only_with(), if_current() or complete() is not met, it fails with errc::lock_lost.
   [[nodiscard("check whether the transaction was applied")]] std::optional<transaction_result> commit(
       const kv_transaction&);
   [[nodiscard("check whether the transaction was applied")]] std::optional<transaction_result> commit(

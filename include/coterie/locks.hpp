@@ -217,8 +217,9 @@ class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock
   /// Returns the fencing token, which increases with each new owner of the lock. It remains available until unlock(),
   /// even if the lock is lost. Returns 0 if this thread has not acquired the lock.
   std::uint64_t fence() const noexcept;
-  /// Returns the lock's name and fencing token. Pass the result to append_options::only_with(), kv_options::only_with
-  /// or cache::invalidate_and_wait() to make the write fail with errc::lock_lost if the lock is no longer held.
+  /// Returns the lock's name and fencing token. Pass the result to kv_transaction::only_with(),
+  /// append_options::only_with(), kv_options::only_with or cache::invalidate_and_wait() to make the write fail with
+  /// errc::lock_lost if the lock is no longer held.
   held_lock guard() const;
   /// Returns true if this thread owns the lock and its lease is still valid.
   bool held() const noexcept;

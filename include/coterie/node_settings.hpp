@@ -41,6 +41,8 @@ constexpr const char* to_string(log_severity value) noexcept {
 ///     settings.set("data", "/var/lib/shop").set("seeds", {"10.0.0.1", "10.0.0.2"}).set("session-ttl", 10s);
 ///     auto node = coterie::node::start(settings.read_environment());
 ///
+/// For one local node, set `data` to a directory, `bind` to `127.0.0.1:0`, and `bootstrap` to `single`.
+///
 /// A later call replaces the values of earlier ones. `log`, `log-format`, `job-concurrency` and runners apply only to
 /// `coterie run`: set() refuses them, whereas read_file() and read_environment() validate and then ignore them, and the
 /// node logs a warning when it starts.

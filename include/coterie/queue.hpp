@@ -389,7 +389,8 @@ class [[gnu::visibility("default")]] queue {
   /// Starts a worker that calls the handler for up to `concurrency` entries in parallel. Handlers run on the executor
   /// if one is given, and otherwise on threads that the node creates on demand. Starting a worker needs no quorum.
   /// However, it receives entries only while the node is active, a quorum is reachable, and the cluster's version
-  /// supports queues (feature level 4; see docs/how-to/upgrade.md).
+  /// supports queues (feature level 4; see docs/how-to/upgrade.md). An exception of the handler counts as
+  /// work_result::retry().
   ///
   /// Destroying the returned subscription asks the handlers to stop, waits for those running on other threads, and
   /// requeues unfinished entries. Fails with errc::bad_argument if the handler is empty or `concurrency` is 0, and with

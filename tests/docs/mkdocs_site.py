@@ -61,6 +61,8 @@ def check_cpp_reference(site: pathlib.Path) -> None:
     texts = {page.name: html.unescape(re.sub(r"<[^>]*>", "", page.read_text())) for page in reference.glob("*.html")}
     shown = {(name, word) for name, text in texts.items() for word in re.findall(NEVER_SHOWN, text)}
     check("the C++ reference mentions no older type and no internals", not shown, shown)
+    item = texts.get("structcoterie_1_1queue__item.html", "")
+    check("a comment that follows a trailing one describes its own member", re.search(r"key \{\}\s+The idempotency key", item), item)
     check("its main page shows the plugin", "class catalogue_plugin" in texts.get("index.html", ""))
     links = {page.parent / link for page in reference.glob("*.html") for link in re.findall(r'href="(\.\./[^"#]+)', page.read_text())}
     links |= {site / "reference/cpp" / link for link in re.findall(r'href="(\S*cpp-api\S*)"', (site / "reference/cpp/index.html").read_text())}

@@ -63,6 +63,8 @@ REWRITES: list[tuple[str, str | Callable[[re.Match[str]], str]]] = [
     (r"^( *requires .*?>) (cache<K, V> get)", r"\2"),
     # List the asynchronous forms after the others.
     (r"^  // ---- Asynchronous forms .*\n((?s:.*?))^ private:", r"  /// \\name Asynchronous forms\n  /// See async_call.\n  /// @{\n\n\1  /// @}\n private:"),
+    # Without an empty line, Doxygen appends a member's comment to the trailing comment of the member before it.
+    (r"(///<.*\n)(?= */// )", r"\1\n"),
     # The comment at the head describes the file.
     (r"\A(?://.*\n)+", lambda head: "/// \\file\n" + re.sub(r"(?m)^//", "///", head[0]) + "\n"),
     (r"\bdocs/([\w/-]+)\.md\b", r"[\1](../../\1/index.html)"),
