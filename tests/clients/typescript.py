@@ -32,7 +32,7 @@ NODE = os.environ.get("NODE", shutil.which("node") or "node")
 NPM = ["--no-audit", "--no-fund", "--no-update-notifier"]
 # npm, tsc and eslint end before V8's optimizer pays, and make much garbage. The client itself runs without these.
 QUICK = ["--no-opt", "--min-semi-space-size=64", "--max-semi-space-size=64", "--single-threaded-gc"]
-PATIENCE = 280
+PATIENCE = 900  # This ends only a step that hangs. ESLint alone can take five minutes on a loaded machine.
 # A file may import only from its own directory and from those before it. The entry points are in ".".
 LAYERS = ["common", "compat", "transport", "session", "services", "managed", "stores", "fixture", "."]
 TOKEN = "cot_tests_" + secrets.token_hex(32)
