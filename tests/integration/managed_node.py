@@ -305,6 +305,8 @@ def last_copy(folder):
     newer = Application(single(data, name=data.name, tag={"release": "2"}))
     newer.outcome()
     shutil.rmtree(data / "db")
+    refusal = subprocess.run([COTERIE, "--node", data, "--timeout", "5s", "stop"], capture_output=True, text=True).stderr
+    check("coterie stop says how to end a last copy", "SIGTERM" in refusal, refusal)
     assert eventually(lambda: has_condition(data), PATIENCE)
     application.process.kill()
     check("no update replaces the last copy", eventually(lambda: newer.logged("an operator to stop it"), PATIENCE) and node_pid(data) == pid, newer.lines)

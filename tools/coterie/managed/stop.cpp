@@ -34,6 +34,10 @@ int stop_managed(const common& c) {
                                              "runs it, or pass another data directory with --node",
                                              data.string()));
   };
+  if (!exists(data / "db") && net::socket_answers(data / "control.sock"))
+    throw command_error(failed, fmt::format("the files in {} were deleted, so its node may have the last copy of the "
+                                            "data: take a snapshot if you need it, and then send the node SIGTERM",
+                                            data.string()));
   if (!exists(directory / node_lock_name)) throw not_managed();
   const lock_file node(directory / node_lock_name), users(directory / users_lock_name);
   if (!node.is_held() && net::socket_answers(data / "control.sock")) throw not_managed();
