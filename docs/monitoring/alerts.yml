@@ -10,7 +10,7 @@ groups:
           and on (cluster) (coterie_node_info and on (instance) coterie_quorum == 1)
       # One series for each subject of a warning or a critical condition, however many nodes report it. An isolated node sees
       # the rest of the cluster as down, so its reports about the quorum and about other nodes are ignored. The last part
-      # covers nodes before 0.7.0, which name no subjects.
+      # covers nodes before 1.0.0, which name no subjects.
       - record: coterie:condition
         expr: |
           group by (cluster, code, severity, subject_type, subject) (

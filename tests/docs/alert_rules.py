@@ -35,7 +35,7 @@ def node_down(nodes: str) -> list[str]:
 
 
 def condition(code: str, *subjects: str, during: list[int] | None = None) -> dict[str, object]:
-    """Returns the series of a condition. `during` is 1 in its minutes. A node before 0.7.0 names no subjects."""
+    """Returns the series of a condition. `during` is 1 in its minutes. A node before 1.0.0 names no subjects."""
     severity, subject_type = KINDS[code]
     labels, minutes = f'code="{code}",severity="{severity}"', during or [1] * MINUTES
     named = {f'coterie_condition_subjects{{{labels},subject_type="{subject_type}"' + (f',subject="{subject}"}}' if subject else "}"):

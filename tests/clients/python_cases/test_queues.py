@@ -164,7 +164,7 @@ def test_a_delivery_gets_new_options_or_names_the_version_that_it_needs(node):
         "1", "1", "2000", "3"]
     setting = beside(task._set_options, None, 0)
     node.next("PUT deliveries").respond(404, required_level=7)
-    raises(coterie.Unavailable, setting.result, PATIENCE).match("0.7.0")
+    raises(coterie.Unavailable, setting.result, PATIENCE).match("1.0.0")
     assert (task.handler_timeout, task.attempts) == (2, 3)
 
 

@@ -105,7 +105,7 @@ def test_hooks_and_the_deployed_retries_apply_after_the_upgrade_to_level_7(clien
             shared._thread.run(shared._inner._client.transport.fallbacks.check)
             assert attempts_of_a_failing_call() == 2
             assert until(lambda: calls)[0].attempt == 2
-    assert "on_failure hooks do not run" in caplog.text and "upgrade all nodes to 0.7.0" in caplog.text
+    assert "on_failure hooks do not run" in caplog.text and "upgrade all nodes to 1.0.0" in caplog.text
 
 
 def test_tasks_below_level_6(released_node, queue, monkeypatch):

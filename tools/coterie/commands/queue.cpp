@@ -28,7 +28,7 @@ std::optional<wire::queue_info> find_queue(const common& c, client& node, const 
 
 client connect_for_failure_notices(const common& c) {
   return c.connect_since(level_with::failure_notices,
-                         "this node's version does not support --on-failure: upgrade it to 0.7.0 or later");
+                         "this node's version does not support --on-failure: upgrade it to 1.0.0 or later");
 }
 
 std::string text_of_options(const machine::queue_options& o) {

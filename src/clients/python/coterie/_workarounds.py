@@ -30,7 +30,7 @@ UNLIMITED_ATTEMPTS = 1_000_000
 
 _BELOW_LEVEL_6 = Fallback("the cluster is below feature level 6", "tasks count their attempts in "
                           "their errors, and Django's incr and session saves retry on conflicts")
-_BELOW_LEVEL_7 = Fallback("the cluster is below feature level 7, which needs version 0.7.0",
+_BELOW_LEVEL_7 = Fallback("the cluster is below feature level 7, which needs version 1.0.0",
                           "tasks keep the timeout and the attempts that their producers stored")
 _COUNTED_ERROR = re.compile(r"\[attempts: ([0-9]{1,7})\] (.*)", re.DOTALL)
 _CONFLICT_TIMEOUT = 30
@@ -62,7 +62,7 @@ def at_level_7(client: Cluster, write: Callable[[], None]) -> None:
 def lacks_level_7(error: Error) -> bool:
     """Returns whether a request was refused by an older node or by a proxy for such nodes."""
     cause = error.__cause__
-    return lacks_route(error) or isinstance(cause, Error) and is_unsupported(cause, "0.7.0")
+    return lacks_route(error) or isinstance(cause, Error) and is_unsupported(cause, "1.0.0")
 
 
 # ---- instead of attempts for each entry and postponements

@@ -375,7 +375,7 @@ class EntryFilter:
 class QueueControls:
     """The settings of `Queue.pause` and `Queue.set_controls`. A value of 0 or "" means "off".
 
-    `on_failure` is None if the node is older than 0.7.0.
+    `on_failure` is None if the node is older than 1.0.0.
     """
 
     paused: bool

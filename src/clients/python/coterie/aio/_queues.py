@@ -183,7 +183,7 @@ class Queue(NamedService):
 
     async def _control(self, changes: Json, send: Callable[[Request], Awaitable[object]]) -> None:
         with (requires("queue controls") if changes.get("on_failure") is None
-              else requires("failure notices (on_failure)", since="0.7.0")):
+              else requires("failure notices (on_failure)", since="1.0.0")):
             await send(Request("PATCH", "queues", self.name, body=encoded(changes)))
 
     async def entries(self, filter: EntryFilter = EntryFilter()) -> AsyncIterator[EntryStatus]:

@@ -143,7 +143,7 @@ class Task(Work, Delivery):
         """
         query = {"id": self.id, "fence": self.fence, "handler_timeout_ms": ms(handler_timeout),
                  "attempts": attempts}
-        with requires("changing the options of a delivery", since="0.7.0"):
+        with requires("changing the options of a delivery", since="1.0.0"):
             await self._piece._worker.transport.call(
                 Request("PUT", "deliveries", self.queue, query, is_idempotent=True))
         vars(self).update(handler_timeout=in_seconds(handler_timeout) or None,

@@ -26,7 +26,7 @@ export interface Request {
   /** Names the feature for the error message, if nodes before `since` refuse this request. */
   feature?: string | undefined;
   /** The first version that has the feature. Defaults to 0.4.0. */
-  since?: "0.5.0" | "0.6.0" | "0.7.0";
+  since?: "0.5.0" | "0.6.0" | "1.0.0";
   /** How long the node is expected to delay its response. It implies `hasOwnConnection`. */
   waitMs?: number;
   /** The request waits for an event or keeps a session alive, so it is never queued or batched. */

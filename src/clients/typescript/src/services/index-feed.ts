@@ -87,7 +87,7 @@ export class IndexFeed implements AsyncDisposable {
   #mustAsk = true;
   /** Whether the node has found no gap after the position. */
   #isVerified = false;
-  /** It names the cluster of that node, from 0.7.0 on. */
+  /** It names the cluster of that node, from 1.0.0 on. */
   #history: number | undefined;
   /** Whether the previous step was a rebuild. */
   #wasRebuilt = false;

@@ -171,7 +171,7 @@ export interface QueueControls {
   resultTtlMs: number;
   /**
    * The name of the queue that gets a notice whenever an entry is dead-lettered or expires, or ""
-   * for none. Read a notice with `failureNotice`. This control requires version 0.7.0.
+   * for none. Read a notice with `failureNotice`. This control requires version 1.0.0.
    */
   onFailure?: string;
 }

@@ -37,7 +37,7 @@ const ADD = [...CALL, ...ENTRY_FIELDS];
 const CONTROLS = [
   "maxConcurrency", "rateLimit", "ratePeriodMs", "handlerTimeoutMs", "resultTtlMs", "onFailure",
 ];
-const ON_FAILURE = { feature: "'onFailure' on a queue", since: "0.7.0" } as const;
+const ON_FAILURE = { feature: "'onFailure' on a queue", since: "1.0.0" } as const;
 const ENTRY = { method: "GET", path: "entry", returns: ["state"] } as const;
 const COUNTED = { returns: ["count"] };
 const FINAL_STATES: EntryState[] = ["dead", "completed", "cancelled", "expired"];

@@ -34,7 +34,7 @@ export interface Grant {
   validMs: number;
   window: number;
   active: boolean;
-  /** Nodes before 0.7.0 omit it. */
+  /** Nodes before 1.0.0 omit it. */
   nodeActive?: boolean;
 }
 
@@ -49,7 +49,7 @@ interface State {
   index: number;
   locks: { request: number; fence: string | null }[];
   stop: string[];
-  /** The tickets in `stop` whose handler timeout has passed. Nodes before 0.7.0 omit it. */
+  /** The tickets in `stop` whose handler timeout has passed. Nodes before 1.0.0 omit it. */
   timedOut?: string[];
   active: boolean;
   nodeActive: boolean;

@@ -66,7 +66,7 @@ class IndexLoop:
         self._position: int | None = None  # It is None while there is no index.
         self._must_ask = True  # Only the index knows its position.
         self._is_verified = False  # The node has found no gap after the position.
-        self._history: int | None = None  # It names the cluster of that node, from 0.7.0 on.
+        self._history: int | None = None  # It names the cluster of that node, from 1.0.0 on.
         self._was_rebuilt = False  # The previous step was a rebuild.
         self._requested = self._served = 0  # These count the calls of `rebuild`.
         self.task = client.spawn(self._run(), registration_context())

@@ -60,7 +60,7 @@ public final class IndexFeed implements AutoCloseable {
   private Thread runner;
   /** Whether the node has found no gap after the position. */
   private boolean isVerified;
-  /** This names the cluster of that node, or is 0 for a node before 0.7.0. */
+  /** This names the cluster of that node, or is 0 for a node before 1.0.0. */
   private long history;
   /** The number of calls of rebuild(), and how many of them a finished rebuild covers. */
   private long requested;

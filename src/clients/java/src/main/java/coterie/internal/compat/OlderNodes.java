@@ -9,7 +9,7 @@ public final class OlderNodes {
   public static final String SESSIONS_VERSION = "0.4.0";
   public static final String INSTANCES_VERSION = "0.5.0";
   public static final String INDEX_FEEDS_VERSION = "0.6.0";
-  public static final String FAILURE_NOTICES_VERSION = "0.7.0";
+  public static final String FAILURE_NOTICES_VERSION = "1.0.0";
   private static final String UNSUPPORTED = "the node does not support ";
 
   private OlderNodes() { }
