@@ -245,7 +245,8 @@ result<subscription> add_runner(job_core& c, std::string_view key, job_service::
   return owner.subscribe(std::move(entry));
 }
 
-result<wire::add_job> job_to_add(std::string_view id, const job_config& config, const job_terms& terms, if_exists how) {
+result<wire::add_job> job_to_add(job_core& c, std::string_view id, const job_config& config, const job_terms& terms,
+                                 if_exists how) {
   wire::add_job add;
   add.job.id = id;
   add.job.config = to_machine(config);
@@ -255,6 +256,9 @@ result<wire::add_job> job_to_add(std::string_view id, const job_config& config, 
   add.job.config.on_failure = terms.on_failure;
   if (has_times(add.job.config))
     if (auto ok = prepare_schedule(add.job.config.when); !ok) return tl::unexpected(ok.error());
+  if (const auto* cron = std::get_if<calendar::cron_schedule>(&add.job.config.when))
+    if (const auto warning = calendar::cron_warning(cron->expression); !warning.empty())
+      c.node->host->report(log_level::warn, warning);
   add.job.replace = how == if_exists::replace;
   add.local = config.mode == run_mode::local;
   return add;
@@ -263,7 +267,7 @@ result<wire::add_job> job_to_add(std::string_view id, const job_config& config, 
 errand<bool> add_named(job_core& c, std::string_view id, const job_config& config, const job_terms& terms,
                        if_exists how) {
   if (auto ok = machine::check_name("job", id); !ok) return tl::unexpected(ok.error());
-  auto add = job_to_add(id, config, terms, how);
+  auto add = job_to_add(c, id, config, terms, how);
   if (!add) return tl::unexpected(add.error());
   return reading<bool>(
       std::move(*add),
@@ -276,8 +280,8 @@ errand<bool> add_named(job_core& c, std::string_view id, const job_config& confi
       });
 }
 
-errand<std::string> add_generated(const job_config& config, const job_terms& terms) {
-  auto add = job_to_add({}, config, terms, if_exists::keep);
+errand<std::string> add_generated(job_core& c, const job_config& config, const job_terms& terms) {
+  auto add = job_to_add(c, {}, config, terms, if_exists::keep);
   if (!add) return tl::unexpected(add.error());
   return asking<std::string>(std::move(*add), [](wire::job_added a) { return std::move(a.id); });
 }
@@ -415,10 +419,10 @@ std::string job_service::schedule_job(const job_config& c, std::error_code& ec) 
   return schedule_job(c, job_terms(), ec);
 }
 std::string job_service::schedule_job(const job_config& c, const job_terms& t) {
-  return or_throw(core_->node->calls.wait_for(detail::add_generated(c, t)));
+  return or_throw(core_->node->calls.wait_for(detail::add_generated(*core_, c, t)));
 }
 std::string job_service::schedule_job(const job_config& c, const job_terms& t, std::error_code& ec) {
-  return or_code(core_->node->calls.wait_for(detail::add_generated(c, t)), ec);
+  return or_code(core_->node->calls.wait_for(detail::add_generated(*core_, c, t)), ec);
 }
 void job_service::set_places(std::size_t n) { or_throw(detail::set_places(*core_, n)); }
 void job_service::set_places(std::size_t n, std::error_code& ec) { or_code(detail::set_places(*core_, n), ec); }
@@ -509,7 +513,7 @@ async_call<bool> job_service::async_schedule_job(std::string_view id, const job_
   return not_waiting(core_->node, detail::add_named(*core_, id, config, terms, how));
 }
 async_call<std::string> job_service::async_schedule_job(const job_config& config, const job_terms& terms) {
-  return not_waiting(core_->node, detail::add_generated(config, terms));
+  return not_waiting(core_->node, detail::add_generated(*core_, config, terms));
 }
 async_call<bool> job_service::async_unschedule(std::string_view id) {
   return not_waiting(core_->node, detail::remove_job(id));

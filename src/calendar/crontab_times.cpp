@@ -241,4 +241,27 @@ result<std::string> normalize_cron(std::string_view text) {
   return quartz;
 }
 
+std::string cron_warning(std::string_view text) {
+  const auto parts = leading_fields(text);
+  if (parts.size() <= time_fields.size()) return {};
+  const auto weekdays = parts.back();
+  const auto with_names = [weekdays](int sunday) {
+    std::string named;
+    bool is_count = false;  // A step or a week of the month follows `/` or `#`.
+    for (const char c : weekdays) {
+      is_count = c == '/' || c == '#' || (is_count && c != ',');
+      if (is_count || c < '0' || c > '7')
+        named += c;
+      else if (c != '0')
+        named += in_words(time_fields.back(), c - '0' - sunday);
+    }
+    return named;
+  };
+  if (with_names(1) == weekdays) return {};
+  return fmt::format(
+      "the weekday field '{}' of the schedule '{}' means {}, as in Quartz, whereas Spring and BullMQ read it as {}: "
+      "write the days by name",
+      weekdays, text, with_names(1), with_names(0));
+}
+
 }  // namespace coterie::calendar

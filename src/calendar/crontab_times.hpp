@@ -17,4 +17,8 @@ namespace coterie::calendar {
 /// of the offending part, and failure::second is its length.
 result<std::string> normalize_cron(std::string_view text);
 
+/// Returns a warning if a valid expression of six or seven fields numbers its weekdays, which other dialects read as
+/// different days. Otherwise, it returns an empty string.
+std::string cron_warning(std::string_view text);
+
 }  // namespace coterie::calendar

@@ -276,11 +276,13 @@ constexpr auto all_shapes = std::to_array<shape>({
      "later than `from`.",
      "from:time count?:integer cron?:string zone?:string dst_gap?:(shift|skip|at_transition) "
      "dst_overlap?:(automatic|first|both) every_ms?:integer at?:time begin?:time end?:time except?:[string]"},
-    {"schedule_times", "The next times of a schedule. There are fewer than requested if the schedule ends.",
-     "times:[time]"},
+    {"schedule_times",
+     "The next times of a schedule. There are fewer than requested if the schedule ends. `warning` is as in job_added.",
+     "times:[time] warning?:string"},
     {"job_added",
-     "The stored job. `changed` is false if an identical job existed, or if If-None-Match preserved an existing job.",
-     "id:string version:integer changed:boolean next:time?"},
+     "The stored job. `changed` is false if an identical job existed, or if If-None-Match preserved an existing job. "
+     "`warning` explains a schedule that is easily misread.",
+     "id:string version:integer changed:boolean next:time? warning?:string"},
     {"job_patch", "A request to pause or resume a job.", "paused:boolean"},
     {"job",
      "A job. `params` and any excluded dates (`except`) are included only when the job is requested by its ID. "

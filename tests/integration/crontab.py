@@ -26,6 +26,9 @@ def imported(*words, text=None, **environment):
 def without_a_node(folder):
     done = subprocess.run([COTERIE, "job", "next", "30 2 29 2 *", "--count", "3", "--json"], capture_output=True, text=True, timeout=60)
     check("job next accepts five fields", done.returncode == 0 and [t[4:19] for t in json.loads(done.stdout)] == ["-02-29T02:30:00"] * 3, done)
+    check("and does not warn", done.stderr == "", done)
+    done = subprocess.run([COTERIE, "job", "next", "0 0 9 ? * 1-5", "--json"], capture_output=True, text=True, timeout=60)
+    check("job next warns of numbered weekdays", done.returncode == 0 and json.loads(done.stdout) and "means SUN-THU" in done.stderr, done)
     file = folder / "tab"
     file.write_bytes(b"\xef\xbb\xbf# t\xe4glich\r\n30 2 * * 0\t/usr/local/bin/backup --full\r\nCRON_TZ=UTC\r\n@hourly x")
     status, out, errors = imported(file, "--dry-run", TZ="Asia/Tokyo")
@@ -107,6 +110,8 @@ def on_a_node(folder):
         check("and knew their jobs", read("words").endswith(f" {ids[0]}\n"), read("words"))
         history = lambda: c.json("a", "job", "history", ids[1])
         check("with success", eventually(lambda: (history() or [{}])[-1].get("outcome") == "success"), history())
+        added = c.run("a", "job", "add", "weekly", "--runner", "r", "--cron", "0 0 9 ? * 2")
+        check("job add warns of numbered weekdays", added[0] == 0 and "means MON" in added[2], added)
     finally:
         c.end()
 

@@ -129,6 +129,12 @@ def without_a_session(a, b):
     same("the node names its directories", a("GET", "directories").body, {"data": str(a.at.parent), "shared": None})
     same("it computes a schedule", a("POST", "schedule", {"cron": "30 2 * * *", "from": "2030-01-01T03:00:00Z", "count": 2}).body["times"],
          ["2030-01-02T02:30:00Z", "2030-01-03T02:30:00Z"])
+    for cron, warns in (("0 0 9 ? * 2", True), ("0 0 9 ? * MON", False), ("0 9 * * 1", False)):
+        times = a("POST", "schedule", {"cron": cron, "from": "2030-01-01T03:00:00Z"}).body
+        job = a("PUT", "jobs/s.weekly", {"runner": "s.runner", "cron": cron}).body
+        same(f"'{cron}' means Monday, and warns only of a number beside ?", [times["times"], "warning" in times, job.get("warning")],
+             [["2030-01-07T09:00:00Z"], warns, times.get("warning")])
+    a("DELETE", "jobs/s.weekly")
 
 
 def tokens(a, port):

@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "calendar/crontab_times.hpp"
 #include "gateway/exchange.hpp"
 #include "gateway/routes/job_json.hpp"
 #include "gateway/routes/listing.hpp"
@@ -47,16 +48,23 @@ void show_job(exchange& x) {
   });
 }
 
+json with_cron_warning(json reply, std::string_view cron) {
+  if (auto warning = calendar::cron_warning(cron); !warning.empty()) reply["warning"] = std::move(warning);
+  return reply;
+}
+
 void put_job(exchange& x) {
   if (x.asked.if_none_match.value_or("*") != "*") refuse(errc::bad_argument, "If-None-Match must be * on this route");
   wire::add_job a;
   a.job.id = x.name;
-  a.job.config = job_config_of(x.body("job_order"));
+  const auto body = x.body("job_order");
+  a.job.config = job_config_of(body);
   a.job.replace = !x.asked.if_none_match;
   for (const auto* other : {&a.job.config.runner, &a.job.config.after, &a.job.config.on_failure})
     if (!other->empty()) x.check_reach(*other);
-  x.ask(std::move(a), [&x](const wire::job_added& j) {
-    x.reply({{"id", j.id}, {"version", j.version}, {"changed", j.changed}, {"next", render::json_of(j.next)}});
+  x.ask(std::move(a), [&x, cron = body.text("cron")](const wire::job_added& j) {
+    x.reply(with_cron_warning(
+        {{"id", j.id}, {"version", j.version}, {"changed", j.changed}, {"next", render::json_of(j.next)}}, cron));
   });
 }
 
@@ -110,10 +118,10 @@ void list_schedule_times(exchange& x) {
   if (int(a.has("cron")) + int(a.has("every_ms")) + int(a.has("at")) != 1)
     refuse(errc::bad_argument, "invalid schedule: specify exactly one of 'cron', 'every_ms' and 'at'");
   x.ask(wire::get_schedule_times{schedule_from(a), *a.time("from"), a.number<std::uint32_t>("count", 1)},
-        [&x](const wire::schedule_times& found) {
+        [&x, cron = a.text("cron")](const wire::schedule_times& found) {
           auto times = json::array();
           for (const auto t : found.times) times.push_back(rfc3339(t));
-          x.reply({{"times", std::move(times)}});
+          x.reply(with_cron_warning({{"times", std::move(times)}}, cron));
         });
 }
 

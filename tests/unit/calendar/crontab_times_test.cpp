@@ -197,5 +197,16 @@ TEST_CASE("random times are those of cron") {
   CHECK(taken > 1'000);
 }
 
+TEST_CASE("a numbered weekday in six fields causes a warning that names both meanings") {
+  for (const auto* clear : {"", "@weekly", "30 2 * * 1-5", "0 0 9 1-5 * ?", "0 0 9 ? * MON-FRI", "0 0 9 ? * FRI#3",
+                            "0 0 9 ? * */2", "0 0 9 ? 1 SUN/2 2031", "0 0 9 ? * *"})
+    CHECK(cron_warning(clear).empty());
+  says(cron_warning("0 0 9 ? * 1-5"), "means SUN-THU, as in Quartz, whereas Spring and BullMQ read it as MON-FRI");
+  says(cron_warning("0 0 9 ? * 6#3,07 2031"),
+       "means FRI#3,SAT, as in Quartz, whereas Spring and BullMQ read it as SAT#3,SUN");
+  says(cron_warning("0 0 9 ? * MON/2,6L"), "means MON/2,FRIL,");
+  says(cron_warning("0 0 9 ? * 2"), "write the days by name");
+}
+
 }  // namespace
 }  // namespace coterie::calendar

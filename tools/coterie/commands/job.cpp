@@ -51,6 +51,10 @@ std::string quartz_form(const std::string& expression) {
   return std::move(*quartz);
 }
 
+void warn_about(std::string_view expression) {
+  if (const auto warning = calendar::cron_warning(expression); !warning.empty()) complain("warning: " + warning);
+}
+
 std::optional<wall_time> next_time(const cron_schedule& cron, wall_time after) {
   try {
     return next_run(cron, after);
@@ -212,6 +216,7 @@ int job_add(const common& c, const job_add_options& o) {
   job.replace = o.replace;
   auto node = c.connect();
   const auto added = node.ask(request{std::move(job), o.local}, c.patience());
+  warn_about(o.cron.expression);
   wire::job_info info;
   // The leader assigns an owner just after.
   for (int i = 0; i < 5 && info.owner.empty(); ++i) {
@@ -333,6 +338,7 @@ int job_next(const common& c, const cron_options& o, unsigned count) {
   json all = json::array();
   auto t = wall_now();
   auto next = next_time(cron, t);  // which says what is wrong
+  warn_about(o.expression);
   const calendar::cron_schedule when{
       quartz_form(o.expression), name, {gap_of<calendar::dst_gap>(o), overlap_of<calendar::dst_overlap>(o)}};
   for (unsigned i = 0; i < count && next; ++i, next = calendar::next_after(when, t, t, *zone)) {
