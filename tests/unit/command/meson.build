@@ -2,6 +2,7 @@
 sources = files(
   'crontab_test.cpp',
   'line_writer_test.cpp',
+  'versions_test.cpp',
   'watchdog_test.cpp',
 )
 uses = [crontab_dep, line_writer_dep, calendar_dep]

@@ -10,6 +10,7 @@
 #include <fmt/ranges.h>
 
 #include "base/version.hpp"
+#include "managed/versions.hpp"
 #include "net/host_names.hpp"
 #include "net/listening.hpp"
 #include "run/run_notes.hpp"
@@ -163,7 +164,7 @@ std::optional<json> admission::check() {
   if (!node || node->status.state == wire::node_phase::stopping) return std::nullopt;
   const auto& [s, members, process] = *node;
   const bool is_alone = members.size() == 1 && (s.id ? s.quorum_size == 1 : wanted.seeds.empty());
-  const bool has_recovered = s.has_recovered || s.version.starts_with("0.4.");  // That version does not report it.
+  const bool has_recovered = s.has_recovered || is_version_before(s.version, 0, 5);  // Those do not report it.
   if (is_alone && !(s.quorum && has_recovered)) return std::nullopt;
   // The first node of a restored or recovered cluster is alone on purpose, whatever its seeds are.
   if (is_alone && !s.is_restored && !wanted.seeds.empty() && !wanted.rejoin) {

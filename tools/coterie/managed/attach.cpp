@@ -17,6 +17,7 @@
 #include "managed/process_rules.hpp"
 #include "managed/project.hpp"
 #include "managed/updater.hpp"
+#include "managed/versions.hpp"
 #include "managed/watchdog.hpp"
 #include "run/run_notes.hpp"
 #include "run/settings.hpp"
@@ -44,10 +45,6 @@ void mark_if_new(const std::filesystem::path& data) {
 /// Every user can see the locks of `claims`, so a private salt keeps the secrets of a request from being guessed.
 std::uint64_t fingerprint_of(const node_request& r, const std::filesystem::path& directory) {
   return hash64(stored_line(directory / claims_name, secure::new_key()) + r.describe()) & claims::max_value;
-}
-
-bool can_rewind_cursors(std::string_view node_version) {
-  return !node_version.starts_with("0.4.") && !node_version.starts_with("0.5.");
 }
 
 /// Reads the facts for process_rules::decide(), and performs its actions.
@@ -224,7 +221,7 @@ class attachment {
     if (!ready) return outcome::busy;
     const auto version = ready->at("version").get<std::string>();
     describe_node(version);
-    (*ready)["rewind"] = can_rewind_cursors(version) && exists(directory_ / rewind_marker_name);
+    (*ready)["rewind"] = !is_version_before(version, 0, 6) && exists(directory_ / rewind_marker_name);
     (*ready)["exiting"] = true;
     out_.add(json_text(*ready));
     known_.is_ready = true;
