@@ -1,7 +1,6 @@
 // The types behind the non-blocking `async_` functions. See docs/how-to/async.md.
 #pragma once
 
-#include <algorithm>
 #include <concepts>
 #include <exception>
 #include <functional>
@@ -56,8 +55,7 @@ class [[nodiscard("check the result for an error")]] call_result {
   /// Returns a message that describes the failure and how to fix it, or an empty string after success.
   const std::string& what() const noexcept { return failure_.what; }
   /// Returns the call's value. If the call failed, throws the coterie::error that its blocking version would throw.
-  /// As with a smart pointer, the value can be modified or moved even if the result is const.
-  value_type& value() const {
+  value_type& value() {
     if (failure_.code) std::rethrow_exception(failure_.thrown);
     return value_;
   }
@@ -65,7 +63,7 @@ class [[nodiscard("check the result for an error")]] call_result {
  private:
   friend struct detail::maker;
   explicit call_result(value_type v, detail::call_failure f) : value_(std::move(v)), failure_(std::move(f)) {}
-  mutable value_type value_;  // A const overload of value() would make pointers to that function ambiguous.
+  value_type value_;
   detail::call_failure failure_;
 };
 
@@ -103,8 +101,8 @@ class [[nodiscard("the call does nothing until you call start() or pass a comple
   /// Sets this call's timeout and returns the call for chaining, as in `kv.async_get(key).within(200ms).start(f)`. It
   /// has no effect on a call that has its own timeout argument. A per-thread timeout set with coterie::call_within does
   /// not apply to asynchronous calls.
-  async_call within(any_duration limit)&& {
-    limit_ = std::max<ms>(limit, ms(1));
+  async_call within(ms limit)&& {
+    limit_ = limit < ms(1) ? ms(1) : limit;
     return std::move(*this);
   }
 

@@ -1,4 +1,4 @@
-// Durations and times. The library counts in milliseconds, and its functions accept any std::chrono type.
+// Durations and times. The library counts in milliseconds, and converts any other std::chrono type.
 #pragma once
 
 #include <algorithm>
@@ -10,9 +10,9 @@
 
 namespace coterie {
 
-/// A duration in milliseconds. Every function that takes one accepts any std::chrono::duration, as any_duration does.
+/// A duration in milliseconds. any_duration converts any other std::chrono::duration.
 using ms = std::chrono::milliseconds;
-/// A point in time, in UTC. Every function that takes one accepts any std::chrono::time_point.
+/// A point in time, in UTC. any_time converts any other std::chrono::time_point.
 using wall_time = std::chrono::sys_time<std::chrono::milliseconds>;
 
 namespace detail {
@@ -29,8 +29,8 @@ constexpr ms round_duration(std::chrono::duration<Rep, Period> d) {
 
 }  // namespace detail
 
-/// Converts any std::chrono::duration to `ms`, rounding away from zero. Function arguments convert implicitly. The
-/// members of structs are plain `ms`, so wrap a finer duration to assign it:
+/// Converts any std::chrono::duration to `ms`, rounding away from zero. Most functions do this themselves. Wrap a
+/// finer duration for a struct member, or for a function that takes only `ms`:
 ///
 ///     mail.add({.type = "reminder", .delay = coterie::any_duration(deadline - std::chrono::steady_clock::now())});
 class any_duration {
@@ -78,7 +78,6 @@ class any_time {
 namespace detail {
 
 /// Accepts only the durations that `ms` refuses, so an overload that takes it never competes with one that takes `ms`.
-/// A released function that has no overloads takes any_duration instead, which keeps pointers to it unambiguous.
 struct inexact_duration {
   template <class Rep, class Period,
             std::enable_if_t<!std::convertible_to<std::chrono::duration<Rep, Period>, ms>, int> = 0>

@@ -110,18 +110,18 @@ class kv_transaction {
     return *this;
   }
   /// Sets the key's value and TTL. A `ttl` of 0 means no expiry.
-  kv_transaction& put(std::string_view key, std::string_view value, any_duration ttl = {}) {
+  kv_transaction& put(std::string_view key, std::string_view value, ms ttl = {}) {
     keys_.put(key, value, ttl);
     return *this;
   }
   /// Adds `amount` to the counter stored at `key`, like kv_store::add(). `ttl` applies only if the operation creates
   /// the key.
-  kv_transaction& add(std::string_view key, std::int64_t amount, any_duration ttl = {}) {
+  kv_transaction& add(std::string_view key, std::int64_t amount, ms ttl = {}) {
     keys_.add(key, amount, ttl);
     return *this;
   }
   /// Resets the key's TTL, like kv_store::touch(). A `ttl` of 0 removes the expiry.
-  kv_transaction& touch(std::string_view key, any_duration ttl) {
+  kv_transaction& touch(std::string_view key, ms ttl) {
     keys_.touch(key, ttl);
     return *this;
   }

@@ -196,7 +196,7 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   bool ready() const;
   /// Blocks until ready() is true. Returns false if `timeout` elapses or the node stops first. In that case, the node's
   /// log output explains why it was not ready. Fails with errc::in_callback if called on the node's callback thread.
-  bool wait_ready(any_duration timeout) const;
+  bool wait_ready(ms timeout) const;
 
   /// Returns all members that this node knows, sorted by name. Needs no quorum.
   std::vector<member> members() const;

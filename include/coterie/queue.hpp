@@ -118,9 +118,9 @@ class [[gnu::visibility("default")]] add_options {
   add_options& attempts(std::uint32_t);
   /// Makes the entries ready at this time, however long the cluster is down meanwhile. A time in the past means now,
   /// and the time must be before the year 2200. The items must have no `delay`. It needs feature level 6.
-  add_options& not_before(any_time);
+  add_options& not_before(wall_time);
   /// Overrides queue_controls::handler_timeout, unless the timeout is 0.
-  add_options& handler_timeout(any_duration);
+  add_options& handler_timeout(ms);
   /// Sets a W3C trace context, which is passed on to the handler. It is dropped below feature level 5.
   add_options& traceparent(std::string);
   /// If true, queue_item::message may contain arbitrary bytes instead of UTF-8.
@@ -260,12 +260,12 @@ struct [[nodiscard("return this result from the handler")]] work_result {
   /// Reports that this attempt failed, with the error message `why`. The entry is retried after `backoff` (by default
   /// the queue's backoff), or dead-lettered if it has no attempts left. If the worker is stopping, the entry is
   /// requeued immediately and the attempt is not counted.
-  static work_result retry(std::string why, std::optional<any_duration> backoff = {}) {
+  static work_result retry(std::string why, std::optional<ms> backoff = {}) {
     return {kind::failed, std::move(why), backoff};
   }
   /// Delivers the entry again after `delay` without using an attempt, for example when an external service is busy. A
   /// `reason` that is not empty replaces queue_entry::error. Below feature level 6, this acts like retry().
-  [[gnu::visibility("default")]] static work_result postpone(any_duration delay, std::string reason = {});
+  [[gnu::visibility("default")]] static work_result postpone(ms delay, std::string reason = {});
   /// Dead-letters the entry immediately, with the error message `why`. Use it for permanent failures that a retry
   /// cannot fix.
   static work_result reject(std::string why) { return {kind::refused, std::move(why), {}}; }

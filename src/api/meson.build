@@ -37,7 +37,6 @@ sources = files(
   'queue_history.cpp',
   'queue_worker.cpp',
   'released_0_3.cpp',
-  'released_0_6.cpp',
   'shared_home.cpp',
   'trial_start.cpp',
 )

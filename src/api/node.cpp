@@ -215,7 +215,7 @@ bool node::ready() const {
   if (!s && s.error().code == errc::in_callback) runtime::raise(s.error());
   return s && s->ready;
 }
-bool node::wait_ready(any_duration timeout) const { return impl_->core->life.wait_ready(timeout); }
+bool node::wait_ready(ms timeout) const { return impl_->core->life.wait_ready(timeout); }
 
 std::vector<member> node::members() const { return or_throw(impl_->core->calls.wait_for(all_members())); }
 std::vector<member> node::members(std::error_code& ec) const {

@@ -115,11 +115,11 @@ using runtime::or_throw;
 add_options& add_options::attempts(std::uint32_t count) {
   return detail::add_options_state::set(*this, &detail::add_options_state::attempts, count);
 }
-add_options& add_options::not_before(any_time time) {
-  return detail::add_options_state::set(*this, &detail::add_options_state::not_before, wall_time(time));
+add_options& add_options::not_before(wall_time time) {
+  return detail::add_options_state::set(*this, &detail::add_options_state::not_before, time);
 }
-add_options& add_options::handler_timeout(any_duration timeout) {
-  return detail::add_options_state::set(*this, &detail::add_options_state::handler_timeout, ms(timeout));
+add_options& add_options::handler_timeout(ms timeout) {
+  return detail::add_options_state::set(*this, &detail::add_options_state::handler_timeout, timeout);
 }
 add_options& add_options::traceparent(std::string text) {
   return detail::add_options_state::set(*this, &detail::add_options_state::traceparent, std::move(text));

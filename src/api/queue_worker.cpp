@@ -294,8 +294,6 @@ result<subscription> start_worker(std::shared_ptr<node_core> n, std::string queu
 namespace coterie {
 
 // This is not inline, so that a program which uses it does not link with a library that would reject the entry.
-work_result work_result::postpone(any_duration delay, std::string reason) {
-  return {kind::postponed, std::move(reason), ms(delay)};
-}
+work_result work_result::postpone(ms delay, std::string reason) { return {kind::postponed, std::move(reason), delay}; }
 
 }  // namespace coterie

@@ -98,6 +98,12 @@ void released_pointers(node& n, journal& j, kv_transaction& t) {
                            &kv_transaction::put, &kv_transaction::enqueue, &kv_transaction::append, &node_settings::on_log,
                            &call_result<int>::value, &async_call<int>::within, &not_before);
   std::ignore = static_cast<void (node::*)(ms)>(&node::stop);
+  std::ignore = static_cast<bool (node::*)(ms) const>(&node::wait_ready);
+  std::ignore = static_cast<add_options& (add_options::*)(wall_time)>(&add_options::not_before);
+  std::ignore = static_cast<work_result (*)(std::string, std::optional<ms>)>(&work_result::retry);
+  std::ignore = static_cast<kv_transaction& (kv_transaction::*)(std::string_view, ms)>(&kv_transaction::touch);
+  std::ignore = static_cast<async_call<int> (async_call<int>::*)(ms)&&>(&async_call<int>::within);
+  std::ignore = static_cast<int& (call_result<int>::*)()>(&call_result<int>::value);
   n.stop({});
   n.wait_ready({});
   n.open_journal("j", {});
@@ -162,18 +168,19 @@ template <class Duration, class Time>
 void standard_forms(""" + ARGUMENTS + """, Duration d, Time t) {
   call_within limit(d);
   node_settings().set("session-ttl", d);
-  n.wait_ready(d), n.stop(d), n.stop(d, ec), n.leave(d), n.leave(d, ec), n.activate(d), n.activate(d, ec);
+  const any_duration exact(d);
+  n.wait_ready(exact), n.stop(d), n.stop(d, ec), n.leave(d), n.leave(d, ec), n.activate(d), n.activate(d, ec);
   n.passivate(d), n.passivate(d, ec), n.passivate(d, passive_until::activated), n.open_journal("j", d), n.open_journal("j", d, ec);
-  n.async_wait_ready(d).within(d), n.async_activate(d), n.async_passivate(d), n.wait_for_completions(d);
-  q.add({.delay = any_duration(d)}, add_options().not_before(t).handler_timeout(d)), q.wait(1, d), q.wait(1, d, ec), q.async_wait(1, d);
-  work_result::retry("why", d), work_result::postpone(d);
+  n.async_wait_ready(d).within(exact), n.async_activate(d), n.async_passivate(d), n.wait_for_completions(d);
+  q.add({.delay = exact}, add_options().not_before(any_time(t)).handler_timeout(exact)), q.wait(1, d), q.wait(1, d, ec), q.async_wait(1, d);
+  work_result::retry("why", exact), work_result::postpone(exact);
   j.set_retention(d), j.async_set_retention(d), j.wait_visible(d), j.wait_visible(d, ec), j.async_wait_visible(d);
   feed.wait_current(d), feed.wait_current(d, ec);
   auto& kv = n.kv();
   kv.put_with_ttl("k", "v", d), kv.put_with_ttl("k", "v", d, ec), kv.put_with_ttl("k", "v", d, {.ends_with_node = true}, ec);
   kv.touch("k", d), kv.touch("k", d, ec), kv.add("k", 1, d), kv.add("k", 1, d, ec);
   kv.async_put_with_ttl("k", "v", d), kv.async_touch("k", d), kv.async_add("k", 1, d);
-  kv.commit(kv_transaction().put("k", "v", d).add("k", 1, d).touch("k", d));
+  kv.commit(kv_transaction().put("k", "v", exact).add("k", 1, exact).touch("k", exact));
   next_run(once{.at = any_time(t)}, t), next_run(once(), t, ec);
   n.jobs().schedule_job("id", {}, job_options{.keep = any_duration(d)});
   n.jobs().stale_jobs("", d), n.jobs().stale_jobs("", d, ec), n.jobs().async_stale_jobs("", d);

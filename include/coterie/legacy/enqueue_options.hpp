@@ -21,8 +21,8 @@ struct COTERIE_DEPRECATED("use add_options") enqueue_options {
 /// meanwhile. A time in the past means now, and the time must be before the year 2200. The value only encodes the time,
 /// so do not calculate with it. Adding such an item fails with errc::not_found below feature level 6.
 COTERIE_DEPRECATED("use add_options::not_before()")
-constexpr ms not_before(any_time time) {
-  return ms::min() + std::clamp(wall_time(time).time_since_epoch(), ms(1), ms::max() / 4);
+constexpr ms not_before(wall_time time) {
+  return ms::min() + std::clamp(time.time_since_epoch(), ms(1), ms::max() / 4);
 }
 
 }  // namespace coterie
