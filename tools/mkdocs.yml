@@ -40,7 +40,6 @@ nav:
       - Production checklist: how-to/production-checklist.md
       - Docker and Kubernetes: how-to/kubernetes.md
       - Inspect a cluster: how-to/inspect-a-cluster.md
-      - Configure with environment variables: how-to/configure-with-environment-variables.md
       - Add and replace nodes: how-to/add-and-replace-nodes.md
       - Run across regions: how-to/multi-region.md
       - Use a load balancer: how-to/load-balancers.md
@@ -81,7 +80,7 @@ nav:
       - Limits: reference/limits.md
       - Threat model: reference/threat-model.md
       - Benchmarks: reference/benchmarks.md
-      - Glossary: reference/glossary.md
+      - What is stable: reference/stability.md
       - Aliases: reference/aliases.md
   - Internals:
       - Architecture: internals/architecture.md
