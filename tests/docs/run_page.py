@@ -8,8 +8,6 @@ usage: COTERIE=build/tools/coterie/coterie [LIBCOTERIE=build/src/libcoterie.so] 
 - A block that is introduced by "as `NAME`:" is saved under that name.
 - A block that starts with `tools/up` is not run, because the programs are built already. If it would leave a cluster
   running, nodes with the same names stand in for it: `coterie dev` would compete with other tests for its ports.
-
-tests/integration/installed.py runs the README's C++ program.
 """
 
 import contextlib
@@ -82,7 +80,7 @@ def run(steps: list[Step], folder: pathlib.Path) -> None:
         result = shlex.quote(str(folder / str(step.line)))
         script += f"{{\n{step.commands}}} >{result}.out 2>{result}.err\n: >{result}.done\n"
     environment = {name: value for name, value in os.environ.items() if not name.startswith("COTERIE_")}
-    environment |= {"TMPDIR": str(folder), "PYTHONDONTWRITEBYTECODE": "1"}
+    environment |= {"TMPDIR": str(folder), "XDG_STATE_HOME": str(folder / "state"), "PYTHONDONTWRITEBYTECODE": "1"}
     with subprocess.Popen(["bash", "-ec", script], cwd=built_clone(folder / "clone"), env=environment, stdin=subprocess.DEVNULL,
                           start_new_session=True) as shell:
         try:

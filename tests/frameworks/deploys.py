@@ -250,7 +250,7 @@ class Pm2(Machine):
         """Checks the release first, because PM2 stops the old workers after `listen_timeout` even if the new ones fail."""
         self.run("node", "server.js", "--check", cwd=self.folder / release.name)
         self.link(release)
-        # A node of version 0.5.0 is a worker's descendant, which PM2 would kill. The upgrade guide has this step.
+        # A node of version 0.5.0 is a worker's descendant, which PM2 would kill. The changelog has this step.
         self.pm2("reload", treekill=self.node_state()[0] != "0.5.0")
 
 

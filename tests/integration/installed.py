@@ -24,7 +24,7 @@ from nodes import COTERIE, check, eventually, finish, skip
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(COTERIE).resolve().parents[2]
-README = re.search(r"```cpp\n(.*?)```", (SOURCE / "README.md").read_text(), re.S)[1]
+PROGRAM = re.search(r"```cpp\n(.*?)```", (SOURCE / "docs/reference/cpp.md").read_text(), re.S)[1]
 USR_MERGED = ("bin", "sbin", "lib", "lib32", "lib64", "libx32")
 
 
@@ -128,13 +128,13 @@ def make_packages(folder):
 
 
 def host_programs(root, where=""):
-    """The README's program, as its reader would build it."""
+    """The C++ reference's program, as its reader would build it."""
     home = root.path / "home/user"
-    (home / "main.cpp").write_text(README)
+    (home / "main.cpp").write_text(PROGRAM)
     (home / "CMakeLists.txt").write_text("cmake_minimum_required(VERSION 3.16)\nproject(shop CXX)\nfind_package(coterie 0.2 REQUIRED)\n"
                                          "add_executable(shop main.cpp)\ntarget_link_libraries(shop coterie::coterie)\n")
     status, out = root.run("sh", "-c", "cd /home/user && g++ -std=c++20 main.cpp $(pkg-config --cflags --libs coterie) -o main && ./main")
-    check("the README's program, by pkg-config", status == 0 and re.search(r"^import number 1$", out, re.M), out)
+    check("the C++ reference's program, by pkg-config", status == 0 and re.search(r"^import number 1$", out, re.M), out)
     if not shutil.which("cmake"):
         return skip("cmake", "it is not installed")
     status, out = root.run("sh", "-c", "cd /home/user && rm -rf shop-data && cmake -S . -B cmake && cmake --build cmake && cmake/shop")
@@ -372,7 +372,7 @@ def main():
         status, out = root.run("dpkg", "--purge", *names)
         left = root.files() - before
         check("a purge leaves nothing", status == 0 and not left and "coterie" not in (root.path / "etc/passwd").read_text(), left or out)
-        (root.path / "home/user/main.cpp").write_text(README)
+        (root.path / "home/user/main.cpp").write_text(PROGRAM)
         installed_by_meson(root)
         as_subproject(folder)
     finish()
