@@ -49,6 +49,9 @@ def check_lists(pages: set[pathlib.Path]) -> None:
     linked = {index.parent / link for index in DOCS.rglob("index.md") for link in re.findall(r"\]\((\S+?\.md)", index.read_text())}
     missing = pages - linked - {DOCS / "index.md"}
     check("an index.md links to every page", not missing, missing)
+    rows = "".join(re.findall(r"^\| (`.*?) \|", (DOCS / "internals/testing.md").read_text(), re.M))
+    unlisted = [folder.name for folder in (ROOT / "tests").glob("[a-z]*") if folder.is_dir() and f"`{folder.name}`" not in rows]
+    check("testing.md lists every test directory", not unlisted, unlisted)
 
 
 def check_cpp_reference(site: pathlib.Path) -> None:
