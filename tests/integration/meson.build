@@ -26,6 +26,7 @@ scripts = [
   'environment.py',
   'faults.py',
   'growing.py',
+  'guarantees.py',
   'guest.py',
   'homes.py',
   'http_pages.py',

@@ -1,0 +1,187 @@
+#!/usr/bin/env python3
+"""Tests the guarantees of docs/services that no other test could refute, with the real program. See tests/guarantees.txt."""
+
+import json
+import pathlib
+import shlex
+import signal
+import tempfile
+import time
+from collections.abc import Callable
+from typing import Any
+
+from api import door
+from background import background
+from nodes import alive, check, cluster, eventually, finish, same
+
+TIMEOUT = 60
+NO_QUORUM = 4  # This is an exit status of the CLI.
+OPTIONS = ["--gate-delay", "0s"]
+RUNNERS = {"a": "/no/such/command", "b": "/no/such/command", "c": "true"}
+# The shell ends with the test's directory, so that a failed test leaves no process behind.
+AWAIT_FILE = 'while [ ! -e "$1" ] && [ -d "${1%/*}" ]; do sleep 0.05; done'
+
+
+def lines(file: pathlib.Path) -> list[str]:
+    return file.read_text().splitlines() if file.exists() else []
+
+
+def soon(condition: Callable[[], Any]) -> Any:
+    return eventually(condition, TIMEOUT)
+
+
+def start(c: cluster, node: str) -> None:
+    config = c.folder / f"{node}.toml"
+    config.write_text(f'[runner.uneven]\ncommand = ["{RUNNERS[node]}"]\n')
+    c.start(node, "--config", str(config), *OPTIONS)
+
+
+def election_order(c: cluster) -> None:
+    terms, gate, order = c.folder / "terms", c.folder / "resign", ["b", "c", "a", "c", "b"]
+    candidates = []
+    for number, node in enumerate(order):
+        candidates.append(background(c, node, "lead", "order", "--", "sh", "-c", f'echo {number} >>"$0"; {AWAIT_FILE}', terms, f"{gate}{number}"))
+        soon(lambda: (c.json("a", "leader", "order") or {}).get("candidates") == number)
+    for number in range(len(order) - 1):
+        soon(lambda: len(lines(terms)) > number)
+        pathlib.Path(f"{gate}{number}").touch()
+    soon(lambda: len(lines(terms)) >= len(order))
+    same("candidates are elected in request order, each when the command before it exits", lines(terms), ["0", "1", "2", "3", "4"])
+    for candidate in candidates:
+        candidate.end()
+
+
+def passive_leader(c: cluster) -> None:
+    log, drain = c.folder / "stubborn", 2
+    script = f"trap 'echo TERM >>\"$0\"' TERM; echo $$ >>\"$0\"; {AWAIT_FILE}"
+    candidate = background(c, "b", "lead", "drained", "--", "sh", "-c", script, log, c.folder / "never")
+    [pid] = soon(lambda: lines(log))
+    began = time.monotonic()
+    passivation = background(c, "b", "passivate", "--drain", f"{drain}s")
+    eventually(lambda: len(lines(log)) > 1 or not alive(pid), TIMEOUT, closely=True)
+    check("a leader's command gets the whole drain period", time.monotonic() - began >= drain, time.monotonic() - began)
+    check("it then gets SIGTERM, and is killed if it ignores that", soon(lambda: not alive(pid)) and lines(log) == [pid, "TERM"], lines(log))
+    passivation.process.wait(TIMEOUT)
+    successor = background(c, "c", "lead", "drained", "--", "echo", "leading")
+    soon(lambda: successor.out().count("leading") >= 2)  # The passive candidate would have had a turn between these terms.
+    same("a candidate on a passive node is not elected", (successor.out().count("leading") >= 2, lines(log)), (True, [pid, "TERM"]))
+    successor.end()
+    candidate.end()
+    c.run("b", "activate")
+
+
+def unavailable_runner(c: cluster) -> None:
+    def outcomes(job: str) -> list[str]:
+        return [run["outcome"] for run in c.json("a", "job", "history", job) or []]
+
+    for job in (f"uneven{number}" for number in range(30)):  # The first choice of a job can be the node that has the command.
+        c.run("a", "job", "add", job, "--every", "1d", "--runner", "uneven")
+        c.run("a", "job", "run", job)
+        soon(lambda: "success" in outcomes(job))
+        if (history := outcomes(job)) != ["success"]:
+            break
+    check("a run that a node cannot start goes to the others in turn", history in (["success"] + ["unavailable"] * n for n in (1, 2)), history)
+
+
+def transaction_visibility(c: cluster) -> None:
+    """The worker's node is paused during each commit, so it receives the entry while it catches up."""
+    seen = c.folder / "seen"
+    worker_node, producer = [node for node in "abc" if node != c.leader()]
+    worker = background(c, worker_node, "queue", "work", "orders", "--", "sh", "-c", f'{shlex.join(c.command(worker_node, "kv", "get", "order"))} >>"$0"', seen)
+    soon(lambda: (c.json("a", "queue", "show", "orders") or {}).get("places"))
+    for number in range(3):
+        c.signal(worker_node, signal.SIGSTOP)
+        door(c.folder / producer / "api.sock")("POST", "transactions", {"then": [{"op": "put", "key": "order", "value": f"{number}\n"}],
+                                                                        "enqueue": [{"queue": "orders", "message": ""}]})
+        c.signal(worker_node, signal.SIGCONT)
+        soon(lambda: len("".join(lines(seen))) > number)
+    same("a worker reads the keys of the transaction that added its entry", "".join(lines(seen)), "012")
+    worker.end()
+
+
+def immediate_completion(c: cluster) -> None:
+    log, gate = c.folder / "handlers", c.folder / "return"
+    c.run("a", "queue", "set", "steps", "--max-concurrency", "1", "--result-ttl", "1h", "--backoff", "1ms")
+    first, second = (c.run("a", "queue", "add", "steps", "t", "m", "--group", "g")[1].strip() for _ in range(2))
+    script = f'{shlex.join(c.command("a", "kv", "txn", "--complete"))}; echo first $COTERIE_ENTRY >>"$0"; {AWAIT_FILE}; exit 1'
+    slow = background(c, "a", "queue", "work", "steps", "--", "sh", "-c", script, log, gate)
+    soon(lambda: lines(log))
+    other = background(c, "b", "queue", "work", "steps", "--", "sh", "-c", 'echo other $COTERIE_ENTRY >>"$0"', log)
+    soon(lambda: len(lines(log)) > 1)
+    same("after a completion, the handler keeps its slot but blocks neither its group nor the concurrency limit",
+         lines(log), [f"first {first}", f"other {second}"])
+    gate.touch()
+    slow.end()
+    same("its later failure is ignored", (c.json("a", "queue", "entry", "steps", first)["state"], len(lines(log))), ("completed", 2))
+    other.end()
+
+
+def slow_subscriber(c: cluster) -> None:
+    publisher, node = door(c.folder / "a/api.sock"), door(c.folder / "b/api.sock")
+    slow, quick = node("GET", "messages/news"), node("GET", "messages/news")
+    for subscriber in (slow, quick):
+        subscriber.line(beats=True)  # The first heartbeat confirms the subscription.
+    count, received = 100, []
+    for _ in range(count):  # These are 6 MB, which is more than the slow subscriber's buffer and socket hold.
+        publisher("POST", "messages/news", "x" * 60_000)
+        received.append(quick.line()["seq"])
+    same("a subscriber that does not read costs another one no message", received, list(range(1, count + 1)))
+    kept = [0]
+    while kept[-1] < count:  # A further message arrives once the buffer has room again.
+        publisher("POST", "messages/news", "")
+        kept.append(slow.line()["seq"])
+    check("a slow HTTP subscriber loses the messages that its buffer has no room for", kept[1] == 1 and count not in kept, kept)
+    slow.close()
+    quick.close()
+
+
+def crash_in_handler(c: cluster) -> None:
+    batch, ids = c.folder / "batch", [int(c.run("c", "journal", "append", "changes", "t", message)[1]) for message in "12"]
+    soon(lambda: c.json("c", "journal", "count", "changes")["retained"] == len(ids))
+    handler = background(c, "c", "journal", "process", "changes", "--", "sh", "-c", f'cat >"$0"; {AWAIT_FILE}', batch, c.folder / "never")
+    soon(lambda: len(lines(batch)) == len(ids))
+    c.kill("c")
+    handler.end()
+    start(c, "c")
+    c.all_ready("c", TIMEOUT)
+    again = c.run("c", "journal", "process", "changes", "--", "cat")[1].splitlines()
+    same("a batch is delivered again if its node crashes in the handler", [[json.loads(x)["id"] for x in one] for one in (lines(batch), again)], [ids, ids])
+
+
+def minority(c: cluster) -> None:
+    def writes(name: str) -> list[list[str]]:
+        return [["kv", "put", name, "v"], ["job", "add", name, "--every", "1d", "--runner", "none"],
+                ["queue", "add", name, "t", "m"], ["journal", "append", name, "t", "m"]]
+
+    def stored(node: str, name: str) -> list[bool]:
+        return [c.run(node, "kv", "get", name)[0] == 0, c.run(node, "job", "show", name)[0] == 0,
+                bool((c.json(node, "queue", "show", name) or {}).get("length")), bool((c.json(node, "journal", "count", name) or {}).get("retained"))]
+
+    leader = soon(c.leader)
+    others = [node for node in "abc" if node != leader]
+    acknowledged = [c.run(leader, *words)[0] for words in writes("kept")]
+    for node in others:
+        c.kill(node)
+    soon(lambda: not c.json(leader, "status")["quorum"])
+    same("a minority refuses keys, jobs, queue entries and journal entries",
+         [c.run(leader, *words, "--timeout", "1s")[0] for words in writes("refused")], [NO_QUORUM] * 4)
+    same("a minority does not say who leads an election", c.run(leader, "leader", "order", "--timeout", "1s")[0], NO_QUORUM)
+    c.kill(leader)
+    for node in others:
+        start(c, node)
+    c.all_ready(others, TIMEOUT)
+    same("acknowledged writes survive a crash of all nodes and the loss of the leader", (acknowledged, stored(others[0], "kept")), ([0] * 4, [True] * 4))
+
+
+with tempfile.TemporaryDirectory(prefix="coterie-guarantees-") as folder:
+    nodes = cluster(folder)
+    try:
+        for name in "abc":
+            start(nodes, name)
+        if check("the cluster is ready", nodes.all_ready(seconds=TIMEOUT)):
+            for test in (election_order, passive_leader, unavailable_runner, transaction_visibility, immediate_completion, slow_subscriber,
+                         crash_in_handler, minority):
+                test(nodes)
+    finally:
+        nodes.end()
+finish()
