@@ -25,6 +25,62 @@ struct halt {
   static constexpr operation traits() { return {admitted::normally, "a reason"}; }
 };
 """
+PAGE, TIES = "docs/services/a.md", "tests/guarantees.txt"
+GUARANTEES = {
+    PAGE: """# A
+
+## Guarantees
+
+- **One holder,** if clocks
+  behave.
+
+| Service | Guarantee |
+|---|---|
+| [Keys](a.md) | They last. |
+
+Writes are
+synced.
+
+### On time
+
+Runs start.
+
+- They are not late.
+
+## Limits
+
+This is no guarantee.
+""",
+    TIES: """# A comment.
+docs/services/a.md: One holder
+  tests/unit/api/a_test.cpp: one holder
+  tests/contract/a.cpp: one holder
+docs/services/a.md: Keys
+  tests/integration/a.py: keys last
+  tests/conformance/scenarios/a.py: keys
+docs/services/a.md: Writes
+  tests/sim/a.cpp: {} is not synced
+docs/services/a.md: On time
+  tests/conformance/protocol/a.py: on_time
+  tests/clients/python_cases/test_a.py: test_on_time
+""",
+    "tests/unit/api/a_test.cpp": HEAD + 'TEST_CASE("one holder", "[locks]") {}\n',
+    "tests/unit/api/meson.build": "sources = files('a_test.cpp')\n",
+    "tests/contract/a.cpp": HEAD + 'TEST_CASE_METHOD(host, "one holder") {}\n',
+    "tests/contract/meson.build": "cases = ['a']\n",
+    "tests/sim/a.cpp": HEAD + 'void f() { fail("{} is not synced"); }\n',
+    "tests/sim/meson.build": "world_sources = files('a.cpp')\n",
+    "tests/integration/a.py": 'check("keys last", True)\n',
+    "tests/integration/meson.build": "scripts = ['a.py']\n",
+    "tests/conformance/scenarios/a.py": '@scenario("A", "B")\ndef keys(bed):\n    pass\n',
+    "tests/conformance/protocol/a.py": '@rule("A", "B", {\n    "case": 1})\ndef on_time(node):\n    pass\n',
+    "tests/clients/python_cases/test_a.py": "def test_on_time():\n    pass\n",
+}
+
+
+def changed(file, old, new):
+    return {**GUARANTEES, file: GUARANTEES[file].replace(old, new)}
+
 
 # what is planted: file -> text, and what must be said of it, beginning with its place
 PLANTED = [
@@ -90,8 +146,29 @@ PLANTED = [
     ({"README.md": "# A\n\n```cpp\nint f( {\n```\n"}, "README.md:3: does not compile"),
     ({"include/coterie/coterie.hpp": HOSTS, "docs/a.md": "```cpp\nint a = 1;\n```\n\n```cpp\n++a;\n++b;\n```\n"}, "docs/a.md:7: does not compile"),
     ({"README.md": "```cpp\n#ifdef COTERIE_WARN_DEPRECATED\n[[deprecated]]\n#endif\nint f();\nint a = f();\n```\n"}, "README.md:1: does not compile"),
+    (changed(PAGE, "behave.\n", "behave.\n- **Fair.** Yes.\n"), PAGE + ":7: no test is tied to 'Fair. Yes.'"),
+    (changed(PAGE, "last. |\n", "last. |\n| Jobs | They run. |\n"), PAGE + ":11: no test is tied to 'Jobs"),
+    (changed(PAGE, "synced.\n", "synced.\n\nAlso this.\n"), PAGE + ":15: no test is tied to 'Also this.'"),
+    (changed(PAGE, "Guarantees\n\n", "Guarantees\nAlso this.\n"), PAGE + ":4: no test is tied to 'Also this.'"),
+    (changed(PAGE, "## Limits", "### Limits"), PAGE + ":21: no test is tied to 'Limits'"),
+    ({"README.md": "## Guarantees\n\nIt works.\n"}, "README.md:3: no test is tied to 'It works.'"),
+    (changed(TIES, "  tests/sim/a.cpp: {} is not synced\n", ""), PAGE + ":12: no test is tied to 'Writes are'"),
+    (changed(PAGE, "One holder", "One holdership"), TIES + ":2: 0 guarantees of a.md begin with 'One holder'"),
+    (changed(PAGE, "## Guarantees", "## Promises"), TIES + ":2: 0 guarantees of a.md"),
+    (changed(PAGE, "Writes are", "Keys are"), TIES + ":5: 2 guarantees of a.md begin with 'Keys'"),
+    (changed(TIES, "a.md: Keys", "a.md Keys"), TIES + ":5: cannot be read"),
+    (changed(TIES, "sim/a.cpp", "sim/b.cpp"), TIES + ":9: tests/sim/b.cpp does not exist"),
+    (changed(TIES, "sim/a.cpp", "guarantees.txt"), TIES + ":9: tests/guarantees.txt is in none of"),
+    (changed("tests/unit/api/a_test.cpp", "one holder", "one holder or two"), TIES + ":3: tests/unit/api/a_test.cpp has no test"),
+    (changed("tests/unit/api/a_test.cpp", "[locks]", "[locks][.slow]"), TIES + ":3: tests/unit/api/a_test.cpp has no test"),
+    (changed("tests/unit/api/meson.build", "a_test", "b_test"), TIES + ":3: tests/unit/api/a_test.cpp is not among the files"),
+    (changed("tests/integration/a.py", "check", "print"), TIES + ":6: tests/integration/a.py has no test"),
+    (changed("tests/integration/meson.build", "['a.py']", "[]\nlong = ['a.py']"), TIES + ":6: tests/integration/a.py is not among the files"),
+    (changed("tests/conformance/scenarios/a.py", "@scenario", "@other"), TIES + ":7: tests/conformance/scenarios/a.py has no test"),
+    (changed("tests/sim/a.cpp", "synced", "stored"), TIES + ":9: tests/sim/a.cpp has no test"),
 ]
 CLEAN = {
+    **GUARANTEES,
     "src/base/a.hpp": HEADER + '#include <fmt/format.h>\n#include <tl/expected.hpp>\n#include "coterie/error.hpp"\n',
     "src/base/hash.cpp": HEAD + "#include <xxhash.h>\n",
     "src/raft/a.cpp": HEAD + '#include <map>\n#include "base/b.hpp"\n// std::shuffle, throw\nconst char* s = "virtual throw";\n',
@@ -121,6 +198,7 @@ def as_command(tool, root):
 
 @functools.cache
 def loaded(tool):
+    sys.path.insert(0, str(tool.parent))  # Python does this when it runs the tool as a command.
     return runpy.run_path(str(tool))
 
 
