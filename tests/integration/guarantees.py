@@ -32,7 +32,8 @@ def soon(condition: Callable[[], Any]) -> Any:
 
 def start(c: cluster, node: str) -> None:
     config = c.folder / f"{node}.toml"
-    config.write_text(f'[runner.uneven]\ncommand = ["{RUNNERS[node]}"]\n')
+    polite = ["sh", "-c", f'trap "exit 0" TERM; echo {node} >>"$0"; {AWAIT_FILE}', str(c.folder / "runs"), str(c.folder / "never")]
+    config.write_text(f'[runner.uneven]\ncommand = ["{RUNNERS[node]}"]\n[runner.polite]\ncommand = {json.dumps(polite)}\n')
     c.start(node, "--config", str(config), *OPTIONS)
 
 
@@ -70,15 +71,31 @@ def passive_leader(c: cluster) -> None:
     c.run("b", "activate")
 
 
-def unavailable_runner(c: cluster) -> None:
-    def outcomes(job: str) -> list[str]:
-        return [run["outcome"] for run in c.json("a", "job", "history", job) or []]
+def outcomes(c: cluster, job: str) -> list[str | None]:
+    return [run["outcome"] for run in c.json("a", "job", "history", job) or []]
 
+
+def stopped_command(c: cluster) -> None:
+    runs = c.folder / "runs"
+    c.run("a", "job", "add", "polite", "--every", "1d", "--runner", "polite", "--retries", "1", "--retry-backoff", "1ms")
+    c.run("a", "job", "run", "polite")
+    soon(lambda: lines(runs))
+    c.run("a", "job", "cancel", "polite")
+    soon(lambda: None not in outcomes(c, "polite"))
+    c.run("a", "job", "run", "polite")
+    [node] = soon(lambda: lines(runs)[1:])
+    c.run(node, "passivate", "--drain", "0s")
+    soon(lambda: None not in outcomes(c, "polite"))
+    same("a command that exits with 0 is aborted after a cancellation, and lost after a passivation", outcomes(c, "polite"), ["lost", "aborted"])
+    c.run(node, "activate")
+
+
+def unavailable_runner(c: cluster) -> None:
     for job in (f"uneven{number}" for number in range(30)):  # The first choice of a job can be the node that has the command.
         c.run("a", "job", "add", job, "--every", "1d", "--runner", "uneven")
         c.run("a", "job", "run", job)
-        soon(lambda: "success" in outcomes(job))
-        if (history := outcomes(job)) != ["success"]:
+        soon(lambda: "success" in outcomes(c, job))
+        if (history := outcomes(c, job)) != ["success"]:
             break
     check("a run that a node cannot start goes to the others in turn", history in (["success"] + ["unavailable"] * n for n in (1, 2)), history)
 
@@ -179,8 +196,8 @@ with tempfile.TemporaryDirectory(prefix="coterie-guarantees-") as folder:
         for name in "abc":
             start(nodes, name)
         if check("the cluster is ready", nodes.all_ready(seconds=TIMEOUT)):
-            for test in (election_order, passive_leader, unavailable_runner, transaction_visibility, immediate_completion, slow_subscriber,
-                         crash_in_handler, minority):
+            for test in (election_order, passive_leader, stopped_command, unavailable_runner, transaction_visibility, immediate_completion,
+                         slow_subscriber, crash_in_handler, minority):
                 test(nodes)
     finally:
         nodes.end()
