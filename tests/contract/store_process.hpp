@@ -26,6 +26,13 @@ class child_process {
   ~child_process() { kill(); }
 
   pid_t pid() const { return pid_; }
+  /// Waits until the child exits, and returns its wait status.
+  int wait() {
+    int status = -1;
+    ::waitpid(pid_, &status, 0);
+    pid_ = -1;
+    return status;
+  }
   /// SIGKILL, and waits for the end.
   void kill() {
     if (pid_ <= 0) return;

@@ -3,13 +3,13 @@
 import datetime
 import time
 
-from expect import becomes, equal, fails
+from expect import CLOSED, becomes, equal, fails
 from protocol.sessionless import LOCK, held_line, run_line, work_line
 from protocol.streams import READY
 from protocol.workers import CURSOR, READ, journal_entry, serve_journal
 from rules import rule
-from scripted_node import ACQUIRE, ADD, GET, OPEN, POLL, PUBLISH, PUT, REGISTER, delivery, entries_of
-from wire import drop, lacking, ok, refuse, stream, when
+from scripted_node import ACQUIRE, ADD, CLOSE, GET, OPEN, POLL, PUBLISH, PUT, REGISTER, delivery, entries_of
+from wire import drop, hold, lacking, ok, refuse, stream, when
 
 START = datetime.datetime(2100, 1, 1, tzinfo=datetime.timezone.utc)
 COMMIT, LISTEN = "POST transactions", "GET messages"
@@ -67,6 +67,28 @@ def no_return(node):
     node.on(OPEN, *[refuse("not_found")] * 3, node.open)
     serve_journal(node, 4)
     equal((client.peek(name="j", consumer="c"), node.distinct("GET session/cursors", "handle")), (["4"], ["h2"]))
+
+
+@rule("End a fallback", "A client that is closing never continues without its session")
+def closing_client(node):
+    def calls():
+        return [client.begin("put", key="k", value="").outcome(), client.begin("peek", name="j", consumer="c").outcome()]
+
+    serve_journal(node, 4)
+    node.on(CLOSE, hold)
+    node.on("GET pending", ok(items=[]))  # A client without a session would read the cursor of its node.
+    client = node.connect(instance="one")
+    batch = client.process(name="j", consumer="c", limit=9).take()
+    closing = client.begin("close", drain=600)
+    calls()  # The handler is still running, so these may succeed, but only in the session.
+    batch.finish(outcome="done")
+    node.wait(CLOSE)
+    refusals = calls()
+    node.on(CLOSE, ok())
+    closing.take()
+    assert all(refusal in CLOSED for refusal in refusals), refusals
+    equal(node.wait("PUT session/cursors", handle="h1").position, "4")
+    equal((node.seen(PUT, handle=None), node.seen("GET pending"), node.seen("POST work/journals")), ([], [], []))
 
 
 @rule("End a fallback", "A queue worker moves to a session without exceeding its concurrency", slow=True)

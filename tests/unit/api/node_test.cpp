@@ -1,6 +1,8 @@
 // The public API on one real node: locks, jobs, journals, caches, and the end of a node.
 #include <algorithm>
 #include <atomic>
+#include <csignal>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <future>
@@ -12,6 +14,7 @@
 #include <tuple>
 
 #include "catch.hpp"
+#include "contract/store_process.hpp"
 #include "coterie/files.hpp"
 #include "nodes.hpp"
 
@@ -105,6 +108,29 @@ TEST_CASE("a waiter gets the lock when it is released, or stops waiting") {
   m.unlock();
   CHECK(granted.get_future().get());
   second.join();
+}
+
+constexpr int aborted_in_unlock = 86;  // This is an exit status.
+
+TEST_CASE("child: unlock the lock of another thread", "[.foreign_unlock]") {
+  const char* const directory = std::getenv("COTERIE_TEST_DIRECTORY");
+  REQUIRE(directory != nullptr);
+  auto n = start_node("a", directory, {});
+  REQUIRE(n.wait_ready(patience));
+  auto m = n.locks().get("owned");
+  m.lock();
+  std::thread([&] {
+    std::signal(SIGABRT, [](int) { std::_Exit(aborted_in_unlock); });
+    m.unlock();
+    std::_Exit(0);
+  }).join();
+}
+
+TEST_CASE("unlock() aborts the process if the thread does not own the lock") {
+  const temporary_directory home;
+  const int status = child_process("[foreign_unlock]", home.path(), -1).wait();
+  REQUIRE(WIFEXITED(status));
+  CHECK(WEXITSTATUS(status) == aborted_in_unlock);
 }
 
 TEST_CASE("a thread that ends gives back its locks and says so") {

@@ -97,6 +97,39 @@ TEST_CASE("clients: renewals write nothing to the log, and keep a lock across a 
   CHECK(is<wire::client_gone>(w.ask(other, c.own(wire::client_renew{}))));
 }
 
+TEST_CASE("clients: a session keeps its lock, work and fencing tokens through an outage of half its TTL") {
+  constexpr auto outage = client_session::ttl / 2;
+  active_nodes w(3);
+  client_session c(w);
+  const auto leader = *w.leader(), other = (leader + 1) % 3;
+  const auto fence = expect<wire::client_lock>(c.write(w, leader, wire::client_acquire{"l", ""})).fence;
+  expect<wire::appended>(w.ask(leader, wire::add_entries{"q", {{"t", "m"}}}));
+  expect<wire::done>(c.write(w, leader, wire::client_work{{"q", 1}}));
+  const auto polled = expect<wire::client_state>(w.ask(leader, c.own(wire::client_poll{})));
+  REQUIRE(polled.deliveries.size() == 1);
+
+  // In the worst case, the outage begins just before a renewal.
+  const auto renewed = w.now().steady;
+  const auto valid = c.renew(w, leader).valid;
+  w.run(client_session::ttl / 3);
+  SECTION("the client reaches no node") { w.run(outage); }
+  SECTION("the leader fails") {
+    w.kill(leader);
+    w.run(outage);
+  }
+  SECTION("no node has a quorum") {
+    for (const auto i : {leader, other}) w.cut(i);
+    w.run(outage / 2);
+    for (const auto i : {leader, other}) w.cut(i, false);
+    w.run(outage / 2);
+  }
+  const auto state = c.renew(w, other);
+  CHECK(w.now().steady < renewed + valid);  // The client's lease has not lapsed either.
+  CHECK(state.locks.at(0).fence == fence);
+  CHECK(state.stop.empty());
+  CHECK(expect<wire::client_state>(w.ask(other, c.own(wire::client_poll{}))).deliveries == polled.deliveries);
+}
+
 TEST_CASE("a token's sessions are revoked when it is narrowed or expires, but not when it is widened") {
   active_nodes w(3);
   machine::token_record token{"web", std::string(64, 'a'), machine::role::write, {"shop", "bank"}, w.now().wall + 5s};

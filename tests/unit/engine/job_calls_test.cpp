@@ -63,6 +63,34 @@ TEST_CASE("what a node is asked to stop is repeated elsewhere, and tells when it
   if (runs[1].run.started) CHECK(*runs[1].run.started <= began + 100ms);
 }
 
+TEST_CASE("a run that fails at a shutdown or passivation is failed if it has retries left, and otherwise lost") {
+  job_world w(3);
+  const auto runner = w.runner();
+  REQUIRE(w.run_until([&] { return w[0].look().machine->globals().level == newest_level; }));
+  wire::add_job r;
+  r.job.id = "j";
+  r.job.config.runner = "backup";
+  r.job.config.when = calendar::once_schedule{};
+  r.job.config.retries = 1;
+  r.job.config.retry_pause = 1s;
+  REQUIRE(is<wire::job_added>(w.ask(0, r)));
+  const auto first = w.first_run(runner);
+  const bool has_retry = GENERATE(true, false);
+  if (!has_retry) {
+    w.finish(first, machine::outcome::failed);
+    REQUIRE(w.run_until([&] { return w.runs(runner).size() == 2; }));
+  }
+  if (GENERATE(true, false))
+    w.call(0, wire::stop_node{});
+  else
+    w.call(0, wire::passivate_node{});
+  REQUIRE(w.run_until([&] { return w.stops(runner) == 1; }));
+  w.finish(w.runs(runner).back(), machine::outcome::failed);
+  const auto runs = expect<wire::run_list>(w.ask(1, wire::job_history{"j", 10})).runs;
+  REQUIRE(runs.size() == (has_retry ? 1 : 2));
+  CHECK(runs.front().run.what == (has_retry ? machine::outcome::failed : machine::outcome::lost));
+}
+
 TEST_CASE("a run is given to its runner once, and ends when that says so") {
   job_world w;
   const auto other = w.runner(0, "mail"), id = w.runner();

@@ -20,6 +20,13 @@ struct kept_world : active_nodes {
     run(50ms);
     return id;
   }
+  /// Unlike run(), this does not round the time up to 10 ms.
+  void run_exactly(duration d) {
+    pass(d);
+    for (std::size_t i = 0; i < size(); ++i)
+      if ((*this)[i].next_wake() <= now().steady) tell(i, engine::wake{});
+    settle();
+  }
   bool tries(std::size_t i) {
     const auto r = ask(i, wire::acquire_lock{"l", "", 0ms}, 5s);
     if (is<wire::lock_granted>(r)) return true;
@@ -131,6 +138,35 @@ TEST_CASE("callers on several nodes are served in the order in which they asked,
     for (std::size_t later = n; later < where.size(); ++later) REQUIRE(w.granted(ids[later]) == (later == n));
     w.give_back(where[n], w.fence(ids[n]));
   }
+}
+
+TEST_CASE("later callers on the holder's node overtake a waiter for 2 ms") {
+  kept_world w(3);
+  const auto here = GENERATE(0u, 1u, 2u);
+  const auto waited = GENERATE(1'999us, 2'000us);
+  const auto holder = w.wait(here);
+  const auto waiter = w.call((here + 1) % 3, wire::acquire_lock{"l", "", {}});
+  w.run_exactly(waited);
+  const auto later = w.call(here, wire::acquire_lock{"l", "", {}});
+  w.give_back(here, w.fence(holder));
+  CHECK(w.granted(later) == (waited < 2ms));
+  CHECK(w.granted(waiter) == (waited >= 2ms));
+}
+
+TEST_CASE("requests of different nodes are reordered only within 10 ms") {
+  kept_world w(3);
+  const auto gap = GENERATE(9'999us, 10'000us);
+  // A node delays a request only if it already holds the lock or waits for it.
+  const auto here = GENERATE(0u, 1u);
+  const auto holder = w.wait(0), second = w.wait(1), third = w.wait(2);
+  const auto earlier = w.call(here, wire::acquire_lock{"l", "", {}});
+  w.run_exactly(gap);
+  const auto later = w.wait(2);
+  w.give_back(0, w.fence(holder));
+  w.give_back(1, w.fence(second));
+  w.give_back(2, w.fence(third));
+  CHECK(w.granted(later) == (gap < 10ms));
+  CHECK(w.granted(earlier) == (gap >= 10ms));
 }
 
 TEST_CASE("a place in the queue goes with the callers that it was for") {

@@ -141,6 +141,29 @@ TEST_CASE("an exception goes to the caller and nothing is kept") {
   CHECK(w.get("a", [] { return 1; }) == 1);
 }
 
+TEST_CASE("concurrent callers share the exception of one load") {
+  constexpr unsigned callers = 4;
+  world w;
+  std::atomic<unsigned> loads = 0, caught = 0;
+  const auto load = [&] {
+    if (++loads > 1) return 1;
+    while (w.cache.stats().misses < callers) std::this_thread::yield();  // A caller joins the load with its miss.
+    throw std::range_error("the first load fails");
+  };
+  std::vector<std::thread> threads;
+  for (unsigned i = 0; i < callers; ++i)
+    threads.emplace_back([&] {
+      try {
+        w.get("a", load);
+      } catch (const std::range_error&) {
+        ++caught;
+      }
+    });
+  for (auto& t : threads) t.join();
+  CHECK(loads == 1);
+  CHECK(caught == callers);
+}
+
 TEST_CASE("a loader that asks for its own key is refused, for another key it is not") {
   world w;
   int inner = 0;

@@ -211,6 +211,36 @@ TEST_CASE("queues: none is due before its time, and none is missed that came whi
   CHECK(w.given.empty());
 }
 
+TEST_CASE("queues: a clock jump shortens no backoff, expiry or deduplication window", "[queues]") {
+  queue_world w;
+  const auto is_over = GENERATE(false, true);
+  const auto jump_and_pass = [&](milliseconds period) {
+    w.pass(24h);
+    REQUIRE(w.duty(set_time{w.now, 24h}).ok());
+    w.pass(is_over ? period + 1ms : period - 1ms);
+    w.do_duties();
+  };
+  SECTION("backoff") {
+    w.work(w.c, 1);
+    w.add({plain()});
+    w.end(w.c, 1, work_outcome::failed);
+    jump_and_pass(pause_after(queue_options{}, 1, 1));
+    w.noted(w.duty(w.read_later()));
+    CHECK(w.given.size() == (is_over ? 1 : 0));
+  }
+  SECTION("expiry") {
+    w.add({{.expires = 1min}});
+    jump_and_pass(1min);
+    w.work(w.c, 1);
+    CHECK(w.given.size() == (is_over ? 0 : 1));
+  }
+  SECTION("deduplication window") {
+    w.add({with_key("a")});
+    jump_and_pass(10min);
+    CHECK(w.add({with_key("a"), with_key("a")}).ids == (is_over ? ids{2, 2} : ids{1, 1}));
+  }
+}
+
 TEST_CASE("queues: an entry whose turn comes after its end is not begun", "[queues]") {
   queue_world w;
   w.add({{.group = "a", .expires = 1s}, {.group = "a", .expires = 1min}});
