@@ -1,5 +1,7 @@
 """Only for mypy, which reports an `ignore` that is not needed: blocking calls keep their types."""
 
+import asyncio
+
 import coterie
 from coterie import tasks
 
@@ -20,6 +22,17 @@ async def results() -> int:
     count.using(key=17).enqueue("").get().upper()  # type: ignore[attr-defined]
     (await count_later.enqueue("")).upper()  # type: ignore[attr-defined]
     return await (await count_later.aenqueue("")).aget(1)
+
+
+async def with_both_names(cluster: coterie.Cluster, task: coterie.aio.Task) -> list[object]:
+    queue = cluster.queue("name")
+    await asyncio.to_thread(queue.add, "", key="key")
+    await asyncio.to_thread(queue.add, "", idempotency_key="key")
+    queue.add_all([coterie.NewTask("", key="key"), coterie.NewTask("", idempotency_key="key")])
+    cluster.lead("name").fence.upper()  # type: ignore[attr-defined]
+    await task.failed(1)  # type: ignore[arg-type]
+    coterie.QueueOptions(backof=1)  # type: ignore[call-overload]
+    return [coterie.QueueOptions(pause=1).backoff, coterie.QueueOptions(backoff=1).pause]
 
 
 def wrong(cluster: coterie.Cluster) -> None:

@@ -49,7 +49,7 @@ def reporting_errors(**address):
     try:
         yield
     except coterie.Error as error:
-        send(**address, error=error.code, message=str(error), key=error.key if isinstance(error, coterie.Indeterminate) else None)
+        send(**address, error=error.code, message=str(error), key=error.idempotency_key if isinstance(error, coterie.Indeterminate) else None)
     except asyncio.CancelledError:
         send(**address, error="cancelled", message="")
     except Exception:
@@ -311,9 +311,9 @@ OPERATIONS = {
     "await_lost": lambda hold, r: hold.lost.wait(),
     "release": lambda hold, r: hold.release(),
 
-    "add": lambda c, r: c.queue(r.name).add(bytes.fromhex(r.hex) if r.hex else r.message, not_before=not_before(r),
-                                            **pick(r, "key", "type", "group", "delay", "expires", "handler_timeout", "traceparent", "attempts")),
-    "add_if_absent": lambda c, r: list(vars(c.queue(r.name).add_if_absent(r.message, key=r.key)).values()),
+    "add": lambda c, r: c.queue(r.name).add(bytes.fromhex(r.hex) if r.hex else r.message, not_before=not_before(r), idempotency_key=r.key,
+                                            **pick(r, "type", "group", "delay", "expires", "handler_timeout", "traceparent", "attempts")),
+    "add_if_absent": lambda c, r: list(vars(c.queue(r.name).add_if_absent(r.message, idempotency_key=r.key)).values()),
     "add_all": lambda c, r: c.queue(r.name).add_all([new_task(message, r) for message in r.messages]),
     "pause": lambda c, r: c.queue(r.name).pause(),
     "resume": lambda c, r: c.queue(r.name).resume(),

@@ -91,12 +91,16 @@ class Unavailable(Error):
 class Indeterminate(Error):
     """The outcome of a write is unknown: it may have been applied, or may still be applied.
 
-    If `key` is set, it is the call's idempotency key, and you can safely retry with
-    `key=error.key` within the deduplication window. Otherwise, read the current state first.
+    If `idempotency_key` is set, you can safely retry the call with it within the deduplication
+    window. Otherwise, read the current state first. `key` is its deprecated name.
     """
 
     code = "indeterminate"
     key: str | None = None
+
+    @property
+    def idempotency_key(self) -> str | None:
+        return self.key
 
 
 class Timeout(Error, TimeoutError):

@@ -6,8 +6,9 @@ import json
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from enum import Enum
-from typing import TYPE_CHECKING, Any, Literal, Optional, Sequence, Union
+from typing import TYPE_CHECKING, Any, Literal, Optional, Sequence, Union, overload
 
+from ._aliases import deprecated, describe, standard_names
 from ._outcomes import Failure, PastAttempt
 from .errors import BadArgument
 
@@ -227,9 +228,13 @@ Change = Union[Value, Removed, Reset, Listed]
 # ---- queues and journals
 
 
+@standard_names(idempotency_key="key")
 @dataclass(frozen=True)
 class NewTask:
-    """An entry for `Queue.add_all` or Enqueue. Its fields match the arguments of `Queue.add`."""
+    """An entry for `Queue.add_all` or Enqueue. Its fields match the arguments of `Queue.add`.
+
+    `key` is the deprecated name of `idempotency_key`.
+    """
 
     message: Union[str, bytes]
     type: Optional[str] = None
@@ -243,6 +248,17 @@ class NewTask:
     not_before: Optional[datetime] = None
     attempts: Optional[int] = None
 
+    if TYPE_CHECKING:
+        idempotency_key: Optional[str] = None
+
+        def __init__(
+            self, message: str | bytes, type: str | None = None, key: str | None = None,
+            group: str | None = None, priority: int | None = None, delay: Duration | None = None,
+            expires: Duration | None = None, handler_timeout: Duration | None = None,
+            traceparent: str | None = None, not_before: datetime | None = None,
+            attempts: int | None = None, *, idempotency_key: str | None = None,
+        ) -> None: ...
+
 
 @dataclass(frozen=True)
 class QueueEntry:
@@ -250,8 +266,9 @@ class QueueEntry:
 
     `attempt` starts at 1 and increases after each failure. `error` is the reason for the last
     failure. `fence` is a fencing token that increases with each delivery; it is None while no
-    worker has the entry. `key` is the idempotency key, and `traceparent` is the producer's W3C
-    trace context. If `binary` is True, `message` consists of hexadecimal digits; use `body`.
+    worker has the entry. `traceparent` is the producer's W3C trace context. If `binary` is True,
+    `message` consists of hexadecimal digits; use `body`. `key` is the deprecated name of
+    `idempotency_key`.
     """
 
     id: int
@@ -273,6 +290,10 @@ class QueueEntry:
     def body(self) -> bytes:
         """Returns the exact bytes of the message."""
         return bytes.fromhex(self.message) if self.binary else self.message.encode()
+
+    @property
+    def idempotency_key(self) -> Optional[str]:
+        return self.key
 
 
 @dataclass(frozen=True)
@@ -400,17 +421,22 @@ class WorkerInfo:
     stopping: int
 
 
+@standard_names(backoff="pause", max_backoff="longest_pause", dedup_window="key_window",
+                max_entries="most_entries", max_bytes="most_bytes")
 @dataclass(frozen=True)
 class QueueOptions:
     """The cluster-wide options of a queue. A field left as None uses its default.
 
     An entry is dead-lettered after `attempts` failures (default: 10). The retry backoff doubles
-    from `pause` (10 s) up to `longest_pause` (1 h, or `pause` if that is longer). `key_window` is
-    the deduplication window for idempotency keys (10 min).
+    from `backoff` (10 s) up to `max_backoff` (1 h, or `backoff` if that is longer). `dedup_window`
+    is how long idempotency keys are remembered (10 min).
 
-    `most_entries` (1,000,000) and `most_bytes` (1 GiB) are the queue's maximum size. The cluster
+    `max_entries` (1,000,000) and `max_bytes` (1 GiB) are the queue's maximum size. The cluster
     reports a warning if the queue is longer than `warn_length` (100,000) or an entry has been ready
     for longer than `warn_age` (1 h).
+
+    `pause`, `longest_pause`, `key_window`, `most_entries` and `most_bytes` are the deprecated names
+    of `backoff`, `max_backoff`, `dedup_window`, `max_entries` and `max_bytes`.
     """
 
     attempts: Optional[int] = None
@@ -423,13 +449,34 @@ class QueueOptions:
     warn_age: Optional[float] = None
 
     if TYPE_CHECKING:  # The class is also a result, so its fields always hold seconds.
+        backoff: Optional[float] = None
+        max_backoff: Optional[float] = None
+        dedup_window: Optional[float] = None
+        max_entries: Optional[int] = None
+        max_bytes: Optional[int] = None
+
+        @overload
+        def __init__(
+            self, attempts: int | None = None, backoff: Duration | None = None,
+            max_backoff: Duration | None = None, dedup_window: Duration | None = None,
+            max_entries: int | None = None, max_bytes: int | None = None,
+            warn_length: int | None = None, warn_age: Duration | None = None,
+        ) -> None: ...
+
+        @overload
+        @deprecated("Use `backoff`, `max_backoff`, `dedup_window`, `max_entries` and "
+                    "`max_bytes` instead of their older names.")
         def __init__(
             self, attempts: int | None = None, pause: Duration | None = None,
             longest_pause: Duration | None = None, key_window: Duration | None = None,
             most_entries: int | None = None, most_bytes: int | None = None,
-            warn_length: int | None = None, warn_age: Duration | None = None,
-        ) -> None:
-            ...
+            warn_length: int | None = None, warn_age: Duration | None = None, *,
+            backoff: Duration | None = None, max_backoff: Duration | None = None,
+            dedup_window: Duration | None = None, max_entries: int | None = None,
+            max_bytes: int | None = None,
+        ) -> None: ...
+
+        def __init__(self, *values: Any, **options: Any) -> None: ...
 
     def __post_init__(self) -> None:
         for name, value in vars(self).items():
@@ -442,9 +489,9 @@ class QueueInfo:
     """The statistics and options of a queue.
 
     `ready`, `blocked`, `delayed`, `active` and `dead` count the entries in each state, and `length`
-    is the sum of the first three. `due`, `behind`, `later`, `taken` and `aside` are their aliases.
-    `places` is the total concurrency of all workers. `oldest` is the age of the oldest ready entry
-    in seconds.
+    is the sum of the first three. `due`, `behind`, `later`, `taken` and `aside` are their
+    deprecated names. `places` is the total concurrency of all workers. `oldest` is the age of the
+    oldest ready entry in seconds.
 
     `finished` counts the entries that are kept for the result TTL. Only `Queue.info` fills in
     `workers`. These two fields and `controls` are None if the node is older than 0.4.0.
@@ -491,9 +538,8 @@ class QueueInfo:
         return self.aside
 
     def __repr__(self) -> str:
-        states = dict(due="ready", behind="blocked", later="delayed", taken="active", aside="dead")
-        shown = (f"{states.get(name, name)}={value!r}" for name, value in vars(self).items())
-        return f"QueueInfo({', '.join(shown)})"
+        return describe(self, dict(ready="due", blocked="behind", delayed="later", active="taken",
+                                   dead="aside"))
 
 
 @dataclass(frozen=True)
@@ -644,11 +690,15 @@ class Answer:
 class Invalidated:
     """A cache watch event that tells you to evict entries from your local cache.
 
-    Evict the entry named in `key`, or all entries with the tag named in `mark`.
+    Evict the entry named in `key`, or all entries with `tag`, whose deprecated name is `mark`.
     """
 
     key: Optional[str] = None
     mark: Optional[str] = None
+
+    @property
+    def tag(self) -> Optional[str]:
+        return self.mark
 
 
 @dataclass(frozen=True)
@@ -953,9 +1003,16 @@ class Event:
 
 @dataclass(frozen=True)
 class Token:
-    """An API token. `names` lists the prefixes that it is limited to, and `ends` is its expiry."""
+    """An API token that is limited to `prefixes`, and expires at the time `ends`.
+
+    `names` is the deprecated name of `prefixes`.
+    """
 
     id: str
     role: str
     names: list[str]
     ends: Optional[datetime]
+
+    @property
+    def prefixes(self) -> list[str]:
+        return self.names

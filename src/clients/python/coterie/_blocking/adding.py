@@ -6,6 +6,7 @@ import functools
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Iterable
 
 from .. import aio
+from .._aliases import one_of
 from ..records import AddedEntry, NewTask
 from .facade import Facade
 
@@ -25,16 +26,19 @@ def adding_one(method: Callable[Concatenate[aio.Queue, P], Awaitable[int]]
     return blocking  # type: ignore[return-value]
 
 
-def add_if_absent(self: Facade[aio.Queue], message: str | bytes, *, key: str,
+def add_if_absent(self: Facade[aio.Queue], message: str | bytes, *,
+                  idempotency_key: str | None = None, key: str | None = None,
                   **options: Any) -> AddedEntry:
-    with self._inner._adding([NewTask(message, key=key, **options)]) as adding:
+    entry = NewTask(message, idempotency_key=idempotency_key, key=key, **options)
+    with self._inner._adding([entry]) as adding:
         added = self._thread.run(lambda: self._inner._add_if_absent(adding.entries[0]))
         adding.ids = [added.id]
     return added
 
 
 def add_all(self: Facade[aio.Queue], entries: Iterable[NewTask | str | bytes], *,
-            key: str | None = None) -> list[int]:
+            idempotency_key: str | None = None, key: str | None = None) -> list[int]:
+    key = one_of(idempotency_key=idempotency_key, key=key)
     with self._inner._adding(entries) as adding:
         adding.ids = self._thread.run(lambda: self._inner._add_all(adding.entries, key))
     return list(adding.ids)

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any, Callable, Generator, Iterable, Literal, Mapping, cast
+from typing import Any, Callable, Generator, Iterable, Iterator, Literal, Mapping, cast
 
 from .. import aio
+from .._aliases import deprecated
 from .._core.common.codec import Codec
 from .._core.common.runtime import ErrorHandler
 from .._core.common.shapes import ms
@@ -19,13 +20,13 @@ from .._core.services.views import View
 from ..aio import _start
 from ..aio._caches import K, V
 from ..errors import Error
-from ..records import Duration, Value
+from ..records import Duration, QueueEntry, Value
 from . import adding, lifetime
 from .caches import CachedReference, LoadingCache
 from .config import Config
 from .direct import direct_call
 from .facade import Facade, call, listing
-from .holds import holding
+from .holds import Hold, holding
 from .index_feed import Index, IndexFeed, start_feed
 from .instance import Instance
 from .jobs import Jobs
@@ -193,10 +194,13 @@ class Queue(Facade[aio.Queue]):
     purge = call(aio.Queue.purge)
     release_key = call(aio.Queue.release_key)
     dead_letters = listing(aio.Queue.dead_letters)
-    aside = dead_letters
     retry = call(aio.Queue.retry)
     remove = call(aio.Queue.remove)
     drop = call(aio.Queue.drop)
+
+    @deprecated("Use `dead_letters`.")
+    def aside(self) -> Iterator[QueueEntry]:
+        return self.dead_letters()
 
 
 class Journal(Facade[aio.Journal]):
@@ -272,7 +276,6 @@ class Cluster(Facade[aio.Cluster]):
     lock_info = call(aio.Cluster.lock_info)
     locks = listing(aio.Cluster.locks)
     campaign = holding(aio.Cluster.campaign)
-    lead = campaign
     leader = call(aio.Cluster.leader)
     watch_leader = watching(aio.Cluster.watch_leader)
     queues = listing(aio.Cluster.queues)
@@ -284,6 +287,10 @@ class Cluster(Facade[aio.Cluster]):
     members = call(aio.Cluster.members)
     watch_members = watching(aio.Cluster.watch_members)
     plugins = call(aio.Cluster.plugins)
+
+    @deprecated("Use `campaign`.")
+    def lead(self, election: str, *, label: str = "", wait: Duration | None = None) -> Hold:
+        return self.campaign(election, label=label, wait=wait)
 
     def queue(self, name: str) -> Queue:
         """Returns a handle for the named work queue, without contacting a node."""

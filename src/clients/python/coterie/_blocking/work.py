@@ -8,6 +8,7 @@ import threading
 from typing import Any, TypeVar, cast
 
 from .. import aio
+from .._aliases import deprecated
 from .._core.services.handling import begin_handling, end_handling, leave_block
 from .._core.services.progress import Progress
 from .._core.services.session_work import DeliveryFeed
@@ -57,9 +58,18 @@ class Work(Facade[aio.Work]):
     retry = call(aio.Work.retry)
     reject = call(aio.Work.reject)
     requeue = call(aio.Work.requeue)
-    again = call(aio.Work.again)
-    failed = reject
-    back = requeue
+
+    @deprecated("Use `retry`, with `backoff` instead of `pause`.")
+    def again(self, message: str = "", *, pause: Duration | None = None) -> None:
+        self.retry(message, backoff=pause)
+
+    @deprecated("Use `reject`, which also dead-letters the entry, or `retry` for another attempt.")
+    def failed(self, message: str = "", *, error: BaseException | Failure | None = None) -> None:
+        self.reject(message, error=error)
+
+    @deprecated("Use `requeue`.")
+    def back(self) -> None:
+        self.requeue()
 
     def __enter__(self: S) -> S:
         self._piece._worker.client.check_open()

@@ -18,7 +18,7 @@ T = TypeVar("T")
 # It returns the fields of a queue entry in the form that the cluster accepts.
 Convert = Callable[[Json], Json]
 
-DEFAULT_LONGEST_PAUSE = 3600
+DEFAULT_MAX_BACKOFF = 3600
 
 NO_SESSIONS = Fallback("the cluster does not support sessions",
                        "locks and work are tied to their connections, and journal consumers use "
@@ -172,8 +172,8 @@ def _with_delay(entry: Json) -> Json:
     return converted
 
 
-def with_longest_pause(options: QueueOptions) -> QueueOptions:
+def with_max_backoff(options: QueueOptions) -> QueueOptions:
     """Keeps nodes before 0.5.0 from cutting a long backoff to their default maximum."""
-    if options.longest_pause is None and (options.pause or 0) > DEFAULT_LONGEST_PAUSE:
-        return replace(options, longest_pause=options.pause)
+    if options.max_backoff is None and (options.backoff or 0) > DEFAULT_MAX_BACKOFF:
+        return replace(options, max_backoff=options.backoff)
     return options

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from datetime import datetime
+from datetime import datetime, timedelta, timezone
 from typing import AsyncIterator, Literal, Mapping, Sequence
 
 from .._core.common.shapes import Json, encoded, in_seconds, ms, parse, rfc3339
 from .._core.compat import requires
 from .._core.services.owner import Service
 from .._core.transport.http import Path, Request
+from ..errors import BadArgument
 from ..records import Duration, Status, Token
 
 
@@ -76,9 +77,16 @@ class Admin(Service):
         return self._client.items(Token, Request("GET", "tokens"))
 
     async def add_token(self, id: str, role: Literal["read", "write", "operate"], *,
-                        prefixes: Sequence[str] | None = None,
+                        prefixes: Sequence[str] | None = None, ttl: Duration | None = None,
                         expires: datetime | None = None) -> str:
-        """Creates an API token and returns its secret. `prefixes` limits the names it may use."""
+        """Creates an API token and returns its secret. `prefixes` limits the names it may use.
+
+        The token expires after `ttl` seconds, or at the time `expires`, or else never.
+        """
+        if (lifetime := ms(ttl)) is not None:
+            if expires is not None:
+                raise BadArgument("a token cannot have both `ttl` and `expires`: pass only one")
+            expires = datetime.now(timezone.utc) + timedelta(milliseconds=lifetime)
         body = encoded({"role": role, "names": prefixes, "ends": rfc3339(expires)})
         return str((await self._client.json(Request("POST", "tokens", id, body=body)))["token"])
 

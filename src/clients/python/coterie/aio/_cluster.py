@@ -6,6 +6,7 @@ import asyncio
 from pathlib import Path
 from typing import AsyncIterator, Awaitable, Callable, Iterable, Literal, Mapping
 
+from .._aliases import deprecated
 from .._core.common.codec import Codec
 from .._core.common.middleware import checked_middleware
 from .._core.common.runtime import ErrorHandler
@@ -100,7 +101,10 @@ class Cluster(Service):
         fallback = Request("POST", "elections", election, body=as_bytes(label))
         return self._hold(fallback, {"permits": 1, "label": label}, wait)
 
-    lead = campaign
+    @deprecated("Use `campaign`.")
+    def lead(self, election: str, *, label: str = "",
+             wait: Duration | None = None) -> Opening[Hold]:
+        return self.campaign(election, label=label, wait=wait)
 
     def _hold(self, fallback: Request, query: Json, wait: Duration | None) -> Opening[Hold]:
         seconds = in_seconds(wait)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from typing import Iterable, Literal
 
+from .._aliases import one_of
 from .._core.common.shapes import (
     Json, as_bytes, as_text, encoded, guarded, in_seconds, json_of, ms, parse)
 from .._core.compat import requires
@@ -33,22 +34,27 @@ def _visible(client: Client) -> dict[str, int]:
 class Journal(NamedService):
     """A durable, append-only log. Every reader receives every entry in the same order."""
 
-    async def append(self, message: str, *, type: str | None = None, key: str | None = None,
-                     guard: Guard | None = None) -> int:
+    async def append(self, message: str, *, type: str | None = None,
+                     idempotency_key: str | None = None, guard: Guard | None = None,
+                     key: str | None = None) -> int:
         """Appends an entry and returns its id once it is durable.
 
-        `key` is an idempotency key: a retry with the same key appends nothing and returns the
-        original id. By default the client generates a key so that it can retry safely; pass "" to
-        send none. If you pass a lock's `guard`, the call raises LockLost if you no longer hold that
-        lock.
+        A retry with the same `idempotency_key` appends nothing and returns the original id. By
+        default the client generates a key so that it can retry safely; pass "" to send none. `key`
+        is the deprecated name of this option.
+
+        If you pass a lock's `guard`, the call raises LockLost if you no longer hold that lock.
         """
+        key = one_of(idempotency_key=idempotency_key, key=key)
         request = Request("POST", "journals", self.name, {"type": type, **guarded(guard)},
                           as_bytes(message), key=key_or_new(key))
         return int((await self._client.write(request))["ids"][0])
 
-    async def append_all(self, entries: Iterable[NewEntry | str], *, key: str | None = None,
-                         guard: Guard | None = None) -> list[int]:
+    async def append_all(self, entries: Iterable[NewEntry | str], *,
+                         idempotency_key: str | None = None, guard: Guard | None = None,
+                         key: str | None = None) -> list[int]:
         """Appends the entries atomically and returns their ids. See `append` for the options."""
+        key = one_of(idempotency_key=idempotency_key, key=key)
         body = encoded({"entries": [json_of(NewEntry(one) if isinstance(one, str) else one)
                                     for one in entries]})
         request = Request("POST", "journals", self.name, {"batch": True, **guarded(guard)}, body,

@@ -95,7 +95,7 @@ class Cache(NamedService):
 
         With `wait`, returns only after all live nodes have received the invalidation. Only a node
         with a quorum confirms that; without one, the call raises Unavailable with the code
-        "no_quorum". `mark` is an alias of `tag`.
+        "no_quorum". `mark` is the deprecated name of `tag`.
         """
         tag = mark if tag is None else tag
         await cache_writes.invalidate(self._client, self.name, key, tag, wait)

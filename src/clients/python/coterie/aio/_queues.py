@@ -6,11 +6,12 @@ import math
 from datetime import datetime
 from typing import Any, AsyncIterator, Awaitable, Callable, Iterable
 
+from .._aliases import deprecated, one_of
 from .._core.common.clock import monotonic
 from .._core.common.middleware import Adding
 from .._core.common.shapes import (
     Json, as_bytes, as_text, encoded, in_seconds, json_of, ms, parse, rfc3339)
-from .._core.compat import Convert, requires, with_longest_pause
+from .._core.compat import Convert, requires, with_max_backoff
 from .._core.services.adds import Adds
 from .._core.services.deliveries import Source
 from .._core.services.owner import NamedService
@@ -34,16 +35,17 @@ _FINAL_STATES = ("completed", "dead", "cancelled", "expired")
 class Queue(NamedService):
     """A durable work queue. Each entry is delivered at least once, to one worker at a time."""
 
-    async def add(self, message: str | bytes, *, type: str | None = None, key: str | None = None,
-                  group: str | None = None, priority: int | None = None,
-                  delay: Duration | None = None, expires: Duration | None = None,
-                  handler_timeout: Duration | None = None, traceparent: str | None = None,
-                  not_before: datetime | None = None, attempts: int | None = None) -> int:
+    async def add(self, message: str | bytes, *, type: str | None = None,
+                  idempotency_key: str | None = None, group: str | None = None,
+                  priority: int | None = None, delay: Duration | None = None,
+                  expires: Duration | None = None, handler_timeout: Duration | None = None,
+                  traceparent: str | None = None, not_before: datetime | None = None,
+                  attempts: int | None = None, key: str | None = None) -> int:
         """Adds an entry and returns its id once it is durable. Raises Limit if the queue is full.
 
-        `key` is an idempotency key: within the deduplication window, a second call with the same
-        key adds nothing and returns the original id. By default the client generates a key so that
-        it can retry safely; pass "" to send none.
+        Within the deduplication window, a second call with the same `idempotency_key` adds nothing
+        and returns the original id. By default the client generates a key so that it can retry
+        safely; pass "" to send none. `key` is the deprecated name of this option.
 
         Entries with the same `group` are processed one at a time. `priority` is 0 to 9, highest
         first (default: 4). The entry becomes ready after `delay` seconds, or at the timezone-aware
@@ -57,6 +59,7 @@ class Queue(NamedService):
         Concurrent calls share requests, but keep their own outcomes. A client's calls of `add` and
         `add_all` for one queue take effect in order, unless they raise Indeterminate.
         """
+        key = one_of(idempotency_key=idempotency_key, key=key)
         entry = NewTask(message, type, key, group, priority, delay, expires, handler_timeout,
                         traceparent, not_before, attempts)
         with self._adding([entry]) as adding:
@@ -79,19 +82,21 @@ class Queue(NamedService):
         with requires("binary messages and handler timeouts"), requires_attempts([entry]):
             return (await self._client.part(Adds).add(request))[0]
 
-    async def add_if_absent(self, message: str | bytes, *, key: str, **options: Any) -> AddedEntry:
-        """Adds an entry with the options of `add`, and also returns whether `key` was in use.
+    async def add_if_absent(self, message: str | bytes, *, idempotency_key: str | None = None,
+                            key: str | None = None, **options: Any) -> AddedEntry:
+        """Adds an entry like `add`, and also returns whether `idempotency_key` was in use.
 
         The call is not ordered with concurrent adds. It needs nodes of version 0.6.0.
         """
-        with self._adding([NewTask(message, key=key, **options)]) as adding:
+        entry = NewTask(message, idempotency_key=idempotency_key, key=key, **options)
+        with self._adding([entry]) as adding:
             added = await self._add_if_absent(adding.entries[0])
             adding.ids = [added.id]
         return added
 
     async def _add_if_absent(self, entry: NewTask) -> AddedEntry:
         if not entry.key:
-            raise BadArgument("add_if_absent needs a key that is not empty")
+            raise BadArgument("add_if_absent needs an idempotency_key that is not empty")
         # Only this route shows that the node would have reported a duplicate.
         request = Request("POST", "queue-batches", self.name, key=key_text(entry.key),
                           body=encoded({"entries": [entry_json(entry)]}))
@@ -100,14 +105,15 @@ class Queue(NamedService):
         return AddedEntry(reply["ids"][0], "duplicates" in reply)
 
     async def add_all(self, entries: Iterable[NewTask | str | bytes], *,
-                      key: str | None = None) -> list[int]:
+                      idempotency_key: str | None = None, key: str | None = None) -> list[int]:
         """Adds the entries atomically and returns their ids.
 
         Raises Limit if the entries would exceed the queue's size limits.
 
-        An entry without its own idempotency key gets one derived from `key` and its index. By
+        An entry without its own key gets one derived from `idempotency_key` and its index. By
         default the client generates a key so that it can retry safely; pass "" to send none.
         """
+        key = one_of(idempotency_key=idempotency_key, key=key)
         with self._adding(entries) as adding:
             adding.ids = await self._add_all(adding.entries, key)
         return list(adding.ids)
@@ -127,7 +133,7 @@ class Queue(NamedService):
         """Returns a worker that yields the queue's entries as Task objects.
 
         The worker receives up to `concurrency` entries at once. To process them in parallel,
-        iterate over it from that many threads or tasks. `at_a_time` is an alias of `concurrency`.
+        iterate over it from that many threads or tasks. `at_a_time` is its deprecated name.
         """
         slots = concurrency if at_a_time is None else at_a_time
         if slots is None:  # Version 0.3.0 accepts the result of os.getenv() for an unset variable.
@@ -148,7 +154,7 @@ class Queue(NamedService):
 
         If `start_offline` defers the call, it returns the options without the defaults.
         """
-        options = with_longest_pause(options)
+        options = with_max_backoff(options)
         request = Request("PUT", "queues", self.name, body=encoded(json_of(options)))
         stored = await self._client.startup.declare(request)
         return options if stored is None else parse(QueueOptions, stored)
@@ -285,7 +291,9 @@ class Queue(NamedService):
         """Iterates over the dead letters: entries that were rejected or failed too many times."""
         return self._client.items(QueueEntry, Request("GET", "aside", self.name))
 
-    aside = dead_letters
+    @deprecated("Use `dead_letters`.")
+    def aside(self) -> AsyncIterator[QueueEntry]:
+        return self.dead_letters()
 
     async def retry(self, id: int) -> bool:
         """Moves a dead letter back into the queue and resets its attempt count.

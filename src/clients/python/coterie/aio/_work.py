@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any, TypeVar
 
+from .._aliases import deprecated
 from .._core.common.shapes import in_seconds, ms
 from .._core.common.waiting import Interruption
 from .._core.compat import requires
@@ -77,12 +78,18 @@ class Work:
         """
         await self._piece.settle("back")
 
+    @deprecated("Use `retry`, with `backoff` instead of `pause`.")
     async def again(self, message: str = "", *, pause: Duration | None = None) -> None:
-        """Alias of `retry`, with `pause` in place of `backoff`."""
         await self.retry(message, backoff=pause)
 
-    failed = reject
-    back = requeue
+    @deprecated("Use `reject`, which also dead-letters the entry, or `retry` for another attempt.")
+    async def failed(self, message: str = "", *,
+                     error: BaseException | Failure | None = None) -> None:
+        await self.reject(message, error=error)
+
+    @deprecated("Use `requeue`.")
+    async def back(self) -> None:
+        await self.requeue()
 
     async def __aenter__(self: S) -> S:
         self._piece.begin()

@@ -1,0 +1,177 @@
+"""The standard names of options, which are those of the CLI, and their older names."""
+
+import dataclasses
+import inspect
+import os
+import pickle
+import re
+import subprocess
+from datetime import datetime, timedelta, timezone
+
+import pytest
+from pytest import raises
+
+import coterie
+from coterie import (
+    Add, Admin, Cache, Channel, Cluster, EntryFilter, Jobs, Journal, NewTask, Queue, QueueOptions,
+    Values)
+from support import PATIENCE, beside, take
+
+# These calls do the work of each command. Every option of the command must be a parameter of one.
+CALLS = {
+    "lock exec": [Cluster.lock], "lock list": [Cluster.locks], "lock show": [Cluster.lock_info],
+    "lead": [Cluster.campaign], "ask": [Channel.ask],
+    "job add": [Jobs.put], "job list": [Jobs.all], "job show": [Jobs.get],
+    "job log": [Jobs.output], "job history": [Jobs.history],
+    "queue add": [Queue.add], "queue work": [Queue.work], "queue wait": [Queue.wait],
+    "queue set": [QueueOptions, Queue.set_controls], "queue entries": [EntryFilter],
+    "queue retry": [EntryFilter], "queue cancel": [EntryFilter],
+    "queue purge": [Queue.purge, EntryFilter],
+    "journal append": [Journal.append], "journal peek": [Journal.peek],
+    "journal process": [Journal.process], "journal count": [Journal.count],
+    "journal reset": [Journal.reset], "journal follow": [Journal.follow],
+    "kv get": [Values.get], "kv put": [Values.put], "kv touch": [coterie.Touch, Values.transact],
+    "kv add": [Add, Values.transact], "kv remove": [Values.remove], "kv list": [Values.items],
+    "kv txn": [Values.transact, coterie.Put, NewTask, coterie.Complete], "kv watch": [Values.watch],
+    "cache invalidate": [Cache.invalidate], "token add": [Admin.add_token]}
+
+# A parameter has the name of its option, with `_` instead of `-`, except for these.
+PARAMETERS = {
+    "lock": ["guard"], "fence": ["guard"], "if-revision": ["if_revisions"], "if": ["if_revisions"],
+    "max": ["limit"], "max-wait": ["timeout"], "state": ["states"], "of": ["node"],
+    "run": ["fence"], "param": ["params"], "tag": ["tags"], "except": ["except_dates"],
+    "misfire": ["on_misfire"], "overlap": ["on_overlap"]}
+
+# These options are calls or operations of their own.
+OWN_CALLS = {
+    "job add": {"local": Jobs.schedule_local},
+    "queue add": {"wait": Queue.wait, "max-wait": Queue.wait},
+    "queue retry": {"all": Queue.retry_all}, "queue cancel": {"all": Queue.cancel_all},
+    "queue remove": {"dead-letters": Queue.purge, "release-key": Queue.release_key,
+                     "whole-queue": Queue.drop},
+    "journal consumers": {"remove": Journal.remove_consumer},
+    "kv remove": {"prefix": coterie.RemovePrefix}, "kv watch": {"exact": Values.watch_key},
+    "kv list": {"values": Values.items},
+    "kv txn": {"put": coterie.Put, "remove": coterie.Remove, "remove-prefix": coterie.RemovePrefix,
+               "add": Add, "append": coterie.Append, "enqueue": coterie.Enqueue,
+               "if-current": coterie.IfCurrent, "complete": coterie.Complete}}
+
+# These options have no counterpart. Most concern the terminal, or do what a program's loop does.
+ONLY_IN_CLI = {
+    "lock list": "max-age", "lock show": "max-age",
+    "job list": "max-age", "job show": "max-age", "job history": "max-age",
+    "job next": "zone dst-gap dst-overlap count",
+    "job import": "system runner zone replace dry-run skip-problems",
+    "queue add": "binary", "queue work": "drain result", "queue show": "max",
+    "queue entries": "max all", "queue retry": "dry-run", "queue cancel": "dry-run yes",
+    "queue purge": "dry-run yes",
+    "journal peek": "stale max-age", "journal count": "stale max-age",
+    "journal process": "follow", "journal follow": "all",
+    "kv list": "max after max-age", "token add": "from"}
+
+OLDER = {"backoff": "pause", "max_backoff": "longest_pause", "dedup_window": "key_window",
+         "max_entries": "most_entries", "max_bytes": "most_bytes"}
+
+
+def section(command, title):
+    """Returns the first word of each item under a heading of the command's help."""
+    text = subprocess.check_output([os.environ["COTERIE"], *command.split(), "--help"], text=True)
+    found = re.search(rf"(?m)^{title}:\n((?: .*\n)+)", text)
+    return re.findall(r"(?m)^  (?:-\w, )?(?:--)?([a-z][\w-]*)", found[1]) if found else []
+
+
+def has_parameter(command, option):
+    names = {option.replace("-", "_"), *PARAMETERS.get(option, ())}
+    return any(names & inspect.signature(call).parameters.keys() for call in CALLS.get(command, ()))
+
+
+def test_every_option_of_the_cli_has_a_counterpart():
+    commands = [f"{group} {word}".strip() for group in (*section("", "Service commands"), "token")
+                for word in section(group, "Commands") or [""]]
+    assert set(commands) >= CALLS.keys() | OWN_CALLS.keys()
+    missing = {(command, option) for command in commands for option in section(command, "Options")
+               if option not in ("help", *OWN_CALLS.get(command, ()))
+               and not has_parameter(command, option)}
+    assert missing == {(command, option) for command, options in ONLY_IN_CLI.items()
+                       for option in options.split()}
+
+
+@pytest.mark.parametrize("library", [coterie, coterie.aio])
+def test_older_methods_are_marked_as_deprecated(library):
+    for method in (library.Work.again, library.Work.failed, library.Work.back, library.Queue.aside,
+                   library.Cluster.lead):
+        assert method.__doc__.startswith("Deprecated. Use `")
+
+
+@pytest.mark.parametrize("standard, older", OLDER.items())
+def test_both_names_of_a_queue_option_mean_one_field(cluster, name, standard, older):
+    options = QueueOptions(**{standard: 7000})
+    assert options == QueueOptions(**{older: 7000}) and f"{standard}=7000" in repr(options)
+    stored = cluster.queue(name).configure(options)
+    assert getattr(stored, standard) == getattr(stored, older) == 7000
+    for either in (standard, older):
+        assert getattr(dataclasses.replace(stored, **{either: 5}), standard) == 5
+    with raises(coterie.BadArgument, match=f"`{older}` is the older name of `{standard}`"):
+        QueueOptions(**{standard: 1, older: 1})
+
+
+def test_records_keep_their_released_fields():
+    options = QueueOptions(3, backoff=timedelta(seconds=2), max_bytes=9)
+    assert {options} == {QueueOptions(3, 2, None, None, None, 9)}
+    assert list(dataclasses.asdict(options)) == [
+        "attempts", *OLDER.values(), "warn_length", "warn_age"]
+    assert QueueOptions(**dataclasses.asdict(options)) == options
+    raises(dataclasses.FrozenInstanceError, setattr, options, "backoff", 1)
+    for record in (options, NewTask("m", idempotency_key="k")):
+        assert pickle.loads(pickle.dumps(record)) == record
+    assert vars(options) == dataclasses.asdict(options)  # A pickle consists of these items.
+
+
+@pytest.mark.parametrize("call", [
+    lambda c, name, **key: c.queue(name).add("m", **key),
+    lambda c, name, **key: c.queue(name).add_if_absent("m", **key).id,
+    lambda c, name, **key: c.queue(name).add_all(["m"], **key),
+    lambda c, name, **key: c.queue(name).add_all([NewTask("m", **key)]),
+    lambda c, name, **key: c.journal(name).append("m", **key),
+    lambda c, name, **key: c.journal(name).append_all(["m"], **key)])
+def test_an_idempotency_key_has_two_names(cluster, name, call):
+    assert call(cluster, name, idempotency_key="k") == call(cluster, name, key="k")
+    with raises(coterie.BadArgument, match="pass only `idempotency_key`"):
+        call(cluster, name, idempotency_key="k", key="k")
+
+
+async def test_asyncio_takes_and_returns_an_idempotency_key(nodes, name):
+    async with nodes.connect_async() as cluster:
+        queue = cluster.queue(name)
+        entry = await queue.add("m", idempotency_key="k/0")
+        assert (await queue.add_if_absent("m", idempotency_key="k/0")).id == entry
+        assert await queue.add_all(["m"], idempotency_key="k") == [entry]
+        assert (await queue.entry(entry)).idempotency_key == "k/0"
+
+
+@pytest.mark.parametrize("option", ["retry_backoff", "retry_pause"])
+def test_the_backoff_of_a_job_has_two_names(node, option):
+    put = node.cluster.jobs.put
+    raises(coterie.BadArgument, put, "j", runner="r", retry_backoff=1, retry_pause=1)
+    beside(put, "j", runner="r", **{option: 2})
+    node.open()
+    assert node.next("PUT jobs").json["retry_pause_ms"] == 2000
+
+
+def test_a_token_has_a_ttl_and_prefixes(cluster):
+    earliest = datetime.now(timezone.utc) + timedelta(seconds=3599)
+    raises(coterie.BadArgument, cluster.admin.add_token, "brief", "read", ttl=1, expires=earliest)
+    cluster.admin.add_token("brief", "read", prefixes=["shop."], ttl=3600)
+    [token] = [one for one in cluster.admin.tokens() if one.id == "brief"]
+    cluster.admin.remove_token("brief")
+    assert token.prefixes == ["shop."]
+    assert earliest < token.ends < earliest + timedelta(seconds=PATIENCE)
+
+
+@pytest.mark.parametrize("option", ["tag", "mark"])
+def test_an_invalidation_has_a_tag(cluster, other, name, option):
+    with cluster.cache(name).watch() as watch:
+        other.cache(name).invalidate(**{option: "books"})
+        while not isinstance(event := take(watch), coterie.Invalidated):
+            pass
+    assert event.tag == "books"
