@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import os
 import sys
@@ -10,6 +9,7 @@ from typing import Any, AsyncIterator, Callable, Iterator, Mapping, NamedTuple
 
 from . import aio
 from ._blocking.cluster import Cluster, _in_own_thread, connect, start_for
+from ._core.common.blocking_calls import call_in_thread
 from ._core.common.middleware import checked_middleware
 from ._core.managed.caller import calling_file, resolved
 from ._core.services.client import Client
@@ -133,7 +133,7 @@ async def lifespan() -> AsyncIterator[aio.Cluster]:
     a server may then end its process without running exit handlers.
     """
     global _connected
-    where = await asyncio.to_thread(location)
+    where = await call_in_thread(location)
     try:
         arguments = where.options()
         if arguments.get("on_error"):
@@ -144,7 +144,7 @@ async def lifespan() -> AsyncIterator[aio.Cluster]:
     finally:
         if _connected and not _overrides:
             shared, _connected = _connected[1], None
-            await asyncio.to_thread(shared.close)
+            await call_in_thread(shared.close)
 
 
 def _project_file() -> str | None:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
 from pathlib import Path
 from typing import AsyncIterator, Awaitable, Callable, Iterable, Literal, Mapping
 
 from .._aliases import deprecated
+from .._core.common.blocking_calls import call_in_thread
 from .._core.common.codec import Codec
 from .._core.common.middleware import checked_middleware
 from .._core.common.runtime import ErrorHandler
@@ -14,7 +14,7 @@ from .._core.common.shapes import Json, as_bytes, in_seconds, ms, parse
 from .._core.compat import requires
 from .._core.services.cache_feed import MAX_STALENESS
 from .._core.services.cache_store import Policy, bounds_of, encode_key
-from .._core.services.directories import DataFolder, SharedFolder, locate
+from .._core.services.directories import DataFolder, Location, SharedFolder, locate
 from .._core.services.finding import Addresses, Trust, client_for
 from .._core.services.owner import Owner, Service
 from .._core.services.plugins import Plugins
@@ -260,7 +260,7 @@ class Cluster(Service):
         return await self._directory("shared", folder)
 
     async def _directory(self, kind: Literal["data", "shared"], folder: str | None) -> Path:
-        return await asyncio.to_thread((await locate(self._client, kind, folder)).prepare)
+        return await call_in_thread(Location.prepare, await locate(self._client, kind, folder))
 
     async def close(self, drain: Duration | None = None) -> None:
         """Closes all workers and watches, releases all locks, and disconnects.
