@@ -31,8 +31,9 @@ CALLS = {
     "journal process": [Journal.process], "journal count": [Journal.count],
     "journal reset": [Journal.reset], "journal follow": [Journal.follow],
     "kv get": [Values.get], "kv put": [Values.put], "kv touch": [coterie.Touch, Values.transact],
-    "kv add": [Add, Values.transact], "kv remove": [Values.remove], "kv list": [Values.items],
-    "kv txn": [Values.transact, coterie.Put, NewTask, coterie.Complete], "kv watch": [Values.watch],
+    "kv add": [Values.add, Values.transact], "kv remove": [Values.remove],
+    "kv list": [Values.items], "kv watch": [Values.watch],
+    "kv txn": [Values.transact, coterie.Put, NewTask, coterie.Complete],
     "cache invalidate": [Cache.invalidate], "token add": [Admin.add_token]}
 
 # A parameter has the name of its option, with `_` instead of `-`, except for these.

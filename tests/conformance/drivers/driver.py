@@ -290,6 +290,7 @@ OPERATIONS = {
     "remove": lambda c, r: c.values.remove(r.key),
     "keys": lambda c, r: list(c.values.keys(r.prefix)),
     "increment": lambda c, r: c.values.transact(coterie.Add(r.key), guard=guard(r)).result,
+    "counter_add": lambda c, r: c.values.add(r.key, **pick(r, "amount"), ttl=r.ttl_ms and r.ttl_ms / 1000),
     "transact": lambda c, r: c.values.transact(*itertools.starmap(coterie.Put, r.puts.items()), if_revisions={r.key: r.if_revision}).revision,
     "commit": commit,
     "watch": lambda c, r: forward(r, c.values.watch(r.prefix), describe_change),

@@ -1,7 +1,8 @@
-"""The names and sizes of values, and locks and elections without a session."""
+"""The names and sizes of values, counters, empty batches, and locks and elections without a session."""
 
 from catalog import scenario
 from expect import becomes, equal, fails
+from relay import Relay
 from testbed import Testbed
 
 
@@ -21,6 +22,27 @@ def names(bed: Testbed) -> None:
     with fails("limit"):
         client.put(key="largest", value="x" * (2 << 20))
     client.remove(key="largest")
+
+
+@scenario("Key-value", "Atomic counters")
+def counters(bed: Testbed) -> None:
+    client = bed.connect()
+    equal([client.counter_add(key="counter/kept", amount=amount) for amount in (1, 41, -50, 0)], [1, 42, -8, -8])
+    equal(client.counter_add(key="counter/kept", amount=1, ttl_ms=1000), -7)
+    equal(client.counter_add(key="counter/brief", amount=5, ttl_ms=1000), 5)
+    becomes(lambda: client.get(key="counter/brief"), None)
+    equal(client.get(key="counter/kept"), "-7")  # The TTL applies only to a key that the call creates.
+
+    client.put(key="counter/text", value="many")
+    with fails("bad_argument"):
+        client.counter_add(key="counter/text", amount=1)
+
+    relay = Relay(bed.folder / "counter.sock", bed.folder / "a/api.sock")
+    relay.inject("lose", b"POST /v1/transactions")
+    adding = bed.connect(addresses=[relay.address]).begin("counter_add", key="counter/retried", amount=3)
+    becomes(lambda: client.get(key="counter/retried") is not None)
+    relay.inject()
+    equal((adding.take(), client.get(key="counter/retried")), (3, "3"))
 
 
 @scenario("Locks", "Locks, semaphores and elections without a session")

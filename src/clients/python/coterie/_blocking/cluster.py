@@ -146,6 +146,7 @@ class Values(Facade[aio.Values]):
 
     get = direct_call(aio.Values.get, values.get)
     put = direct_call(aio.Values.put, values.put)
+    add = direct_call(aio.Values.add, values.add)
     remove = direct_call(aio.Values.remove, values.remove)
     put_many = call(aio.Values.put_many)
     items = listing(aio.Values.items)

@@ -11,7 +11,18 @@ from .._core.common.blocking_calls import call_in_thread
 from .._core.common.clock import monotonic
 
 
+class _SelectSelector(selectors.SelectSelector):
+    def _select(self, readers: Any, writers: Any, _: Any, timeout: float | None = None) -> Any:
+        """Windows reports a failed connection attempt as an exceptional condition."""
+        select = native.original("select", "select")
+        readable, writable, failed = select(readers, writers, writers, timeout)
+        return readable, writable + failed, []
+
+
 def _unpatched_selector() -> selectors.BaseSelector:
+    if not hasattr(selectors, "PollSelector"):
+        return _SelectSelector()
+
     class Selector(selectors.PollSelector):
         @staticmethod
         def _selector_cls() -> Any:

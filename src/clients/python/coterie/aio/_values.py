@@ -77,6 +77,15 @@ class Values(Service):
                                 f"{error}") from error
         return {key: revisions[key] for key in items}
 
+    async def add(self, key: str | bytes, amount: int = 1, *, ttl: Duration | None = None) -> int:
+        """Atomically adds `amount` to a counter, and returns the sum. A missing key counts as 0.
+
+        `ttl` applies only if this call creates the key. Raises BadArgument if the key's value is
+        not a decimal integer. To add under a condition, pass Add to `transact`.
+        """
+        client = self._client
+        return await client.perform(values.add(client, key, amount, ttl=ttl))
+
     async def remove(self, key: str | bytes, *, if_revision: int | None = None,
                      guard: Guard | None = None) -> bool:
         """Removes the key and returns whether it existed.

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Iterable, Mapping
 
 from ...errors import NotFound
-from ...records import Committed, Duration, Enqueue, Guard, Step, Value
+from ...records import Add, Committed, Duration, Enqueue, Guard, Step, Value
 from ..common.middleware import Adding
 from ..common.shapes import as_bytes, as_text, guarded, ms
 from ..compat import Convert, requires, requires_level_6, with_start_times
@@ -67,6 +67,11 @@ def transact(client: Client, *steps: Step, if_revisions: Mapping[str, int] | Non
         adding.ids = reply.get("enqueued", ())
     return Committed(reply["revision"], reply["result"], tuple(reply.get("enqueued", ())),
                      tuple(reply.get("appended", ())))
+
+
+def add(client: Client, key: str | bytes, amount: int = 1, *,
+        ttl: Duration | None = None) -> Operation[int]:
+    return (yield from transact(client, Add(as_text(key), amount, ttl))).result
 
 
 def _condition(revision: int | None) -> dict[str, str]:
