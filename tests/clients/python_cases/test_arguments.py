@@ -72,3 +72,11 @@ def test_an_invalid_local_schedule_is_refused(cluster, schedule):
 def test_a_job_parameter_that_would_not_arrive_exactly_is_refused(cluster, value):
     with raises(coterie.BadArgument, match="'value'"):
         cluster.jobs.put("job", runner="nobody", at=LATER, params={"value": value})
+
+
+def test_an_empty_batch_succeeds_until_the_client_is_closed(cluster, name):
+    calls = cluster.queue(name).add_all, cluster.journal(name).append_all
+    assert [call(iter(())) for call in calls] == [[], []]
+    cluster.close()
+    for call in calls:
+        raises(coterie.Closed, call, [])

@@ -36,7 +36,6 @@ def many_keys(bed: Testbed) -> None:
     equal((revisions.keys(), len(set(revisions.values()))), (puts.keys(), len(puts)))
     equal(other.get_many(keys=["many/missing", *puts, "many/0"]), puts)
     assert other.put(key="many/7", value="", if_revision=revisions["many/7"]) > max(revisions.values())
-    equal((client.get_many(keys=[]), client.put_many(puts={})), ({}, {}))
     held = client.lock(name="many")
     equal(sorted(client.burst(key="many/count", count=2000)), list(range(1, 2001)))
     assert held.held()

@@ -45,6 +45,12 @@ def counters(bed: Testbed) -> None:
     equal((adding.take(), client.get(key="counter/retried")), (3, "3"))
 
 
+@scenario("Queues", "Empty batches succeed")
+def empty_batches(bed: Testbed) -> None:
+    client = bed.connect()
+    equal((client.add_all(name="empty.batch", messages=[]), client.get_many(keys=[]), client.put_many(puts={})), ([], {}, {}))
+
+
 @scenario("Locks", "Locks, semaphores and elections without a session")
 def sessionless_locks(bed: Testbed) -> None:
     client = bed.connect(tcp=True, sessions=False, session_ttl=None)

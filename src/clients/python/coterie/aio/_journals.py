@@ -55,10 +55,12 @@ class Journal(NamedService):
                          key: str | None = None) -> list[int]:
         """Appends the entries atomically and returns their ids. See `append` for the options."""
         key = one_of(idempotency_key=idempotency_key, key=key)
-        body = encoded({"entries": [json_of(NewEntry(one) if isinstance(one, str) else one)
-                                    for one in entries]})
-        request = Request("POST", "journals", self.name, {"batch": True, **guarded(guard)}, body,
-                          key=key_or_new(key))
+        items = [json_of(NewEntry(one) if isinstance(one, str) else one) for one in entries]
+        if not items:
+            self._client.check_open()
+            return []
+        request = Request("POST", "journals", self.name, {"batch": True, **guarded(guard)},
+                          encoded({"entries": items}), key=key_or_new(key))
         return list((await self._client.write(request))["ids"])
 
     async def read(self, after: int = 0, *, limit: int = 100) -> Page:

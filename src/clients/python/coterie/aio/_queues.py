@@ -124,6 +124,9 @@ class Queue(NamedService):
             return Request("POST", "queues", self.name, {"batch": True}, body, key=key_or_new(key),
                            is_key_automatic=key is None and not any("key" in one for one in tasks))
 
+        if not entries:
+            self._client.check_open()
+            return []
         tasks, key = [entry_json(one) for one in entries], key_text(key)
         features = "binary messages, handler timeouts and trace contexts"
         with requires(features), requires_attempts(entries):
