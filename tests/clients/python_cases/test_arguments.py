@@ -1,5 +1,6 @@
 """Invalid arguments and options."""
 
+import uuid
 from datetime import datetime, timedelta, timezone
 from decimal import Decimal
 from unittest import mock
@@ -30,6 +31,37 @@ INVALID_CALLS = {
 @pytest.mark.parametrize("call", INVALID_CALLS)
 def test_an_invalid_call_is_refused(cluster, call):
     raises(coterie.BadArgument, INVALID_CALLS[call], cluster)
+
+
+@pytest.mark.parametrize("wrong", [["a", "b"], {"a": 1}, {"a"}, None], ids=repr)
+def test_a_collection_or_none_is_refused_as_a_name(cluster, wrong):
+    values, jobs, journal = cluster.values, cluster.jobs, cluster.journal("j")
+    calls = [
+        cluster.lock, cluster.lock_info, cluster.campaign, cluster.leader, cluster.watch_leader,
+        cluster.queue, cluster.journal, cluster.channel, cluster.cache, values.get, values.add,
+        values.remove, values.watch_key, jobs.get, jobs.run, jobs.remove, jobs.history, jobs.runner,
+        journal.process, journal.reset, journal.remove_consumer, cluster.admin.remove_token,
+        lambda name: cluster.config(name, 1), lambda name: cluster.loading_cache(name, str),
+        lambda name: values.put(name, ""), lambda name: values.get_many([name]),
+        lambda name: values.transact(coterie.RemovePrefix(name)),
+        lambda name: values.transact(coterie.Enqueue(name, "")),
+        lambda name: jobs.put(name, runner="r", at=LATER),
+        lambda name: jobs.schedule_local(name, print, every=1)]
+    if wrong is not None:  # These arguments are optional.
+        calls += [values.watch, journal.peek, cluster.cache("c").invalidate,
+                  lambda name: list(values.items(name)), lambda name: list(values.snapshot(name))]
+    for call in calls:
+        with raises(coterie.BadArgument, match="as a name or key"):
+            call(wrong)
+
+
+@pytest.mark.parametrize("key", [17, uuid.UUID(int=1), b"bytes", ("user", 17)], ids=repr)
+def test_another_value_is_a_name_by_its_text(cluster, key):
+    text = "bytes" if isinstance(key, bytes) else str(key)
+    with cluster.lock(key):
+        raises(coterie.Busy, cluster.lock, text, wait=0)
+    cluster.values.put(key, "1")
+    assert (cluster.values.add(key), cluster.values.get(text).text) == (2, "2")
 
 
 @pytest.mark.parametrize("options", [

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime, timedelta, timezone
 from typing import AsyncIterator, Literal, Mapping, Sequence
 
-from .._core.common.shapes import Json, encoded, in_seconds, ms, parse, rfc3339
+from .._core.common.shapes import Json, checked_name, encoded, in_seconds, ms, parse, rfc3339
 from .._core.compat import requires
 from .._core.services.owner import Service
 from .._core.transport.http import Path, Request
@@ -21,7 +21,7 @@ class Admin(Service):
 
     async def break_lock(self, name: str, fence: int) -> None:
         """Takes a lock from the holder with this fencing token, which may still be using it."""
-        await self._client.json(Request("DELETE", "locks", name, {"fence": fence}))
+        await self._client.json(Request("DELETE", "locks", checked_name(name), {"fence": fence}))
 
     async def passivate_instance(self, application: str, instance: str) -> None:
         """Makes an instance passive, without waiting for it to drain."""
@@ -32,8 +32,9 @@ class Admin(Service):
         await self._set_passive(application, instance, False)
 
     async def _set_passive(self, application: str, instance: str, is_passive: bool) -> None:
+        name = f"{checked_name(application)}/{checked_name(instance)}"
         with requires("passivating instances"):
-            await self._client.json(Request("PATCH", "instances", f"{application}/{instance}",
+            await self._client.json(Request("PATCH", "instances", name,
                                             body=encoded({"passive": is_passive})))
 
     async def revoke_session(self, session: int) -> None:
@@ -70,7 +71,7 @@ class Admin(Service):
 
     async def remove_member(self, name: str) -> None:
         """Removes a member that is permanently down from the cluster."""
-        await self._client.json(Request("DELETE", "members", name))
+        await self._client.json(Request("DELETE", "members", checked_name(name)))
 
     def tokens(self) -> AsyncIterator[Token]:
         """Iterates over the API tokens, without their secrets."""
@@ -88,8 +89,9 @@ class Admin(Service):
                 raise BadArgument("a token cannot have both `ttl` and `expires`: pass only one")
             expires = datetime.now(timezone.utc) + timedelta(milliseconds=lifetime)
         body = encoded({"role": role, "names": prefixes, "ends": rfc3339(expires)})
-        return str((await self._client.json(Request("POST", "tokens", id, body=body)))["token"])
+        request = Request("POST", "tokens", checked_name(id), body=body)
+        return str((await self._client.json(request))["token"])
 
     async def remove_token(self, id: str) -> None:
         """Revokes an API token, along with its streams and sessions."""
-        await self._client.json(Request("DELETE", "tokens", id))
+        await self._client.json(Request("DELETE", "tokens", checked_name(id)))

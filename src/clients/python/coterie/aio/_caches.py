@@ -8,7 +8,7 @@ from typing import Awaitable, Callable, Generic, Iterable, Iterator, TypeVar
 
 from .._core.common.process import PerProcess
 from .._core.common.runtime import log
-from .._core.common.shapes import as_bytes
+from .._core.common.shapes import as_bytes, checked_name
 from .._core.services import cache_writes
 from .._core.services.cache_feed import Replica
 from .._core.services.cache_store import Bounds, Cached, Load, Lookup, Policy, entry_of
@@ -34,7 +34,7 @@ class LocalCache(Generic[K, V]):
             when_collected(cache(), lambda: replica.client.schedule(replica.unsubscribe))
             return replica
 
-        self.name = name
+        self.name = name if policy.is_local else checked_name(name)
         self._replicas: PerProcess[Replica[V]] = PerProcess(new_replica(), new_replica)
         self._invalidations = Cache(owner, name)
         self._encode_key = encode_key

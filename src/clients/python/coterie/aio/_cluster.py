@@ -10,7 +10,7 @@ from .._core.common.blocking_calls import call_in_thread
 from .._core.common.codec import Codec
 from .._core.common.middleware import checked_middleware
 from .._core.common.runtime import ErrorHandler
-from .._core.common.shapes import Json, as_bytes, in_seconds, ms, parse
+from .._core.common.shapes import Json, as_bytes, checked_name, in_seconds, ms, parse
 from .._core.compat import requires
 from .._core.services.cache_feed import MAX_STALENESS
 from .._core.services.cache_store import Policy, bounds_of, encode_key
@@ -108,12 +108,13 @@ class Cluster(Service):
 
     def _hold(self, fallback: Request, query: Json, wait: Duration | None) -> Opening[Hold]:
         seconds = in_seconds(wait)
-        request = Request("POST", "session/locks", fallback.name, {**query, "try": seconds == 0})
+        request = Request("POST", "session/locks", checked_name(fallback.name),
+                          {**query, "try": seconds == 0})
         return Acquisition(self._owner, request, fallback, seconds)
 
     async def lock_info(self, name: str, *, stale: bool = False) -> LockInfo:
         """Returns the lock's holders and its number of waiters. See `Values.get` for `stale`."""
-        request = Request("GET", "locks", name, {"stale": stale})
+        request = Request("GET", "locks", checked_name(name), {"stale": stale})
         return parse(LockInfo, await self._client.json(request))
 
     def locks(self, *, stale: bool = False) -> AsyncIterator[LockInfo]:
@@ -122,12 +123,12 @@ class Cluster(Service):
 
     async def leader(self, election: str, *, stale: bool = False) -> Leader:
         """Returns the election's current leader. Its `node` is None if there is no leader."""
-        request = Request("GET", "elections", election, {"stale": stale})
+        request = Request("GET", "elections", checked_name(election), {"stale": stale})
         return parse(Leader, await self._client.json(request))
 
     def watch_leader(self, election: str) -> Watch[Leader]:
         """Returns a watch that yields the current leader and then each change of leader."""
-        request = Request("GET", "elections", election, {"watch": True})
+        request = Request("GET", "elections", checked_name(election), {"watch": True})
         return Watch(LeaderWatch(self._client, request))
 
     def queue(self, name: str) -> Queue:

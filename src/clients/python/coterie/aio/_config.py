@@ -8,7 +8,7 @@ from typing import Generic, TypeVar
 from .._core.common.codec import Codec
 from .._core.common.process import PerProcess
 from .._core.common.runtime import log
-from .._core.common.shapes import as_bytes
+from .._core.common.shapes import as_bytes, checked_name
 from .._core.services import values
 from .._core.services.owner import Owner, Service, when_collected
 from .._core.services.watched_key import WatchedKey
@@ -25,6 +25,7 @@ class Config(Service, Generic[T]):
 
     def __init__(self, owner: Owner, name: str, initial: T, codec: Codec[T]) -> None:
         super().__init__(owner)
+        self.name = checked_name(name)
         config = weakref.ref(self)
 
         def new_watch(inherited: object = None) -> WatchedKey:
@@ -32,7 +33,6 @@ class Config(Service, Generic[T]):
             when_collected(config(), lambda: watch.client.schedule(watch._abort))
             return watch
 
-        self.name = name
         self._initial = initial
         self._codec = codec
         self._watches = PerProcess(new_watch(), new_watch)

@@ -6,7 +6,7 @@ from datetime import date, datetime, tzinfo
 from typing import Any, AsyncIterator, Awaitable, Callable, Iterable, Literal, Mapping
 
 from .._aliases import one_of
-from .._core.common.shapes import Json, as_text, encoded, ms, parse
+from .._core.common.shapes import Json, as_text, checked_name, encoded, ms, parse
 from .._core.services.deliveries import Source
 from .._core.services.job_codec import checked_params, schedule_of
 from .._core.services.local_jobs import LocalJobFeed
@@ -101,14 +101,15 @@ class Jobs(Service):
             "retry_pause_ms": ms(backoff), "keep_ms": ms(keep), "rerun_if_lost": rerun_if_lost,
             "on_failure": on_failure})
         headers = {} if replace else {"If-None-Match": "*"}
-        request = Request("PUT", "jobs", id, body=body, headers=headers)
+        request = Request("PUT", "jobs", checked_name(id), body=body, headers=headers)
         scheduled = await self._client.startup.declare(request)
         return Scheduled(id, 0, False, None) if scheduled is None else parse(Scheduled, scheduled)
 
     async def get(self, id: str, *, stale: bool = False) -> Job | None:
         """Returns the job with its parameters, or None. See `Values.get` for `stale`."""
+        request = Request("GET", "jobs", checked_name(id), {"stale": stale})
         try:
-            job = await self._client.json(Request("GET", "jobs", id, {"stale": stale}))
+            job = await self._client.json(request)
         except NotFound:
             return None
         return parse(Job, {**job, "except_dates": job.get("except", [])})
@@ -146,15 +147,15 @@ class Jobs(Service):
 
     async def history(self, id: str, *, limit: int = 100, stale: bool = False) -> list[PastRun]:
         """Returns up to `limit` of the job's runs, newest first."""
-        page = await self._client.json(Request("GET", "runs", id, {"limit": limit, "stale": stale}))
-        return [parse(PastRun, run) for run in page["items"]]
+        request = Request("GET", "runs", checked_name(id), {"limit": limit, "stale": stale})
+        return [parse(PastRun, run) for run in (await self._client.json(request))["items"]]
 
     async def output(self, id: str, *, fence: int | None = None) -> RunOutput:
         """Returns the output of the latest finished run, or of the run with this fencing token.
 
         Raises NotFound if there is no such run.
         """
-        request = Request("GET", "output", id, {"fence": fence})
+        request = Request("GET", "output", checked_name(id), {"fence": fence})
         return parse(RunOutput, await self._client.json(request))
 
     def runner(self, name: str) -> Worker[Run]:
@@ -165,8 +166,8 @@ class Jobs(Service):
         Any number of clients may register a name. Without sessions, however, each node accepts one
         runner per name, and this raises Exists if every node known to the client already has one.
         """
-        request, source = Request("POST", "work/jobs", name), Source("runners", as_text(name))
-        return Worker(DeliveryFeed(self._client, request, source, 1), Run)
+        request = Request("POST", "work/jobs", checked_name(name))
+        return Worker(DeliveryFeed(self._client, request, Source("runners", as_text(name)), 1), Run)
 
     async def schedule_local(
         self, id: str, handler: Callable[[Run], Awaitable[object]], *, cron: str | None = None,
@@ -193,4 +194,5 @@ class Jobs(Service):
         return LocalJob(feed)
 
     async def _order(self, request: Request) -> Json:
+        checked_name(request.name)
         return await self._client.startup.write(request)

@@ -7,7 +7,8 @@ from typing import Iterable, Literal
 
 from .._aliases import one_of
 from .._core.common.shapes import (
-    Json, as_bytes, as_text, encoded, guarded, in_seconds, json_of, ms, parse)
+    Json, as_bytes, as_text, checked_name, encoded, guarded, in_seconds, json_of, ms, optional_name,
+    parse)
 from .._core.compat import requires
 from .._core.services.client import Client, Operation
 from .._core.services.cursors import CursorFeed, cursor_of, pending
@@ -122,7 +123,7 @@ class Journal(NamedService):
         Otherwise, the position is stored only on the node to which the worker first connected, and
         that node's clients share it. If the node goes down, the worker waits for it.
         """
-        query = {"consumer": consumer, "limit": limit}
+        query = {"consumer": checked_name(consumer), "limit": limit}
         request = Request("POST", "work/journals", self.name, query,
                           new_query=self._client.identity)
         feed = CursorFeed if self._client.options.instance else WorkFeed
@@ -147,13 +148,13 @@ class Journal(NamedService):
 
         Without a quorum, a named instance gets them from a node's replica, which may be outdated.
         """
-        page = (await pending(self._client, self.name, consumer, limit)
+        page = (await pending(self._client, self.name, optional_name(consumer), limit)
                 or await self._at_node("GET", "pending", consumer=consumer, limit=limit))
         return [parse(Entry, item) for item in page["items"]]
 
     async def count(self, consumer: str) -> int:
         """Returns the number of entries that the consumer has not processed. See `peek`."""
-        if page := await pending(self._client, self.name, consumer, 1):
+        if page := await pending(self._client, self.name, optional_name(consumer), 1):
             return len(page["items"]) + int(page["behind"])
         return int((await self._at_node("GET", "cursors", consumer=consumer))["count"])
 
@@ -162,7 +163,7 @@ class Journal(NamedService):
 
         For a named instance, raises Busy while a worker of this consumer is open.
         """
-        if cursor := await cursor_of(self._client, self.name, consumer):
+        if cursor := await cursor_of(self._client, self.name, checked_name(consumer)):
             await cursor.skip_all()
         else:
             await self._at_node("POST", "cursors", consumer=consumer)
@@ -173,7 +174,7 @@ class Journal(NamedService):
 
     async def remove_consumer(self, consumer: str) -> None:
         """Deletes a position that the node stores. The consumer must not be running."""
-        await self._at_node("DELETE", "consumers", consumer=consumer)
+        await self._at_node("DELETE", "consumers", consumer=checked_name(consumer))
 
     async def set_retention(self, seconds: Duration) -> None:
         """Sets how long the journal keeps its entries. The minimum is one second."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from .._core.common.shapes import as_bytes, in_seconds, ms, parse
+from .._core.common.shapes import as_bytes, in_seconds, ms, optional_name, parse
 from .._core.services import cache_writes
 from .._core.services.client import Client
 from .._core.services.owner import NamedService
@@ -97,7 +97,7 @@ class Cache(NamedService):
         with a quorum confirms that; without one, the call raises Unavailable with the code
         "no_quorum". `mark` is the deprecated name of `tag`.
         """
-        tag = mark if tag is None else tag
+        key, tag = optional_name(key), optional_name(mark if tag is None else tag)
         await cache_writes.invalidate(self._client, self.name, key, tag, wait)
 
     def watch(self) -> Watch[Invalidation]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import AsyncGenerator, AsyncIterator, Iterable, Literal, Mapping
 
-from .._core.common.shapes import as_text
+from .._core.common.shapes import checked_name, optional_name
 from .._core.services import values
 from .._core.services.many import call_each, refuses_key
 from .._core.services.owner import Service
@@ -38,7 +38,7 @@ class Values(Service):
         """
         if isinstance(keys, (str, bytes)):
             raise BadArgument("get_many takes several keys: pass a list, or call get")
-        found: dict[str, Value | None] = dict.fromkeys(map(as_text, keys))
+        found: dict[str, Value | None] = dict.fromkeys(map(values.key_of, keys))
         await call_each(list(found), lambda key: self.get(key, stale=stale, max_age=max_age), found)
         return {key: value for key, value in found.items() if value}
 
@@ -66,7 +66,7 @@ class Values(Service):
         atomic: after an error, some keys may be set. The call then raises Indeterminate, unless
         the error is a permanent refusal of a key: BadArgument, NotAllowed or Limit.
         """
-        items = dict(items)
+        items = {checked_name(key): value for key, value in dict(items).items()}
         revisions: dict[str, int] = {}
         try:
             await call_each(items, lambda key: self.put(key, items[key], ttl=ttl), revisions)
@@ -104,7 +104,7 @@ class Values(Service):
         `stale=True`, the node answers from its local replica. Such a read works without a quorum,
         but may return outdated data.
         """
-        query = {"prefix": prefix, "stale": stale}
+        query = {"prefix": optional_name(prefix), "stale": stale}
         return self._client.items(Value, Request("GET", "values", query=query))
 
     async def snapshot(self, prefix: str = "") -> AsyncGenerator[Value, None]:
@@ -123,7 +123,7 @@ class Values(Service):
 
     async def keys(self, prefix: str = "", *, stale: bool = False) -> AsyncIterator[str]:
         """Iterates in order over the keys that start with `prefix`, without fetching values."""
-        query = {"prefix": prefix, "stale": stale, "keys_only": True, "limit": 1000}
+        query = {"prefix": optional_name(prefix), "stale": stale, "keys_only": True, "limit": 1000}
         async for item in self._client.items(Value, Request("GET", "values", query=query)):
             yield item.key
 
@@ -157,10 +157,10 @@ class Values(Service):
         skips the listing and starts after that revision. If the cluster no longer retains the
         required changes, the watch yields Reset and lists the keys again.
         """
-        query = {"prefix": prefix, "watch": True, "after": after}
+        query = {"prefix": optional_name(prefix), "watch": True, "after": after}
         return Watch(ValueWatch(self._client, Request("GET", "values", query=query)))
 
     def watch_key(self, key: str, *, after: int | Literal["now"] | None = None) -> Watch[Change]:
         """Returns a watch of a single key. It yields the same events as `watch`."""
         query = {"watch": True, "after": after}
-        return Watch(ValueWatch(self._client, Request("GET", "values", key, query)))
+        return Watch(ValueWatch(self._client, Request("GET", "values", checked_name(key), query)))

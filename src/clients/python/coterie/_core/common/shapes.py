@@ -63,6 +63,22 @@ def as_text(name: object) -> str:
     return name.decode(errors="surrogateescape") if isinstance(name, bytes) else str(name)
 
 
+def checked_name(name: T) -> T:
+    """Returns the name of a key, lock, queue or other object. Numbers and UUIDs are names too.
+
+    Raises BadArgument for a value that can only be a mistake, and would be used as its `str`.
+    """
+    if name is None or isinstance(name, (list, dict, set, frozenset)):
+        kind = "None" if name is None else f"a {type(name).__name__}"
+        raise BadArgument(f"cannot use {kind} as a name or key: pass one string")
+    return name
+
+
+def optional_name(name: T) -> T:
+    """Is like `checked_name` for an argument that may be None, such as a prefix."""
+    return name if name is None else checked_name(name)
+
+
 def bytes_member(name: str, data: bytes | str) -> Json:
     return {name: data} if isinstance(data, str) else {name + "_hex": as_bytes(data).hex()}
 

@@ -9,7 +9,7 @@ from ...errors import Closed, Error, Unavailable
 from ...records import PastRun
 from ..common.clock import monotonic
 from ..common.runtime import log
-from ..common.shapes import Json, as_text, rfc3339, time_of
+from ..common.shapes import Json, as_text, checked_name, rfc3339, time_of
 from ..transport.http import Request
 from ..transport.retries import Tries
 from .client import Client
@@ -34,7 +34,7 @@ class _LocalShift(Shift):
 
 class LocalJobFeed(WorkFeed):
     def __init__(self, client: Client, id: str, schedule: Json) -> None:
-        super().__init__(client, Request("POST", "schedule", id))
+        super().__init__(client, Request("POST", "schedule", checked_name(id)))
         self._id = id
         self.history: tuple[PastRun, ...] = ()  # Any thread may read it.
         self._after = now()  # All times up to this one have been run or skipped.

@@ -6,6 +6,7 @@ import weakref
 from typing import Callable
 
 from ..common.process import PerProcess
+from ..common.shapes import checked_name
 from .client import Client
 
 
@@ -48,4 +49,4 @@ class Service:
 class NamedService(Service):
     def __init__(self, owner: Owner, name: str) -> None:
         super().__init__(owner)
-        self.name = name
+        self.name = checked_name(name)

@@ -7,7 +7,7 @@ from typing import Iterable, Mapping
 from ...errors import BadArgument
 from ...records import (
     Add, Append, Complete, Enqueue, IfCurrent, NewTask, Put, Remove, RemovePrefix, Step, Touch)
-from ..common.shapes import Json, bytes_member, encoded, json_of
+from ..common.shapes import Json, bytes_member, checked_name, encoded, json_of
 from ..compat import Convert
 from .queue_codec import entry_json
 
@@ -28,12 +28,14 @@ def transaction_body(steps: Iterable[Step], entries: Iterable[NewTask],
     for step in steps:
         if isinstance(step, Enqueue):
             entry = convert(entry_json(next(items)))
-            body.setdefault("enqueue", []).append({"queue": step.queue, **entry})
+            body.setdefault("enqueue", []).append({"queue": checked_name(step.queue), **entry})
         elif isinstance(step, Append):
+            checked_name(step.journal)
             body.setdefault("append", []).append(json_of(step))
         elif isinstance(step, (Complete, IfCurrent)):
             body["delivery"] = _delivery_json(step, body.get("delivery"))
         else:
+            checked_name(step.key)
             body["then"].append({"op": _OPS[type(step)], **json_of(step)})
     return encoded(body)
 

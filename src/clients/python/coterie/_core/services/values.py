@@ -10,7 +10,7 @@ from typing import Iterable, Mapping
 from ...errors import NotFound
 from ...records import Add, Committed, Duration, Enqueue, Guard, Step, Value
 from ..common.middleware import Adding
-from ..common.shapes import as_bytes, as_text, guarded, ms
+from ..common.shapes import as_bytes, as_text, checked_name, guarded, ms
 from ..compat import Convert, requires, requires_level_6, with_start_times
 from ..transport.http import Reply, Request
 from .client import Client, Operation
@@ -18,9 +18,13 @@ from .queue_codec import requires_attempts
 from .transactions import transaction_body
 
 
+def key_of(key: object) -> str:
+    return as_text(checked_name(key))
+
+
 def get(client: Client, key: str | bytes, *, stale: bool = False,
         max_age: Duration | None = None) -> Operation[Value | None]:
-    key = as_text(key)
+    key = key_of(key)
     try:
         reply = yield Request("GET", "values", key, {"stale": stale, "max_age_ms": ms(max_age)})
     except NotFound:
@@ -32,8 +36,7 @@ def put(client: Client, key: str | bytes, value: bytes | str, *, ttl: Duration |
         if_revision: int | None = None, guard: Guard | None = None,
         ephemeral: bool = False) -> Operation[int]:
     query = {"ttl_ms": ms(ttl), "ephemeral": ephemeral, **guarded(guard)}
-    request = Request("PUT", "values", as_text(key), query, as_bytes(value),
-                      _condition(if_revision))
+    request = Request("PUT", "values", key_of(key), query, as_bytes(value), _condition(if_revision))
     if ephemeral:
         request.needs_session = "ephemeral=True"
         client.runtime.keep_until_closed()
@@ -43,7 +46,7 @@ def put(client: Client, key: str | bytes, value: bytes | str, *, ttl: Duration |
 def remove(client: Client, key: str | bytes, *, if_revision: int | None = None,
            guard: Guard | None = None) -> Operation[bool]:
     try:
-        yield Request("DELETE", "values", as_text(key), guarded(guard),
+        yield Request("DELETE", "values", key_of(key), guarded(guard),
                       headers=_condition(if_revision))
     except NotFound:
         return False
@@ -71,7 +74,7 @@ def transact(client: Client, *steps: Step, if_revisions: Mapping[str, int] | Non
 
 def add(client: Client, key: str | bytes, amount: int = 1, *,
         ttl: Duration | None = None) -> Operation[int]:
-    return (yield from transact(client, Add(as_text(key), amount, ttl))).result
+    return (yield from transact(client, Add(key_of(key), amount, ttl))).result
 
 
 def _condition(revision: int | None) -> dict[str, str]:

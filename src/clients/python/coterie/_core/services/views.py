@@ -6,7 +6,7 @@ import contextlib
 
 from ...errors import Error, Indeterminate, Unavailable
 from ...records import Value
-from ..common.shapes import Json, parse
+from ..common.shapes import Json, optional_name, parse
 from ..compat import requires
 from ..transport.http import Path, Request
 from ..transport.nodes import Node
@@ -20,7 +20,7 @@ class View:
     def __init__(self, client: Client, prefix: str) -> None:
         self._client = client
         self._transport = client.transport
-        self._query = {"prefix": prefix, "limit": PAGE_SIZE}
+        self._query = {"prefix": optional_name(prefix), "limit": PAGE_SIZE}
         self._node: Node | None = None
         self._position: Json | None = None  # It is None before the first page and after the last.
         self._is_closed = False
