@@ -9,6 +9,8 @@ import pytest
 from pytest import raises
 
 import coterie
+from coterie._core.services import job_times
+from support import PATIENCE, beside
 
 LATER = datetime(2100, 1, 1, tzinfo=timezone.utc)
 INVALID_CALLS = {
@@ -112,3 +114,14 @@ def test_an_empty_batch_succeeds_until_the_client_is_closed(cluster, name):
     cluster.close()
     for call in calls:
         raises(coterie.Closed, call, [])
+
+
+def test_a_warning_about_a_local_schedule_is_logged_once(node, caplog, monkeypatch):
+    monkeypatch.setattr(job_times, "PAGE_SIZE", 1)
+    monkeypatch.setattr(job_times, "HORIZON", timedelta(days=36500))
+    starting = beside(node.connect(sessions=False).jobs.schedule_local, "job", print, cron="cron")
+    for year in (2100, 2101):
+        node.next("POST schedule").respond(times=[f"{year}-01-01T00:00:00Z"], warning="ambiguous")
+    starting.result(PATIENCE)
+    node.next("POST schedule")  # The client has processed both replies.
+    assert caplog.messages == ["local job job: ambiguous"]

@@ -194,6 +194,14 @@ def jobs(bed: Testbed) -> None:
     run.finish(outcome="done")
 
 
+@scenario("Jobs", "A warning about numbered weekdays is logged once")
+def numbered_weekdays(bed: Testbed) -> None:
+    client = bed.connect()
+    for cron, warnings in (("0 17 3 ? 2 MON-FRI 2099", 0), ("0 17 3 ? 2 2-6 2099", 1)):
+        client.schedule(name="weekdays", runner="nobody", cron=cron)
+        equal(len(client.logged(containing=cron)), warnings)
+
+
 @scenario("Messages", "Publish/subscribe")
 def messages(bed: Testbed) -> None:
     client = bed.connect()

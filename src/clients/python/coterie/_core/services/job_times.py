@@ -9,6 +9,7 @@ from datetime import date, datetime, timedelta, timezone
 
 from ...errors import Error, Indeterminate, Unavailable
 from ..common.clock import monotonic
+from ..common.runtime import log
 from ..common.shapes import Json, encoded, rfc3339, time_of
 from ..common.waiting import Bell
 from ..transport.http import Request
@@ -83,6 +84,7 @@ class _Prefetched(Times):
         self._after = now()
         self._times: deque[datetime] = deque()
         self._has_all = False  # The schedule ends with the last of the times.
+        self._has_warned = False
         self._bell = Bell()
         self._fetching: asyncio.Task[None] | None = None
 
@@ -141,6 +143,9 @@ class _Prefetched(Times):
                 tries=Tries(transport, timeout, urgent=self._client.options.enabled))
         except Indeterminate as error:  # The request changes nothing.
             raise Unavailable(str(error)) from error
+        if reply.json.get("warning") and not self._has_warned:
+            self._has_warned = True
+            log.warning("local job %s: %s", self._id, reply.json["warning"])
         if replaces:
             self._times.clear()
         self._times.extend(map(time_of, reply.json["times"]))

@@ -45,7 +45,13 @@ class Startup:
         if self._deferred and not await self._bell.until(
                 lambda: not self._deferred, Tries(self._transport).left()):
             raise Unavailable("no node accepted the writes deferred at startup within the timeout")
-        return (await self._sessions.write(request)).json
+        return await self._send(request)
+
+    async def _send(self, request: Request, tries: Tries | None = None) -> Json:
+        reply = (await self._sessions.write(request, tries)).json
+        if (request.method, request.route) == ("PUT", "jobs") and reply.get("warning"):
+            log.warning("job %s: %s", request.name, reply["warning"])
+        return reply
 
     def discard(self) -> None:
         """Gives up the deferred writes because the client is closing."""
@@ -71,8 +77,7 @@ class Startup:
         while self._deferred:
             request = self._deferred[0]
             try:
-                await self._sessions.write(
-                    request, Tries(self._transport, urgent=True, in_background=True))
+                await self._send(request, Tries(self._transport, urgent=True, in_background=True))
             except Error as error:
                 if "required_level" not in error.problem and (
                         passes(error) or isinstance(error, Indeterminate)):
