@@ -45,6 +45,14 @@ for nodes in (None, "./none.sock"):
         print(error.code)
 """
 
+GEVENT_WITHOUT_POLL = """
+import gevent.monkey; gevent.monkey.patch_all()
+import coterie, selectors
+del selectors.PollSelector
+with coterie.connect(timeout=90) as cluster:
+    print(cluster.status().node)
+"""
+
 FROZEN = """
 import coterie, coterie.tasks, freezegun
 with coterie.connect(timeout=90, session_ttl=90) as cluster, freezegun.freeze_time("2020-01-01"):
@@ -65,6 +73,11 @@ def test_importing_and_tcp_need_nothing_that_is_specific_to_linux(nodes, cluster
     token = cluster.admin.add_token("portable", "write")
     output = python("-c", WITHOUT_LINUX, nodes.url, token, nodes.pem, env=nodes.for_programs())
     assert output == "yes\nunavailable\nbad_argument\n"
+
+
+@needs("gevent")
+def test_gevent_needs_no_poll(nodes):
+    assert python("-c", GEVENT_WITHOUT_POLL, env=nodes.for_programs()) == "a\n"
 
 
 @needs("freezegun")
