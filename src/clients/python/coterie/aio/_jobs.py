@@ -93,7 +93,7 @@ class Jobs(Service):
         """
         schedule = schedule_of(cron=cron, every=every, at=at, zone=zone, begin=begin, end=end,
                                dst_gap=dst_gap, dst_overlap=dst_overlap, except_dates=except_dates)
-        backoff = one_of(retry_backoff=retry_backoff, retry_pause=retry_pause)
+        backoff: Duration | None = one_of(retry_backoff=retry_backoff, retry_pause=retry_pause)
         body = encoded({
             **schedule, "runner": runner, "after": after, "params": checked_params(params),
             "tags": dict(tags or {}), "on_misfire": on_misfire, "on_overlap": on_overlap,
