@@ -21,6 +21,9 @@ import coterie
 from nodes import COTERIE, alive
 from support import CLIENT, PATIENCE, needs, python, until
 
+# Since Python 3.12, forking a process that has threads causes a warning.
+FORK_WARNING = "ignore:This process:DeprecationWarning"
+
 FORKING = """
 import multiprocessing, os, sys, coterie
 cluster = coterie.start(**SETTINGS)
@@ -177,7 +180,7 @@ def program():
     def start(code, settings):
         code = f"SETTINGS = {settings}\n{code}"
         process = cleanup.enter_context(subprocess.Popen(
-            [sys.executable, "-W", "error::ResourceWarning", "-c", code],
+            [sys.executable, "-W", "error::ResourceWarning", "-W", FORK_WARNING, "-c", code],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
         cleanup.callback(process.kill)
         return process

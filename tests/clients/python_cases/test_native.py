@@ -26,7 +26,7 @@ for module, names in (
         (signal, "pthread_sigmask SIGKILL SIGSTOP"), (socket, "TCP_NOTSENT_LOWAT"),
         (time, "clock_gettime CLOCK_BOOTTIME CLOCK_MONOTONIC")):
     for name in names.split():
-        delattr(module, name)
+        vars(module).pop(name, None)
 selectors.DefaultSelector = selectors.SelectSelector
 pair = socket.socketpair
 socket.socketpair = lambda: pair(1)
