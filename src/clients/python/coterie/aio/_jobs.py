@@ -93,12 +93,12 @@ class Jobs(Service):
         """
         schedule = schedule_of(cron=cron, every=every, at=at, zone=zone, begin=begin, end=end,
                                dst_gap=dst_gap, dst_overlap=dst_overlap, except_dates=except_dates)
-        backoff: Duration | None = one_of(retry_backoff=retry_backoff, retry_pause=retry_pause)
+        backoff_ms = one_of(retry_backoff=ms(retry_backoff), retry_pause=ms(retry_pause))
         body = encoded({
             **schedule, "runner": runner, "after": after, "params": checked_params(params),
             "tags": dict(tags or {}), "on_misfire": on_misfire, "on_overlap": on_overlap,
             "catch_up_ms": ms(catch_up), "jitter_ms": ms(jitter), "retries": retries,
-            "retry_pause_ms": ms(backoff), "keep_ms": ms(keep), "rerun_if_lost": rerun_if_lost,
+            "retry_pause_ms": backoff_ms, "keep_ms": ms(keep), "rerun_if_lost": rerun_if_lost,
             "on_failure": on_failure})
         headers = {} if replace else {"If-None-Match": "*"}
         request = Request("PUT", "jobs", checked_name(id), body=body, headers=headers)
