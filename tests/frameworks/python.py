@@ -20,7 +20,8 @@ HERE = pathlib.Path(__file__).resolve().parent
 CASES = HERE / "python_cases"
 SOURCE = HERE.parents[1] / "src/clients/python"
 EXAMPLES = sorted((HERE.parents[1] / "docs/examples").glob("*.py"))
-CONDA_CASES = ["test_django_tasks.py", "test_django_results.py", "test_tracing.py", "test_fastapi.py", "test_managed_node.py"]
+CONDA_CASES = ["test_django_tasks.py", "test_django_results.py", "test_tracing.py", "test_fastapi.py", "test_managed_node.py",
+               "test_async_calls.py"]
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parent / "integration"))

@@ -141,7 +141,7 @@ def test_add_and_incr_bypass_the_near_cache_and_its_age_bounds_a_missed_change(c
     assert (cache.incr("count"), cache.add("gone", 2), cache.get("gone")) == (11, True, 2)
 
     brief = CoterieCache(cache._prefix, {"OPTIONS": {"near_cache": {"max_entries": 1, "max_age": 0.2}}})
-    until(lambda: brief.get("count") and near_cache(brief._prefix, brief._near).peek(brief._key("count", None)))
+    until(lambda: brief.get("count") and near_cache(client, brief._prefix, brief._near).peek(brief._key("count", None)))
     plain.set("count", 20)
     until(lambda: brief.get("count") == 20)
 
@@ -181,8 +181,8 @@ def test_a_write_invalidates_the_near_caches_of_processes_that_follow_no_prefix(
 
 
 def test_a_read_that_a_write_crosses_is_not_kept(client, monkeypatch):
-    def read_and_write(*args):
-        found = read(*args)
+    async def read_and_write(*args):
+        found = await read(*args)
         cache.set("key", 2)
         return found
 

@@ -9,13 +9,14 @@ error, and the queue's own count applies from then on.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import random
 import re
-import time
 from dataclasses import replace
-from typing import Callable, TypeVar, Union
+from typing import Awaitable, Callable, TypeVar, Union
 
+from . import aio
 from ._blocking.cluster import Cluster
 from ._core.common.clock import monotonic
 from ._core.common.fallbacks import Fallback
@@ -37,14 +38,15 @@ _CONFLICT_TIMEOUT = 30
 _MAX_CONFLICT_BACKOFF = 0.1
 
 
-def at_level_6(client: Cluster, write: Callable[[], T], otherwise: Callable[[], T]) -> T:
+async def at_level_6(client: Cluster, write: Callable[[], Awaitable[T]],
+                     otherwise: Callable[[], Awaitable[T]]) -> T:
     """Calls `write`, or `otherwise` if the cluster refuses it or has recently refused another."""
     fallbacks = client._inner._client.transport.fallbacks
     if _BELOW_LEVEL_6 not in fallbacks:
         with contextlib.suppress(BelowLevel6):
-            return write()
+            return await write()
         fallbacks.begin(_BELOW_LEVEL_6)
-    return otherwise()
+    return await otherwise()
 
 
 def at_level_7(client: Cluster, write: Callable[[], None]) -> None:
@@ -126,18 +128,18 @@ def raise_queue_attempts(client: Cluster, name: str, needed: int) -> int:
 # ---- instead of the condition that a key exists
 
 
-def compare_and_set(client: Cluster, step: Put | Remove | Add) -> Committed | None:
+async def compare_and_set(client: aio.Cluster, step: Put | Remove | Add) -> Committed | None:
     """Applies the operation, or returns None if its key does not exist.
 
     Raises OtherRevision if concurrent writers win every attempt for 30 s.
     """
     backoff, deadline = 0.002, monotonic() + _CONFLICT_TIMEOUT
-    while current := client.values.get(step.key):
+    while current := await client.values.get(step.key):
         try:
-            return client.values.transact(step, if_revisions={step.key: current.revision})
+            return await client.values.transact(step, if_revisions={step.key: current.revision})
         except OtherRevision:
             if monotonic() > deadline:
                 raise
-        time.sleep(random.SystemRandom().uniform(0, backoff))
+        await asyncio.sleep(random.SystemRandom().uniform(0, backoff))
         backoff = min(2 * backoff, _MAX_CONFLICT_BACKOFF)
     return None

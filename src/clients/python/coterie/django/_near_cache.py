@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import logging
-from typing import Collection, Iterator
+from typing import AsyncIterator, Collection
 
 from .. import Cluster, Error
+from .._callers import Caller
 from .._core.services.cache_store import Bounds, Cached, Load, Policy
 from .._core.services.many import call_each
-from .._shared import cluster
 from ..aio._caches import LocalCache
 
 _MAX_INVALIDATIONS = 256  # A write of more keys invalidates the whole cache instead.
@@ -30,14 +30,14 @@ class NearCache(LocalCache[str, bytes]):
         entry = self._replicas.get().store.hit(key)
         return entry.value if entry else None
 
-    def get_many(self, keys: Collection[str]) -> dict[str, bytes]:
+    async def get_many(self, caller: Caller, keys: Collection[str]) -> dict[str, bytes]:
         """Reads the missing keys from the cluster, and keeps those that no write has crossed."""
-        async def subscribe() -> None:
+        async def subscribe(client: object) -> None:
             replica.subscribe()
 
         replica = self._replicas.get()
         if not replica.is_subscribed():  # No call waits for the lease.
-            self.client._thread.run(subscribe)
+            await caller.on_loop(subscribe)
         found: dict[str, bytes] = {}
         loads: list[Load[bytes]] = []
         try:
@@ -47,7 +47,7 @@ class NearCache(LocalCache[str, bytes]):
                     found[key] = entry.value
                 elif must_load:
                     loads.append(entry)
-            found.update(read(self.client, [key for key in keys if key not in found]))
+            found.update(await read(caller, [key for key in keys if key not in found]))
             for load in loads:
                 if load.key in found:
                     load.succeed(found[load.key], ())
@@ -56,8 +56,8 @@ class NearCache(LocalCache[str, bytes]):
                 replica.store.finish(load)
         return found
 
-    @contextlib.contextmanager
-    def changing(self, keys: Collection[str] | None) -> Iterator[None]:
+    @contextlib.asynccontextmanager
+    async def changing(self, caller: Caller, keys: Collection[str] | None) -> AsyncIterator[None]:
         """Invalidates the keys, or all keys, after the block has written them.
 
         Other processes need this only if they or their nodes are older than 0.6.0.
@@ -76,25 +76,27 @@ class NearCache(LocalCache[str, bytes]):
         if not targets:
             return
         try:
-            self.client._thread.run(lambda: call_each(targets, self._invalidations.invalidate))
+            await caller.on_loop(lambda client: call_each(targets, self._invalidations.invalidate))
         except Error as error:
             log.warning("cannot send an invalidation, so near caches with clients or nodes before "
                         "0.6.0 may serve an old value for up to max_age: %s", error)
 
 
-def read(client: Cluster, keys: list[str]) -> dict[str, bytes]:
+async def read(caller: Caller, keys: list[str]) -> dict[str, bytes]:
     """Returns the stored values of the keys that exist."""
     if len(keys) > 1:
-        return {key: found.value for key, found in client.values.get_many(keys).items()}
-    return {key: found.value for key in keys if (found := client.values.get(key))}
+        values = await caller.call(lambda client: client.values.get_many(keys))
+        return {key: found.value for key, found in values.items()}
+    found = await caller.call(lambda client: client.values.get(keys[0])) if keys else None
+    return {keys[0]: found.value} if found else {}
 
 
 # Django creates a back end for each thread and each asynchronous request, which all share these.
 _caches: dict[tuple[str, int | None, float | None], NearCache] = {}
 
 
-def near_cache(prefix: str, bounds: Bounds) -> NearCache:
-    client, key = cluster(), (prefix, bounds.max_entries, bounds.expire_after_write)
+def near_cache(client: Cluster, prefix: str, bounds: Bounds) -> NearCache:
+    key = prefix, bounds.max_entries, bounds.expire_after_write
     near = _caches.get(key)
     if near is None or near.client is not client:
         near = _caches[key] = NearCache(client, prefix, bounds)

@@ -9,9 +9,9 @@ from typing import ContextManager
 from django.conf import settings
 
 from .. import Add, Committed, OtherRevision, Put, Remove
+from .._callers import Caller
 from .._core.common.shapes import in_seconds
 from .._core.transport.retries import time_limit
-from .._shared import cluster
 from .._workarounds import at_level_6, compare_and_set
 
 MAX_TTL = 10 * 365 * 24 * 3600
@@ -37,30 +37,33 @@ def write_step(key: str, value: bytes | str, ttl: float | None) -> Put | Remove:
     return Put(key, value, min(ttl, MAX_TTL)) if ttl > 0 else Remove(key)
 
 
-def apply(step: Put | Remove, if_revision: int | None = None) -> None:
-    values = cluster().values
+async def apply(caller: Caller, step: Put | Remove, if_revision: int | None = None) -> None:
     if isinstance(step, Put):  # A transaction would send the value in hexadecimal.
-        values.put(step.key, step.value, ttl=step.ttl, if_revision=if_revision)
+        put = step
+        await caller.call(lambda client: client.values.put(
+            put.key, put.value, ttl=put.ttl, if_revision=if_revision))
     else:
-        values.transact(step, if_revisions={} if if_revision is None else {step.key: if_revision})
+        await caller.call(lambda client: client.values.transact(
+            step, if_revisions={} if if_revision is None else {step.key: if_revision}))
 
 
-def apply_if_absent(step: Put | Remove) -> bool:
+async def apply_if_absent(caller: Caller, step: Put | Remove) -> bool:
     """Applies the operation and returns True, unless its key exists."""
     try:
-        apply(step, if_revision=0)
+        await apply(caller, step, if_revision=0)
     except OtherRevision:
         return False
     return True
 
 
-def apply_if_present(step: Put | Remove | Add) -> Committed | None:
+async def apply_if_present(caller: Caller, step: Put | Remove | Add) -> Committed | None:
     """Applies the operation, or returns None if its key does not exist."""
-    def apply_directly() -> Committed | None:
+    async def directly() -> Committed | None:
         try:
-            return client.values.transact(step, if_exists=step.key)
+            return await caller.call(
+                lambda client: client.values.transact(step, if_exists=step.key))
         except OtherRevision:
             return None
 
-    client = cluster()
-    return at_level_6(client, apply_directly, lambda: compare_and_set(client, step))
+    return await at_level_6(await caller.client(), directly,
+                            lambda: caller.on_loop(lambda client: compare_and_set(client, step)))

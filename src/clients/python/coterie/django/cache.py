@@ -9,18 +9,18 @@ import operator
 import pickle
 import re
 from datetime import timedelta
-from typing import Any, Collection, Iterable, Iterator, Mapping
+from typing import Any, AsyncIterator, Collection, Iterable, Mapping
 
-from asgiref.sync import sync_to_async
 from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache
 from django.core.exceptions import ImproperlyConfigured
 
-from .. import Add, BadArgument, Limit, Put, Remove, RemovePrefix, Touch
+from .. import Add, BadArgument, Limit, Put, Remove, RemovePrefix, Touch, aio
+from .._callers import ASYNC, Caller, blocking
 from .._core.common.shapes import in_seconds
 from .._core.services.cache_feed import MAX_STALENESS
 from .._core.services.cache_store import Bounds, bounds_of
-from .._shared import cluster
-from ._near_cache import near_cache, read
+from ._near_cache import NearCache, near_cache, read
+from ._overrides import HonorsOverrides
 from ._storage import MAX_TTL, apply, apply_if_absent, apply_if_present, digest, limited, write_step
 
 _MAX_VALUE = 1 << 20
@@ -31,7 +31,7 @@ _LOCATION = re.compile(r"[\w./-]{1,128}", re.ASCII)
 log = logging.getLogger("coterie.django")
 
 
-class CoterieCache(BaseCache):
+class CoterieCache(HonorsOverrides, BaseCache):
     """Stores pickled values under the key prefix in LOCATION (default: "django/cache").
 
     `add`, `incr` and `decr` are atomic. A value above 1 MiB is not cached. Keys expire, but are
@@ -57,117 +57,177 @@ class CoterieCache(BaseCache):
             raise ImproperlyConfigured(f"invalid OPTIONS of a CoterieCache: {error}") from None
 
     def get(self, key: Any, default: Any = None, version: int | None = None) -> Any:
-        data = self._read_one(self._key(key, version))
+        return blocking(self._get, key, default, version)
+
+    async def aget(self, key: Any, default: Any = None, version: int | None = None) -> Any:
+        return await self._get(ASYNC, key, default, version)
+
+    async def _get(self, caller: Caller, key: Any, default: Any, version: int | None) -> Any:
+        data = await self._read_one(caller, self._key(key, version))
         return default if data is None else _decode(data)
 
     def get_many(self, keys: Iterable[Any], version: int | None = None) -> dict[Any, Any]:
-        names = {key: self._key(key, version) for key in keys}
-        found = self._read(list(names.values()))
-        return {key: _decode(found[name]) for key, name in names.items() if name in found}
+        return blocking(self._get_many, keys, version)
 
     async def aget_many(self, keys: Iterable[Any], version: int | None = None) -> dict[Any, Any]:
-        """Calls `get_many`. The inherited method would read one key after the other."""
-        return dict(await sync_to_async(self.get_many)(keys, version))
+        return await self._get_many(ASYNC, keys, version)
+
+    async def _get_many(self, caller: Caller, keys: Iterable[Any],
+                        version: int | None) -> dict[Any, Any]:
+        names = {key: self._key(key, version) for key in keys}
+        found = await self._read(caller, list(names.values()))
+        return {key: _decode(found[name]) for key, name in names.items() if name in found}
 
     def has_key(self, key: Any, version: int | None = None) -> bool:
-        return self._read_one(self._key(key, version)) is not None
+        return blocking(self._read_one, self._key(key, version)) is not None
+
+    async def ahas_key(self, key: Any, version: int | None = None) -> bool:
+        return await self._read_one(ASYNC, self._key(key, version)) is not None
 
     def set(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT,
             version: int | None = None) -> None:
-        name = self._key(key, version)
+        blocking(self._set, self._key(key, version), value, timeout)
+
+    async def aset(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT,
+                   version: int | None = None) -> None:
+        await self._set(ASYNC, self._key(key, version), value, timeout)
+
+    async def _set(self, caller: Caller, name: str, value: Any, timeout: Any) -> None:
         step = self._write_step(name, value, timeout) or Remove(name)
-        with self._changing([name]):
-            apply(step)
+        async with self._changing(caller, [name]):
+            await apply(caller, step)
 
     def add(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT,
             version: int | None = None) -> bool:
-        step = self._write_step(self._key(key, version), value, timeout)
+        return blocking(self._add, self._key(key, version), value, timeout)
+
+    async def aadd(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT,
+                   version: int | None = None) -> bool:
+        return await self._add(ASYNC, self._key(key, version), value, timeout)
+
+    async def _add(self, caller: Caller, name: str, value: Any, timeout: Any) -> bool:
+        step = self._write_step(name, value, timeout)
         if step is None:
             return False
-        changed = [step.key]  # A near cache may still have a value that has expired.
-        with self._changing(changed):
-            if not apply_if_absent(step):
+        changed = [name]  # A near cache may still have a value that has expired.
+        async with self._changing(caller, changed):
+            if not await apply_if_absent(caller, step):
                 changed.clear()
         return bool(changed)
 
     def touch(self, key: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> bool:
-        name, ttl = self._key(key, version), self._ttl(timeout)
+        return blocking(self._touch, self._key(key, version), self._ttl(timeout))
+
+    async def atouch(self, key: Any, timeout: Any = DEFAULT_TIMEOUT,
+                     version: int | None = None) -> bool:
+        return await self._touch(ASYNC, self._key(key, version), self._ttl(timeout))
+
+    async def _touch(self, caller: Caller, name: str, ttl: float | None) -> bool:
         if ttl is not None and ttl <= 0:
-            return self.delete(key, version)
+            return await self._delete(caller, name)
         with limited():
-            return cluster().values.transact(Touch(name, ttl)).result > 0
+            committed = await caller.call(lambda client: client.values.transact(Touch(name, ttl)))
+        return committed.result > 0
 
     def delete(self, key: Any, version: int | None = None) -> bool:
-        name = self._key(key, version)
-        with self._changing([name]):
-            return cluster().values.remove(name)
+        return blocking(self._delete, self._key(key, version))
+
+    async def adelete(self, key: Any, version: int | None = None) -> bool:
+        return await self._delete(ASYNC, self._key(key, version))
+
+    async def _delete(self, caller: Caller, name: str) -> bool:
+        async with self._changing(caller, [name]):
+            return await caller.call(lambda client: client.values.remove(name))
 
     def incr(self, key: Any, delta: int = 1, version: int | None = None) -> int:
         """Adds to a 64-bit integer and keeps its expiry. Raises ValueError for a missing key."""
+        return blocking(self._incr, key, delta, version)
+
+    async def aincr(self, key: Any, delta: int = 1, version: int | None = None) -> int:
+        return await self._incr(ASYNC, key, delta, version)
+
+    async def _incr(self, caller: Caller, key: Any, delta: int, version: int | None) -> int:
         name, amount = self._key(key, version), int(operator.index(delta))
-        with self._changing([name]):
+        async with self._changing(caller, [name]):
             try:
-                committed = apply_if_present(Add(name, amount))
+                committed = await apply_if_present(caller, Add(name, amount))
             except (BadArgument, Limit):
-                if current := cluster().values.get(name):
-                    _check_increment(key, _decode(current.value), amount)
+                if current := await read(caller, [name]):
+                    _check_increment(key, _decode(current[name]), amount)
                 raise
         if committed is None:
             raise ValueError(f"Key '{key}' not found")
         return committed.result
 
-    async def aincr(self, key: Any, delta: int = 1, version: int | None = None) -> int:
-        """Calls `incr`. In older Django versions, the inherited method is not atomic."""
-        return int(await sync_to_async(self.incr)(key, delta, version))
-
     def set_many(self, data: Mapping[Any, Any], timeout: Any = DEFAULT_TIMEOUT,
                  version: int | None = None) -> list[Any]:
         """Stores the values, and returns the keys of those that were too large."""
-        names = {key: self._key(key, version) for key in data}
-        steps = {key: self._write_step(name, data[key], timeout) for key, name in names.items()}
-        puts = {step.key: step for step in steps.values() if isinstance(step, Put)}
-        with self._changing(list(names.values())):
-            _remove_all(name for name in names.values() if name not in puts)
-            if puts:
-                cluster().values.put_many({name: step.value for name, step in puts.items()},
-                                          ttl=next(iter(puts.values())).ttl)
-        return [key for key, step in steps.items() if step is None]
+        return blocking(self._set_many, data, timeout, version)
 
     async def aset_many(self, data: Mapping[Any, Any], timeout: Any = DEFAULT_TIMEOUT,
                         version: int | None = None) -> list[Any]:
-        """Calls `set_many`. The inherited method would write one key after the other."""
-        return list(await sync_to_async(self.set_many)(data, timeout, version))
+        return await self._set_many(ASYNC, data, timeout, version)
+
+    async def _set_many(self, caller: Caller, data: Mapping[Any, Any], timeout: Any,
+                        version: int | None) -> list[Any]:
+        names = {key: self._key(key, version) for key in data}
+        steps = {key: self._write_step(name, data[key], timeout) for key, name in names.items()}
+        puts = {step.key: step for step in steps.values() if isinstance(step, Put)}
+        async with self._changing(caller, list(names.values())):
+            await _remove_all(caller, (name for name in names.values() if name not in puts))
+            if puts:
+                await caller.call(lambda client: client.values.put_many(
+                    {name: step.value for name, step in puts.items()},
+                    ttl=next(iter(puts.values())).ttl))
+        return [key for key, step in steps.items() if step is None]
 
     def delete_many(self, keys: Iterable[Any], version: int | None = None) -> None:
+        blocking(self._delete_many, keys, version)
+
+    async def adelete_many(self, keys: Iterable[Any], version: int | None = None) -> None:
+        await self._delete_many(ASYNC, keys, version)
+
+    async def _delete_many(self, caller: Caller, keys: Iterable[Any], version: int | None) -> None:
         names = [self._key(key, version) for key in keys]
-        with self._changing(names):
-            _remove_all(names)
+        async with self._changing(caller, names):
+            await _remove_all(caller, names)
 
     def clear(self) -> None:
         """Removes all keys under LOCATION. This is atomic for up to 10,000 keys."""
-        values = cluster().values
-        with self._changing(None):
+        blocking(self._clear)
+
+    async def aclear(self) -> None:
+        await self._clear(ASYNC)
+
+    async def _clear(self, caller: Caller) -> None:
+        async with self._changing(caller, None):
             try:
-                values.transact(RemovePrefix(self._prefix))
+                await caller.call(lambda client: client.values.transact(RemovePrefix(self._prefix)))
             except Limit:
-                _remove_all(values.keys(self._prefix))
+                await caller.on_loop(lambda client: _remove_in_batches(client, self._prefix))
 
-    def _read_one(self, name: str) -> bytes | None:
-        data = near_cache(self._prefix, self._near).hit(name) if self._near else None
-        return self._read([name]).get(name) if data is None else data
+    async def _near_cache(self, caller: Caller) -> NearCache | None:
+        return near_cache(await caller.client(), self._prefix, self._near) if self._near else None
 
-    def _read(self, names: list[str]) -> dict[str, bytes]:
+    async def _read_one(self, caller: Caller, name: str) -> bytes | None:
+        near = await self._near_cache(caller)
+        data = near.hit(name) if near else None
+        return (await self._read(caller, [name])).get(name) if data is None else data
+
+    async def _read(self, caller: Caller, names: list[str]) -> dict[str, bytes]:
         with limited():
-            if self._near:
-                return near_cache(self._prefix, self._near).get_many(names)
-            return read(cluster(), names)
+            near = await self._near_cache(caller)
+            return await (near.get_many if near else read)(caller, names)
 
-    @contextlib.contextmanager
-    def _changing(self, names: Collection[str] | None) -> Iterator[None]:
+    @contextlib.asynccontextmanager
+    async def _changing(self, caller: Caller, names: Collection[str] | None) -> AsyncIterator[None]:
         """Encloses a write of these keys, or of all keys."""
-        with limited(), (near_cache(self._prefix, self._near).changing(names) if self._near
-                         else contextlib.nullcontext()):
-            yield
+        with limited():
+            if near := await self._near_cache(caller):
+                async with near.changing(caller, names):
+                    yield
+            else:
+                yield
 
     def _key(self, key: Any, version: int | None) -> str:
         key = self.make_key(key, version)
@@ -226,7 +286,18 @@ def _near_bounds(near: Mapping[str, Any] | None) -> Bounds | None:
     return bounds_of(near["max_entries"], near["max_age"], None, MAX_STALENESS)
 
 
-def _remove_all(names: Iterable[str]) -> None:
+async def _remove_all(caller: Caller, names: Iterable[str]) -> None:
     steps = map(Remove, names)
     while batch := list(itertools.islice(steps, _MAX_BATCH_STEPS)):
-        cluster().values.transact(*batch)
+        await caller.call(lambda client: client.values.transact(*batch))
+
+
+async def _remove_in_batches(client: aio.Cluster, prefix: str) -> None:
+    batch: list[Remove] = []
+    async for name in client.values.keys(prefix):
+        batch.append(Remove(name))
+        if len(batch) == _MAX_BATCH_STEPS:
+            await client.values.transact(*batch)
+            batch.clear()
+    if batch:
+        await client.values.transact(*batch)

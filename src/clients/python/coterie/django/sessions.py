@@ -10,14 +10,15 @@ from typing import Any
 from django.contrib.sessions.backends.base import CreateError, SessionBase, UpdateError
 
 from .. import Value
-from .._shared import cluster
+from .._callers import ASYNC, Caller, blocking
+from ._overrides import HonorsOverrides
 from ._storage import apply_if_absent, apply_if_present, digest, limited, session_prefix, write_step
 
 # The stored data has this extra key, which holds a Unix time. Version 0.4.0 did not write it.
 _EXPIRES = "_coterie_expires"
 
 
-class SessionStore(SessionBase):
+class SessionStore(HonorsOverrides, SessionBase):
     """Stores each session as a key with a TTL, under the setting COTERIE_SESSION_PREFIX.
 
     A TTL pauses while the cluster is down, so each session also stores its time of expiry.
@@ -28,7 +29,13 @@ class SessionStore(SessionBase):
     _session_key: str | None
 
     def load(self) -> Any:
-        if stored := _read(self.session_key):
+        return blocking(self._load)
+
+    async def aload(self) -> Any:
+        return await self._load(ASYNC)
+
+    async def _load(self, caller: Caller) -> Any:
+        if stored := await _read(caller, self.session_key):
             data = self.decode(stored.text)
             if time.time() < data.pop(_EXPIRES, math.inf):
                 return data
@@ -36,7 +43,10 @@ class SessionStore(SessionBase):
         return {}
 
     def exists(self, session_key: str | None) -> bool:
-        return bool(_read(session_key))
+        return bool(blocking(_read, session_key))
+
+    async def aexists(self, session_key: str | None) -> bool:
+        return bool(await _read(ASYNC, session_key))
 
     def create(self) -> None:
         self.modified = True
@@ -45,34 +55,59 @@ class SessionStore(SessionBase):
                 self._session_key = self._get_new_session_key()
                 return self.save(must_create=True)
 
+    async def acreate(self) -> None:
+        self.modified = True
+        while True:
+            with contextlib.suppress(CreateError):
+                self._session_key = await self._aget_new_session_key()
+                return await self.asave(must_create=True)
+
     def save(self, must_create: bool = False) -> None:
         """Raises UpdateError if the session has been deleted, so a logout is never undone."""
         data = self._get_session(no_load=must_create)  # Loading discards an unknown session key.
         if self.session_key is None:
             return self.create()
-        age = self.get_expiry_age()
+        blocking(self._store, data, must_create)
+
+    async def asave(self, must_create: bool = False) -> None:
+        data = await self._aget_session(no_load=must_create)
+        if self.session_key is None:
+            return await self.acreate()
+        await self._store(ASYNC, data, must_create)
+
+    async def _store(self, caller: Caller, data: dict[str, Any], must_create: bool) -> None:
+        age = self.get_expiry_age()  # The session is loaded, so this does not block.
         encoded = self.encode({**data, _EXPIRES: time.time() + age})
         step = write_step(_storage_key(self.session_key), encoded, age)
         with limited():
             if must_create:
-                if not apply_if_absent(step):
+                if not await apply_if_absent(caller, step):
                     raise CreateError
-            elif not apply_if_present(step):
+            elif not await apply_if_present(caller, step):
                 raise UpdateError
 
     def delete(self, session_key: str | None = None) -> None:
+        blocking(self._delete, session_key)
+
+    async def adelete(self, session_key: str | None = None) -> None:
+        await self._delete(ASYNC, session_key)
+
+    async def _delete(self, caller: Caller, session_key: str | None) -> None:
         if key := self.session_key if session_key is None else session_key:
             with limited():
-                cluster().values.remove(_storage_key(key))
+                await caller.call(lambda client: client.values.remove(_storage_key(key)))
 
     @classmethod
     def clear_expired(cls) -> None:
         """Does nothing, because the cluster removes expired sessions."""
 
 
-def _read(session_key: str | None) -> Value | None:
+async def _read(caller: Caller, session_key: str | None) -> Value | None:
+    if not session_key:
+        return None
+    key = _storage_key(session_key)
     with limited():
-        return cluster().values.get(_storage_key(session_key)) if session_key else None
+        return await caller.call(lambda client: client.values.get(key))
 
 
 def _storage_key(session_key: str) -> str:

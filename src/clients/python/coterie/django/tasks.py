@@ -23,11 +23,13 @@ from django.utils.json import normalize_json
 from django.utils.module_loading import import_string
 
 from .. import EntryStatus, tasks
+from .._callers import ASYNC, Caller, blocking
 from .._core.services.failures import traceback_of
 from .._workarounds import current_attempt, last_failure
 from ..tasks._entries import add_entry, parse_message, to_json
 from ..tasks._execution import (
     UNKNOWN_TASK, Handler, RetryPolicy, RunCoroutine, UnstorableResult, is_final, log, result_json)
+from ._overrides import HonorsOverrides
 
 _STATUS_BY_STATE = {
     "active": TaskResultStatus.RUNNING, "completed": TaskResultStatus.SUCCESSFUL,
@@ -35,7 +37,7 @@ _STATUS_BY_STATE = {
     "expired": TaskResultStatus.FAILED}
 
 
-class CoterieBackend(BaseTaskBackend):
+class CoterieBackend(HonorsOverrides, BaseTaskBackend):
     """Stores tasks in the coterie queues that QUEUES names, for `manage.py coterie_worker`.
 
     OPTIONS accepts `retries`, `backoff`, `max_backoff` and `retry_on` of `coterie.tasks.task`.
@@ -54,23 +56,39 @@ class CoterieBackend(BaseTaskBackend):
             raise ImproperlyConfigured(f"invalid OPTIONS in TASKS[{alias!r}]: {error}") from None
 
     def enqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
+        result = blocking(self._enqueue, task, args, kwargs)
+        signals.task_enqueued.send(type(self), task_result=result)
+        return result
+
+    async def aenqueue(self, task: Task, args: Sequence[Any],
+                       kwargs: Mapping[str, Any]) -> TaskResult:
+        result = await self._enqueue(ASYNC, task, args, kwargs)
+        await signals.task_enqueued.asend(type(self), task_result=result)
+        return result
+
+    async def _enqueue(self, caller: Caller, task: Task, args: Sequence[Any],
+                       kwargs: Mapping[str, Any]) -> TaskResult:
         self.validate_task(task)
         run_after = task.run_after
         message = normalize_json({"args": args, "kwargs": kwargs, "django": {
             "backend": self.alias, "queue_name": task.queue_name, "priority": task.priority,
             "run_after": run_after and run_after.isoformat(),
             "enqueued_at": timezone.now().isoformat()}})
-        entry = add_entry(
-            task.queue_name, task.module_path, to_json(message), self._policy.attempts,
+        entry = await add_entry(
+            caller, task.queue_name, task.module_path, to_json(message), self._policy.attempts,
             priority=_queue_priority(task.priority),
             not_before=run_after and run_after.astimezone())  # It is naive without USE_TZ.
-        result = self._ready_result(task, f"{task.queue_name}:{entry}", message)
-        signals.task_enqueued.send(type(self), task_result=result)
-        return result
+        return self._ready_result(task, f"{task.queue_name}:{entry}", message)
 
     def get_result(self, result_id: str) -> TaskResult:
+        return blocking(self._get_result, result_id)
+
+    async def aget_result(self, result_id: str) -> TaskResult:
+        return await self._get_result(ASYNC, result_id)
+
+    async def _get_result(self, caller: Caller, result_id: str) -> TaskResult:
         try:
-            entry = tasks.TaskResult(str(result_id)).status()
+            entry = await tasks.TaskResult(str(result_id))._status(caller)
             message = parse_message(entry) if entry else {}
         except ValueError:
             raise TaskResultDoesNotExist(result_id) from None

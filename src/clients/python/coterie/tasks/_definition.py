@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import copy
 import functools
 import inspect
@@ -13,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generic, TypeVar, ov
 from uuid import UUID
 
 from .. import BadArgument, Duration, Exists, Indeterminate, NewTask, Unavailable
+from .._callers import ASYNC, Caller, blocking
 from .._core.common.shapes import parse
 from .._core.services.queue_codec import key_text
 from ._entries import add_entry, to_json
@@ -73,7 +73,7 @@ class TaskFunction(Generic[P, R]):
         Limit if they exceed 1 MiB or the queue is full. Raises Exists if another task of the queue
         has used the idempotency key.
         """
-        return self._add(self._message(args, kwargs))
+        return blocking(self._add, self._message(args, kwargs))
 
     @overload
     async def aenqueue(self: TaskFunction[P, Coroutine[Any, Any, T]], /, *args: P.args,
@@ -85,8 +85,8 @@ class TaskFunction(Generic[P, R]):
         ...
 
     async def aenqueue(self, /, *args: Any, **kwargs: Any) -> TaskResult[Any]:
-        """Calls `enqueue` without blocking the event loop. Cancelling it may still add the task."""
-        return await asyncio.to_thread(lambda: self.enqueue(*args, **kwargs))
+        """Like `enqueue`, but for any event loop. Cancelling it may still add the task."""
+        return await self._add(ASYNC, self._message(args, kwargs))
 
     def enqueue_on_commit(self, /, *args: P.args, **kwargs: P.kwargs) -> None:
         """Enqueues the task once Django's current transaction has committed, or now without one.
@@ -96,7 +96,7 @@ class TaskFunction(Generic[P, R]):
         from django.db import transaction
 
         message = self._message(args, kwargs)
-        transaction.on_commit(lambda: self._add(message), using=self._database)
+        transaction.on_commit(lambda: blocking(self._add, message), using=self._database)
 
     def entry(self, /, *args: P.args, **kwargs: P.kwargs) -> NewTask:
         """Returns a call of the function as an entry for the queue `self.queue`, without adding it.
@@ -138,17 +138,18 @@ class TaskFunction(Generic[P, R]):
     def _entry(self, message: str) -> NewTask:
         return NewTask(message, self.name, attempts=self._policy.attempts, **self._entry_options)
 
-    def _add(self, message: str) -> TaskResult[Any]:
-        id = add_entry(self.queue, self.name, message, self._policy.attempts, **self._entry_options)
+    async def _add(self, caller: Caller, message: str) -> TaskResult[Any]:
+        id = await add_entry(caller, self.queue, self.name, message, self._policy.attempts,
+                             **self._entry_options)
         result: TaskResult[Any] = TaskResult(f"{self.queue}:{id}")
         if key := self._entry_options.get("key"):
-            self._check_key(key, result)
+            await self._check_key(caller, key, result)
         return result
 
-    def _check_key(self, key: str, result: TaskResult[Any]) -> None:
+    async def _check_key(self, caller: Caller, key: str, result: TaskResult[Any]) -> None:
         """Keys belong to the queue, so the add may have returned another task's entry."""
         try:
-            entry = result.status()
+            entry = await result._status(caller)
         except Unavailable as error:
             doubt = Indeterminate(f"cannot check whether task {self.name} was enqueued: {error}")
             doubt.key = key

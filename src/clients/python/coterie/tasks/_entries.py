@@ -11,9 +11,9 @@ import functools
 import json
 from typing import Any
 
-from .. import Failure, NotFound, Queue, QueueEntry
+from .. import Failure, NotFound, QueueEntry, aio
+from .._callers import Caller
 from .._core.services.failures import message_of, traceback_of
-from .._shared import cluster
 from .._workarounds import UNLIMITED_ATTEMPTS, at_level_6
 
 RESULT_TTL = 24 * 3600
@@ -24,22 +24,25 @@ _MAX_SUMMARY = 250
 _MAX_TRACEBACK = 700
 
 
-def add_entry(queue: str, name: str, message: str, attempts: int, **options: Any) -> int:
-    client = cluster()
-    add = functools.partial(client.queue(queue).add, message, type=name, **options)
-    return at_level_6(client, lambda: add(attempts=attempts), add)
+async def add_entry(caller: Caller, queue: str, name: str, message: str, attempts: int,
+                    **options: Any) -> int:
+    add = functools.partial(caller.add, queue, message, type=name, **options)
+    return await at_level_6(await caller.client(), lambda: add(attempts=attempts), add)
 
 
-def prepare_queue(queue: Queue) -> None:
+async def prepare_queue(caller: Caller, name: str) -> None:
     """Gives a new queue a result TTL. Once it has been used, an operator can switch that off."""
+    if await caller.on_loop(lambda client: _needs_result_ttl(client.queue(name))):
+        await caller.call(lambda client: client.queue(name).set_controls(result_ttl=RESULT_TTL))
+
+
+async def _needs_result_ttl(queue: aio.Queue) -> bool:
     try:
-        info = queue.info()
+        info = await queue.info()
     except NotFound:
-        queue.set_controls(result_ttl=RESULT_TTL)
-        return
+        return True
     is_used = info.totals["done"] or info.options.attempts == UNLIMITED_ATTEMPTS
-    if not is_used and not (info.controls and info.controls.result_ttl):
-        queue.set_controls(result_ttl=RESULT_TTL)
+    return not is_used and not (info.controls and info.controls.result_ttl)
 
 
 def to_json(value: object) -> str:

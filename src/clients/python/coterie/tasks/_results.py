@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 from dataclasses import dataclass
-from typing import Any, Awaitable, Generator, Generic, Literal, TypeVar, cast
+from typing import Any, Generator, Generic, Literal, TypeVar, cast
 
 from .. import BadArgument, Duration, EntryStatus, Error, Failure, Limit
-from .._shared import cluster
+from .._callers import ASYNC, Caller, blocking
 from .._workarounds import last_failure
 from ._entries import prepare_queue
 
@@ -58,11 +57,19 @@ class TaskResult(Generic[R]):
 
     def status(self) -> EntryStatus | None:
         """Returns the task's state, progress and last error, or None if it is no longer kept."""
-        return cluster().queue(self._queue).entry(self._entry)
+        return blocking(self._status)
+
+    async def astatus(self) -> EntryStatus | None:
+        """Like `status`, but for any event loop."""
+        return await self._status(ASYNC)
 
     def cancel(self) -> bool:
         """Cancels a waiting task, or asks a running one to stop. Returns False if it has ended."""
-        return cluster().queue(self._queue).cancel(self._entry)
+        return blocking(self._cancel)
+
+    async def acancel(self) -> bool:
+        """Like `cancel`, but for any event loop."""
+        return await self._cancel(ASYNC)
 
     def get(self, timeout: Duration | None = None) -> R:
         """Waits for the task, including its retries, and returns its return value.
@@ -71,38 +78,33 @@ class TaskResult(Generic[R]):
         `timeout` seconds. Raises NotFound if the result is no longer kept, and Limit if the task
         succeeded but its result exceeded 64 KiB.
         """
-        queue = cluster().queue(self._queue)
-        try:
-            status = queue.wait(self._entry, timeout)
-        except BadArgument as error:
-            self._keep_results(error)
-            status = queue.wait(self._entry, timeout)
-        return self._value_of(status)
+        return blocking(self._get, timeout)
 
     async def aget(self, timeout: Duration | None = None) -> R:
         """Like `get`, but for any event loop. Cancelling it does not cancel the task."""
-        client = await asyncio.to_thread(cluster)  # The first call may start a managed node.
-
-        def wait() -> Awaitable[EntryStatus]:
-            # A thread for each waiter would use up the loop's executor.
-            queue = client._inner.queue(self._queue)
-            return asyncio.wrap_future(client._thread.submit(queue.wait(self._entry, timeout)))
-
-        try:
-            status = await wait()
-        except BadArgument as error:
-            await asyncio.to_thread(self._keep_results, error)
-            status = await wait()
-        return self._value_of(status)
+        return await self._get(ASYNC, timeout)
 
     def __await__(self) -> Generator[Any, None, R]:
         return self.aget().__await__()
 
-    def _keep_results(self, refusal: BadArgument) -> None:
-        """The queue keeps no results until its first worker has started."""
-        if self.status() is None:
-            raise refusal
-        prepare_queue(cluster().queue(self._queue))
+    async def _status(self, caller: Caller) -> EntryStatus | None:
+        return await caller.call(lambda client: client.queue(self._queue).entry(self._entry))
+
+    async def _cancel(self, caller: Caller) -> bool:
+        return await caller.call(lambda client: client.queue(self._queue).cancel(self._entry))
+
+    async def _get(self, caller: Caller, timeout: Duration | None) -> R:
+        async def wait() -> R:
+            return self._value_of(await caller.call(
+                lambda client: client.queue(self._queue).wait(self._entry, timeout)))
+
+        try:
+            return await wait()
+        except BadArgument:  # The queue keeps no results until its first worker has started.
+            if await self._status(caller) is None:
+                raise
+        await prepare_queue(caller, self._queue)
+        return await wait()
 
     def _value_of(self, status: EntryStatus) -> R:
         if status.state != "completed":

@@ -12,6 +12,7 @@ from typing import Any, Callable, Coroutine, Iterable, Iterator, Sequence
 
 from .. import BadArgument, Closed, Duration, Error, Indeterminate, LockLost, Task, Timeout, Worker
 from .._blocking.thread import start_handler
+from .._callers import blocking
 from .._core.common.clock import monotonic
 from .._core.common.shapes import in_seconds, ms
 from .._core.transport.retries import Tries, passes
@@ -233,9 +234,8 @@ class TaskWorker:
             start_handler("coterie-failures", lambda: hooks.keep_declared(self._stopping))
 
     def _start_queue(self, name: str) -> None:
-        queue = cluster().queue(name)
-        prepare_queue(queue)
-        stream = queue.work(self._concurrency)
+        blocking(prepare_queue, name)
+        stream = cluster().queue(name).work(self._concurrency)
         stream._logs_timeouts = False
         self._declared_in[name] = stream._feed.latest_shift()
         self._queue_streams[name] = stream
@@ -366,7 +366,7 @@ class TaskWorker:
             try:
                 if shift is not self._declared_in[name]:
                     self._queue_attempts.pop(name, None)
-                    prepare_queue(cluster().queue(name))
+                    blocking(prepare_queue, name)
                     if hooks := self._failure_hooks.get(name):
                         hooks.declare()
                     for function in self._scheduled_tasks([name]):
