@@ -2,6 +2,7 @@
 
 import importlib
 from datetime import timedelta
+from decimal import Decimal
 from unittest import mock
 
 import pytest
@@ -37,6 +38,12 @@ def test_a_result(app, queue, use_tz):
         result = app.add.get_result(finished(task.enqueue(1, right=2)).id)
     assert (result.task, result.args, result.kwargs, result.return_value, result.attempts, result.errors) == (task, [1], {"right": 2}, 3, 1, [])
     assert result.started_at <= result.finished_at and timezone.is_aware(result.enqueued_at) == use_tz
+
+
+def test_django_refuses_typed_arguments_before_anything_is_enqueued(app, client, queue):
+    with pytest.raises(TypeError, match="Unsupported type.*Decimal"):
+        app.add.using(queue_name=queue).enqueue(Decimal(1), 2)
+    assert list(client.queue(queue).entries()) == []
 
 
 @pytest.mark.parametrize("failures, status", [(1, "SUCCESSFUL"), (2, "FAILED")])

@@ -2,6 +2,7 @@
 
 import os
 from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
 from unittest import mock
 
 import pytest
@@ -10,7 +11,7 @@ import coterie
 from coterie.tasks import TaskFailed, TaskResult, TaskWorker, _definition, _execution, _failures, task
 from coterie.testing import LocalCluster
 from shop import pool_tasks
-from shop.versioned_tasks import succeed_in
+from shop.versioned_tasks import describe, succeed_in
 from support import PATIENCE, read_until, until
 
 
@@ -70,6 +71,26 @@ def test_a_new_producer_with_a_released_worker_and_with_both(released_python, ve
     assert_retry_policy(queue)
     with TaskWorker(queue, concurrency=1):
         assert_retry_policy(queue)
+
+
+def test_a_released_worker_keeps_typed_arguments_as_a_dead_letter_without_running_them(released_python, client, queue):
+    worker = released_python("-m", "coterie.tasks", "shop.versioned_tasks", "--queue", queue)
+    typed, plain = (describe.using(queue=queue).enqueue(value) for value in ([Decimal("9.90")], {"$decimal": "1"}))
+    assert plain.get(PATIENCE) == "{'$decimal': '1'}"
+    with pytest.raises(TaskFailed, match="'dead': the message is not a task"):
+        typed.get(PATIENCE)
+    worker.terminate()
+    assert worker.communicate(timeout=PATIENCE)[0].count("describing") == 1
+    assert client.queue(queue).retry_all(coterie.EntryFilter(search="typed:")) == 1
+    with TaskWorker(queue):
+        assert typed.get(PATIENCE) == "[Decimal('9.90')]"
+
+
+def test_a_released_producer_fails_to_read_a_typed_result(released_python, queue):
+    with TaskWorker(queue):
+        (result := task(queue=queue, name=queue)(lambda: Decimal(1)).enqueue()).get(PATIENCE)
+    reader = released_python("-c", f"import coterie.tasks; coterie.tasks.TaskResult({result.id!r}).get({PATIENCE})")
+    assert "JSONDecodeError" in reader.communicate(timeout=PATIENCE)[0]
 
 
 @pytest.mark.parametrize("version", ["0.4.0"])  # Later workers postpone an entry without using an attempt.

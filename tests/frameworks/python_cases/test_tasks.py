@@ -52,8 +52,8 @@ def test_invalid_calls_and_definitions(queue):
     for error, args in [(TypeError, []), (TypeError, [object()]), (ValueError, [float("nan")]), (coterie.Limit, ["x" * (1 << 20)])]:
         with pytest.raises(error):
             single.enqueue(*args)
-    with pytest.raises(TypeError, match="task test_tasks.echo: .*UUID.* to strings"):
-        echo.enqueue(uuid.uuid4())
+    with pytest.raises(TypeError, match="task test_tasks.echo: .*set.*pass JSON values"):
+        echo.enqueue(uuid.uuid4(), {1})
     for options in [{"retries": -1}, {"backoff": -1}, {"retry_on": [OSError]}, {"zone": "UTC"}, {"cron": "often"},
                     {"cron": "* * * * *", "every": 1}, {"name": echo.name}]:
         with pytest.raises(coterie.BadArgument):

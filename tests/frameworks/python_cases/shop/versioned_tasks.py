@@ -8,3 +8,9 @@ def succeed_in(attempt):
     if current_task().attempt < attempt:
         raise OSError(f"attempt {current_task().attempt}")
     return current_task().attempt
+
+
+@task(retries=3, backoff=0)
+def describe(value):
+    print("describing", ascii(value))
+    return repr(value)

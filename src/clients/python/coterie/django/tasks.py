@@ -26,9 +26,10 @@ from .. import EntryStatus, tasks
 from .._callers import ASYNC, Caller, blocking
 from .._core.services.failures import traceback_of
 from .._workarounds import current_attempt, last_failure
-from ..tasks._entries import add_entry, parse_message, to_json
+from ..tasks._encoding import encode
+from ..tasks._entries import add_entry, parse_message
 from ..tasks._execution import (
-    UNKNOWN_TASK, Handler, RetryPolicy, RunCoroutine, UnstorableResult, is_final, log, result_json)
+    UNKNOWN_TASK, Handler, RetryPolicy, RunCoroutine, UnstorableResult, is_final, log, result_text)
 from ._overrides import HonorsOverrides
 
 _STATUS_BY_STATE = {
@@ -41,6 +42,7 @@ class CoterieBackend(HonorsOverrides, BaseTaskBackend):
     """Stores tasks in the coterie queues that QUEUES names, for `manage.py coterie_worker`.
 
     OPTIONS accepts `retries`, `backoff`, `max_backoff` and `retry_on` of `coterie.tasks.task`.
+    Django restricts arguments and results to plain JSON.
     """
 
     supports_async_task = True
@@ -75,7 +77,7 @@ class CoterieBackend(HonorsOverrides, BaseTaskBackend):
             "run_after": run_after and run_after.isoformat(),
             "enqueued_at": timezone.now().isoformat()}})
         entry = await add_entry(
-            caller, task.queue_name, task.module_path, to_json(message), self._policy.attempts,
+            caller, task.queue_name, task.module_path, encode(message), self._policy.attempts,
             priority=_queue_priority(task.priority),
             not_before=run_after and run_after.astimezone())  # It is naive without USE_TZ.
         return self._ready_result(task, f"{task.queue_name}:{entry}", message)
@@ -140,7 +142,7 @@ class CoterieBackend(HonorsOverrides, BaseTaskBackend):
         leading = [TaskContext(task_result=result)] if task.takes_context else []
         try:
             value = task.func(*leading, *result.args, **result.kwargs)
-            stored = result_json(run_coroutine(value) if inspect.iscoroutine(value) else value,
+            stored = result_text(run_coroutine(value) if inspect.iscoroutine(value) else value,
                                  normalize_json)
             if context.delivery._has_timed_out():
                 raise TimeoutError("the task returned after the queue's handler timeout")

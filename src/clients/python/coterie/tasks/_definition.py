@@ -15,8 +15,9 @@ from .. import BadArgument, Duration, Exists, Indeterminate, NewTask, Unavailabl
 from .._callers import ASYNC, Caller, blocking
 from .._core.common.shapes import parse
 from .._core.services.queue_codec import key_text
-from ._entries import add_entry, to_json
-from ._execution import Handler, RetryPolicy, RunCoroutine, TaskContext, result_json
+from ._encoding import encode
+from ._entries import add_entry
+from ._execution import Handler, RetryPolicy, RunCoroutine, TaskContext, result_text
 from ._results import FailedTask, TaskResult
 
 R = TypeVar("R")
@@ -69,9 +70,9 @@ class TaskFunction(Generic[P, R]):
     def enqueue(self, /, *args: Any, **kwargs: Any) -> TaskResult[Any]:
         """Adds a call of the function to its queue, and returns once that is durable.
 
-        Raises TypeError if the arguments do not fit the function or are not JSON-serializable, and
-        Limit if they exceed 1 MiB or the queue is full. Raises Exists if another task of the queue
-        has used the idempotency key.
+        The arguments can contain JSON values, UUIDs, datetimes, dates and decimals. Raises
+        TypeError for other types or if they do not fit the function, and Limit if they exceed 1 MiB
+        or the queue is full. Raises Exists if another task of the queue has used the key.
         """
         return blocking(self._add, self._message(args, kwargs))
 
@@ -102,7 +103,7 @@ class TaskFunction(Generic[P, R]):
         """Returns a call of the function as an entry for the queue `self.queue`, without adding it.
 
         Pass it to Enqueue in a transaction, or to `Queue.add_all`. It has the options of `using`.
-        Raises TypeError if the arguments do not fit the function or are not JSON-serializable.
+        Raises TypeError as `enqueue` does.
         """
         return self._entry(self._message(args, kwargs))
 
@@ -130,10 +131,10 @@ class TaskFunction(Generic[P, R]):
     def _message(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:
         self._check_arguments(args, kwargs)
         try:
-            return to_json({"args": args, "kwargs": kwargs})
+            return encode({"args": args, "kwargs": kwargs})
         except TypeError as error:
-            raise TypeError(f"invalid arguments for task {self.name}: {error}; convert UUIDs, "
-                            "decimals and dates to strings, and pass a model's id") from None
+            raise TypeError(f"invalid arguments for task {self.name}: {error}; pass JSON values, "
+                            "UUIDs, datetimes, dates and decimals, e.g. a model's id") from None
 
     def _entry(self, message: str) -> NewTask:
         return NewTask(message, self.name, attempts=self._policy.attempts, **self._entry_options)
@@ -186,7 +187,7 @@ class TaskFunction(Generic[P, R]):
             failed = message.get("failed_task")
             leading = [parse(FailedTask, failed)] if failed else []
             value = function(*leading, *message["args"], **message["kwargs"])
-            return result_json(run_coroutine(value) if inspect.iscoroutine(value) else value)
+            return result_text(run_coroutine(value) if inspect.iscoroutine(value) else value)
 
         function: Callable[..., R] = self._function
         return Handler(call, self._policy, self._entry_options.get("handler_timeout"))

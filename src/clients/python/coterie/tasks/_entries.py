@@ -1,20 +1,20 @@
 """How tasks are stored in a queue.
 
-An entry's type is the task's name, and its message is a JSON object with "args" and "kwargs". Its
-`attempts` are the task's retries plus one. The call of an `on_failure` hook also has the member
-"failed_task", with the fields of FailedTask.
+An entry's type is the task's name, and its message is an object with "args" and "kwargs", in the
+format of `_encoding`. Its `attempts` are the task's retries plus one. The call of an `on_failure`
+hook also has the member "failed_task", with the fields of FailedTask.
 """
 
 from __future__ import annotations
 
 import functools
-import json
 from typing import Any
 
 from .. import Failure, NotFound, QueueEntry, aio
 from .._callers import Caller
 from .._core.services.failures import message_of, traceback_of
 from .._workarounds import UNLIMITED_ATTEMPTS, at_level_6
+from ._encoding import decode
 
 RESULT_TTL = 24 * 3600
 MAX_MESSAGE = 1 << 20
@@ -45,16 +45,10 @@ async def _needs_result_ttl(queue: aio.Queue) -> bool:
     return not is_used and not (info.controls and info.controls.result_ttl)
 
 
-def to_json(value: object) -> str:
-    """Raises TypeError or ValueError if JSON cannot represent the value."""
-    text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
-    return _utf8(text).decode()
-
-
 def parse_message(entry: QueueEntry) -> dict[str, Any]:
     """Returns the entry's message with defaults filled in, or raises ValueError."""
     try:
-        message: dict[str, Any] = {"args": [], "kwargs": {}, **json.loads(entry.body)}
+        message: dict[str, Any] = {"args": [], "kwargs": {}, **decode(entry.body)}
         if isinstance(message["args"], list) and isinstance(message["kwargs"], dict):
             return message
     except (TypeError, ValueError, RecursionError):

@@ -18,7 +18,8 @@ from .._core.services.failures import failure_of, traceback_of
 from .._workarounds import (
     UNLIMITED_ATTEMPTS, counted_error, current_attempt, follows_timeout, last_failure,
     postponements)
-from ._entries import describe, parse_message, to_json
+from ._encoding import encode
+from ._entries import describe, parse_message
 from ._fork_server import ending_forks
 from ._signals import WaitForStop, stop_check
 
@@ -103,7 +104,7 @@ class RetryPolicy:
 class Handler:
     """The code of a task. `call` receives the context and the entry's parsed message.
 
-    It returns the value of `result_json`.
+    It returns the value of `result_text`.
     """
 
     call: Callable[[TaskContext, dict[str, Any]], str]
@@ -130,9 +131,9 @@ class UnstorableResult(Exception):
         self.error = error
 
 
-def result_json(value: object, normalize: Callable[[object], object] = lambda value: value) -> str:
+def result_text(value: object, normalize: Callable[[object], object] = lambda value: value) -> str:
     try:
-        return to_json(normalize(value))
+        return encode(normalize(value))
     except Exception as error:
         raise UnstorableResult(error) from error
 

@@ -10,7 +10,8 @@ from .. import BadArgument, Cluster, Complete, Enqueue, Error, FailureNotice, Li
 from .._core.common.native import Latch
 from .._workarounds import lacks_level_7, last_failure
 from ._definition import registry
-from ._entries import MAX_MESSAGE, parse_message, to_json
+from ._encoding import encode
+from ._entries import MAX_MESSAGE, parse_message
 from ._execution import (
     MAX_POSTPONEMENT_DELAY, UNKNOWN_TASK, FindHandler, label, log, postponement_delay)
 from ._results import FailedTask
@@ -128,8 +129,8 @@ class FailureHooks:
 
 
 def _call_of(failure: FailedTask, message: dict[str, Any]) -> str:
-    text = to_json({"args": message["args"], "kwargs": message["kwargs"],
-                    "failed_task": asdict(failure)})
+    text = encode({"args": message["args"], "kwargs": message["kwargs"],
+                   "failed_task": asdict(failure)})
     if len(text.encode()) > MAX_MESSAGE:
         raise BadArgument(f"cannot enqueue the on_failure hook of task {failure.name} "
                           f"({failure.id}): its arguments and the error exceed 1 MiB")

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import dataclass
 from typing import Any, Generator, Generic, Literal, TypeVar, cast
 
 from .. import BadArgument, Duration, EntryStatus, Error, Failure, Limit
 from .._callers import ASYNC, Caller, blocking
 from .._workarounds import last_failure
+from ._encoding import decode
 from ._entries import prepare_queue
 
 R = TypeVar("R", covariant=True)
@@ -116,4 +116,4 @@ class TaskResult(Generic[R]):
             raise error
         if not status.result and status.error:
             raise Limit(f"task {status.type} ({self.id}) succeeded, but {status.error}")
-        return cast(R, json.loads(status.result or "null"))
+        return cast(R, decode(status.result or b"null"))
