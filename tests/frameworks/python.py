@@ -3,7 +3,7 @@
 
 usage: COTERIE=path/to/coterie python.py [--long] [PYTEST_OPTION...]
 
---long adds the expensive cases, and those for Django 6 and OpenTelemetry, which it installs temporarily from conda-forge.
+--long adds the expensive cases, and those for Python 3.14, Django 6 and OpenTelemetry, which it installs temporarily from conda-forge.
 To test another Django version, run this script with a Python that has it and pytest.
 The cases with released versions take their clients from git, and the nodes of 0.4.0 and 0.6.0 from COTERIE_RELEASED.
 tests/clients/python.py runs the linter and the type checker on the package itself.
@@ -21,7 +21,7 @@ CASES = HERE / "python_cases"
 SOURCE = HERE.parents[1] / "src/clients/python"
 EXAMPLES = sorted((HERE.parents[1] / "docs/examples").glob("*.py"))
 CONDA_CASES = ["test_django_tasks.py", "test_django_results.py", "test_tracing.py", "test_fastapi.py", "test_managed_node.py",
-               "test_async_calls.py"]
+               "test_async_calls.py", "test_task_definitions.py"]
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parent / "integration"))
@@ -52,10 +52,10 @@ def released_parts(folder: pathlib.Path) -> dict[str, str]:
 
 def run_with_conda_packages(folder: str, cases: pathlib.Path, env: dict[str, str]) -> int:
     if not shutil.which("micromamba"):
-        print("skipped: the cases for Django 6 and OpenTelemetry need micromamba")
+        print("skipped: the cases for Python 3.14, Django 6 and OpenTelemetry need micromamba")
         return 0
     subprocess.run(["micromamba", "create", "--yes", "--quiet", "--prefix", f"{folder}/conda", "--override-channels", "--channel", "conda-forge",
-                    "python=3.13", "django>=6", "opentelemetry-sdk", "pytest", "fastapi", "uvicorn", "httpx"], check=True)
+                    "python=3.14", "django>=6", "opentelemetry-sdk", "pytest", "fastapi", "uvicorn", "httpx"], check=True)
     return subprocess.run([f"{folder}/conda/bin/python", "-m", "pytest", f"--basetemp={folder}/tmp", *CONDA_CASES], cwd=cases, env=env).returncode
 
 

@@ -2,6 +2,7 @@
 
 import json
 import logging
+import sys
 import threading
 from datetime import datetime, timedelta, timezone
 from unittest import mock
@@ -124,3 +125,44 @@ def test_entries_for_a_chain_and_a_fan_out(client, queue):
         worker.wait_until_idle(PATIENCE)
     assert [(one.result, one.group) for one in client.queue(queue).entries(coterie.EntryFilter(type=double.name))] == [
         (b"2", None), (b"4", None), (b"42", "chained")]
+
+
+@pytest.mark.parametrize("cron", ["@hourly", "@daily", "@weekly", "@monthly", "@yearly"])
+def test_a_cron_macro(client, queue, cron):
+    task(queue=queue, name=queue, cron=cron, zone="Europe/Berlin")(lambda: None)
+    with TaskWorker(queue):
+        client.jobs.run(f"{queue}/{queue}")
+        assert until(lambda: next(client.queue(queue).entries(coterie.EntryFilter(states="completed")), None)).type == queue
+
+
+@pytest.mark.skipif(sys.version_info < (3, 14), reason="annotations are lazy since Python 3.14")
+def test_annotations_may_name_what_only_type_checkers_import(queue):
+    @task(queue=queue)
+    def annotated(value: Missing, other: Missing.Inner | None = None) -> list[Missing]:  # noqa: F821
+        return [value]
+
+    with pytest.raises(TypeError, match="value"):
+        annotated.enqueue()
+    with TaskWorker(queue):
+        assert annotated.enqueue(1).get(PATIENCE) == [1]
+
+
+def test_a_task_that_postpones_itself_logs_no_warning(queue, caplog):
+    @task(queue=queue)
+    def patient():
+        if not running_task().delivery.postponements:
+            return running_task().delivery.postpone(0.01)
+        return running_task().attempt
+
+    with TaskWorker(queue):
+        assert (result := patient.enqueue()).get(PATIENCE) == 1
+    assert logged(caplog, result) == []
+
+
+def test_waiting_for_the_own_queue_is_logged_once(queue, caplog):
+    child = task(name=f"{queue}.child")(lambda: 1)
+    parent = task(queue=queue, name=queue)(lambda target: child.using(queue=target).enqueue().get(PATIENCE))
+    with TaskWorker([queue, f"{queue}.other"]):
+        for target, warnings in ((f"{queue}.other", 0), (queue, 1), (queue, 1)):
+            assert parent.enqueue(target).get(PATIENCE) == 1
+            assert caplog.text.count(f"task {queue} waits for a task of its own queue") == warnings

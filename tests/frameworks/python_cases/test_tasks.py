@@ -54,7 +54,7 @@ def test_invalid_calls_and_definitions(queue):
             single.enqueue(*args)
     with pytest.raises(TypeError, match="task test_tasks.echo: .*set.*pass JSON values"):
         echo.enqueue(uuid.uuid4(), {1})
-    for options in [{"retries": -1}, {"backoff": -1}, {"retry_on": [OSError]}, {"zone": "UTC"}, {"cron": "often"},
+    for options in [{"retries": -1}, {"backoff": -1}, {"retry_on": [OSError]}, {"zone": "UTC"},
                     {"cron": "* * * * *", "every": 1}, {"name": echo.name}]:
         with pytest.raises(coterie.BadArgument):
             task(**options)(lambda: None)
@@ -62,9 +62,12 @@ def test_invalid_calls_and_definitions(queue):
         task(every=1)(lambda value: None)
     with pytest.raises(coterie.BadArgument, match="time zone"):
         single.using(at=datetime.now())
-    task(queue=queue, name="bad.cron", cron="61 * * * *")(lambda: None)
-    with pytest.raises(coterie.BadArgument, match="cannot schedule bad.cron"), TaskWorker(queue):
-        pass
+    with pytest.raises(coterie.BadArgument, match="invalid expires.*timedelta"):
+        single.using(expires=datetime.now(timezone.utc))
+    for cron in ("61 * * * *", "often", "@reboot"):
+        task(queue=queue, name="bad.cron", cron=cron)(lambda: None)
+        with pytest.raises(coterie.BadArgument, match="cannot schedule bad.cron"), TaskWorker(queue):
+            pass
 
 
 def test_retries_exceed_the_queue_default_and_restart_for_a_dead_letter(client, queue):

@@ -47,8 +47,7 @@ class TaskFunction(Generic[P, R]):
         self.name = name
         self.queue = queue
         self._function = function
-        # Another decorator may supply arguments, so only the outermost signature is binding.
-        self._signature = inspect.signature(function, follow_wrapped=False)
+        self._signature = _signature_of(function)
         self._policy = policy
         self._schedule = schedule
         self._entry_options = entry_options
@@ -119,6 +118,8 @@ class TaskFunction(Generic[P, R]):
         """
         if at and (delay is not None or at.utcoffset() is None):
             raise BadArgument(f"invalid time {at}: give it a time zone, and do not pass `delay`")
+        if isinstance(expires, datetime):
+            raise BadArgument(f"invalid expires {expires}: pass seconds or a timedelta, not a time")
         changed = copy.copy(self)
         changed.queue = queue or self.queue
         changed._database = database or self._database
@@ -234,9 +235,6 @@ def task(function: Any = None, /, *, name: str | None = None, queue: str = "defa
     if set(schedule) not in (set(), {"cron"}, {"cron", "zone"}, {"every"}):
         raise BadArgument(f"invalid schedule {schedule}: pass `cron` with an optional `zone`, "
                           "or pass `every`")
-    if cron is not None and not 5 <= len(str(cron).split()) <= 7:  # A node checks the fields.
-        raise BadArgument(f"invalid cron expression {cron!r}: use five fields as in a crontab, or "
-                          "six or seven as in Quartz")
 
     def register(function: Callable[P, R]) -> TaskFunction[P, R]:
         defined = TaskFunction(function, name or _path_of(function), queue, policy, schedule,
@@ -263,6 +261,16 @@ def task_queues() -> set[str]:
 
 def _given(**options: Any) -> dict[str, Any]:
     return {name: value for name, value in options.items() if value is not None}
+
+
+def _signature_of(function: Callable[..., Any]) -> inspect.Signature:
+    """Another decorator may supply arguments, so only the outermost signature is binding."""
+    if sys.version_info >= (3, 14):  # An annotation may name what only type checkers import.
+        from annotationlib import Format
+
+        return inspect.signature(function, follow_wrapped=False,
+                                 annotation_format=Format.FORWARDREF)
+    return inspect.signature(function, follow_wrapped=False)
 
 
 def _path_of(function: Callable[..., Any]) -> str:

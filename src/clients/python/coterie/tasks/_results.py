@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from dataclasses import dataclass
 from typing import Any, Generator, Generic, Literal, TypeVar, cast
 
@@ -10,6 +11,7 @@ from .._callers import ASYNC, Caller, blocking
 from .._workarounds import last_failure
 from ._encoding import decode
 from ._entries import prepare_queue
+from ._execution import current_task, log
 
 R = TypeVar("R", covariant=True)
 
@@ -98,6 +100,8 @@ class TaskResult(Generic[R]):
             return self._value_of(await caller.call(
                 lambda client: client.queue(self._queue).wait(self._entry, timeout)))
 
+        if (running := current_task()) and running.delivery.queue == self._queue:
+            _warn_of_deadlock(running.delivery.type)
         try:
             return await wait()
         except BadArgument:  # The queue keeps no results until its first worker has started.
@@ -117,3 +121,10 @@ class TaskResult(Generic[R]):
         if not status.result and status.error:
             raise Limit(f"task {status.type} ({self.id}) succeeded, but {status.error}")
         return cast(R, decode(status.result or b"null"))
+
+
+@functools.lru_cache(maxsize=1000)
+def _warn_of_deadlock(name: str) -> None:
+    """Logs once for each task. The wait is allowed, because it succeeds while a slot is free."""
+    log.warning("task %s waits for a task of its own queue, which deadlocks once all slots do so: "
+                "use another queue, or chain the tasks", name)

@@ -303,10 +303,11 @@ class TaskWorker:
         self._declare_again(delivery.queue)  # Otherwise, this task's result might not be kept.
         try:
             if self._is_finishing:  # The stream may not know yet.
-                delivery.requeue()
-            else:
-                execute(delivery, find_handler, run_as_defined,
-                        self._stopping.explains_failure)(delivery)
+                return delivery.requeue()
+            report = execute(delivery, find_handler, run_as_defined,
+                             self._stopping.explains_failure)
+            if not delivery._piece.is_settled:  # The task may have reported its own outcome.
+                report(delivery)
         except LockLost as error:
             log.warning("the outcome of %s was ignored: %s", label(delivery), error)
 
