@@ -71,7 +71,8 @@ def main():
         # Child processes share the bytecode of these copies, and the source tree stays clean.
         cases = shutil.copytree(CASES, pathlib.Path(folder, "cases"))
         shutil.copytree(SOURCE / "coterie", cases / "coterie")
-        shutil.copy(HERE.parents[1] / "docs/how-to/python-applications.md", cases)
+        for page in ("python-applications.md", "install.md"):
+            shutil.copy(HERE.parents[1] / "docs/how-to" / page, cases)
         for example in EXAMPLES:
             shutil.copy(example, cases)
         env = {**os.environ, "COTERIE_BIN": os.path.abspath(os.environ["COTERIE"]), "PYTHONDONTWRITEBYTECODE": "", "XDG_STATE_HOME": f"{folder}/state",

@@ -109,6 +109,9 @@ def start(*, client: Mapping[str, Any] | None = None, start_timeout: Duration = 
     `client` holds the arguments of `connect`. Its `nodes` are fallbacks for the managed node, and
     COTERIE_API is ignored. The default name of the instance is the node's name.
 
+    A node runs only on Linux. If COTERIE_EXTERNAL_NODE is set, this function instead connects to
+    that address with COTERIE_TOKEN and COTERIE_CA, and ignores `settings`.
+
     Raises BadArgument for an invalid setting, and StartFailed if the program is missing, or if the
     node fails or is not ready within `start_timeout` seconds. It does not wait for other machines.
     """

@@ -10,6 +10,7 @@ from .._core.common.shapes import ms
 from .._core.managed.attachment import Attachment
 from .._core.managed.caller import calling_file
 from .._core.managed.command import Invocation
+from .._core.managed.program import external_node
 from .._core.managed.settings import settings_line
 from .._core.services import exits
 from .._core.services.finding import listed
@@ -44,6 +45,8 @@ def start_for(caller: str | None, client: Mapping[str, Any] | None, start_timeou
                                   f"{', '.join(_CLIENT_OPTIONS)}, or pass it outside client")
         fallbacks = listed(options.pop("nodes", None) or [])
         line = settings_line(settings, _CLIENT_OPTIONS)
+        if external := external_node():
+            return await connect(external, **{**options, "token": None, "ca": None})
         if os.environ.get(TESTING):
             fallbacks, line, options["token"] = [], b"{}", ""
         attachment = Attachment(Invocation.here(line, ms(start_timeout) or 1, caller))

@@ -15,11 +15,11 @@ from .. import _shared
 from .._blocking.cluster import Cluster, connect
 from .._core.common.clock import monotonic
 from .._core.common.shapes import in_seconds
-from .._core.managed.program import find_program
+from .._core.managed.program import EXTERNAL_NODE, external_node, find_program
 from ..aio._start import TESTING
 from ..errors import BadArgument, Closed, Unavailable
 from ..records import Duration
-from ._node import LocalNode
+from ._node import ExternalNode, LocalNode
 from ._ports import reserve_port
 
 T = TypeVar("T")
@@ -27,6 +27,7 @@ T = TypeVar("T")
 _MAX_TMPDIR = 50  # A longer path leaves too few of a Unix socket address's 107 bytes.
 _POLL_INTERVAL = 0.01
 _LOG_TAIL = 4000
+_CREDENTIALS = ("COTERIE_TOKEN", "COTERIE_CA")
 
 
 class LocalCluster:
@@ -41,6 +42,10 @@ class LocalCluster:
     With `managed=True`, `env` and `as_default` also make `coterie.start` share the first node,
     unless the call sets `data` itself. With `managed="always"`, they do so whatever its settings.
     The cluster keeps control of that node.
+
+    If COTERIE_EXTERNAL_NODE is set, the cluster starts nothing and stands for that node, which it
+    reaches with COTERIE_TOKEN and COTERIE_CA. It neither empties nor stops the node. Several nodes
+    and `args` then raise BadArgument, and the node's methods raise RuntimeError.
     """
 
     def __init__(self, nodes: int = 1, *, args: Sequence[str] = (),
@@ -48,23 +53,41 @@ class LocalCluster:
         if nodes not in (1, 3, 5):
             raise BadArgument(f"invalid number of nodes {nodes!r}: use 1, 3 or 5")
         self._name, self._managed = f"test-{secrets.token_hex(8)}", managed
-        program = find_program(FileNotFoundError)
-        command = [program, "run", "--cluster", self._name, "--no-busy-wait", *args]
+        self._external = external_node()
+        if self._external and (nodes > 1 or args):
+            raise BadArgument(f"cannot start several nodes or pass args while {EXTERNAL_NODE} is "
+                              "set: run this test on Linux, without that variable")
+        self._credentials = {name: os.environ[name] for name in _CREDENTIALS
+                             if self._external and name in os.environ}
         self.nodes: list[LocalNode] = []
         self._timeout = in_seconds(timeout)
         self._owner = os.getpid()
         self._probes: dict[LocalNode, Cluster] = {}
         self._cleanup = contextlib.ExitStack()
         is_short = len(os.fsencode(os.path.realpath(tempfile.gettempdir()))) <= _MAX_TMPDIR
-        self.directory = Path(tempfile.mkdtemp("", "coterie-test-", None if is_short else "/tmp"))
+        parent = None if is_short or self._external else "/tmp"
+        self.directory = Path(tempfile.mkdtemp("", "coterie-test-", parent))
         self._cleanup.callback(shutil.rmtree, self.directory, ignore_errors=True)
         try:
-            self._start(nodes, command)
+            if self._external:
+                self._use_external(self._external)
+            else:
+                self._start(nodes, args)
         except BaseException:
             self.close()
             raise
 
-    def _start(self, count: int, command: list[str]) -> None:
+    def _use_external(self, address: str) -> None:
+        self.nodes.append(node := ExternalNode("", address))
+        self._probes[node] = self.connect(timeout=self._timeout, sessions=False)
+        try:
+            node.name = self._probes[node].status().node
+        except Unavailable as error:
+            raise Unavailable(f"cannot reach the node in {EXTERNAL_NODE}: {error}") from error
+
+    def _start(self, count: int, args: Sequence[str]) -> None:
+        program = find_program(FileNotFoundError)
+        command = [program, "run", "--cluster", self._name, "--no-busy-wait", *args]
         if count == 1:  # On a fixed port, the node would first look for an existing cluster.
             binds, forming = ["127.0.0.1:0"], ["--bootstrap", "single"]
         else:
@@ -91,6 +114,8 @@ class LocalCluster:
         """A complete environment in which child processes and the CLI use these nodes."""
         env = {**_environment_without_settings(), "COTERIE_API": ",".join(self.addresses),
                "COTERIE_NODE": self.nodes[0].address}
+        if self._external:
+            return {**env, **self._credentials, EXTERNAL_NODE: self._external}
         if self._managed == "always":
             env[TESTING] = "1"
         if self._managed:
@@ -105,8 +130,9 @@ class LocalCluster:
         """
         if not self.directory.exists():
             raise Closed("cannot connect: the LocalCluster is closed")
-        options = {"token": "", "application": "default", "instance": "", "sessions": True,
-                   **options}
+        options = {"token": self._credentials.get("COTERIE_TOKEN", ""),
+                   "ca": self._credentials.get("COTERIE_CA"), "application": "default",
+                   "instance": "", "sessions": True, **options}
         addresses = [node.address for node in nodes or self.nodes]
         return self._cleanup.enter_context(connect(addresses, **options))
 
@@ -139,7 +165,7 @@ class LocalCluster:
         return self._wait_for("a leader", agreed)
 
     def close(self) -> None:
-        """Closes the clients from `connect`, kills the nodes and deletes their data."""
+        """Closes the clients from `connect`, kills the nodes it started and deletes their data."""
         if os.getpid() == self._owner:
             for node in self.nodes:
                 with contextlib.suppress(RuntimeError):
@@ -178,7 +204,8 @@ class LocalCluster:
         raise self._failure(f"timed out after {self._timeout} s while waiting for {goal}")
 
     def _failure(self, reason: str) -> Unavailable:
-        logs = (f"Log of node {node.name}:\n{node.log()[-_LOG_TAIL:]}" for node in self.nodes)
+        logs = (f"Log of node {node.name}:\n{node.log()[-_LOG_TAIL:]}" for node in self.nodes
+                if not self._external)
         return Unavailable("\n\n".join([reason, *logs]))
 
 

@@ -1,4 +1,4 @@
-"""The process of one test node."""
+"""One node of a test cluster."""
 
 from __future__ import annotations
 
@@ -7,8 +7,9 @@ import os
 import signal
 import subprocess
 from pathlib import Path
-from typing import Callable, Mapping, Sequence
+from typing import Callable, Mapping, NoReturn, Sequence
 
+from .._core.managed.program import EXTERNAL_NODE
 from ..errors import Closed
 
 # The shell becomes the node, after starting a watchdog that reads a pipe from the test process.
@@ -97,3 +98,21 @@ class LocalNode:
 
     def _exit_status(self) -> int | None:
         return self._process.poll() if self._process else None
+
+
+class ExternalNode(LocalNode):
+    """The node at COTERIE_EXTERNAL_NODE. Its `address` is a URL, and its `pid` is None."""
+
+    def __init__(self, name: str, address: str) -> None:
+        self.name = name
+        self.address = address
+        self._process = None
+
+    def _refuse(self) -> NoReturn:
+        raise RuntimeError(f"cannot kill, restart, freeze or thaw the node at {self.address}, or "
+                           f"read its log: run this test on Linux, without {EXTERNAL_NODE}")
+
+    log = kill = restart = freeze = thaw = _refuse
+
+    def _should_respond(self) -> bool:
+        return True

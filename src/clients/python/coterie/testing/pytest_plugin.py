@@ -23,7 +23,8 @@ def pytest_configure(config: pytest.Config) -> None:
 def coterie_cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
     """A new LocalCluster, which is the default cluster during the test.
 
-    It has one node, unless the test has a marker such as `@pytest.mark.coterie(nodes=3)`.
+    It has one node, unless the test has a marker such as `@pytest.mark.coterie(nodes=3)`. With
+    COTERIE_EXTERNAL_NODE, all tests share that node and its data.
     """
     marker = request.node.get_closest_marker("coterie") or pytest.mark.coterie
     options: dict[str, Any] = {"managed": "always", **marker.kwargs}
