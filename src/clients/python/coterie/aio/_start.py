@@ -46,7 +46,8 @@ def start_for(caller: str | None, client: Mapping[str, Any] | None, start_timeou
         fallbacks = listed(options.pop("nodes", None) or [])
         line = settings_line(settings, _CLIENT_OPTIONS)
         if external := external_node():
-            return await connect(external, **{**options, "token": None, "ca": None})
+            options.update(token=None, ca=None)  # The environment has those of the external node.
+            return await connect(external, **options)
         if os.environ.get(TESTING):
             fallbacks, line, options["token"] = [], b"{}", ""
         attachment = Attachment(Invocation.here(line, ms(start_timeout) or 1, caller))
