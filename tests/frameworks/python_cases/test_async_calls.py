@@ -56,7 +56,7 @@ def cache(django_project):
 
 def test_tasks_and_their_results(queue):
     async def use():
-        result, cancelled = [await double.using(queue=queue, key=key).aenqueue(21) for key in (1, 2)]
+        result, cancelled = [await double.using(queue=queue, idempotency_key=key).aenqueue(21) for key in (1, 2)]
         with pytest.raises(coterie.Timeout):
             await result.aget(0)
         assert (await result.astatus()).state == "ready" and [await cancelled.acancel(), await cancelled.acancel()] == [True, False]

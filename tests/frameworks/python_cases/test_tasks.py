@@ -64,6 +64,8 @@ def test_invalid_calls_and_definitions(queue):
         single.using(at=datetime.now())
     with pytest.raises(coterie.BadArgument, match="invalid expires.*timedelta"):
         single.using(expires=datetime.now(timezone.utc))
+    with pytest.raises(coterie.BadArgument, match="pass only `idempotency_key`"):
+        single.using(key=1, idempotency_key=1)
     for cron in ("61 * * * *", "often", "@reboot"):
         task(queue=queue, name="bad.cron", cron=cron)(lambda: None)
         with pytest.raises(coterie.BadArgument, match="cannot schedule bad.cron"), TaskWorker(queue):

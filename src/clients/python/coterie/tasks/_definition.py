@@ -108,14 +108,21 @@ class TaskFunction(Generic[P, R]):
 
     def using(self, *, delay: Duration | None = None, at: datetime | None = None,
               queue: str | None = None, priority: int | None = None,
-              key: str | int | UUID | None = None, group: str | None = None,
+              idempotency_key: str | int | UUID | None = None, group: str | None = None,
               expires: Duration | None = None, traceparent: str | None = None,
-              database: str | None = None) -> TaskFunction[P, R]:
+              database: str | None = None,
+              key: str | int | UUID | None = None) -> TaskFunction[P, R]:
         """Returns a copy whose `enqueue` and `entry` use these options, which `Queue.add` explains.
 
         `at` is the entry's `not_before`: a timezone-aware alternative to `delay`. `database` is the
-        alias of the Django database whose transaction `enqueue_on_commit` waits for.
+        alias of the Django database whose transaction `enqueue_on_commit` waits for. `key` is the
+        deprecated name of `idempotency_key`.
         """
+        if key is None:
+            key = idempotency_key
+        elif idempotency_key is not None:
+            raise BadArgument("`key` is the older name of `idempotency_key`: pass only "
+                              "`idempotency_key`")
         if at and (delay is not None or at.utcoffset() is None):
             raise BadArgument(f"invalid time {at}: give it a time zone, and do not pass `delay`")
         if isinstance(expires, datetime):

@@ -66,7 +66,7 @@ def enqueue_run(function: TaskFunction[..., Any], run: Run) -> None:
             return
         log.warning("task %s missed its scheduled time, and is enqueued now", function.name)
     key = hashlib.sha256(f"{job} {scheduled}".encode()).hexdigest()
-    run.done(_enqueue_unless_waiting(function.using(key=key, group=function.name)))
+    run.done(_enqueue_unless_waiting(function.using(idempotency_key=key, group=function.name)))
 
 
 def _enqueue_unless_waiting(function: TaskFunction[..., Any]) -> str:
