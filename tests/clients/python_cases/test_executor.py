@@ -1,6 +1,7 @@
 """The asyncio client leaves the event loop's default executor to the application."""
 
 import asyncio
+import ssl
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -23,6 +24,16 @@ async def test_the_lifespan_and_directories_need_no_executor(nodes, monkeypatch)
     monkeypatch.setattr(coterie._shared, "_configured", {"nodes": nodes.folder / "a", **CLIENT})
     async with tasks.lifespan() as cluster:
         assert (await cluster.data_directory("tmp")).is_dir()
+
+
+async def test_resolving_a_host_name_needs_no_executor(nodes, cluster):
+    forbid_executor()
+    token = cluster.admin.add_token("by-name", "read")
+    trust = ssl.create_default_context(cafile=nodes.pem)
+    trust.check_hostname = False
+    async with coterie.aio.connect(nodes.url.replace("127.0.0.1", "localhost"), token=token,
+                                   ca=trust, **CLIENT) as by_name:
+        assert (await by_name.status()).node == "a"
 
 
 async def test_retrying_a_call_that_hangs_adds_no_thread():

@@ -1,4 +1,4 @@
-"""The event loop of the client's thread, which is independent of gevent and of thread pools."""
+"""The event loop of the client's thread, which is independent of gevent."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ import selectors
 from typing import Any
 
 from .._core.common import native
-from .._core.common.blocking_calls import call_in_thread
 from .._core.common.clock import monotonic
 
 
@@ -37,8 +36,3 @@ class Loop(asyncio.SelectorEventLoop):
 
     def time(self) -> float:
         return monotonic()
-
-    async def getaddrinfo(self, host: Any, port: Any, *, family: int = 0, type: int = 0,
-                          proto: int = 0, flags: int = 0) -> Any:
-        return await call_in_thread(native.original("socket", "getaddrinfo"), host, port, family,
-                                    type, proto, flags)

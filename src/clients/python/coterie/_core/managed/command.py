@@ -8,6 +8,7 @@ import importlib.util
 import json
 import os
 import subprocess
+import types
 from dataclasses import dataclass
 from typing import Any, Iterator
 
@@ -63,6 +64,9 @@ def _unpatched_subprocess() -> Any:
     assert spec and spec.loader
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
+    # Since 25.8.1, gevent leaves `os.close` to a hub, which never runs in the supervising thread.
+    unpatched = {**vars(os), "close": native.original("os", "close")}
+    setattr(module, "os", types.SimpleNamespace(**unpatched))
     return module
 
 

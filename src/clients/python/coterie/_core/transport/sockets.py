@@ -12,6 +12,7 @@ import weakref
 from typing import Any, Callable
 
 from ..common import native
+from ..common.blocking_calls import call_in_thread
 from ..common.waiting import within
 from .nodes import Node
 
@@ -53,13 +54,12 @@ async def connected(node: Node, timeout: float) -> socket.socket:
     """Raises OSError. The addresses of a host share the time."""
     if node.path:
         return await _connected(socket.AF_UNIX, node.socket_path(), timeout)
+    resolve = native.original("socket", "getaddrinfo")
     try:
-        found = native.original("socket", "getaddrinfo")(
-            node.host, node.port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
+        found = resolve(node.host, node.port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
     except socket.gaierror:
-        loop = asyncio.get_running_loop()
-        found = await within(timeout, loop.getaddrinfo(node.host, node.port,
-                                                       type=socket.SOCK_STREAM))
+        found = await within(timeout, call_in_thread(resolve, node.host, node.port,
+                                                     socket.AF_UNSPEC, socket.SOCK_STREAM))
     for family, _, _, _, address in found[:-1]:
         with contextlib.suppress(OSError):
             return await _connected(family, address, timeout / len(found))
