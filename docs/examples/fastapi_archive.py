@@ -53,7 +53,7 @@ app.router.lifespan_context = lifespan  # From FastAPI 0.93, write FastAPI(lifes
 @app.put("/documents/{name}", status_code=202)
 async def submit(name: UUID, text: str = Body(embed=True)) -> None:
     # The key makes it safe to repeat the request.
-    result = await archive.using(key=name).aenqueue(str(name), text)
+    result = await archive.using(idempotency_key=name).aenqueue(str(name), text)
     await app.state.cluster.values.put(f"archive/{name}", result.id, ttl=24 * 3600)
 
 

@@ -1,6 +1,7 @@
 """The asynchronous methods of tasks and of the Django back ends wait for the cluster without a thread pool."""
 
 import asyncio
+import contextvars
 import importlib
 import threading
 import uuid
@@ -96,16 +97,23 @@ def test_the_first_calls_share_the_creation_of_the_client(local, queue, monkeypa
     _shared.cluster().close()
 
 
-def test_the_middleware_of_aenqueue_runs_in_the_callers_thread(local, queue):
+def test_the_middleware_of_aenqueue_may_block(local, queue):
     class Middleware:
         def add(self, queue, entry):
-            seen.append(threading.current_thread())
-            seen.append((yield entry))
+            with pytest.raises(RuntimeError, match="no running event loop"):  # Django's ORM refuses to run on one.
+                asyncio.get_running_loop()
+            seen.append(request.get())
+            with threading.RLock():  # Only the same thread can release it.
+                seen.append((yield entry))
 
-    seen = []
+    async def enqueue():
+        request.set("the caller's context")
+        return await double.using(queue=queue).aenqueue(1)
+
+    seen, request = [], contextvars.ContextVar("request")
     with local.connect(middleware=[Middleware()]) as client, _shared.override(client):
-        result = run_without_threads(lambda: double.using(queue=queue).aenqueue(1))
-    assert seen == [threading.current_thread(), int(result.id.rpartition(":")[2])]
+        result = run_without_threads(enqueue)
+    assert seen == ["the caller's context", int(result.id.rpartition(":")[2])]
 
 
 @pytest.mark.parametrize("options", [{}, {"near_cache": {"max_entries": 9, "max_age": 60}}])

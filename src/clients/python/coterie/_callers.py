@@ -8,14 +8,11 @@ blocks instead of suspending, so the operation completes without an event loop.
 from __future__ import annotations
 
 import asyncio
-from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, TypeVar, cast
 
 from . import _shared, aio
 from ._blocking.cluster import Cluster
-from ._core.common import native
-from ._core.common.process import PerProcess
-from .records import NewTask
+from ._core.common.blocking_calls import call_in_thread
 
 T = TypeVar("T")
 
@@ -23,8 +20,6 @@ if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
 
     P = ParamSpec("P")
-
-_creating: PerProcess[list[Future[Cluster]]] = PerProcess([], lambda inherited: [])
 
 
 class Caller:
@@ -35,7 +30,7 @@ class Caller:
         if _shared.is_overridden() or (
                 (connected := _shared._connected) and connected[0] == _shared.options()):
             return _shared.cluster()
-        return await asyncio.wrap_future(_create_client())
+        return await call_in_thread(_shared.cluster)  # This may start a managed node.
 
     async def on_loop(self, function: Callable[[aio.Cluster], Awaitable[T]]) -> T:
         """Runs the function on the client's own event loop."""
@@ -50,12 +45,11 @@ class Caller:
         return await self.on_loop(function)
 
     async def add(self, name: str, message: str, **options: Any) -> int:
-        """Adds an entry to a queue. Middleware must not run on the client's own event loop."""
-        queue = (await self.client())._inner.queue(name)
-        with queue._adding([NewTask(message, **options)]) as adding:
-            adding.ids = [await self.on_loop(
-                lambda client: client.queue(name)._add(adding.entries[0]))]
-        return adding.ids[0]
+        """Adds an entry to a queue. Middleware may block, so it gets a thread of its own."""
+        shared = await self.client()
+        if any(hasattr(layer, "add") for layer in shared._inner._client.middleware):
+            return await call_in_thread(lambda: shared.queue(name).add(message, **options))
+        return await self.on_loop(lambda client: client.queue(name).add(message, **options))
 
 
 class _BlockingCaller(Caller):
@@ -86,28 +80,3 @@ def blocking(operation: Callable[Concatenate[Caller, P], Coroutine[Any, Any, T]]
     except StopIteration as finished:
         return cast(T, finished.value)
     raise AssertionError(f"{operation} has awaited something other than its Caller")
-
-
-def _create_client() -> Future[Cluster]:
-    """Creating the client may start a managed node, so concurrent callers share one thread."""
-    def create() -> None:
-        try:
-            try:
-                client = _shared.cluster()
-            finally:
-                creating.remove(future)
-            future.set_result(client)
-        except BaseException as error:
-            future.set_exception(error)
-
-    creating = _creating.get()
-    if started := creating[:1]:
-        return started[0]
-    future: Future[Cluster] = Future()
-    future.set_running_or_notify_cancel()  # One caller cannot cancel it for the others.
-    creating.append(future)
-    try:
-        native.start_thread(create)
-    except RuntimeError:  # Since Python 3.12, exit handlers cannot start threads.
-        create()
-    return future

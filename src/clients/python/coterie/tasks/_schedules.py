@@ -33,7 +33,7 @@ def declare_schedule(function: TaskFunction[..., Any], *, replace: bool) -> None
     name = job_name(function)
     with _naming(function):
         # A run waits only a minute for a worker, but its failure notification waits a day.
-        cluster().jobs.put(name, runner=name, rerun_if_lost=True, retries=5, retry_pause=5,
+        cluster().jobs.put(name, runner=name, rerun_if_lost=True, retries=5, retry_backoff=5,
                            on_overlap="allow", on_failure=name, catch_up=_CATCH_UP,
                            replace=replace, **function._schedule)
 
