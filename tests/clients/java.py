@@ -23,6 +23,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parent / "integration"))
 
+from java_names import check_names  # noqa: E402
 from nodes import COTERIE, check, cluster, eventually, finish  # noqa: E402
 from ports import free_ports  # noqa: E402
 
@@ -72,7 +73,7 @@ def need_tools() -> None:
 
 
 def check_layers(jar: pathlib.Path) -> None:
-    """Reads the compiled classes, so that it also sees dependencies without an import. A fixed order rules out cycles."""
+    """Reads the compiled classes, so that it also sees dependencies without an import. A fixed order rules out cycles of packages."""
     with zipfile.ZipFile(jar) as made:
         uses = {(name.rpartition("/")[0].replace("/", "."), used.decode().replace("/", "."))
                 for name in made.namelist() if name.endswith(".class") for used in re.findall(rb"(coterie(?:/[a-z]+)*)/[A-Z]", made.read(name))}
@@ -88,7 +89,10 @@ def build(folder: pathlib.Path) -> pathlib.Path:
     with zipfile.ZipFile(jar) as made:
         check("it has the licence, and the pom its version", "META-INF/LICENSE" in made.namelist()
               and f"<version>{version}</version>" in (SOURCE / "pom.xml").read_text(), made.namelist())
+        deprecated = [name for name in made.namelist() if b"Deprecated" in made.read(name)]
+        check("it deprecates nothing, which would fail a released program's build with -Werror", not deprecated, deprecated)
     check_layers(jar)
+    check_names()
     whole, *parts = re.findall(r"```java\n(.*?)```", (SOURCE / "README.md").read_text(), re.S)
     (folder / "Hello.java").write_text(whole)
     # The example of a production node is only compiled.
@@ -181,7 +185,7 @@ def main() -> None:
     chosen = sys.argv[1:]
     if not set(chosen) <= set(CLASSES):
         sys.exit("the test classes are " + ", ".join(CLASSES))
-    for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA", "COTERIE_APP", "COTERIE_INSTANCE", "COTERIE_SESSIONS"):
+    for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA", "COTERIE_APP", "COTERIE_INSTANCE", "COTERIE_SESSIONS", "COTERIE_EXTERNAL_NODE"):
         os.environ.pop(name, None)
     with tempfile.TemporaryDirectory(prefix="coterie-java-") as name, concurrent.futures.ThreadPoolExecutor() as beside:
         folder = pathlib.Path(name)

@@ -53,7 +53,7 @@ final class QueuesTest extends Fixture {
     var queue = a.queue("limited");
     queue.configure(new QueueOptions().maxEntries(2).maxBytes(1000).dedupWindow(SOON));
     isFullFor("limited", "x".repeat(2000));
-    long first = queue.add(new QueueItem("entry").key("k"));
+    long first = queue.add(new QueueItem("entry").idempotencyKey("k"));
     eventually(() -> queue.add(new QueueItem("entry").key("k")) != first);
     isFullFor("limited", "third");
   }

@@ -493,7 +493,7 @@ public final class Driver {
   private QueueItem queueItem() {
     var item = r.has("hex") ? QueueItem.ofBytes(HexFormat.of().parseHex(r.text("hex")))
         : new QueueItem(r.text("message"));
-    r.optionalText("key").ifPresent(item::key);
+    r.optionalText("key").ifPresent(item::idempotencyKey);
     r.optionalText("type").ifPresent(item::type);
     r.optionalText("group").ifPresent(item::group);
     r.optionalText("traceparent").ifPresent(item::traceparent);

@@ -218,7 +218,7 @@ public final class Caches {
     tell(cache, null, Objects.requireNonNull(tag, "tag"), false);
   }
 
-  /** Alias of {@link #invalidateTagged}. */
+  /** Superseded by {@link #invalidateTagged}. */
   public void invalidateMarked(String cache, String tag) {
     invalidateTagged(cache, tag);
   }

@@ -164,7 +164,7 @@ public final class Coterie implements AutoCloseable {
     return new Journal(client, name);
   }
 
-  /** Returns the older form of the journal API. Use {@link #journal} in new code. */
+  /** Superseded by {@link #journal}. */
   public Journals journals() {
     return new Journals(client);
   }

@@ -40,7 +40,7 @@ public final class Election {
     return standing(label, null).acquire();
   }
 
-  /** Alias of {@link #campaign}. */
+  /** Superseded by {@link #campaign}. */
   public Hold stand(String label) throws InterruptedException {
     return campaign(label);
   }
@@ -56,7 +56,7 @@ public final class Election {
     return standing(label, wait).tryAcquire();
   }
 
-  /** Alias of {@link #tryCampaign}. */
+  /** Superseded by {@link #tryCampaign}. */
   public Optional<Hold> tryStand(String label, Duration wait) throws InterruptedException {
     return tryCampaign(label, wait);
   }

@@ -105,7 +105,7 @@ public final class EntryStatus {
     return fields.time("due");
   }
 
-  /** Alias of {@link #readyAt}. */
+  /** Superseded by {@link #readyAt}. */
   public Optional<Instant> due() {
     return readyAt();
   }

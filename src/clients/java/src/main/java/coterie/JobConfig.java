@@ -70,12 +70,12 @@ public final class JobConfig {
   }
 
   /**
-   * Sets how the cron schedule handles daylight saving time. {@code gap} applies to times that are
-   * skipped when the clocks go forward, and {@code overlap} to times that occur twice when they go
-   * back.
+   * Sets how the cron schedule handles daylight saving time. {@code dstGap} applies to times that
+   * are skipped when the clocks go forward, and {@code dstOverlap} to times that occur twice when
+   * they go back.
    */
-  public JobConfig dst(DstGap gap, DstOverlap overlap) {
-    return with("dst_gap", gap).with("dst_overlap", overlap);
+  public JobConfig dst(DstGap dstGap, DstOverlap dstOverlap) {
+    return with("dst_gap", dstGap).with("dst_overlap", dstOverlap);
   }
 
   /** Skips these dates, e.g. {@code 2026-12-24}, or {@code 12-24} for every year. */
@@ -179,16 +179,16 @@ public final class JobConfig {
    * Sets what happens to runs that were missed, e.g. during an outage. A run that is overdue by
    * more than {@code catchUp} is always skipped.
    */
-  public JobConfig onMisfire(Misfire what, Duration catchUp) {
-    return with("on_misfire", what).with("catch_up_ms", catchUp);
+  public JobConfig onMisfire(Misfire misfire, Duration catchUp) {
+    return with("on_misfire", misfire).with("catch_up_ms", catchUp);
   }
 
   /**
    * Sets what happens if a run becomes due while the previous run is still in progress. By default,
    * the new run is skipped.
    */
-  public JobConfig onOverlap(Overlap what) {
-    return with("on_overlap", what);
+  public JobConfig onOverlap(Overlap overlap) {
+    return with("on_overlap", overlap);
   }
 
   /**
@@ -202,16 +202,16 @@ public final class JobConfig {
    * Delays the job's runs by up to this duration, so that jobs with the same schedule do not all
    * start at once.
    */
-  public JobConfig jitter(Duration most) {
-    return with("jitter_ms", most);
+  public JobConfig jitter(Duration maxDelay) {
+    return with("jitter_ms", maxDelay);
   }
 
   /**
-   * Retries a failed run up to {@code count} times. The backoff starts at {@code pause} and doubles
-   * each time.
+   * Retries a failed run up to {@code count} times. The delay starts at {@code retryBackoff} and
+   * doubles each time.
    */
-  public JobConfig retries(int count, Duration pause) {
-    return with("retries", count).with("retry_pause_ms", pause);
+  public JobConfig retries(int count, Duration retryBackoff) {
+    return with("retries", count).with("retry_pause_ms", retryBackoff);
   }
 
   /**

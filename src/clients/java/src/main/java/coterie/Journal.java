@@ -92,16 +92,17 @@ public final class Journal {
   /**
    * Appends the entries atomically and returns their ids once they are durable.
    *
-   * @param key an idempotency key, or null to generate one; a retry with the same key appends
-   *     nothing and returns the original ids
+   * @param idempotencyKey null to generate a key; a retry with the same key appends nothing and
+   *     returns the original ids
    * @param guard a lock that must still be held, or null
    * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held
    */
-  public List<Long> append(List<Item> items, String key, Guard guard) {
+  public List<Long> append(List<Item> items, String idempotencyKey, Guard guard) {
     var entries = items.stream()
         .map(item -> Map.of("type", item.type(), "message", item.message())).toList();
     var request = new Request("POST", "journals", name).option("batch", true)
-        .key(key == null ? UUID.randomUUID().toString() : key).json(Map.of("entries", entries));
+        .key(idempotencyKey == null ? UUID.randomUUID().toString() : idempotencyKey)
+        .json(Map.of("entries", entries));
     return calls.json(WriteOptions.guarded(request, guard).exactlyOnce()).numbers("ids");
   }
 

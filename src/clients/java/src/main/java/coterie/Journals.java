@@ -15,8 +15,8 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 
 /**
- * The older form of the journal API, which processes one batch of entries per call. Use
- * {@link Journal} in new code. This class is thread-safe.
+ * Superseded by {@link Journal}. This form suits a port of Confluence's batch loop, because it
+ * processes one batch per call, on the calling thread. This class is thread-safe.
  */
 public final class Journals {
   private static final String DEFAULT_CONSUMER = "default";
@@ -27,38 +27,38 @@ public final class Journals {
     this.client = client;
   }
 
-  /** Alias of {@link Journal#append(String, String)}. */
+  /** Superseded by {@link Journal#append(String, String)}. */
   public long enqueue(String journal, String type, String message) {
     return new Journal(client, journal).append(type, message);
   }
 
   /**
-   * Passes the journal's next batch of up to {@code most} entries to the processor, and saves the
-   * read position under the consumer name {@code default}. Returns the number of entries processed,
-   * or 0 if none arrive within one second.
+   * Superseded by {@link Journal#process}. Passes the journal's next batch to the processor, as the
+   * consumer {@code default}. Returns the number of entries processed. Without entries, it blocks
+   * for one second and returns 0.
    */
-  public int processEntries(String journal, int most,
+  public int processEntries(String journal, int batchSize,
       Function<List<Journal.Entry>, Result> processor) {
-    return processEntries(journal, DEFAULT_CONSUMER, most, Duration.ofSeconds(1), processor);
+    return processEntries(journal, DEFAULT_CONSUMER, batchSize, Duration.ofSeconds(1), processor);
   }
 
   /**
-   * Passes the journal's next batch of entries to the processor on the calling thread, and returns
-   * the number of entries processed. The read position is saved under the name {@code consumer}, as
-   * described for {@link Journal#process}. If the processor throws, the exception propagates
-   * and the batch is redelivered.
+   * Superseded by {@link Journal#process}. Passes the journal's next batch to the processor on the
+   * calling thread, and returns the number of entries processed. The read position is saved under
+   * the name {@code consumer}. If the processor throws, the exception propagates and the batch is
+   * redelivered.
    *
-   * @param most the maximum number of entries in the batch
+   * @param batchSize the maximum number of entries in the batch
    * @param wait how long to wait for entries before returning 0 without calling the processor
    * @throws GapException if entries were deleted before they were processed; each deleted range is
    *     reported once
    */
-  public int processEntries(String journal, String consumer, int most, Duration wait,
+  public int processEntries(String journal, String consumer, int batchSize, Duration wait,
       Function<List<Journal.Entry>, Result> processor) {
-    var request = new Journal(client, journal).processing(consumer, most);
+    var request = new Journal(client, journal).processing(consumer, batchSize);
     var cursor = InstanceCursor.find(client, journal, consumer);
     if (cursor.isPresent()) {
-      return cursor.get().process(most, wait, processor);
+      return cursor.get().process(batchSize, wait, processor);
     }
     var progress = client.useNodeCursor(new CursorTurn.Cursor(journal, consumer));
     var turn = new Turn(client, request);
@@ -82,19 +82,20 @@ public final class Journals {
   }
 
   /**
-   * Processes a batch like {@link #processEntries(String, int, Function)}, and returns the
-   * processor's own value. The result is empty if no entries arrived, or if that value is null.
+   * Superseded by {@link Journal#process}. Processes a batch like
+   * {@link #processEntries(String, int, Function)}, and returns the processor's own value. The
+   * result is empty if no entries arrived, or if that value is null.
    */
-  public <V> Optional<V> processEntriesAs(String journal, int most,
+  public <V> Optional<V> processEntriesAs(String journal, int batchSize,
       Function<List<Journal.Entry>, EntryProcessorResult<V>> processor) {
-    return processEntriesAs(journal, DEFAULT_CONSUMER, most, Duration.ofSeconds(1), processor);
+    return processEntriesAs(journal, DEFAULT_CONSUMER, batchSize, Duration.ofSeconds(1), processor);
   }
 
-  /** Does the same for any consumer, and waits up to {@code wait} for entries. */
-  public <V> Optional<V> processEntriesAs(String journal, String consumer, int most, Duration wait,
-      Function<List<Journal.Entry>, EntryProcessorResult<V>> processor) {
+  /** Superseded by {@link Journal#process}. This form takes a consumer and a time to wait. */
+  public <V> Optional<V> processEntriesAs(String journal, String consumer, int batchSize,
+      Duration wait, Function<List<Journal.Entry>, EntryProcessorResult<V>> processor) {
     var value = new AtomicReference<V>();
-    processEntries(journal, consumer, most, wait, entries -> {
+    processEntries(journal, consumer, batchSize, wait, entries -> {
       var outcome = processor.apply(entries);
       value.set(outcome.value());
       return outcome.result();
@@ -102,22 +103,22 @@ public final class Journals {
     return Optional.ofNullable(value.get());
   }
 
-  /** Alias of {@link Journal#waitVisible}. */
+  /** Superseded by {@link Journal#waitVisible}. */
   public boolean waitVisible(String journal, Duration timeout) {
     return new Journal(client, journal).waitVisible(timeout);
   }
 
-  /** Alias of {@link Journal#peek} for the consumer {@code default}. */
+  /** Superseded by {@link Journal#peek} for the consumer {@code default}. */
   public List<Journal.Entry> peek(String journal, int limit) {
     return new Journal(client, journal).peek(DEFAULT_CONSUMER, limit);
   }
 
-  /** Alias of {@link Journal#count} for the consumer {@code default}. */
+  /** Superseded by {@link Journal#count} for the consumer {@code default}. */
   public long countEntries(String journal) {
     return new Journal(client, journal).count(DEFAULT_CONSUMER);
   }
 
-  /** Alias of {@link Journal#reset} for the consumer {@code default}. */
+  /** Superseded by {@link Journal#reset} for the consumer {@code default}. */
   public void reset(String journal) {
     new Journal(client, journal).reset(DEFAULT_CONSUMER);
   }

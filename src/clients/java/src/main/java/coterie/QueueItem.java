@@ -64,8 +64,13 @@ public final class QueueItem {
    * Sets an idempotency key. Within the queue's deduplication window, adding an entry with the same
    * key adds nothing and returns the original id.
    */
-  public QueueItem key(String key) {
+  public QueueItem idempotencyKey(String key) {
     return with("key", key);
+  }
+
+  /** Superseded by {@link #idempotencyKey}. */
+  public QueueItem key(String key) {
+    return idempotencyKey(key);
   }
 
   /** Sets the entry's group. Entries with the same group are processed one at a time. */

@@ -17,14 +17,14 @@ public final class QueueOptions {
   }
 
   /**
-   * Sets the retry backoff, which doubles from {@code first} (default: 10 s) up to {@code longest}
-   * (default: 1 h). {@code longest} must be at least {@code first}.
+   * Sets the delay before a retry, which doubles from {@code backoff} (default: 10 s) up to
+   * {@code maxBackoff} (default: 1 h). {@code maxBackoff} must be at least {@code backoff}.
    */
-  public QueueOptions backoff(Duration first, Duration longest) {
-    return with("pause_ms", first).with("longest_pause_ms", longest);
+  public QueueOptions backoff(Duration backoff, Duration maxBackoff) {
+    return with("pause_ms", backoff).with("longest_pause_ms", maxBackoff);
   }
 
-  /** Alias of {@link #backoff}. */
+  /** Superseded by {@link #backoff}. */
   public QueueOptions pauses(Duration first, Duration longest) {
     return backoff(first, longest);
   }
@@ -34,7 +34,7 @@ public final class QueueOptions {
     return with("key_window_ms", span);
   }
 
-  /** Alias of {@link #dedupWindow}. */
+  /** Superseded by {@link #dedupWindow}. */
   public QueueOptions keyWindow(Duration span) {
     return dedupWindow(span);
   }
@@ -44,7 +44,7 @@ public final class QueueOptions {
     return with("most_entries", count);
   }
 
-  /** Alias of {@link #maxEntries}. */
+  /** Superseded by {@link #maxEntries}. */
   public QueueOptions mostEntries(long count) {
     return maxEntries(count);
   }
@@ -54,17 +54,17 @@ public final class QueueOptions {
     return with("most_bytes", count);
   }
 
-  /** Alias of {@link #maxBytes}. */
+  /** Superseded by {@link #maxBytes}. */
   public QueueOptions mostBytes(long count) {
     return maxBytes(count);
   }
 
   /**
-   * Makes the cluster report a warning if the queue is longer than {@code length} (default:
-   * 100,000) or a ready entry has waited longer than {@code age} (default: 1 h).
+   * Makes the cluster report a warning if the queue is longer than {@code warnLength} (default:
+   * 100,000) or a ready entry has waited longer than {@code warnAge} (default: 1 h).
    */
-  public QueueOptions warnBeyond(long length, Duration age) {
-    return with("warn_length", length).with("warn_age_ms", age);
+  public QueueOptions warnBeyond(long warnLength, Duration warnAge) {
+    return with("warn_length", warnLength).with("warn_age_ms", warnAge);
   }
 
   Map<String, Object> members() {

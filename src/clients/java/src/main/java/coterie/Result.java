@@ -73,7 +73,7 @@ public final class Result {
     return new Result("again", Map.of("message", shortened(why)));
   }
 
-  /** Alias of {@link #retry(String)}. */
+  /** Superseded by {@link #retry(String)}. */
   public static Result again(String why) {
     return retry(why);
   }
@@ -88,7 +88,7 @@ public final class Result {
     return new Result("again", Map.of("message", shortened(why), "pause_ms", checked(backoff)));
   }
 
-  /** Alias of {@link #retry(String, Duration)}. */
+  /** Superseded by {@link #retry(String, Duration)}. */
   public static Result again(String why, Duration backoff) {
     return retry(why, backoff);
   }
@@ -112,7 +112,7 @@ public final class Result {
     return new Result("failed", Map.of("message", shortened(why)));
   }
 
-  /** Alias of {@link #reject}. */
+  /** Superseded by {@link #reject}. */
   public static Result failed(String why) {
     return reject(why);
   }
@@ -126,7 +126,7 @@ public final class Result {
     return new Result("back", Map.of());
   }
 
-  /** Alias of {@link #requeue}. */
+  /** Superseded by {@link #requeue}. */
   public static Result back() {
     return requeue();
   }

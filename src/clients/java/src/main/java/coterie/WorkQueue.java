@@ -101,9 +101,9 @@ public final class WorkQueue {
    *
    * @param length the number of waiting entries, whether they are ready, delayed, or blocked by
    *     another entry of the same group
-   * @param due alias of {@link #ready}
-   * @param taken alias of {@link #active}
-   * @param aside alias of {@link #dead}
+   * @param due superseded by {@link #ready}
+   * @param taken superseded by {@link #active}
+   * @param aside superseded by {@link #dead}
    * @param oldest the age of the oldest ready entry
    */
   public record Info(String name, long length, long due, long taken, long aside, Duration oldest,
@@ -177,7 +177,7 @@ public final class WorkQueue {
    */
   public Added addIfAbsent(QueueItem item) {
     if (item.members().getOrDefault("key", "").equals("")) {
-      throw new IllegalArgumentException("addIfAbsent needs an item with a key");
+      throw new IllegalArgumentException("addIfAbsent needs an item with an idempotency key");
     }
     var additions = new Additions(client, name, List.of(item));
     return additions.call(() -> {
@@ -413,7 +413,7 @@ public final class WorkQueue {
     return calls.items(Request.get("aside", name), Entry::of);
   }
 
-  /** Alias of {@link #deadLetters}. */
+  /** Superseded by {@link #deadLetters}. */
   public Stream<Entry> aside() {
     return deadLetters();
   }
