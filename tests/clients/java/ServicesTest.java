@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.lang.management.BufferPoolMXBean;
 import java.lang.management.ManagementFactory;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
@@ -51,6 +52,17 @@ final class ServicesTest extends Fixture {
     assertEquals(250L, values.transaction().touch("sum", LONG).put("bytes", BINARY, LONG)
         .remove("absent").removePrefix("list/").commit().result());
     assertEquals(0L, values.keys("list/").count());
+  }
+
+  @Test
+  void counterReturnsItsSumAndExpiresOnlyIfItWasCreatedWithATtl() throws Exception {
+    var values = a.values();
+    var ttl = Duration.ofMillis(200);
+    assertEquals(List.of(1L, -4L, -2L),
+        List.of(values.add("kept"), values.add("kept", -5), values.add("kept", 2, ttl)));
+    assertEquals(7L, values.add("expiring", 7, ttl));
+    eventually(() -> values.get("expiring").isEmpty());
+    assertEquals("-2", values.get("kept").get().text());
   }
 
   @Test

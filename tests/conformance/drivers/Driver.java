@@ -221,6 +221,8 @@ public final class Driver {
       case "keys" -> c.values().keys(r.text("prefix")).toList();
       case "increment" ->
           c.values().transaction().guard(guard().guard()).add(key, 1).commit().result();
+      case "counter_add" -> c.values().add(key, r.has("amount") ? r.number("amount") : 1,
+          r.span("ttl_ms").orElse(null));
       case "get_many" -> c.values().getMany(r.texts("keys")).values().stream()
           .collect(Collectors.toMap(Value::key, Value::text));
       case "put_many" -> c.values().putMany(r.object("puts").asTexts().entrySet().stream()

@@ -111,6 +111,14 @@ public final class Transaction {
     return then(Map.of("op", "add", "key", key, "amount", amount));
   }
 
+  /**
+   * Adds an operation like {@link #add}. If it creates the key, that expires after {@code ttl}. An
+   * existing key keeps its expiry.
+   */
+  public Transaction addWithTtl(String key, long amount, Duration ttl) {
+    return then(Map.of("op", "add", "key", key, "amount", amount, "ttl_ms", ttl));
+  }
+
   /** Adds an operation that resets the key's time to live without changing its value. */
   public Transaction touch(String key, Duration ttl) {
     return then(Map.of("op", "touch", "key", key, "ttl_ms", ttl));

@@ -146,6 +146,7 @@ public final class Values {
         .mapToLong(entry -> bytesFor(entry.getKey()) + entry.getValue().length).sum();
     return calls.async(bytes, puttingMany(values, ttl), Function.identity());
   }
+
   /**
    * Sets the key only if it has the given revision. Pass 0 to set the key only if it does not
    * exist. Returns false on a revision mismatch.
@@ -163,6 +164,28 @@ public final class Values {
   public CompletableFuture<Boolean> compareAndPutAsync(String key, long revision, String text) {
     var request = putting(key, Request.utf8(text), new WriteOptions().ifRevision(revision));
     return calls.asyncUnless("other_revision", request, Objects::nonNull);
+  }
+
+  /** Adds 1 to a counter, and returns the sum. See {@link #add(String, long, Duration)}. */
+  public long add(String key) {
+    return add(key, 1);
+  }
+
+  /** Adds to a counter, and returns the sum. See {@link #add(String, long, Duration)}. */
+  public long add(String key, long amount) {
+    return add(key, amount, null);
+  }
+
+  /**
+   * Atomically adds {@code amount}, which may be negative, to the key's value, and returns the sum.
+   * The value is a decimal integer, and a missing key counts as 0. The client's automatic retries
+   * do not add twice.
+   *
+   * @param ttl the time after which the key expires if this call creates it, or null
+   */
+  public long add(String key, long amount, Duration ttl) {
+    return (ttl == null ? transaction().add(key, amount)
+        : transaction().addWithTtl(key, amount, ttl)).commit().result();
   }
 
   /** Removes the key and returns whether it existed. */
@@ -191,6 +214,7 @@ public final class Values {
     var request = options.on(new Request("DELETE", "values", key));
     return calls.asyncUnless("not_found", request, Objects::nonNull);
   }
+
   /**
    * Returns the values whose keys start with the prefix, in key order. The stream fetches pages
    * lazily, so it can mix revisions, unlike a {@link #snapshot}.
