@@ -1,5 +1,6 @@
 package coterie;
 
+import static org.junit.jupiter.api.Assertions.assertAll;
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -10,6 +11,7 @@ import java.lang.management.BufferPoolMXBean;
 import java.lang.management.ManagementFactory;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -19,7 +21,9 @@ import java.util.concurrent.Flow;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
 
 /** The calls for values, messages and administration that no conformance scenario makes. */
 final class ServicesTest extends Fixture {
@@ -39,6 +43,40 @@ final class ServicesTest extends Fixture {
     fails("bad_name", () -> values.putMany(Map.of("\n", BINARY, "valid", BINARY)));
     assertThrows(IllegalArgumentException.class, () -> values.get("\ud83d"));
     assertThrows(IllegalArgumentException.class, () -> values.getMany(List.of("\ud800")));
+  }
+
+  @Test
+  void nullNameFailsAtTheCallThatReceivesIt() {
+    var values = a.values();
+    var jobs = a.scheduler();
+    assertAll(Stream.<Executable>of(() -> a.queue(null), () -> a.journal(null),
+        () -> a.election(null), () -> a.lock(null), () -> a.lockService().getLockForName(null),
+        () -> a.config(null, "", Codec.text()), () -> values.getAsync(null), () -> values.add(null),
+        () -> values.getManyAsync(Collections.singleton(null)), () -> values.watch(null),
+        () -> values.watch(null, 1), () -> values.watchKey(null),
+        () -> values.put("k", "", new WriteOptions().guard(new Guard(null, 1))),
+        () -> values.transaction().enqueue(null, ""), () -> values.transaction().put(null, ""),
+        () -> a.journal("j").process(null, 1, entries -> Result.done()),
+        () -> a.messaging().watch(null), () -> a.messaging().publish(null, ""),
+        () -> a.messaging().registerListener(null, message -> { }),
+        () -> a.questions().answer(null, question -> BINARY), () -> a.caches().watch(null),
+        () -> a.caches().getCache(null, key -> key), () -> a.caches().invalidateAll(null),
+        () -> JobConfig.forJobRunnerKey(null), () -> jobs.getJobsByJobRunnerKey(null),
+        () -> jobs.registerJobRunner(null, run -> null),
+        () -> jobs.scheduleLocal(null, JobConfig.local().every(LONG), run -> null),
+        () -> a.admin().activateInstance(null, "i"), () -> a.admin().activateInstance("app", null))
+        .map(call -> () -> assertThrows(NullPointerException.class, call)));
+  }
+
+  @Test
+  void emptyBatchesSucceed() throws Exception {
+    var queue = a.queue("no.entries");
+    assertEquals(List.of(), queue.addAll(List.of()));
+    assertEquals(List.of(), done(queue.addAllAsync(List.of())));
+    assertEquals(List.of(), a.journal("no.entries").append(List.of(), null, null));
+    assertEquals(Map.of(), a.values().getMany(List.of()));
+    assertEquals(Map.of(), a.values().putMany(Map.of()));
+    assertEquals(List.of(), a.values().transaction().commitWithIds().enqueued());
   }
 
   @Test

@@ -8,6 +8,7 @@ import java.time.Instant;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 
 /**
@@ -112,8 +113,9 @@ public final class Admin {
   }
 
   private void setPassive(String application, String instance, boolean passive) {
-    calls.call(new Request("PATCH", "instances", application + "/" + instance)
-        .json(Map.of("passive", passive)));
+    var name = Objects.requireNonNull(application, "application") + "/"
+        + Objects.requireNonNull(instance, "instance");
+    calls.call(new Request("PATCH", "instances", name).json(Map.of("passive", passive)));
   }
 
   private void patchFirst(String route, Map<String, ?> body, Duration takes) {

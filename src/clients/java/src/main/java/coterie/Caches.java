@@ -190,6 +190,7 @@ public final class Caches {
       throw e;
     }
   }
+
   /**
    * Invalidates a key of the named cache. This client evicts the key immediately, and all other
    * clients evict it asynchronously.
@@ -232,11 +233,13 @@ public final class Caches {
   public void invalidateAllAndWait(String cache) {
     tell(cache, null, null, true);
   }
+
   /**
    * Returns a {@link Watch} that delivers the cache's invalidations, for use with your own cache
    * implementation.
    */
   public Watch<Invalidation> watch(String cache) {
+    Objects.requireNonNull(cache, "cache");
     return new Watch<>(client, () -> new InvalidationSource(cache));
   }
 

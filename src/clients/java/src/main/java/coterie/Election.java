@@ -3,6 +3,7 @@ package coterie;
 import coterie.internal.Json;
 import coterie.internal.transport.Request;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Consumer;
 
@@ -26,7 +27,7 @@ public final class Election {
 
   Election(Client client, String name) {
     this.client = client;
-    this.name = name;
+    this.name = Objects.requireNonNull(name, "name");
   }
 
   /**

@@ -7,6 +7,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.stream.IntStream;
 
 /**
@@ -48,7 +49,7 @@ public final class JobConfig {
    * job, as registered with {@link Scheduler#registerJobRunner}.
    */
   public static JobConfig forJobRunnerKey(String runner) {
-    return new JobConfig().with("runner", runner);
+    return new JobConfig().with("runner", Objects.requireNonNull(runner, "runner"));
   }
 
   /** Creates a configuration for {@link Scheduler#scheduleLocal}, which needs no runner. */

@@ -76,7 +76,7 @@ public final class Journal {
 
   Journal(Client client, String name) {
     this.client = client;
-    this.name = name;
+    this.name = Objects.requireNonNull(name, "name");
     transport = client.transport();
     calls = client.calls();
   }
@@ -90,7 +90,8 @@ public final class Journal {
   }
 
   /**
-   * Appends the entries atomically and returns their ids once they are durable.
+   * Appends the entries atomically and returns their ids once they are durable. An empty list sends
+   * no request.
    *
    * @param idempotencyKey null to generate a key; a retry with the same key appends nothing and
    *     returns the original ids
@@ -98,6 +99,9 @@ public final class Journal {
    * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held
    */
   public List<Long> append(List<Item> items, String idempotencyKey, Guard guard) {
+    if (items.isEmpty()) {
+      return List.of();
+    }
     var entries = items.stream()
         .map(item -> Map.of("type", item.type(), "message", item.message())).toList();
     var request = new Request("POST", "journals", name).option("batch", true)
@@ -261,8 +265,9 @@ public final class Journal {
     if (batchSize < 1) {
       throw Errors.of("bad_argument", "the batch size must be at least 1, but is " + batchSize);
     }
-    return new Request("POST", "work/journals", name).option("consumer", consumer)
-        .option("limit", batchSize).identified();
+    return new Request("POST", "work/journals", name)
+        .option("consumer", Objects.requireNonNull(consumer, "consumer")).option("limit", batchSize)
+        .identified();
   }
 
   static int countDone(List<Entry> entries, Result result) {

@@ -4,6 +4,7 @@ import coterie.internal.Json;
 import coterie.internal.transport.Request;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Objects;
 import java.util.function.Consumer;
 
 /**
@@ -61,6 +62,7 @@ public final class Messaging {
   }
 
   private Watch<Message> messages(String channel, boolean remote) {
+    Objects.requireNonNull(channel, "channel");
     return new Watch<>(client, () -> new Source<>() {
       private final Map<String, Omitted> omitted = new HashMap<>();
 

@@ -59,7 +59,7 @@ final class Producer {
         .key(UUID.randomUUID().toString()).automaticKey(!anyHas(entries, "key"));
     var sent = entries;
     // Nodes before 0.4.0 ignore the header, but refuse the field.
-    if (!entries.isEmpty() && entries.get(0).get("traceparent") instanceof String shared
+    if (entries.get(0).get("traceparent") instanceof String shared
         && entries.stream().allMatch(entry -> shared.equals(entry.get("traceparent")))) {
       request.header("Traceparent", shared);
       sent = entries.stream().<Map<String, Object>>map(HashMap::new).toList();
@@ -95,10 +95,8 @@ final class Producer {
     Add(String queue, List<Map<String, Object>> entries) {
       this.queue = queue;
       this.entries = entries;
-      // This also rejects an entry that the loop could not encode. A call without entries has to
-      // travel alone, so that the node refuses it.
-      bytes = Request.utf8(Json.write(List.of(queue, entries))).length
-          + (entries.isEmpty() ? MAX_BATCH_BYTES : 0);
+      // This also rejects an entry that the loop could not encode.
+      bytes = Request.utf8(Json.write(List.of(queue, entries))).length;
       hasOwnKeys = anyHas(entries, "key");
       ids = transport.loop().promise();
     }

@@ -132,6 +132,7 @@ public final class Scheduler {
    *     with this id, or {@code unavailable} if it needs a node and that predates 0.4.0
    */
   public Subscription scheduleLocal(String id, JobConfig config, Handler<Run> handler) {
+    Objects.requireNonNull(id, "id");
     Objects.requireNonNull(handler);
     var job = LocalJob.Definition.of(id, config, lastDefinitions.get(id));
     instance.registerInBackground();
@@ -205,7 +206,8 @@ public final class Scheduler {
    * omit the jobs' parameters.
    */
   public Stream<Job> getJobsByJobRunnerKey(String key) {
-    return calls.items(Request.get("jobs").option("runner", key), Job::of);
+    var request = Request.get("jobs").option("runner", Objects.requireNonNull(key, "key"));
+    return calls.items(request, Job::of);
   }
 
   /**

@@ -11,6 +11,7 @@ import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import java.util.stream.IntStream;
@@ -131,7 +132,7 @@ public final class Transaction {
 
   /** Adds an operation that adds an entry with options to a queue. */
   public Transaction enqueue(String queue, QueueItem item) {
-    entries.add(new Additions.Entry(queue, item.copy()));
+    entries.add(new Additions.Entry(Objects.requireNonNull(queue, "queue"), item.copy()));
     return this;
   }
 

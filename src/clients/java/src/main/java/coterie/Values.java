@@ -251,6 +251,7 @@ public final class Values {
    * under the prefix. No change is reported twice.
    */
   public Watch<ValueEvent> watch(String prefix) {
+    Objects.requireNonNull(prefix, "prefix");
     return new Watch<>(client, () -> new ValueSource(() -> below(prefix), null));
   }
 
@@ -260,6 +261,7 @@ public final class Values {
    * by the current value of every matching key.
    */
   public Watch<ValueEvent> watch(String prefix, long after) {
+    Objects.requireNonNull(prefix, "prefix");
     return new Watch<>(client, () -> new ValueSource(() -> below(prefix), after));
   }
 
@@ -268,6 +270,7 @@ public final class Values {
    * change is reported twice.
    */
   public Watch<ValueEvent> watchKey(String key) {
+    Objects.requireNonNull(key, "key");
     return new Watch<>(client, () -> new ValueSource(() -> Request.get("values", key), null));
   }
 

@@ -137,7 +137,7 @@ public final class WorkQueue {
 
   WorkQueue(Client client, String name) {
     this.client = client;
-    this.name = name;
+    this.name = Objects.requireNonNull(name, "name");
     transport = client.transport();
     calls = client.calls();
   }
@@ -204,12 +204,16 @@ public final class WorkQueue {
   }
 
   /**
-   * Adds the entries atomically and returns their ids once they are durable.
+   * Adds the entries atomically and returns their ids once they are durable. An empty list sends no
+   * request.
    *
    * @throws CoterieException with the code {@code limit} if the entries would exceed the queue's
    *     size limits
    */
   public List<Long> addAll(List<QueueItem> items) {
+    if (items.isEmpty()) {
+      return List.of();
+    }
     var additions = new Additions(client, name, items);
     return additions.call(() -> calls.await(() -> client.producer().add(name, additions.items())),
         Function.identity());
@@ -217,7 +221,8 @@ public final class WorkQueue {
 
   /** Starts {@link #addAll}. */
   public CompletableFuture<List<Long>> addAllAsync(List<QueueItem> items) {
-    return startAdding(items, Function.identity(), Function.identity());
+    return items.isEmpty() ? CompletableFuture.completedFuture(List.of())
+        : startAdding(items, Function.identity(), Function.identity());
   }
 
   private <T> CompletableFuture<T> startAdding(List<QueueItem> items,
@@ -254,6 +259,7 @@ public final class WorkQueue {
   public CompletableFuture<Optional<Info>> infoAsync() {
     return findAsync(Request.get("queues", name), Info::of);
   }
+
   /** Returns the queue's statistics, controls and workers, or empty if the queue does not exist. */
   public Optional<QueueDetails> details() {
     var found = find(Request.get("queues", name));
@@ -319,6 +325,7 @@ public final class WorkQueue {
   public CompletableFuture<Optional<EntryStatus>> entryAsync(long id) {
     return findAsync(lookup(id), EntryStatus::new);
   }
+
   /**
    * Blocks until an entry is completed, dead, cancelled or expired, and returns its status. If the
    * cluster is unreachable, the call fails up to five seconds after the timeout.
@@ -344,6 +351,7 @@ public final class WorkQueue {
     return calls.async(0, () -> new EntryWait(transport, name, id, timeout).start(),
         Function.identity());
   }
+
   /** Makes a delayed or dead-lettered entry ready. Returns false if there is no such entry. */
   public boolean retryNow(long id) {
     return changeAll(action("retry").option("id", id)) > 0;

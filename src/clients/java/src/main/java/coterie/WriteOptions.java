@@ -2,6 +2,7 @@ package coterie;
 
 import coterie.internal.transport.Request;
 import java.time.Duration;
+import java.util.Objects;
 
 /** The conditions and TTL of a write to one key. This builder is not thread-safe. */
 public final class WriteOptions {
@@ -62,7 +63,8 @@ public final class WriteOptions {
 
   /** Adds the guard, which may be null, to the request. */
   static Request guarded(Request request, Guard guard) {
-    return guard == null ? request : request.option("lock", guard.lock())
+    return guard == null ? request : request
+        .option("lock", Objects.requireNonNull(guard.lock(), "the guard's lock"))
         .option("fence", Long.toUnsignedString(guard.fence()));
   }
 }
