@@ -18,10 +18,12 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.logging.Logger;
 import java.util.stream.IntStream;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
@@ -61,6 +63,35 @@ final class JobsTest extends Fixture {
     assertTrue(running.ended().isSet());
     jobs.unscheduleJob(ODD);
     assertTrue(jobs.getJobDetails(ODD).isEmpty() && jobs.jobs().noneMatch(j -> j.id().equals(ODD)));
+  }
+
+  @Test
+  void nodesWarningIsLoggedOnceForEachDefinition() throws Exception {
+    var logged = new CopyOnWriteArrayList<String>();
+    var logger = Logger.getLogger("coterie");
+    logger.setFilter(line -> !logged.add(line.getLevel() + " " + line.getMessage()));
+    try {
+      var jobs = a.scheduler();
+      var config = JobConfig.forJobRunnerKey("weekly").cron("0 0 9 ? * 2");
+      jobs.putJob("named", JobConfig.forJobRunnerKey("weekly").cron("0 0 9 ? * MON"));
+      jobs.putJob("put", config);
+      jobs.scheduleJob("scheduled", config);
+      var generated = jobs.scheduleJobWithGeneratedId(config);
+      List.of("named", "put", "scheduled", generated).forEach(jobs::unscheduleJob);
+      // This schedule needs many pages of times for one day.
+      var local = JobConfig.local().cron("* * * ? * 1-7");
+      var runs = new Semaphore(0);
+      try (var job = jobs.scheduleLocal("local", local, run -> {
+        runs.release();
+        return Result.done();
+      })) {
+        runs.acquire(3);
+      }
+      assertEquals(List.of("put", "scheduled", generated, "local"), logged.stream()
+          .map(line -> line.replaceFirst("^WARNING the .*?job (\\S+): .+", "$1")).toList());
+    } finally {
+      logger.setFilter(null);
+    }
   }
 
   @Test

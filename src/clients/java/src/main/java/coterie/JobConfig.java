@@ -59,7 +59,8 @@ public final class JobConfig {
 
   /**
    * Schedules the job with a Quartz cron expression, whose first field is the second, or with an
-   * unambiguous five-field expression. Times are in UTC unless {@link #zone} is set.
+   * unambiguous five-field expression. Times are in UTC unless {@link #zone} is set. Write weekdays
+   * as names. Beside {@code ?}, 1 is Sunday, unlike in Spring, and the client logs a warning.
    */
   public JobConfig cron(String expression) {
     return with("cron", expression);

@@ -1,6 +1,7 @@
 package coterie;
 
 import coterie.internal.Json;
+import coterie.internal.Log;
 import coterie.internal.Loop;
 import coterie.internal.Problem;
 import coterie.internal.Threads;
@@ -220,6 +221,9 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
     var request = new Request("POST", "schedule").requiring("local jobs with this schedule");
     transport.fetch(request.json(query).repeatable(), (body, error) -> {
       if (error == null) {
+        if (!hasTimes) {
+          transport.threads().execute(() -> Log.nodeWarning("the local job " + job.id(), body));
+        }
         onTimes(body.texts("times").stream().map(Instant::parse).toList(), replaces);
       } else if (!worker.isReady() || !hasTimes
           && (error.document().text("repeat").equals("no") || OlderNodes.isUnsupported(error))) {

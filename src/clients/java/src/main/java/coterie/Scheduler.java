@@ -1,6 +1,7 @@
 package coterie;
 
 import coterie.internal.Json;
+import coterie.internal.Log;
 import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.time.Instant;
@@ -132,7 +133,6 @@ public final class Scheduler {
    *     with this id, or {@code unavailable} if it needs a node and that predates 0.4.0
    */
   public Subscription scheduleLocal(String id, JobConfig config, Handler<Run> handler) {
-    Objects.requireNonNull(id, "id");
     Objects.requireNonNull(handler);
     var job = LocalJob.Definition.of(id, config, lastDefinitions.get(id));
     instance.registerInBackground();
@@ -158,17 +158,13 @@ public final class Scheduler {
    */
   public boolean scheduleJob(String id, JobConfig config) {
     var request = putting(id, config).header("If-None-Match", "*");
-    if (client.startup().defers("the definition of job " + id, request)) {
-      return false;
-    }
-    var answer = calls.callUnless("exists", request);
-    return answer != null && answer.json().flag("changed");
+    return !client.startup().defers(definitionOf(id), request) && define(id, request);
   }
 
   /** Creates a job with a random id and returns that id. */
   public String scheduleJobWithGeneratedId(JobConfig config) {
     var id = UUID.randomUUID().toString();
-    calls.callUnless("exists", putting(id, config).header("If-None-Match", "*"));
+    define(id, putting(id, config).header("If-None-Match", "*"));
     return id;
   }
 
@@ -180,8 +176,7 @@ public final class Scheduler {
    */
   public boolean putJob(String id, JobConfig config) {
     var request = putting(id, config);
-    return !client.startup().defers("the definition of job " + id, request)
-        && calls.json(request).flag("changed");
+    return !client.startup().defers(definitionOf(id), request) && define(id, request);
   }
 
   /** Removes the job and its run history. Does nothing if the job does not exist. */
@@ -278,6 +273,20 @@ public final class Scheduler {
   private Optional<byte[]> readOutput(Request request) {
     return Optional.ofNullable(calls.callUnless("not_found", request))
         .map(answer -> answer.json().bytes("output"));
+  }
+
+  /** Sends a job's definition, and returns whether it has changed the job. */
+  private boolean define(String id, Request request) {
+    var response = calls.callUnless("exists", request);
+    if (response == null) {
+      return false;
+    }
+    Log.nodeWarning(definitionOf(id), response.json());
+    return response.json().flag("changed");
+  }
+
+  private static String definitionOf(String id) {
+    return "the definition of job " + id;
   }
 
   private static Request putting(String id, JobConfig config) {

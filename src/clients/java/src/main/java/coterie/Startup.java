@@ -6,6 +6,7 @@ import coterie.internal.Promise;
 import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Failure;
 import coterie.internal.transport.Request;
+import coterie.internal.transport.Response;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashSet;
@@ -117,11 +118,11 @@ final class Startup {
     } else {
       var next = deferred.peek();
       client.sessions().send(next.request().copy())
-          .then((response, error) -> onOutcome(next, error));
+          .then((response, error) -> onOutcome(next, response, error));
     }
   }
 
-  private void onOutcome(Declaration sent, Problem error) {
+  private void onOutcome(Declaration sent, Response response, Problem error) {
     if (deferred.peek() != sent || error != null && error.is("client_closed")) {
       return;
     }
@@ -131,7 +132,9 @@ final class Startup {
       return;
     }
     deferred.remove();
-    if (error != null && !error.is("exists")) {
+    if (error == null) {
+      loop.threads().execute(() -> Log.nodeWarning(sent.subject(), response.json()));
+    } else if (!error.is("exists")) {
       loop.reporter()
           .report("cannot store " + sent.subject() + ", which was deferred at startup", error);
     }

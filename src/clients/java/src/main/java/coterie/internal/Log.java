@@ -10,6 +10,13 @@ public final class Log {
     System.getLogger(Product.NAME).log(Level.WARNING, what, why);
   }
 
+  /** Logs the field `warning` of a node's response, if there is one. The body may be null. */
+  public static void nodeWarning(String subject, Json body) {
+    if (body != null && body.has("warning")) {
+      write("warn", subject + ": " + body.text("warning"));
+    }
+  }
+
   /**
    * Logs a warning about a shutdown. While the JVM exits, it also goes to standard error, because
    * logging frameworks close their outputs in shutdown hooks of their own.
