@@ -91,7 +91,7 @@ def compile_cases(folder: pathlib.Path) -> str:
 def run_cases(folder: pathlib.Path, path: str) -> None:
     # The fixture must ignore these settings, and must work with a temporary directory that is too long for a socket.
     settings = {f"COTERIE_{name}": str(folder / "ignored") for name in ("API", "NODE", "CA", "CONFIG")}
-    settings |= {"COTERIE_APP": "ignored", "COTERIE_INSTANCE": "ignored", "COTERIE_TOKEN": "ignored", "COTERIE_SESSIONS": ""}
+    settings |= {"COTERIE_APP": "ignored", "COTERIE_INSTANCE": "ignored", "COTERIE_TOKEN": "ignored", "COTERIE_SESSIONS": "", "COTERIE_EXTERNAL_NODE": ""}
     temporary = folder / ("long" * 30)
     temporary.mkdir()
     classes = sorted(file.stem for directory in (CASES, folder) for file in directory.glob("*Test.java"))

@@ -531,7 +531,11 @@ public final class Coterie implements AutoCloseable {
     Coterie connect(Map<String, String> environment, Path root) {
       var listed = Arrays.stream(environment.getOrDefault("COTERIE_API", "").split(","))
           .map(String::strip).filter(one -> !one.isEmpty());
-      var nodes = (named.isEmpty() ? listed : named.stream()).map(Address::parse).toList();
+      return connect(named.isEmpty() ? listed.toList() : named, environment, root);
+    }
+
+    Coterie connect(List<String> addresses, Map<String, String> environment, Path root) {
+      var nodes = addresses.stream().map(Address::parse).toList();
       var options = sessionOptions(environment, "");
       var transport = newTransport(environment, nodes, options);
       try {

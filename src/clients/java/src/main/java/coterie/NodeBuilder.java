@@ -2,6 +2,7 @@ package coterie;
 
 import coterie.internal.Attachment;
 import coterie.internal.Json;
+import coterie.internal.ProgramLookup;
 import coterie.internal.transport.Request;
 import java.io.File;
 import java.net.URLDecoder;
@@ -11,6 +12,7 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.regex.Pattern;
@@ -89,8 +91,12 @@ public final class NodeBuilder {
    * coterie-bin or the {@code PATH}. The node's log goes to the {@link System.Logger} named
    * {@code coterie}.
    *
+   * <p>If {@code COTERIE_EXTERNAL_NODE} is set, it runs no program and ignores the node's settings.
+   * It then returns what {@link Coterie.Builder#connect} returns for that address alone.
+   *
    * @throws CoterieException with the node's code and message if the node cannot start, or with the
-   *     code {@code no_node} if the program is missing or older than 0.5.0
+   *     code {@code no_node} if the system is not Linux, or the program is missing or older than
+   *     0.5.0
    * @throws IllegalArgumentException if an option of the client is malformed
    */
   public Coterie start() {
@@ -98,6 +104,10 @@ public final class NodeBuilder {
   }
 
   Coterie start(Map<String, String> environment) {
+    var external = ProgramLookup.externalNode(environment);
+    if (external.isPresent()) {
+      return client.connect(List.of(external.get()), environment, Path.of("/"));
+    }
     var line = Request.utf8(Json.write(settings) + "\n");
     return client.start(new Attachment.Command(environment, line, startTimeout, caller()));
   }

@@ -166,6 +166,7 @@ public final class Attachment {
     if (closed) {
       return null;
     }
+    ProgramLookup.checkPlatform();
     program = ProgramLookup.find(command.environment());
     var builder = new ProcessBuilder(program, "attach", "--timeout",
         TimeUnit.NANOSECONDS.toMillis(Threads.nanos(command.timeout())) + "ms");

@@ -13,6 +13,22 @@ public final class ProgramLookup {
 
   private ProgramLookup() { }
 
+  /** Returns the address of a node that takes the place of the program, if there is one. */
+  public static Optional<String> externalNode(Map<String, String> environment) {
+    return Optional.ofNullable(environment.get("COTERIE_EXTERNAL_NODE")).map(String::strip)
+        .filter(address -> !address.isEmpty());
+  }
+
+  /** Throws IllegalStateException unless the program can run on this operating system. */
+  public static void checkPlatform() {
+    var system = System.getProperty("os.name");
+    if (!system.equals("Linux")) {
+      throw new IllegalStateException("cannot start a node on " + system + ", because a node runs"
+          + " only on Linux: run one in a container, and set COTERIE_EXTERNAL_NODE to its address."
+          + " See \"Develop on macOS or Windows\" in docs/how-to/install.md");
+    }
+  }
+
   /**
    * Returns COTERIE_BIN, or the program of the platform's jar, or a name for the PATH.
    *

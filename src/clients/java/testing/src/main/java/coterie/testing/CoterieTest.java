@@ -15,6 +15,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
  * <p>Each test has its own cluster, which its {@code @BeforeEach} and {@code @AfterEach} methods
  * also receive. If a {@code @BeforeAll} method or the constructor has such a parameter, the class's
  * tests share that cluster instead, except for those that are annotated with different settings.
+ * With {@code COTERIE_EXTERNAL_NODE}, all tests share that node and its data.
  */
 @Documented
 @Inherited

@@ -1,6 +1,7 @@
 package coterie.testing;
 
 import coterie.Coterie;
+import coterie.CoterieException;
 import coterie.Status;
 import coterie.internal.ProgramLookup;
 import java.nio.file.Path;
@@ -10,6 +11,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.UUID;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -21,13 +23,20 @@ import java.util.stream.IntStream;
  * jar coterie-bin or the PATH, and ignores all other {@code COTERIE_*} variables. Its nodes and
  * files are removed by {@link #close()}, or when the JVM exits or is killed.
  *
+ * <p>Nodes run only on Linux. If {@code COTERIE_EXTERNAL_NODE} is set, the cluster is instead the
+ * running node at that address, which clients reach with {@code COTERIE_TOKEN} and
+ * {@code COTERIE_CA}. That node keeps its data, takes no arguments, and cannot be killed or frozen.
+ *
  * <p>A wait throws {@link IllegalStateException} with the nodes' logs if it times out or is
  * interrupted, or if a node exits unexpectedly. This class is thread-safe and does not need JUnit.
  */
 public final class LocalCluster implements AutoCloseable {
   private static final long MAX_POLL_INTERVAL_MS = 100;
+  private static final Set<String> EXTERNAL_SETTINGS =
+      Set.of("COTERIE_EXTERNAL_NODE", "COTERIE_TOKEN", "COTERIE_CA");
 
-  private final Workspace workspace = new Workspace();
+  /** This is null if the node is external. */
+  private final Workspace workspace;
   /** The unique name keeps out another cluster's node that reuses the port of a killed node. */
   private final String name = "test-" + UUID.randomUUID();
   private final List<ReservedPort> ports = new ArrayList<>();
@@ -42,8 +51,23 @@ public final class LocalCluster implements AutoCloseable {
     this.executable = executable;
     args = builder.args;
     timeout = builder.timeout;
+    workspace = new Workspace();
     nodes = IntStream.rangeClosed(1, builder.nodes)
-        .mapToObj(number -> new LocalNode(this, "n" + number, workspace.path())).toList();
+        .mapToObj(number -> workspace.path().resolve("n" + number))
+        .map(data -> new LocalNode(this, data.getFileName().toString(), data.toString())).toList();
+  }
+
+  private LocalCluster(String externalAddress, Duration timeout) {
+    this.timeout = timeout;
+    executable = null;
+    args = List.of();
+    workspace = null;
+    try (var client = clientBuilder(externalAddress).timeout(timeout).connect()) {
+      nodes = List.of(new LocalNode(this, client.status().node(), externalAddress));
+    } catch (CoterieException e) {
+      throw new IllegalStateException(
+          "cannot use the node in COTERIE_EXTERNAL_NODE: " + e.getMessage(), e);
+    }
   }
 
   /** Starts a single-node cluster, and blocks until it is ready. */
@@ -68,14 +92,16 @@ public final class LocalCluster implements AutoCloseable {
 
   /**
    * Changes a child process's environment so that its clients and the CLI use only this cluster,
-   * and returns the argument.
+   * and returns the argument. The CLI cannot use an external node.
    */
   public ProcessBuilder configure(ProcessBuilder process) {
-    var node = nodes.stream().filter(LocalNode::isRunning).findFirst().orElse(nodes.get(0));
     var environment = process.environment();
     removeSettings(environment);
     environment.put("COTERIE_API", String.join(",", addresses()));
-    environment.put("COTERIE_NODE", Path.of(node.address(), "control.sock").toString());
+    if (!isExternal()) {
+      var node = nodes.stream().filter(LocalNode::isRunning).findFirst().orElse(nodes.get(0));
+      environment.put("COTERIE_NODE", Path.of(node.address(), "control.sock").toString());
+    }
     return process;
   }
 
@@ -87,7 +113,7 @@ public final class LocalCluster implements AutoCloseable {
   /** Returns a client like {@link #connect()}, after the function has set its options. */
   public synchronized Coterie connect(Consumer<Coterie.Builder> options) {
     checkOpen();
-    var builder = clientBuilder();
+    var builder = clientBuilder(addresses());
     options.accept(builder);
     var client = builder.connect();
     clients.add(client);
@@ -120,16 +146,22 @@ public final class LocalCluster implements AutoCloseable {
       nodes.forEach(LocalNode::thaw);
       clients.forEach(Coterie::close);
     } finally {
-      nodes.forEach(LocalNode::kill);
-      ports.forEach(ReservedPort::release);
-      workspace.remove();
+      if (!isExternal()) {
+        nodes.forEach(LocalNode::kill);
+        ports.forEach(ReservedPort::release);
+        workspace.remove();
+      }
     }
   }
 
-  /** Returns a builder with every option set that a client would read from the environment. */
-  Coterie.Builder clientBuilder() {
-    return Coterie.builder().addresses(addresses()).token("").application("").instance("")
-        .sessions(true);
+  boolean isExternal() {
+    return workspace == null;
+  }
+
+  /** Returns a builder that reads only an external node's credentials from the environment. */
+  Coterie.Builder clientBuilder(String... addresses) {
+    var builder = Coterie.builder().addresses(addresses).application("").instance("");
+    return (isExternal() ? builder : builder.token("")).sessions(true);
   }
 
   void restart(LocalNode node) {
@@ -198,8 +230,9 @@ public final class LocalCluster implements AutoCloseable {
     }
   }
 
-  private static void removeSettings(Map<String, String> environment) {
-    environment.keySet().removeIf(key -> key.startsWith("COTERIE_") && !key.equals("COTERIE_BIN"));
+  private void removeSettings(Map<String, String> environment) {
+    var kept = isExternal() ? EXTERNAL_SETTINGS : Set.of("COTERIE_BIN");
+    environment.keySet().removeIf(key -> key.startsWith("COTERIE_") && !kept.contains(key));
   }
 
   /** Configures a local cluster. This builder is not thread-safe. */
@@ -244,9 +277,26 @@ public final class LocalCluster implements AutoCloseable {
     /**
      * Starts the cluster, and blocks until all nodes are ready and are voters.
      *
-     * @throws IllegalStateException with the nodes' logs if the cluster does not start
+     * @throws IllegalStateException with the nodes' logs if the cluster does not start, or if the
+     *     system is not Linux and there is no external node
      */
     public LocalCluster start() {
+      return ProgramLookup.externalNode(System.getenv()).map(this::useExternal)
+          .orElseGet(this::startNodes);
+    }
+
+    private LocalCluster useExternal(String address) {
+      if (nodes > 1 || !args.isEmpty()) {
+        throw new IllegalStateException("cannot start a cluster with several nodes or with"
+            + " arguments while COTERIE_EXTERNAL_NODE is set: run this test on Linux without it");
+      }
+      var local = new LocalCluster(address, timeout);
+      local.await("the external node", () -> local.nodes.get(0).status().filter(Status::ready));
+      return local;
+    }
+
+    private LocalCluster startNodes() {
+      ProgramLookup.checkPlatform();
       var local = new LocalCluster(this,
           executable != null ? executable : ProgramLookup.find(System.getenv()));
       try {

@@ -14,47 +14,49 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** One node of a {@link LocalCluster}. This class is thread-safe. */
+/**
+ * One node of a {@link LocalCluster}. Killing, restarting or freezing an external node throws
+ * {@link IllegalStateException}. This class is thread-safe.
+ */
 public final class LocalNode {
   private static final int LOG_TAIL_LENGTH = 2000;
   private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(2);
 
   private final LocalCluster cluster;
   private final String name;
-  private final Path data;
-  private final Path socket;
-  private final Path logFile;
+  private final String address;
   /** This is null before the node starts and after it is killed. */
   private Process process;
   private boolean frozen;
 
-  LocalNode(LocalCluster cluster, String name, Path directory) {
+  LocalNode(LocalCluster cluster, String name, String address) {
     this.cluster = cluster;
     this.name = name;
-    data = directory.resolve(name);
-    socket = data.resolve("api.sock");
-    logFile = directory.resolve(name + ".log");
+    this.address = address;
   }
 
-  /** Returns the node's name: {@code n1}, {@code n2} and so on. */
+  /** Returns the node's name: {@code n1}, {@code n2} and so on, unless it is external. */
   public String name() {
     return name;
   }
 
-  /** Returns the address for clients, which is the data directory and survives restarts. */
+  /** Returns the address for clients, which survives restarts: a data directory or a URL. */
   public String address() {
-    return data.toString();
+    return address;
   }
 
-  /** Returns whether the node's process is alive and not frozen. */
+  /** Returns whether the node's process is alive and not frozen, or the node is external. */
   public synchronized boolean isRunning() {
-    return process != null && process.isAlive() && !frozen;
+    return cluster.isExternal() || process != null && process.isAlive() && !frozen;
   }
 
-  /** Returns the node's log, including earlier runs. It is empty once the cluster is closed. */
+  /** Returns the log of all runs. It is empty if the node is external or the cluster is closed. */
   public String log() {
+    if (cluster.isExternal()) {
+      return "";
+    }
     try {
-      return new String(Files.readAllBytes(logFile), StandardCharsets.UTF_8);
+      return new String(Files.readAllBytes(logFile()), StandardCharsets.UTF_8);
     } catch (NoSuchFileException e) {
       return "";
     } catch (IOException e) {
@@ -64,6 +66,7 @@ public final class LocalNode {
 
   /** Crashes the node with SIGKILL if it is alive, and blocks until it has exited. */
   public synchronized void kill() {
+    checkOwned("kill");
     if (process != null) {
       Workspace.awaitExit(process.destroyForcibly());
       process = null;
@@ -78,11 +81,13 @@ public final class LocalNode {
    * @throws IllegalStateException if the node does not start or the cluster is closed
    */
   public void restart() {
+    checkOwned("restart");
     cluster.restart(this);
   }
 
   /** Pauses a running node with SIGSTOP. Its connections stay open, but it does not respond. */
   public synchronized void freeze() {
+    checkOwned("freeze");
     if (isRunning()) {
       Workspace.signal(process, "STOP");
       frozen = true;
@@ -104,16 +109,16 @@ public final class LocalNode {
 
   synchronized void launch(List<String> command, Map<String, String> environment) {
     kill();
-    process = Workspace.run(command, environment, logFile);
+    process = Workspace.run(command, environment, logFile());
   }
 
   /** Queries this node alone, and returns empty if it does not respond. */
   Optional<Status> status() {
     // Connecting before the socket exists would add the client's backoff to the startup time.
-    if (!Files.exists(socket)) {
+    if (!cluster.isExternal() && !Files.exists(Path.of(address, "api.sock"))) {
       return Optional.empty();
     }
-    var builder = cluster.clientBuilder().addresses(address()).sessions(false);
+    var builder = cluster.clientBuilder(address).sessions(false);
     try (var client = builder.timeout(PROBE_TIMEOUT).connect()) {
       return Optional.of(client.status());
     } catch (CoterieException e) {
@@ -135,5 +140,16 @@ public final class LocalNode {
   String logTail() {
     var log = log();
     return "\nlog of " + name + ":\n" + log.substring(Math.max(0, log.length() - LOG_TAIL_LENGTH));
+  }
+
+  private Path logFile() {
+    return Path.of(address + ".log");
+  }
+
+  private void checkOwned(String action) {
+    if (cluster.isExternal()) {
+      throw new IllegalStateException("cannot " + action + " the node in COTERIE_EXTERNAL_NODE:"
+          + " run this test on Linux without that variable");
+    }
   }
 }
