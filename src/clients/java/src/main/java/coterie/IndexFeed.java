@@ -104,7 +104,11 @@ public final class IndexFeed implements AutoCloseable {
    */
   public record Rebuild(long position, boolean gap, Signal stop) { }
 
-  /** The current activity of a feed. */
+  /**
+   * The current activity of a feed. {@code CURRENT} and {@code CATCHING_UP} are healthy, and a busy
+   * feed alternates between them. While {@code REBUILDING}, the index may be incomplete.
+   * {@code RETRYING} follows a failure, and {@code STOPPED} is final.
+   */
   public enum State { REBUILDING, CATCHING_UP, CURRENT, RETRYING, STOPPED }
 
   /**

@@ -181,8 +181,8 @@ public final class Instance {
   }
 
   /**
-   * Calls the listener for each later change of state, in order and on a callback thread. The
-   * instance is registered in the background.
+   * Calls the listener for each later change of state, in order and on a callback thread. It
+   * does not report the initial {@code ACTIVE}. The instance is registered in the background.
    */
   public Subscription onState(Consumer<? super State> listener) {
     var subscription = new StateListener(client, Objects.requireNonNull(listener, "listener"));
