@@ -1,7 +1,7 @@
 package contract;
 
-import static contract.Rows.need;
-import static contract.Rows.use;
+import static contract.Checks.need;
+import static contract.Checks.use;
 import static contract.Tools.POOL;
 import static contract.Tools.drain;
 import static contract.Tools.fails;
@@ -55,7 +55,7 @@ record Child(Process process, BufferedReader output) {
         System.out.println("ready");
         int count = 0;
         while (count < 1000) {
-          count += drain(me, JournalRows.GUIDE_JOURNAL).size();
+          count += drain(me, JournalChecks.GUIDE_JOURNAL).size();
         }
         System.out.println(count);
         return;

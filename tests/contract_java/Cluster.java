@@ -1,7 +1,7 @@
 package contract;
 
-import static contract.Rows.need;
-import static contract.Rows.use;
+import static contract.Checks.need;
+import static contract.Checks.use;
 import static contract.Tools.fails;
 import static contract.Tools.failsToRun;
 import static contract.Tools.http;

@@ -5,52 +5,49 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * The services contract for an application that uses only the public Java client. The contract's
- * "node" is an application instance here. Checks marked "Guide" are the examples of the clustering
- * guides of Jira, Crowd and Confluence. A row holds if all of its checks pass. It holds partly
- * if it misses only a condition that its check names, with the reason, as a known limitation.
+ * Checks what the clustering guides of Jira, Crowd and Confluence promise to a plugin, through the
+ * public Java client alone. A "node" of those guides is an application instance here. A comment
+ * names the guide's example that a check follows. The checks share one cluster, in this order.
  */
 public final class Contract {
   private Contract() { }
 
-  public static void main(String[] wanted) throws Exception {
+  public static void main(String[] words) throws Exception {
     System.setErr(new PrintStream("client.log"));
     Runtime.getRuntime().addShutdownHook(new Thread(() -> exit(2)));
     try {
-      Rows.select(List.of(wanted));
-      Rows.exclude("P4", "it is a check of manifests by the CLI");
-      Rows.exclude("J24", "the contract has no such mode");
+      Checks.select(String.join(" ", words));
       Cluster.form();
-      SchedulerRows.scheduleOrphan();
-      SchedulerRows.run();
-      CacheRows.run();
-      LockRows.run();
-      MessageRows.run();
-      JournalRows.run();
-      LifecycleRows.run();
-      HomeRows.run();
-      QueueRows.run();
-      ValueRows.run();
+      SchedulerChecks.scheduleOrphan();
+      SchedulerChecks.run();
+      CacheChecks.run();
+      LockChecks.run();
+      MessageChecks.run();
+      JournalChecks.run();
+      LifecycleChecks.run();
+      HomeChecks.run();
+      QueueChecks.run();
+      ValueChecks.run();
       runSlowChecks();
       Cluster.removeGuests();
-      TopologyRows.run();
+      TopologyChecks.run();
       Cluster.removeGuests();
-      SchedulerRows.checkOrphan();
-      OutageRows.run();
+      SchedulerChecks.checkOrphan();
+      OutageChecks.run();
       Cluster.stop();
-      concurrently(List.of(OutageRows::checkLoneStart, SingleNodeRows::run));
-      SingleNodeRows.checkDiscovery();
+      concurrently(List.of(OutageChecks::checkLoneStart, SingleNodeChecks::run));
+      SingleNodeChecks.checkDiscovery();
     } catch (Exception | AssertionError e) {
       e.printStackTrace(System.out);
       System.out.println("could not run: " + e);
       exit(2);
     }
-    exit(Rows.report() ? 0 : 1);
+    exit(Checks.report() ? 0 : 1);
   }
 
   /** These checks mostly wait for a TTL, a drain or a restart, so they overlap. */
   private static void runSlowChecks() throws Exception {
-    concurrently(Stream.of(LockRows.slowChecks(), LifecycleRows.slowChecks())
+    concurrently(Stream.of(LockChecks.slowChecks(), LifecycleChecks.slowChecks())
         .flatMap(List::stream).toList());
   }
 

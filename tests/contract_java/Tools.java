@@ -1,6 +1,6 @@
 package contract;
 
-import static contract.Rows.need;
+import static contract.Checks.need;
 import static java.time.Duration.ofMillis;
 
 import coterie.Coterie;
@@ -50,7 +50,7 @@ final class Tools {
     }
   }
 
-  static String failsToRun(Rows.Check call) {
+  static String failsToRun(Checks.Check call) {
     return fails(() -> {
       call.run();
       return null;
@@ -87,7 +87,7 @@ final class Tools {
     }
   }
 
-  static Future<?> beside(Rows.Check task) {
+  static Future<?> beside(Checks.Check task) {
     return POOL.submit(() -> {
       task.run();
       return null;

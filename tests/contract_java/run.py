@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Checks the 118 rows of the services contract from Java, against three managed nodes.
+"""Checks what a clustered Java plugin expects of the services, against three managed nodes.
 
-usage: COTERIE=path/to/coterie run.py [ROW...]
-Without a row, such as S4, it checks all of them. Many rows have time bounds, so use a quiet machine.
-JOBS (10000) is the number of jobs in row S4. The status is 0 if no row fails, 1 if some do, and 2 if the check could not run.
+usage: COTERIE=path/to/coterie run.py [WORDS]
+With words, such as "local job", it runs only the checks whose names contain them. Many checks have time bounds, so use a quiet machine.
+JOBS (10000) is the number of jobs for one runner. The status is 0 if no check fails, 1 if some do, and 2 if they could not run.
 """
 
 import os
@@ -37,19 +37,19 @@ def main() -> int:
     if missing:
         print("not installed: " + ", ".join(missing))
         return 77
-    rows = sys.argv[1:]
+    selection = sys.argv[1:]
     with tempfile.TemporaryDirectory(prefix="coterie-contract-") as name:
         folder = pathlib.Path(name)
         (folder / "run").mkdir(mode=0o700)
         jar = require("building the client", CLIENT / "build.sh", folder)
         require("compiling the check", "javac", *("-J" + word for word in QUICK), "-encoding", "UTF-8", "-proc:none", "-Xlint:all,-try", "-Werror",
                 "-cp", jar, "-d", folder / "classes", *HERE.glob("*.java"))
-        if not rows:
+        if not selection:
             require("Checkstyle", "checkstyle", "-c", CLIENT / "checkstyle.xml", *HERE.glob("*.java"))
         environment = {key: value for key, value in os.environ.items() if not key.startswith("COTERIE_") and key != "NOTIFY_SOCKET"}
         environment.update(COTERIE_BIN=os.path.abspath(os.environ["COTERIE"]), PORTS=",".join(map(str, free_ports(40))),
                            XDG_RUNTIME_DIR=str(folder / "run"), XDG_STATE_HOME=str(folder / "state"))
-        status = subprocess.run(["java", *QUICK, "-cp", f"{jar}:{folder / 'classes'}", "contract.Contract", *rows],
+        status = subprocess.run(["java", *QUICK, "-cp", f"{jar}:{folder / 'classes'}", "contract.Contract", *selection],
                                 cwd=folder, env=environment, timeout=1100).returncode
         if status != 0:
             print("the end of the clients' log:", (folder / "client.log").read_text(errors="replace")[-3000:], file=sys.stderr)

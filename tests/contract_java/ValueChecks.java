@@ -1,12 +1,12 @@
 package contract;
 
+import static contract.Checks.check;
+import static contract.Checks.need;
+import static contract.Checks.use;
 import static contract.Cluster.ALL;
 import static contract.Cluster.a;
 import static contract.Cluster.b;
 import static contract.Cluster.c;
-import static contract.Rows.need;
-import static contract.Rows.row;
-import static contract.Rows.use;
 import static contract.Tools.fails;
 import static contract.Tools.now;
 import static contract.Tools.until;
@@ -19,13 +19,13 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.concurrent.CopyOnWriteArrayList;
 
-/** The rows about the key-value store. */
-final class ValueRows {
-  private ValueRows() { }
+/** The checks of the key-value store. */
+final class ValueChecks {
+  private ValueChecks() { }
 
   static void run() {
-    row("K1 K2 K3", ValueRows::changes);
-    row("K4", ValueRows::room);
+    check("values are linearizable, expire and change atomically", ValueChecks::changes);
+    check("large values and consistent listings work", ValueChecks::room);
   }
 
   private static void changes() throws Exception {

@@ -1,13 +1,13 @@
 package contract;
 
+import static contract.Checks.check;
+import static contract.Checks.need;
+import static contract.Checks.use;
 import static contract.Cluster.ALL;
 import static contract.Cluster.a;
 import static contract.Cluster.b;
 import static contract.Cluster.impatient;
 import static contract.Cluster.metrics;
-import static contract.Rows.need;
-import static contract.Rows.row;
-import static contract.Rows.use;
 import static contract.Tools.fails;
 import static contract.Tools.now;
 import static contract.Tools.until;
@@ -22,14 +22,14 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 
-/** The rows about work queues. */
-final class QueueRows {
-  private QueueRows() { }
+/** The checks of work queues. */
+final class QueueChecks {
+  private QueueChecks() { }
 
   static void run() {
-    row("Q1", QueueRows::oneWorker);
-    row("Q2 Q4 Q5", QueueRows::retries);
-    row("Q3 Q6", QueueRows::groups);
+    check("a queue entry has one worker at a time", QueueChecks::oneWorker);
+    check("a queue delays, deduplicates and retries", QueueChecks::retries);
+    check("a queue keeps a group's order and its limit", QueueChecks::groups);
   }
 
   private static void oneWorker() throws Exception {
@@ -49,8 +49,8 @@ final class QueueRows {
     var times = new CopyOnWriteArrayList<Long>();
     queue.configure(new QueueOptions().attempts(3).backoff(ofMillis(300), ofSeconds(9)));
     long began = now();
-    long id = queue.add(new QueueItem("x").key("k").delay(ofMillis(500)));
-    need(b().queue("mail").add(new QueueItem("x").key("k")) == id
+    long id = queue.add(new QueueItem("x").idempotencyKey("k").delay(ofMillis(500)));
+    need(b().queue("mail").add(new QueueItem("x").idempotencyKey("k")) == id
         && queue.info().get().length() == 1, "a duplicate");
     use(b().queue("mail").work(1, work -> {
       times.add(now());

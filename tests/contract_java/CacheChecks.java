@@ -1,16 +1,16 @@
 package contract;
 
+import static contract.Checks.also;
+import static contract.Checks.check;
+import static contract.Checks.limitation;
+import static contract.Checks.need;
+import static contract.Checks.use;
 import static contract.Cluster.ALL;
 import static contract.Cluster.ROOT;
 import static contract.Cluster.a;
 import static contract.Cluster.b;
 import static contract.Cluster.freeze;
 import static contract.Cluster.host;
-import static contract.Rows.also;
-import static contract.Rows.need;
-import static contract.Rows.partly;
-import static contract.Rows.row;
-import static contract.Rows.use;
 import static contract.Tools.compiles;
 import static contract.Tools.fails;
 import static contract.Tools.nap;
@@ -40,22 +40,22 @@ import java.util.function.Function;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
-/** The rows about caches and settings. */
-final class CacheRows {
-  private CacheRows() { }
+/** The checks of caches and settings. */
+final class CacheChecks {
+  private CacheChecks() { }
 
   static void run() {
-    row("C3 C4 C8 C10", CacheRows::loading);
-    row("C5 T4", CacheRows::references);
-    row("C2", CacheRows::config);
-    row("C6", CacheRows::differences);
-    row("C7", CacheRows::types);
-    row("C8", CacheRows::serializers);
-    row("C9", CacheRows::limits);
-    row("C9 P3", CacheRows::copies);
-    row("C9", CacheRows::flushing);
-    row("C9 C11", CacheRows::local);
-    row("P3", CacheRows::reloading);
+    check("a cache loads a key once, expires it and is bounded", CacheChecks::loading);
+    check("a reset reaches every cached reference", CacheChecks::references);
+    check("a changed setting reaches other instances", CacheChecks::config);
+    check("differing cache settings are reported", CacheChecks::differences);
+    check("a cache's name has one value type", CacheChecks::types);
+    check("the compiler checks the codecs of a cache", CacheChecks::serializers);
+    check("a cache expires, refreshes and evicts", CacheChecks::limits);
+    check("a cache copies values of the same schema", CacheChecks::copies);
+    check("a cache can be flushed and counts its reads", CacheChecks::flushing);
+    check("a local cache causes no traffic", CacheChecks::local);
+    check("a reloaded plugin gets new caches", CacheChecks::reloading);
   }
 
   /** Returns a loader whose values count its calls. */
@@ -69,7 +69,7 @@ final class CacheRows {
     throw (E) error;
   }
 
-  // Guide: Jira's AvatarCacheLoader.
+  // This follows Jira's AvatarCacheLoader.
   private static void loading() throws Exception {
     var loads = new AtomicInteger();
     KeyedCache<Long, Object> avatars =
@@ -94,14 +94,14 @@ final class CacheRows {
     var errors = new CopyOnWriteArrayList<String>();
     var failing = a().caches().getCache("failing", key -> {
       nap(200);
-      return CacheRows.<RuntimeException>sneak(new IOException("database down"));
+      return CacheChecks.<RuntimeException>sneak(new IOException("database down"));
     });
     together(20, i -> errors.add(fails(() -> failing.get("k"))));
-    also("C4", errors.stream().allMatch("IOException"::equals),
+    also(errors.stream().allMatch("IOException"::equals),
         "after a loader's checked exception, callers get " + errors);
   }
 
-  // Guide: Jira's projectRoles.
+  // This follows Jira's projectRoles.
   private static void references() throws Exception {
     var database = new AtomicInteger();
     var roles = ALL.stream()
@@ -161,7 +161,7 @@ final class CacheRows {
     }
     use(caches.<Integer>getCache("untyped", key -> 1));
     var code = fails(() -> caches.<String>getCache("untyped", key -> "new").get("k").length());
-    partly("C7", !code.equals("ClassCastException"), "Java erases the value type, so without"
+    limitation(!code.equals("ClassCastException"), "Java erases the value type, so without"
         + " valueType a second getCache with another type ends in ClassCastException");
   }
 
@@ -218,7 +218,7 @@ final class CacheRows {
         && kept.stats().equals(new CacheStats(0, 0, 0, 0, 0, 0, 0, 0)), "wrong statistics");
   }
 
-  // Guide: Crowd has only local caches. The socket stands in for a node, and must stay unused.
+  // Crowd has only local caches. The socket stands in for a node, and must stay unused.
   private static void local() throws Exception {
     var path = ROOT.resolve("unused.sock");
     var socket = use(ServerSocketChannel.open(StandardProtocolFamily.UNIX));

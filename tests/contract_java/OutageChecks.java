@@ -1,5 +1,10 @@
 package contract;
 
+import static contract.Checks.also;
+import static contract.Checks.check;
+import static contract.Checks.limitation;
+import static contract.Checks.need;
+import static contract.Checks.use;
 import static contract.Cluster.ALL;
 import static contract.Cluster.ROOT;
 import static contract.Cluster.a;
@@ -15,10 +20,6 @@ import static contract.Cluster.revive;
 import static contract.Cluster.schedule;
 import static contract.Cluster.start;
 import static contract.Cluster.voter;
-import static contract.Rows.also;
-import static contract.Rows.need;
-import static contract.Rows.row;
-import static contract.Rows.use;
 import static contract.Tools.beside;
 import static contract.Tools.counting;
 import static contract.Tools.drain;
@@ -56,20 +57,20 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
 import java.util.function.Consumer;
 
-/** The rows about failing nodes. */
-final class OutageRows {
-  private OutageRows() { }
+/** The checks of failing nodes. */
+final class OutageChecks {
+  private OutageChecks() { }
 
   static void run() {
-    row("L1 S11", OutageRows::leaderFailures);
-    row("T9 T13 J25", OutageRows::minority);
-    row("J1 S8 S16 H3 T1", OutageRows::totalCrash);
-    row("J4 J23", OutageRows::lostDisk);
+    check("locks and runs stay unique when leaders fail", OutageChecks::leaderFailures);
+    check("a minority reads, but refuses writes", OutageChecks::minority);
+    check("jobs and journals survive a crash of all nodes", OutageChecks::totalCrash);
+    check("consumers start over after a lost disk", OutageChecks::lostDisk);
   }
 
   /** All three applications must have stopped before this check. */
   static void checkLoneStart() {
-    row("S16", () -> {
+    check("local jobs run after a start without a quorum", () -> {
       var me = use(voter(0).client(Coterie.builder().startInBackground(true)).start());
       var runs = new AtomicInteger();
       me.scheduler().scheduleLocal("sweep", everyTenthOfASecond(), counting(runs));
@@ -162,7 +163,11 @@ final class OutageRows {
     need(until(1000, () -> !me.instance().ready()) && until(4000, () -> !me.instance().active()),
         "passivation is not visible");
     me.instance().activate();
-    var cache = me.caches().getCache("minority", key -> key);
+    var loads = new AtomicInteger();
+    var cache = me.caches().getCache("minority", key -> {
+      loads.incrementAndGet();
+      return key;
+    });
     me.journals().enqueue("minority", "", "processed");
     drain(me, "minority");
     me.journals().enqueue("minority", "", "pending");
@@ -171,22 +176,25 @@ final class OutageRows {
     use(freeze(1, 2));
     Thread.sleep(4000);
     local.set(0);
-    also("T9", !me.instance().ready(), "ready without a quorum");
+    also(!me.instance().ready(), "ready without a quorum");
     me.messaging().publish("m", "");
     need(cache.get("k").equals("k") && heard.await(1, TimeUnit.SECONDS)
         && until(1000, () -> local.get() > 2), "cache, message or local job failed");
+    cache.get("k");
+    limitation(loads.get() == 1, "without a quorum, a cache calls its loader for every read,"
+        + " because it may miss invalidations");
     for (var call : List.<Callable<?>>of(() -> other.lock("any"),
         () -> other.journals().enqueue("minority", "", ""))) {
       long began = now();
       var code = fails(call);
-      also("T13", !code.isEmpty() && now() - began < 3500,
+      also(!code.isEmpty() && now() - began < 3500,
           "a write gave '" + code + "' after " + (now() - began) + " ms");
     }
     long began = now();
     var pending = me.journals().peek("minority", 9).stream().map(Journal.Entry::message).toList();
-    also("T13", pending.equals(List.of("pending")) && me.journals().countEntries("minority") == 1
+    also(pending.equals(List.of("pending")) && me.journals().countEntries("minority") == 1
         && now() - began < 2000, "peek gave " + pending + " after " + (now() - began) + " ms");
-    also("J25", !me.journals().waitVisible("minority", ofMillis(500)), "visible without a quorum");
+    also(!me.journals().waitVisible("minority", ofMillis(500)), "visible without a quorum");
   }
 
   private static void totalCrash() throws Exception {
@@ -205,10 +213,10 @@ final class OutageRows {
     try (AutoCloseable revival = () -> together(3, Cluster::revive)) {
       crash(0);
       var code = failsToRun(() -> need(homes.call().equals(homesBefore), ""));
-      also("H3", code.isEmpty(), "the homes are '" + code + "' while the first node is down");
+      also(code.isEmpty(), "the homes are '" + code + "' while the first node is down");
       together(2, i -> crash(i + 1));
       local.set(0);
-      also("S16", until(20_000, () -> local.get() > 120), "a local job stops without a node");
+      also(until(20_000, () -> local.get() > 120), "a local job stops without a node");
     }
     awaitReady();
     var after = b().scheduler().getJobDetails("kept").get();
@@ -221,7 +229,7 @@ final class OutageRows {
     for (int i = 0; i < 3; i++) {
       var voters = host(i).members().stream().filter(one -> one.typedRole() == Member.Role.VOTER)
           .map(Member::name).sorted().toList();
-      also("T1", voters.equals(List.of("n0", "n1", "n2")) && tryOnce(host(i), "peer")
+      also(voters.equals(List.of("n0", "n1", "n2")) && tryOnce(host(i), "peer")
           && host(i).status().node().equals(host(i).instance().name())
           && drain(host(i), "durable").size() == 1,
           "application " + i + " is not a working peer among the voters " + voters);

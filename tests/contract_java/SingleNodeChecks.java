@@ -1,9 +1,9 @@
 package contract;
 
+import static contract.Checks.check;
+import static contract.Checks.need;
+import static contract.Checks.use;
 import static contract.Cluster.managed;
-import static contract.Rows.need;
-import static contract.Rows.row;
-import static contract.Rows.use;
 import static contract.Tools.drain;
 import static contract.Tools.fails;
 import static contract.Tools.failsToRun;
@@ -14,25 +14,25 @@ import static contract.Tools.until;
 import coterie.Coterie;
 import java.io.File;
 
-/** The rows about an application without a cluster, and about development. */
-final class SingleNodeRows {
-  private SingleNodeRows() { }
+/** The checks of an application without a cluster, and about development. */
+final class SingleNodeChecks {
+  private SingleNodeChecks() { }
 
   static void run() {
-    row("T12 L10 T3 H2 M5", SingleNodeRows::standalone);
-    row("N9", () -> checkServices(use(
+    check("a single node offers all services", SingleNodeChecks::standalone);
+    check("a development node offers all services", () -> checkServices(use(
         Coterie.node().set("development", true).set("wait-for-stop", true).start())));
   }
 
   /** No other node may be running during this check. */
   static void checkDiscovery() {
-    row("N10", SingleNodeRows::developmentCluster);
+    check("connect() finds a development cluster", SingleNodeChecks::developmentCluster);
   }
 
   private static void checkServices(Coterie only) throws Exception {
     need(tryOnce(only, "one") && only.journals().enqueue("one", "", "") > 0
         && drain(only, "one").size() == 1
-        && SchedulerRows.runOnce(only, only, "single", job("single")).attempt() == 1
+        && SchedulerChecks.runOnce(only, only, "single", job("single")).attempt() == 1
         && only.caches().getCache("one", key -> key).get("k").equals("k"), "a service differs");
   }
 

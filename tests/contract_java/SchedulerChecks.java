@@ -1,5 +1,10 @@
 package contract;
 
+import static contract.Checks.also;
+import static contract.Checks.check;
+import static contract.Checks.limitation;
+import static contract.Checks.need;
+import static contract.Checks.use;
 import static contract.Cluster.ALL;
 import static contract.Cluster.a;
 import static contract.Cluster.b;
@@ -8,11 +13,6 @@ import static contract.Cluster.host;
 import static contract.Cluster.neighbour;
 import static contract.Cluster.outcomes;
 import static contract.Cluster.schedule;
-import static contract.Rows.also;
-import static contract.Rows.need;
-import static contract.Rows.partly;
-import static contract.Rows.row;
-import static contract.Rows.use;
 import static contract.Tools.compiles;
 import static contract.Tools.counting;
 import static contract.Tools.everyTenthOfASecond;
@@ -47,24 +47,24 @@ import java.util.function.Supplier;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
-/** The rows about jobs. */
-final class SchedulerRows {
+/** The checks of jobs. */
+final class SchedulerChecks {
   private static final int JOBS =
       Integer.parseInt(System.getenv().getOrDefault("JOBS", "10000")) / 50 * 50;
 
-  private SchedulerRows() { }
+  private SchedulerChecks() { }
 
   static void run() {
-    row("S2 S3 S14 S18 S19 S20", SchedulerRows::guide);
-    row("S4", SchedulerRows::manyJobs);
-    row("S5 S9 T5", SchedulerRows::placement);
-    row("S6", SchedulerRows::parameters);
-    row("S17", SchedulerRows::parameterTypes);
-    row("S7 S21", SchedulerRows::history);
-    row("S21", SchedulerRows::owner);
-    row("S12", SchedulerRows::overlap);
-    row("S13", SchedulerRows::replacement);
-    row("S15 S16", SchedulerRows::localJobs);
+    check("a job is scheduled once, before or after its runner", SchedulerChecks::guide);
+    check("one runner serves many jobs", SchedulerChecks::manyJobs);
+    check("each scheduled time runs on one instance", SchedulerChecks::placement);
+    check("a job's parameters arrive unchanged", SchedulerChecks::parameters);
+    check("job parameters have simple types", SchedulerChecks::parameterTypes);
+    check("a job's history has outcomes and messages", SchedulerChecks::history);
+    check("a running job names its instance", SchedulerChecks::owner);
+    check("a job follows its overlap policy", SchedulerChecks::overlap);
+    check("replacing a job skips and repeats no run", SchedulerChecks::replacement);
+    check("a local job belongs to one client", SchedulerChecks::localJobs);
   }
 
   /** A runner counts as unavailable only after a minute, so other checks run meanwhile. */
@@ -73,7 +73,7 @@ final class SchedulerRows {
   }
 
   static void checkOrphan() {
-    row("S10", () -> {
+    check("a job waits for its missing runner", () -> {
       need(until(75_000, () -> outcomes("orphan").contains("unavailable")),
           "no outcome 'unavailable'");
       use(c().scheduler().registerJobRunner("late", run -> Result.done()));
@@ -97,7 +97,7 @@ final class SchedulerRows {
     return runOnce(a(), b(), "single", config);
   }
 
-  // Guide: Crowd's MyScheduledJobRunner.
+  // This follows Crowd's MyScheduledJobRunner.
   private static void guide() throws Exception {
     var jobs = a().scheduler();
     var ran = new CountDownLatch(2);
@@ -163,7 +163,7 @@ final class SchedulerRows {
         "runs after unregistering, or none elsewhere");
   }
 
-  // Guide: Jira's SUBSCRIPTION_ID.
+  // This follows Jira's SUBSCRIPTION_ID.
   private static void parameters() throws Exception {
     var given = Map.<String, Object>of("SUBSCRIPTION_ID", Long.MAX_VALUE, "whole", 3.0, "part", 0.1,
         "on", true, "text", "\"\\\n\u00e4\ud83d\ude00", "list", List.of(1L, 2L), "none", List.of(),
@@ -191,7 +191,7 @@ final class SchedulerRows {
         .equals("IllegalArgumentException"), "any object is accepted in a map");
     for (var value : List.of(new BigDecimal("0.12345678901234567890"), Duration.ofNanos(1))) {
       var code = fails(() -> runOnce(job("single").withParameters(Map.of("p", value))));
-      partly("S17", !code.isEmpty(), "withParameters rounds a BigDecimal or a Duration, as it has"
+      limitation(!code.isEmpty(), "withParameters rounds a BigDecimal or a Duration, as it has"
           + " documented since its release; only withParameter is exact");
     }
   }
@@ -216,7 +216,7 @@ final class SchedulerRows {
     need(c().scheduler().jobs().anyMatch(
         one -> one.id().equals("bad") && one.last().isPresent() && one.lastOutcome().isPresent()),
         "not listed");
-    also("S21", good.instance().equals(Optional.of("default/n1")), "run by " + good.instance());
+    also(good.instance().equals(Optional.of("default/n1")), "run by " + good.instance());
   }
 
   private static void owner() throws Exception {
@@ -272,6 +272,11 @@ final class SchedulerRows {
     }
     need(times.size() > 2 && IntStream.range(1, times.size())
         .allMatch(i -> times.get(i).equals(times.get(i - 1).plusSeconds(1))), "times " + times);
+    schedule("hourly", job("second").every(ofMinutes(60)));
+    var next = a().scheduler().getJobDetails("hourly").get().next();
+    b().scheduler().putJob("hourly", job("second").every(ofMinutes(60)).withParameter("v", 2));
+    need(a().scheduler().getJobDetails("hourly").get().next().equals(next),
+        "a new parameter restarts the interval");
   }
 
   private static void localJobs() throws Exception {
@@ -284,7 +289,7 @@ final class SchedulerRows {
       for (var one : List.of(client, b())) {
         var own = Optional.of("default/" + one.instance().name());
         var runs = one.scheduler().localHistory("sweep", 100);
-        also("S16", runs.stream().allMatch(run -> run.instance().equals(own))
+        also(runs.stream().allMatch(run -> run.instance().equals(own))
             && runs.stream().filter(run -> run.message().equals("1")).count() == 1,
             "the history of " + own + " is " + runs);
       }

@@ -1,5 +1,9 @@
 package contract;
 
+import static contract.Checks.also;
+import static contract.Checks.check;
+import static contract.Checks.need;
+import static contract.Checks.use;
 import static contract.Cluster.a;
 import static contract.Cluster.b;
 import static contract.Cluster.guest;
@@ -7,10 +11,6 @@ import static contract.Cluster.host;
 import static contract.Cluster.join;
 import static contract.Cluster.outcomes;
 import static contract.Cluster.schedule;
-import static contract.Rows.also;
-import static contract.Rows.need;
-import static contract.Rows.row;
-import static contract.Rows.use;
 import static contract.Tools.beside;
 import static contract.Tools.counting;
 import static contract.Tools.drain;
@@ -39,23 +39,25 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
 
-/** The rows about active and passive instances. */
-final class LifecycleRows {
-  private LifecycleRows() { }
+/** The checks of active and passive instances. */
+final class LifecycleChecks {
+  private LifecycleChecks() { }
 
   static void run() {
-    row("N1 N3 N4 N5 N8 S1 C1", LifecycleRows::events);
-    row("N2 T9 T11", LifecycleRows::health);
-    row("N7", LifecycleRows::executor);
+    check("a passive instance rests and reports its states", LifecycleChecks::events);
+    check("readiness follows a passivation", LifecycleChecks::health);
+    check("a bound executor works only while active", LifecycleChecks::executor);
   }
 
   static List<Runnable> slowChecks() {
-    return List.of(() -> row("N6", LifecycleRows::stoppedRun),
-        () -> row("N6", LifecycleRows::hungRun), () -> row("N6", LifecycleRows::heldLock),
-        () -> row("N2 N3 T11", LifecycleRows::restart));
+    return List.of(
+        () -> check("a passivation stops a run", LifecycleChecks::stoppedRun),
+        () -> check("a passivation aborts a hung run", LifecycleChecks::hungRun),
+        () -> check("a passivation drains a lock", LifecycleChecks::heldLock),
+        () -> check("a passive instance restarts passive", LifecycleChecks::restart));
   }
 
-  // Guide: Jira's four events.
+  // This follows Jira's four events.
   private static void events() throws Exception {
     var me = join("standby");
     var events = new CopyOnWriteArrayList<String>();
@@ -93,7 +95,7 @@ final class LifecycleRows {
         "no run within 1 s, a burst, or an old cache entry");
     need(events.equals(List.of("PASSIVATING", "PASSIVE", "ACTIVATING", "ACTIVE"))
         && others.isEmpty(), "events " + events + others);
-    also("N5", early.get() == 0, early + " job runs start before the ACTIVATING listener returns");
+    also(early.get() == 0, early + " job runs start before the ACTIVATING listener returns");
   }
 
   private static void restart() throws Exception {
@@ -110,13 +112,13 @@ final class LifecycleRows {
             .scheduleLocal("at start", JobConfig.local().at(Instant.now()), counting(ran));
         servesAtOnce |= until(200, serves);
         me.instance().register();
-        also("N2 T11", !servesAtOnce && !until(200, serves), "a restarted passive instance serves");
+        also(!servesAtOnce && !until(200, serves), "a restarted passive instance serves");
       }
     }
-    also("N3", ran.get() == 0, "a local job ran in " + ran + " of 5 starts of a passive instance");
+    also(ran.get() == 0, "a local job ran in " + ran + " of 5 starts of a passive instance");
   }
 
-  // Guide: the load balancer's health check.
+  // This follows the guides' health check for a load balancer.
   private static void health() throws Exception {
     var me = host(2).instance();
     var accepted = new CopyOnWriteArrayList<Boolean>();

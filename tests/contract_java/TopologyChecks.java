@@ -1,15 +1,15 @@
 package contract;
 
+import static contract.Checks.also;
+import static contract.Checks.check;
+import static contract.Checks.need;
+import static contract.Checks.use;
 import static contract.Cluster.a;
 import static contract.Cluster.guest;
 import static contract.Cluster.host;
 import static contract.Cluster.metrics;
 import static contract.Cluster.removeGuests;
 import static contract.Cluster.writeManifest;
-import static contract.Rows.also;
-import static contract.Rows.need;
-import static contract.Rows.row;
-import static contract.Rows.use;
 import static contract.Tools.beside;
 import static contract.Tools.drain;
 import static contract.Tools.fails;
@@ -27,15 +27,15 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 
-/** The rows about the owners of keys, joining applications and their plugins. */
-final class TopologyRows {
-  private TopologyRows() { }
+/** The checks of the owners of keys, joining applications and their plugins. */
+final class TopologyChecks {
+  private TopologyChecks() { }
 
   static void run() {
-    row("T10", TopologyRows::owners);
-    row("T6 J4", TopologyRows::joining);
-    row("P1 P2", TopologyRows::plugins);
-    row("P2", TopologyRows::refusal);
+    check("instances agree on the owners of keys", TopologyChecks::owners);
+    check("an instance joins under load", TopologyChecks::joining);
+    check("differing plugins are reported", TopologyChecks::plugins);
+    check("a node with other plugins can stay passive", TopologyChecks::refusal);
   }
 
   private static List<String> ownersAt(int index) {
@@ -43,9 +43,9 @@ final class TopologyRows {
         .mapToObj(i -> host(index).instance().ownerOf("session " + i).orElse("")).toList();
   }
 
-  // Guide: sticky sessions.
+  // This follows the guides' sticky sessions.
   private static void owners() throws Exception {
-    together(3, TopologyRows::ownersAt);
+    together(3, TopologyChecks::ownersAt);
     need(until(2000, () -> Set.copyOf(ownersAt(0)).equals(Set.of("n0", "n1", "n2"))
         && ownersAt(1).equals(ownersAt(0)) && ownersAt(2).equals(ownersAt(0))),
         "the instances disagree, or one of them owns nothing");
@@ -69,7 +69,7 @@ final class TopologyRows {
     var load = beside(() -> together(3, i -> {
       while (!stop.get()) {
         need(tryOnce(host(i), "joining " + i), "a lock was refused");
-        SchedulerRows.runOnce(host(i), host(i), "joining " + i, job("joining " + i));
+        SchedulerChecks.runOnce(host(i), host(i), "joining " + i, job("joining " + i));
         host(i).journals().enqueue("joining", "", "");
         appended.incrementAndGet();
       }
@@ -82,7 +82,7 @@ final class TopologyRows {
     need(drain(joined, "joining").size() == appended.get(), "the new instance missed entries");
   }
 
-  // Guide: Crowd's plugins directory, with a rolling restart that has reached one instance.
+  // This follows Crowd's plugins directory, with a rolling restart that has reached one instance.
   private static void plugins() throws Exception {
     removeGuests();
     var old = Map.of("search", "2.1");
@@ -98,7 +98,7 @@ final class TopologyRows {
     need(until(20_000, () -> a().members().stream().anyMatch(one -> one.name().equals("upgraded"))),
         "the instance does not join");
     var other = new Plugins.PluginSet(Optional.of(declared), List.of("upgraded"));
-    also("P2", until(2000, () -> host(0).plugins().sets().equals(List.of(same, other))
+    also(until(2000, () -> host(0).plugins().sets().equals(List.of(same, other))
         && metrics(0).matches("(?s).*\ncoterie_nodes_with_other_plugins\\S* 1\n.*")
         && host(0).admin().events(0).stream().anyMatch(event ->
             event.kind().equals("components.differ") && event.fields().containsValue("upgraded"))),

@@ -1,16 +1,16 @@
 package contract;
 
+import static contract.Checks.also;
+import static contract.Checks.check;
+import static contract.Checks.limitation;
+import static contract.Checks.need;
+import static contract.Checks.use;
 import static contract.Cluster.ROOT;
 import static contract.Cluster.SHARED_HOME;
 import static contract.Cluster.a;
 import static contract.Cluster.endpoint;
 import static contract.Cluster.host;
 import static contract.Cluster.neighbour;
-import static contract.Rows.also;
-import static contract.Rows.need;
-import static contract.Rows.partly;
-import static contract.Rows.row;
-import static contract.Rows.use;
 import static contract.Tools.beside;
 import static contract.Tools.fails;
 import static contract.Tools.together;
@@ -26,17 +26,17 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
-/** The rows about the local and the shared directory. */
-final class HomeRows {
-  private HomeRows() { }
+/** The checks of the local and the shared directory. */
+final class HomeChecks {
+  private HomeChecks() { }
 
   static void run() {
-    row("H1 H2 H3 H4 T3", HomeRows::homes);
-    row("H1", HomeRows::exclusiveHome);
-    row("H5", HomeRows::atomicFiles);
+    check("instances have local and shared directories", HomeChecks::homes);
+    check("a data directory has one node", HomeChecks::exclusiveHome);
+    check("a shared file is never read torn", HomeChecks::atomicFiles);
   }
 
-  // Guide: getHome and getLocalHome.
+  // This follows Jira's getHome and getLocalHome.
   private static void homes() throws Exception {
     for (var folder : List.of("data", "caches", "export", "import", "plugins")) {
       var path = host(0).sharedDirectory(folder);
@@ -47,7 +47,7 @@ final class HomeRows {
         "relative");
     for (var folder : List.of("logs", "tmp", "caches")) {
       var paths = IntStream.range(0, 3).mapToObj(i -> host(i).dataDirectory(folder)).toList();
-      also("H1", Set.copyOf(paths).size() == 3 && paths.stream().allMatch(Files::isDirectory),
+      also(Set.copyOf(paths).size() == 3 && paths.stream().allMatch(Files::isDirectory),
           "instances have the local directories " + paths);
     }
     Files.move(SHARED_HOME, ROOT.resolve("gone"));
@@ -65,7 +65,7 @@ final class HomeRows {
         "a second node starts in the same directory");
     var output = second.inputReader().lines().collect(Collectors.joining(" "));
     need(output.contains("in use"), "the second node fails for another reason: " + output);
-    partly("H1", !neighbour().dataDirectory("caches").equals(a().dataDirectory("caches")),
+    limitation(!neighbour().dataDirectory("caches").equals(a().dataDirectory("caches")),
         "a second start() with the same data shares the node and its directory, because the"
             + " processes of one machine are one instance");
   }

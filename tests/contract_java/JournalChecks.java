@@ -1,16 +1,16 @@
 package contract;
 
+import static contract.Checks.also;
+import static contract.Checks.check;
+import static contract.Checks.limitation;
+import static contract.Checks.need;
+import static contract.Checks.use;
 import static contract.Cluster.ALL;
 import static contract.Cluster.a;
 import static contract.Cluster.b;
 import static contract.Cluster.host;
 import static contract.Cluster.join;
 import static contract.Cluster.neighbour;
-import static contract.Rows.also;
-import static contract.Rows.need;
-import static contract.Rows.partly;
-import static contract.Rows.row;
-import static contract.Rows.use;
 import static contract.Tools.beside;
 import static contract.Tools.drain;
 import static contract.Tools.fails;
@@ -31,26 +31,26 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 import java.util.stream.IntStream;
 
-/** The rows about journals. */
-final class JournalRows {
+/** The checks of journals. */
+final class JournalChecks {
   static final String GUIDE_JOURNAL = "com.mycompany.myplugin_myjournal";
 
-  private JournalRows() { }
+  private JournalChecks() { }
 
   static void run() {
-    row("J2 J3 J4 J5 J7 J8 J10 J14 J19 J23 T6", JournalRows::guide);
-    row("J9 J11", JournalRows::limits);
-    row("J12 J13 J15 J16 J17 J20 J21 J22", JournalRows::partialBatches);
-    row("J13 J15 J16", JournalRows::values);
-    row("T2", JournalRows::latency);
-    row("J18", JournalRows::crash);
-    row("J14 J23 N3", JournalRows::exit);
-    row("J6 J4 T6", JournalRows::retention);
-    row("N9 J2 J23", JournalRows::defaultOptions);
-    row("J25", JournalRows::visibility);
+    check("every instance gets a journal in order", JournalChecks::guide);
+    check("a journal's names and sizes have limits", JournalChecks::limits);
+    check("a batch's result moves the journal cursor", JournalChecks::partialBatches);
+    check("a journal processor returns its own value", JournalChecks::values);
+    check("a journal entry arrives within a second", JournalChecks::latency);
+    check("a journal batch returns after a crash", JournalChecks::crash);
+    check("a shutdown hook keeps cursors and passivity", JournalChecks::exit);
+    check("a new instance reads an expired journal", JournalChecks::retention);
+    check("each machine has its own journal cursor", JournalChecks::defaultOptions);
+    check("a journal entry is visible after a wait", JournalChecks::visibility);
   }
 
-  // Guide: Confluence's batch loop.
+  // This follows Confluence's batch loop.
   private static void guide() throws Exception {
     need(b().journals().countEntries(GUIDE_JOURNAL) == 0, "not empty");
     try (var early = join("down")) {
@@ -160,9 +160,9 @@ final class JournalRows {
     var child = Child.spawn("exit", "exits");
     child.send("TERM");
     var again = child.line();
-    also("J14 J23", again.equals("0"),
+    also(again.equals("0"),
         "in the application's shutdown hook, " + again + " of 5 finished entries come again");
-    also("N3", child.line().equals("false"), "a passive instance gets a lock in its shutdown hook");
+    also(child.line().equals("false"), "a passive instance gets a lock in its shutdown hook");
   }
 
   private static void retention() throws Exception {
@@ -175,7 +175,7 @@ final class JournalRows {
     journal.append("", "new");
     for (var fresh : List.of(join("fresh"), host(1))) {
       var code = failsToRun(() -> need(drain(fresh, "short").size() == 1, ""));
-      also("J4 T6", code.isEmpty(), "after an expiry, a new instance fails with " + code);
+      also(code.isEmpty(), "after an expiry, a new instance fails with " + code);
     }
   }
 
@@ -186,7 +186,7 @@ final class JournalRows {
     var counts = IntStream.of(0, 1, 2, 0).mapToObj(i -> drain(host(i), "plain").size()).toList();
     need(counts.equals(List.of(10, 10, 10, 0)),
         "instances with default options get " + counts + " of 10 journal entries");
-    partly("N9", drain(neighbour(), "plain").size() == 10, "two clients on one machine are one"
+    limitation(drain(neighbour(), "plain").size() == 10, "two clients on one machine are one"
         + " instance unless they are named, so they get 10 and 0 of 10 journal entries");
   }
 

@@ -1,13 +1,13 @@
 package contract;
 
+import static contract.Checks.also;
+import static contract.Checks.check;
+import static contract.Checks.need;
+import static contract.Checks.use;
 import static contract.Cluster.a;
 import static contract.Cluster.b;
 import static contract.Cluster.host;
 import static contract.Cluster.neighbour;
-import static contract.Rows.also;
-import static contract.Rows.need;
-import static contract.Rows.row;
-import static contract.Rows.use;
 import static contract.Tools.fails;
 import static contract.Tools.failsToRun;
 import static contract.Tools.until;
@@ -20,18 +20,18 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 
-/** The rows about publish/subscribe. */
-final class MessageRows {
-  private MessageRows() { }
+/** The checks of publish/subscribe. */
+final class MessageChecks {
+  private MessageChecks() { }
 
   static void run() {
-    row("M1 M2 M3 M4 M6 M7", MessageRows::guide);
-    row("M4", MessageRows::sender);
-    row("M5", MessageRows::limits);
-    row("M8", MessageRows::flood);
+    check("a message reaches the current listeners of others", MessageChecks::guide);
+    check("a message names its sender", MessageChecks::sender);
+    check("messages and channels have size limits", MessageChecks::limits);
+    check("a stuck listener keeps few messages", MessageChecks::flood);
   }
 
-  // Guide: Jira's MessageConsumer, and Crowd's MyClusterMessages.
+  // This follows Jira's MessageConsumer, and Crowd's MyClusterMessages.
   private static void guide() throws Exception {
     var own = new CopyOnWriteArrayList<Message>();
     var got = new CopyOnWriteArrayList<Message>();
@@ -52,7 +52,7 @@ final class MessageRows {
     a().messaging().publish("EXAMPLE", "hey");
     Thread.sleep(400);
     need(got.size() == 5, "called after unregistering");
-    also("M4", got.stream().allMatch(one -> one.instance().equals(Optional.of("default/n0"))),
+    also(got.stream().allMatch(one -> one.instance().equals(Optional.of("default/n0"))),
         "the sending instance is " + got.get(0).instance());
   }
 

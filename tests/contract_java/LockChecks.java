@@ -1,15 +1,15 @@
 package contract;
 
+import static contract.Checks.also;
+import static contract.Checks.check;
+import static contract.Checks.limitation;
+import static contract.Checks.need;
+import static contract.Checks.use;
 import static contract.Cluster.ALL;
 import static contract.Cluster.a;
 import static contract.Cluster.b;
 import static contract.Cluster.c;
 import static contract.Cluster.neighbour;
-import static contract.Rows.also;
-import static contract.Rows.need;
-import static contract.Rows.partly;
-import static contract.Rows.row;
-import static contract.Rows.use;
 import static contract.Tools.POOL;
 import static contract.Tools.beside;
 import static contract.Tools.fails;
@@ -31,25 +31,26 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 import java.util.stream.IntStream;
 
-/** The rows about locks and elections. */
-final class LockRows {
-  private LockRows() { }
+/** The checks of locks and elections. */
+final class LockChecks {
+  private LockChecks() { }
 
   static void run() {
-    row("T8 L2 L3 L4 L5", LockRows::guide);
-    row("L3 L6", LockRows::fencing);
-    row("L7 L8", LockRows::waiters);
-    row("T7 L9", LockRows::leavingHolder);
-    row("T7 L9", LockRows::killedHolder);
-    row("E1", LockRows::election);
+    check("a lock is exclusive and reentrant", LockChecks::guide);
+    check("a broken lock's holder cannot write", LockChecks::fencing);
+    check("a lock is granted in order and leaves no name", LockChecks::waiters);
+    check("a closing holder frees its lock at once", LockChecks::leavingHolder);
+    check("a killed holder frees its lock", LockChecks::killedHolder);
+    check("an election has one leader, which all can see", LockChecks::election);
   }
 
   static List<Runnable> slowChecks() {
-    return List.of(() -> row("T7 L9", LockRows::frozenHolder),
-        () -> row("T7", LockRows::holderInContainer));
+    return List.of(
+        () -> check("a frozen holder loses its lock", LockChecks::frozenHolder),
+        () -> check("a lock holder finishes after SIGTERM", LockChecks::holderInContainer));
   }
 
-  // Guide: Jira's MyService, and Crowd's MyClusterLock.
+  // This follows Jira's MyService, and Crowd's MyClusterLock.
   private static void guide() throws Exception {
     var name = Contract.class.getName() + "$Inner:myLockedTask";
     Lock lock = a().lockService().getLockForName(name);
@@ -80,7 +81,7 @@ final class LockRows {
     var hold = lock.hold();
     try {
       var holder = b().lockInfo("fenced").holders().get(0).instance();
-      also("L6", holder.equals(Optional.of("default/n0")), "the holder is " + holder);
+      also(holder.equals(Optional.of("default/n0")), "the holder is " + holder);
       b().admin().breakLock("fenced", hold.fence());
       try (var next = b().lock("fenced")) {
         var guarded = new WriteOptions().guard(hold.guard());
@@ -151,7 +152,7 @@ final class LockRows {
     long began = now();
     long took = granted.get() - began;
     need(took < 15_650, "free after " + took + " ms of a 15 s TTL");
-    partly("L9", took < 5550, "a client's default TTL is 15 s instead of 5 s, so that its session"
+    limitation(took < 5550, "a client's default TTL is 15 s instead of 5 s, so that its session"
         + " outlasts garbage collections and restarts of its node");
   }
 
