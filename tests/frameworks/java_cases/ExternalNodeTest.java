@@ -17,7 +17,7 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 
-/** Checks start() and the fixtures in JVMs that take their system for macOS or Windows. */
+/** Checks start() and the fixtures in JVMs that do not take their system for Linux. */
 class ExternalNodeTest {
   /** These tests run in a JVM without COTERIE_EXTERNAL_NODE. */
   static class WithoutNode {
@@ -93,7 +93,8 @@ class ExternalNodeTest {
       var client = local.connect();
       var token = client.admin()
           .createToken(new Admin.Token("developer", "write", List.of(), Optional.empty()));
-      assertEquals(2, passedOn("Windows 11", WithNode.class,
+      // With the name of macOS or Windows, the JDK would look for that system's socket classes.
+      assertEquals(2, passedOn("Darwin", WithNode.class,
           Map.of("COTERIE_EXTERNAL_NODE", "http://" + address, "COTERIE_TOKEN", token)));
       assertEquals("2", client.values().get("visits").orElseThrow().text());
     }
