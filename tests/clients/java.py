@@ -155,7 +155,7 @@ def run_tests(nodes: tested, jar: pathlib.Path, classes: list[str]) -> None:
              "org.junit.platform.console.ConsoleLauncher", "--details=none", "--config=junit.jupiter.execution.timeout.default=4m",
              f"--reports-dir={results}", *(f"--select-class={CLASSES[name]}" for name in classes)]
     # With a runtime directory of their own, managed nodes stay hidden from the test of discovery.
-    settings = {"FOLDER": str(folder), "JAR": str(jar), "RELEASED_API": str(HERE / "java-released-api.txt"), "XDG_RUNTIME_DIR": tempfile.mkdtemp(dir=folder),
+    settings = {"FOLDER": str(folder), "JAR": str(jar), "XDG_RUNTIME_DIR": tempfile.mkdtemp(dir=folder),
                 "WIKI_PORTS": ",".join(map(str, free_ports(3)))}
     with open(folder / f"java-{classes[0]}.log", "w+") as log, subprocess.Popen(
             words, env=os.environ | nodes.doors | settings, stdin=subprocess.PIPE,

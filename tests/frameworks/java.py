@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests the Java client's Spring and Caffeine modules, its JUnit extension and the examples of its how-to page.
+"""Tests the Java client's Spring and Caffeine modules, its JUnit extension, its released API and the examples of its how-to page.
 
 usage: COTERIE=path/to/coterie java.py [--long]
 --long builds and checks all jars, runs the cases against them, and adds the slow cases and Maven Shade.
@@ -96,7 +96,8 @@ def run_cases(folder: pathlib.Path, path: str) -> None:
     temporary.mkdir()
     classes = sorted(file.stem for directory in (CASES, folder) for file in directory.glob("*Test.java"))
     good, output = run("java", *QUICK, f"-Djava.io.tmpdir={temporary}", f"-Dlong={LONG}",
-                       "-cp", path, "Runner", *classes, COTERIE_BIN=os.path.abspath(COTERIE), TMPDIR=str(temporary), **settings)
+                       "-cp", path, "Runner", *classes, COTERIE_BIN=os.path.abspath(COTERIE), TMPDIR=str(temporary),
+                       RELEASED_API=str(ROOT / "tests/clients/java-released-api.txt"), **settings)
     for status, name, details in re.findall(r"^(SUCCESSFUL|FAILED|ABORTED)\t(.*?)\t(.*)", output, re.M):
         check(name, status == "SUCCESSFUL", details)
     check("every class runs, and the JVM exits", good and all(f"\t{name}" in output for name in classes), output[-3000:])

@@ -1,5 +1,3 @@
-package coterie;
-
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -19,32 +17,37 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /**
- * Checks binary compatibility: the jar must still have every line of java-released-api.txt. After
- * a release, add the lines that main() prints for its jar.
+ * Checks binary compatibility: the client and its modules must still have every line of
+ * tests/clients/java-released-api.txt. After a release, add the lines that main() prints for its
+ * jars, which must also be on the class path.
  */
-public final class ReleasedApi {
-  public static void main(String[] arguments) throws Exception {
-    describe(arguments[0]).forEach(System.out::println);
-  }
+final class ReleasedApiTest {
+  private static final String PUBLIC_CLASS = "coterie/(?!internal/)[\\w$/]*\\.class";
 
-  @Test
-  void jarHasAllReleasedTypesMembersAndRecordComponents() throws Exception {
-    var lost = new ArrayList<>(Files.readAllLines(Path.of(System.getenv("RELEASED_API"))));
-    assertTrue(lost.size() > 100);
-    lost.removeAll(describe(System.getenv("JAR")));
-    assertEquals(List.of(), lost);
-  }
-
-  private static Set<String> describe(String jarFile) throws Exception {
+  public static void main(String[] jars) throws Exception {
     var lines = new TreeSet<String>();
-    try (var jar = new JarFile(jarFile)) {
-      for (var entry : Collections.list(jar.entries())) {
-        if (entry.getName().matches("coterie/[A-Z][\\w$]*\\.class")) {
-          describe(Class.forName(entry.getName().replace(".class", "").replace('/', '.')), lines);
+    for (var file : jars) {
+      try (var jar = new JarFile(file)) {
+        for (var entry : Collections.list(jar.entries())) {
+          if (entry.getName().matches(PUBLIC_CLASS)) {
+            describe(Class.forName(entry.getName().replace(".class", "").replace('/', '.')), lines);
+          }
         }
       }
     }
-    return lines;
+    lines.forEach(System.out::println);
+  }
+
+  @Test
+  void jarsHaveAllReleasedTypesMembersAndRecordComponents() throws Exception {
+    var lost = new ArrayList<>(Files.readAllLines(Path.of(System.getenv("RELEASED_API"))));
+    assertTrue(lost.size() > 100);
+    var current = new TreeSet<String>();
+    for (var name : lost.stream().map(line -> line.split(":")[0]).distinct().toList()) {
+      describe(Class.forName("coterie." + name), current);
+    }
+    lost.removeAll(current);
+    assertEquals(List.of(), lost);
   }
 
   private static void describe(Class<?> type, Set<String> lines) {
