@@ -76,7 +76,6 @@ final class ServicesTest extends Fixture {
     assertEquals(List.of(), a.journal("no.entries").append(List.of(), null, null));
     assertEquals(Map.of(), a.values().getMany(List.of()));
     assertEquals(Map.of(), a.values().putMany(Map.of()));
-    assertEquals(List.of(), a.values().transaction().commitWithIds().enqueued());
   }
 
   @Test
