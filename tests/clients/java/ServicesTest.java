@@ -56,12 +56,11 @@ final class ServicesTest extends Fixture {
         () -> values.watch(null, 1), () -> values.watchKey(null),
         () -> values.put("k", "", new WriteOptions().guard(new Guard(null, 1))),
         () -> values.transaction().enqueue(null, ""), () -> values.transaction().put(null, ""),
-        () -> a.journal("j").process(null, 1, entries -> Result.done()),
         () -> a.messaging().watch(null), () -> a.messaging().publish(null, ""),
         () -> a.messaging().registerListener(null, message -> { }),
         () -> a.questions().answer(null, question -> BINARY), () -> a.caches().watch(null),
         () -> a.caches().getCache(null, key -> key), () -> a.caches().invalidateAll(null),
-        () -> JobConfig.forJobRunnerKey(null), () -> jobs.getJobsByJobRunnerKey(null),
+        () -> JobConfig.forJobRunnerKey(null),
         () -> jobs.registerJobRunner(null, run -> null),
         () -> jobs.scheduleLocal(null, JobConfig.local().every(LONG), run -> null),
         () -> a.admin().activateInstance(null, "i"), () -> a.admin().activateInstance("app", null))

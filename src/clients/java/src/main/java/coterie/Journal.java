@@ -265,9 +265,8 @@ public final class Journal {
     if (batchSize < 1) {
       throw Errors.of("bad_argument", "the batch size must be at least 1, but is " + batchSize);
     }
-    return new Request("POST", "work/journals", name)
-        .option("consumer", Objects.requireNonNull(consumer, "consumer")).option("limit", batchSize)
-        .identified();
+    return new Request("POST", "work/journals", name).option("consumer", consumer)
+        .option("limit", batchSize).identified();
   }
 
   static int countDone(List<Entry> entries, Result result) {

@@ -201,8 +201,7 @@ public final class Scheduler {
    * omit the jobs' parameters.
    */
   public Stream<Job> getJobsByJobRunnerKey(String key) {
-    var request = Request.get("jobs").option("runner", Objects.requireNonNull(key, "key"));
-    return calls.items(request, Job::of);
+    return calls.items(Request.get("jobs").option("runner", key), Job::of);
   }
 
   /**
