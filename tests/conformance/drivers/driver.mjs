@@ -95,7 +95,7 @@ function handler(r, describe) {
     if (end.outcome === "reject") throw new Reject(end.reason);
     if (end.outcome === "postpone") throw new Postpone(ms(end.delay), end.reason);
     if (end.outcome === "throw") throw new Error(end.reason, { cause: new Error(end.cause) });
-    if (end.outcome !== "done") throw new Retry(end.reason ?? "", { pauseMs: 1 });
+    if (end.outcome !== "done") throw new Retry(end.reason ?? "", { backoffMs: 1 });
   };
 }
 
@@ -283,12 +283,12 @@ const OPERATIONS = {
   release: (hold, r) => (r.strict ? hold.release() : hold[Symbol.asyncDispose]()),
 
   add: (c, r) => c.queue(r.name).add(r.message ?? Buffer.from(r.hex, "hex"), {
-    key: r.key, type: r.type, group: r.group, delayMs: ms(r.delay), notBefore: date(r.not_before),
+    idempotencyKey: r.key, type: r.type, group: r.group, delayMs: ms(r.delay),
     handlerTimeoutMs: ms(r.handler_timeout), traceparent: r.traceparent, attempts: r.attempts,
-    expiresMs: ms(r.expires), signal: r.signal,
+    notBefore: date(r.not_before), expiresMs: ms(r.expires), signal: r.signal,
   }),
   async add_if_absent(c, { name, message, key }) {
-    const { id, duplicate } = await c.queue(name).addIfAbsent(message, { key });
+    const { id, duplicate } = await c.queue(name).addIfAbsent(message, { idempotencyKey: key });
     return [id, duplicate];
   },
   add_all: (c, r) => c.queue(r.name).addAll(

@@ -44,8 +44,8 @@ export class CoterieError extends Error {
   declare readonly remedy?: string;
   /**
    * The key that failed a conditional write's revision check. It is set if `code` is
-   * "other_revision". After an "indeterminate" queue add or journal append, it is the idempotency
-   * key to pass as the option `key` when you retry the call.
+   * "other_revision". After an "indeterminate" queue add or journal append, it is the key to
+   * pass as `idempotencyKey` when you retry the call.
    */
   declare readonly key?: string;
   /**
@@ -77,18 +77,38 @@ export class Unsupported extends CoterieError {
   }
 }
 
+/** @internal Returns the error for an option that is given under both of its names. */
+export function conflictingNames(standard: string, older: string): CoterieError {
+  return new CoterieError("bad_argument",
+    `'${standard}' and its older name '${older}' are both given: pass only '${standard}'`);
+}
+
 /**
- * Throw this from a handler to have its queue entry or journal batch redelivered. `pauseMs`
+ * Throw this from a handler to have its queue entry or journal batch redelivered. `backoffMs`
  * overrides the default backoff. A queue entry with no attempts left is dead-lettered.
  */
 export class Retry extends Error {
   static { brand(this, "Retry"); }
   override readonly name = "Retry";
+  /** @deprecated Use `backoffMs`. */
   readonly pauseMs: number | undefined;
 
-  constructor(message: string, options: { pauseMs?: number } = {}) {
+  constructor(message: string, options: {
+    backoffMs?: number;
+    /** @deprecated Use `backoffMs`. */
+    pauseMs?: number;
+  } = {}) {
     super(message);
-    this.pauseMs = options.pauseMs && Math.ceil(options.pauseMs);
+    const { backoffMs, pauseMs } = options;
+    if (backoffMs !== undefined && pauseMs !== undefined) {
+      throw conflictingNames("backoffMs", "pauseMs");
+    }
+    const given = backoffMs ?? pauseMs;
+    this.pauseMs = given && Math.ceil(given);
+  }
+
+  get backoffMs(): number | undefined {
+    return this.pauseMs;
   }
 }
 

@@ -10,7 +10,7 @@ const LACKS_LATEST =
   /^unknown parameter or field '(attempts|exists|not_before|on_failure|view|watch)'/;
 /** Before 0.6.0, only this wording shows a low level. A forming cluster names no node. */
 const LOW_LEVEL = /until all nodes run a version(?!.*upgrade the other nodes)/;
-/** The default of the queue setting `longestPauseMs`. */
+/** The default of the queue setting `maxBackoffMs`. */
 const MAX_BACKOFF_MS = 3_600_000;
 
 interface TimedEntry {

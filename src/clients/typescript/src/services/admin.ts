@@ -1,13 +1,17 @@
 // The operator's routes: instances, sessions, nodes, tokens and events.
-import { CALL, rejectUnknown } from "../common/options.js";
+import { Aliases } from "../common/aliases.js";
+import { CoterieError } from "../common/errors.js";
+import { CALL, checkInteger, rejectUnknown } from "../common/options.js";
 import type { CallOptions, Guard, Status } from "../common/types.js";
 import { toJson, type JsonRequest, type Request } from "../common/wire.js";
 import type { Endpoint } from "../transport/endpoint.js";
 import type { Answer } from "../transport/reply.js";
 import type { Transport } from "../transport/transport.js";
+import { MAX_PAUSE_MS } from "./shift.js";
 
 /** These changes wait for a drain or an election. */
 const CHANGE = { method: "PATCH", hasOwnConnection: true, returns: ["node"] } as const;
+const PREFIXES = new Aliases({ prefixes: "names" });
 
 export interface NodeChange {
   active?: boolean;
@@ -27,14 +31,21 @@ export interface ClusterChange {
 export interface NewToken {
   role: "read" | "write" | "operate";
   /** Limits the token to names that have one of these prefixes. */
+  prefixes?: string[];
+  /** @deprecated Use `prefixes`. */
   names?: string[];
-  /** The time at which the token expires. */
+  /** The token's time to live, by this machine's clock. By default, it does not expire. */
+  ttlMs?: number;
+  /** The time at which the token expires. It excludes `ttlMs`. */
   ends?: Date | string;
 }
 
 export interface TokenInfo {
   id: string;
   role: NewToken["role"];
+  /** It is set on every token that the client returns, but is not enumerable. */
+  prefixes?: string[];
+  /** @deprecated Use `prefixes`. */
   names: string[];
   ends: string | null;
 }
@@ -44,6 +55,14 @@ export interface NodeEvent extends Record<string, string | number> {
   index: number;
   time: string;
   kind: string;
+}
+
+function encodeToken({ ttlMs, ...given }: NewToken): NewToken {
+  const token = PREFIXES.toOlder(given);
+  if (ttlMs === undefined) return token;
+  checkInteger("ttlMs", ttlMs, 1, MAX_PAUSE_MS);
+  if (token.ends === undefined) return { ...token, ends: new Date(Date.now() + ttlMs) };
+  throw new CoterieError("bad_argument", "a token cannot have both ttlMs and ends");
 }
 
 /**
@@ -100,7 +119,8 @@ export class Admin {
   /** Returns the API tokens, without their secrets. */
   async tokens(options: CallOptions = {}): Promise<TokenInfo[]> {
     const request = { method: "GET", path: "tokens", returns: ["items"] } as const;
-    return (await this.#json<{ items: TokenInfo[] }>(request, options)).items;
+    const { items } = await this.#json<{ items: TokenInfo[] }>(request, options);
+    return items.map((token) => PREFIXES.addStandard(token));
   }
 
   /** Creates an API token. Only this result contains the secret, in `token`. */
@@ -109,8 +129,10 @@ export class Admin {
     token: NewToken,
     options: CallOptions = {},
   ): Promise<TokenInfo & { token: string }> {
-    const body = toJson(token);
-    return this.#json({ method: "POST", path: "tokens", name, body, returns: ["token"] }, options);
+    const body = toJson(encodeToken(token));
+    const request = { method: "POST", path: "tokens", name, body, returns: ["token"] } as const;
+    const added = await this.#json<TokenInfo & { token: string }>(request, options);
+    return PREFIXES.addStandard(added);
   }
 
   /** Revokes an API token and its sessions. */

@@ -1,4 +1,5 @@
 // Invalidations of a cache. What it holds stays with the program.
+import { Aliases } from "../common/aliases.js";
 import { CALL, FEED, warnUnknown } from "../common/options.js";
 import type { CallOptions, FeedOptions } from "../common/types.js";
 import { contentOf, type Request } from "../common/wire.js";
@@ -12,7 +13,7 @@ export interface InvalidateOptions extends CallOptions {
   key?: string | undefined;
   /** Invalidates only the entries that have this cache tag. */
   tag?: string | undefined;
-  /** Alias of `tag`. */
+  /** @deprecated Use `tag`. */
   mark?: string | undefined;
   /**
    * If true, the call resolves only after all live nodes have received the invalidation. It fails
@@ -23,22 +24,31 @@ export interface InvalidateOptions extends CallOptions {
 
 /**
  * An event that tells you how to update your local cache. On a `reset` event, clear the cache. On
- * an `invalidated` event, evict the entry named in `key`, or all entries with the tag named in
- * `mark`.
+ * an `invalidated` event, evict the entry named in `key`, or all entries with the cache tag in
+ * `tag`.
  *
  * A `verified` event reports in its `is` field whether invalidations are being delivered reliably.
  * Bypass the cache until you receive one with `is: true`, and again whenever `is` becomes false.
  */
 export type CacheEvent =
   | { type: "reset" }
-  | { type: "invalidated"; key: string; mark?: undefined }
-  | { type: "invalidated"; key?: undefined; mark: string }
+  | { type: "invalidated"; key: string; tag?: undefined; mark?: undefined }
+  | {
+    type: "invalidated";
+    key?: undefined;
+    /** It is set whenever `key` is not, but is not enumerable. */
+    tag?: string;
+    /** @deprecated Use `tag`. */
+    mark: string;
+  }
   | { type: "verified"; is: boolean };
 
 type CacheLine =
   | { type: "reset" }
   | { type: "invalidated"; key?: string; keyHex?: string; mark?: string; markHex?: string }
   | { type: "verified"; is: boolean };
+
+const TAG = new Aliases({ tag: "mark" });
 
 /** @internal Sends a change to all users of a cache. */
 export async function broadcast(
@@ -103,7 +113,8 @@ export class Cache {
             break;
           case "invalidated":
             yield (line.key ?? line.keyHex) === undefined
-              ? { type: "invalidated", mark: contentOf(line.mark, line.markHex).text }
+              ? TAG.addStandard(
+                { type: "invalidated", mark: contentOf(line.mark, line.markHex).text } as const)
               : { type: "invalidated", key: contentOf(line.key, line.keyHex).text };
         }
       },

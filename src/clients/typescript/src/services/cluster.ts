@@ -34,8 +34,8 @@ import { Channel } from "./messages.js";
 import { Chain, type Middleware } from "./middleware.js";
 import { NearCache, type NearCacheLimits } from "./near-cache.js";
 import { QueueAdds } from "./queue-adds.js";
-import { withCounts } from "./queue-codec.js";
-import type { QueueCounts, QueueInfo } from "./queue-types.js";
+import { decodeInfo } from "./queue-codec.js";
+import type { QueueDetails, QueueInfo } from "./queue-types.js";
 import { Queue } from "./queues.js";
 import { Acquisition } from "./session-hold.js";
 import { Values } from "./values.js";
@@ -316,11 +316,11 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** Returns the statistics and settings of all queues. */
-  async queues(options: CallOptions = {}): Promise<(QueueInfo & QueueCounts)[]> {
+  async queues(options: CallOptions = {}): Promise<QueueDetails[]> {
     rejectUnknown("queues", options, CALL);
     const request = { path: "queues", returns: ["items"] };
     const { items } = await this.#transport.read<{ items: QueueInfo[] }>(request, options);
-    return items.map(withCounts);
+    return items.map(decodeInfo);
   }
 
   /** Returns one item for each open session of an application, or of all applications. */

@@ -65,6 +65,8 @@ export interface JobOrder {
   /** How many times a failed run is retried. */
   retries?: number;
   /** The backoff before the first retry; it doubles each time. Defaults to 30 seconds. */
+  retryBackoffMs?: number;
+  /** @deprecated Use `retryBackoffMs`. */
   retryPauseMs?: number;
   /**
    * How long the cluster keeps the job once it has no more runs scheduled. Defaults to seven days.

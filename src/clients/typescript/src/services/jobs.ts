@@ -1,4 +1,5 @@
 // Jobs, their history, and the runners that do them.
+import { Aliases } from "../common/aliases.js";
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, ignore, unavailable, unless } from "../common/errors.js";
 import { CALL, READ, rejectUnknown, warnUnknown, WORKER } from "../common/options.js";
@@ -12,6 +13,8 @@ import { LocalJob } from "./local-job.js";
 import { runnerConnector } from "./local-runs.js";
 import { timetableOf, type Schedule } from "./timetable.js";
 import { reporterOf, Worker, type WorkContext, type WorkerOptions } from "./worker.js";
+
+const ALIASES = new Aliases({ retryBackoffMs: "retryPauseMs" });
 
 /** Throws `bad_argument` for what JSON would silently drop. The node checks the rest. */
 function checkParams(params: unknown): void {
@@ -58,7 +61,7 @@ export class Jobs {
     warnUnknown("jobs.put", options, [...CALL, "replace"]);
     checkParams(order.params);
     const headers: Request["headers"] = options.replace === false ? { "If-None-Match": "*" } : {};
-    const request = { path: "jobs", name: id, headers, body: toJson(order) };
+    const request = { path: "jobs", name: id, headers, body: toJson(ALIASES.toOlder(order)) };
     const answer = await this.#sessions.startup
       .declare({ ...request, method: "PUT", returns: ["version"] }, options);
     return answer ? answer.json as JobAdded : { id, version: 0, changed: false, next: null };

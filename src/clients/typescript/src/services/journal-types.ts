@@ -21,6 +21,8 @@ export interface AppendOptions extends GuardedOptions {
    * An idempotency key: a retry with the same key appends nothing and returns the original ids.
    * Defaults to a random key.
    */
+  idempotencyKey?: string | undefined;
+  /** @deprecated Use `idempotencyKey`. */
   key?: string | undefined;
 }
 

@@ -1,6 +1,7 @@
 // A journal: entries in one order, which every reader gets.
 import { randomUUID } from "node:crypto";
 
+import { IDEMPOTENCY_KEY } from "../common/aliases.js";
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, isOutage, namingKey, unless } from "../common/errors.js";
 import {
@@ -48,9 +49,9 @@ export class Journal extends NamedService {
     all: (string | NewJournalEntry)[],
     options: AppendOptions = {},
   ): Promise<number[]> {
-    warnUnknown("journal.append", options, [...GUARDED, "key"]);
+    warnUnknown("journal.append", options, [...GUARDED, "idempotencyKey", "key"]);
     const entries = all.map((one) => (typeof one === "string" ? { message: one } : one));
-    const key = options.key ?? randomUUID();
+    const key = IDEMPOTENCY_KEY.toOlder(options).key ?? randomUUID();
     const { ids } = await namingKey(key, this.sessions.json<{ ids: number[] }>({
       method: "POST",
       path: "journals",

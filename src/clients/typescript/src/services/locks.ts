@@ -90,7 +90,7 @@ export class Election extends NamedService {
       .run((remaining) => acquire(this.sessions, request, remaining));
   }
 
-  /** Alias of `campaign`. */
+  /** @deprecated Use `campaign`. */
   lead(options: WaitOptions = {}): Promise<Hold> {
     return this.campaign(options);
   }

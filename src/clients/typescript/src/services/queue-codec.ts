@@ -2,16 +2,23 @@
 import { isUtf8 } from "node:buffer";
 import { types } from "node:util";
 
+import { Aliases, IDEMPOTENCY_KEY } from "../common/aliases.js";
 import { CoterieError } from "../common/errors.js";
 import { rejectUnknown } from "../common/options.js";
 import type { Data } from "../common/types.js";
 import { contentOf, type Request } from "../common/wire.js";
+import { maxBackoffFor } from "../compat/requests.js";
 import type {
-  EntryFilter, EntryStatus, NewQueueEntry, QueueCounts, QueueEntry, QueueInfo, ReceivedEntry,
+  EntryFilter, EntryStatus, NewQueueEntry, QueueConfiguration, QueueDetails, QueueEntry, QueueInfo,
+  QueueSettings, ReceivedEntry,
 } from "./queue-types.js";
 
 const TRACEPARENT =
   /^(?!ff|00.{53}-)[\da-f]{2}-(?!0{32})[\da-f]{32}-(?!0{16})[\da-f]{16}-[\da-f]{2}(-[^,]*)?$/;
+const SETTINGS = new Aliases({
+  backoffMs: "pauseMs", maxBackoffMs: "longestPauseMs", dedupWindowMs: "keyWindowMs",
+  maxEntries: "mostEntries", maxBytes: "mostBytes",
+});
 
 export type EncodedEntry =
   Omit<NewQueueEntry, "notBefore"> & { binary?: true; notBefore?: string };
@@ -22,6 +29,7 @@ export type EncodedStatus =
 export function entryOf(entry: Data | NewQueueEntry<Data>): NewQueueEntry<Data> {
   if (typeof entry === "string" || types.isUint8Array(entry)) return { message: entry };
   // An empty key would replace the key of the request, so a retry would add the entry again.
+  if (entry.idempotencyKey === "") return { ...entry, idempotencyKey: undefined };
   return entry.key === "" ? { ...entry, key: undefined } : entry;
 }
 
@@ -48,7 +56,8 @@ function encodeNotBefore({ notBefore, delayMs }: Timing): string | undefined {
   throw new CoterieError("bad_argument", "an entry cannot have both notBefore and delayMs");
 }
 
-export function encodeEntry({ message, ...given }: NewQueueEntry<Data>): EncodedEntry {
+export function encodeEntry(entry: NewQueueEntry<Data>): EncodedEntry {
+  const { message, ...given } = IDEMPOTENCY_KEY.toOlder(entry);
   const traceparent = validTraceparent(given.traceparent);
   const fields = { ...given, traceparent, notBefore: encodeNotBefore(given) };
   // A delay that was computed from a target time is negative once that time has passed.
@@ -63,7 +72,7 @@ export function encodeEntry({ message, ...given }: NewQueueEntry<Data>): Encoded
 export function decodeEntry<E extends QueueEntry>(entry: E): E & ReceivedEntry {
   const { message, binary } = entry;
   let bytes: Uint8Array | undefined;
-  return Object.defineProperty(entry, "bytes", {
+  return Object.defineProperty(IDEMPOTENCY_KEY.addStandard(entry), "bytes", {
     get: () => (bytes ??= Buffer.from(message, binary ? "hex" : "utf8")),
     set: (value: Uint8Array) => (bytes = value),
   }) as E & ReceivedEntry;
@@ -93,8 +102,20 @@ export function encodeFilter(filter: EntryFilter, defaultState: "all" | "dead"):
   return { state: states.join(), failed, group, type, search };
 }
 
-/** Adds the counts under the names of the entry states. */
-export function withCounts(info: QueueInfo): QueueInfo & QueueCounts {
+export function encodeSettings(given: Partial<QueueSettings>): Partial<QueueSettings> {
+  const settings = SETTINGS.toOlder(given);
+  const longestPauseMs = settings.longestPauseMs ?? maxBackoffFor(settings.pauseMs);
+  return longestPauseMs === undefined ? settings : { ...settings, longestPauseMs };
+}
+
+export function decodeSettings(settings: object): QueueSettings & QueueConfiguration {
+  return SETTINGS.addStandard({ ...settings }) as QueueSettings & QueueConfiguration;
+}
+
+/** Adds the counts and the settings under their standard names. */
+export function decodeInfo(info: QueueInfo): QueueDetails {
   const { due: ready, behind: blocked, later: delayed, taken: active, aside: dead } = info;
-  return { ready, blocked, delayed, active, dead, ...info };
+  const options = decodeSettings(info.options);
+  const settings = SETTINGS.toStandard(options) as QueueConfiguration;
+  return { ready, blocked, delayed, active, dead, ...info, options, settings };
 }

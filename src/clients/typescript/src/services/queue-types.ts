@@ -10,6 +10,8 @@ export interface NewQueueEntry<Message extends Data = string> {
    * An idempotency key. Within the queue's deduplication window, adding an entry with the same key
    * adds nothing and returns the original id. An empty key is the same as no key.
    */
+  idempotencyKey?: string;
+  /** @deprecated Use `idempotencyKey`. */
   key?: string;
   /** The name of the entry's group. Entries in the same group are processed one at a time. */
   group?: string;
@@ -51,6 +53,8 @@ export interface AddAllOptions extends CallOptions {
    * An idempotency key for the batch. Each entry without a key of its own gets this key, followed
    * by a slash and its index. If it is empty or omitted, the client generates a key.
    */
+  idempotencyKey?: string | undefined;
+  /** @deprecated Use `idempotencyKey`. */
   key?: string | undefined;
   /** The W3C trace context for each entry that has none of its own. */
   traceparent?: string | undefined;
@@ -62,6 +66,9 @@ export interface QueueEntry {
   created: string;
   type: string;
   message: string;
+  /** It is set on every entry that the client returns, but is not enumerable. */
+  idempotencyKey?: string | null;
+  /** @deprecated Use `idempotencyKey`. */
   key: string | null;
   group: string | null;
   priority: number;
@@ -185,19 +192,20 @@ export interface QueueWorkerInfo {
   stopping: number;
 }
 
-export interface QueueSettings {
+/** The settings that `Queue.configure` replaces. */
+export interface QueueConfiguration {
   /** The number of failed attempts after which an entry is dead-lettered. Defaults to 10. */
   attempts: number;
   /** The backoff before the first retry; it doubles each time. Defaults to 10 seconds. */
-  pauseMs: number;
-  /** The maximum retry backoff. Defaults to one hour, or to `pauseMs` if that is longer. */
-  longestPauseMs: number;
+  backoffMs: number;
+  /** The maximum retry backoff. Defaults to one hour, or to `backoffMs` if that is longer. */
+  maxBackoffMs: number;
   /** The deduplication window: how long idempotency keys are kept. Defaults to 10 minutes. */
-  keyWindowMs: number;
+  dedupWindowMs: number;
   /** The maximum number of entries, including dead letters. Defaults to 1,000,000. */
-  mostEntries: number;
+  maxEntries: number;
   /** The maximum total size of the entries, including dead letters. Defaults to 1 GiB. */
-  mostBytes: number;
+  maxBytes: number;
   /**
    * The cluster reports a warning if more than this many entries are waiting. Defaults to 100,000.
    */
@@ -209,6 +217,21 @@ export interface QueueSettings {
   warnAgeMs: number;
 }
 
+/** A `QueueConfiguration` under its older names. */
+export interface QueueSettings
+  extends Pick<QueueConfiguration, "attempts" | "warnLength" | "warnAgeMs"> {
+  /** @deprecated Use `backoffMs`. */
+  pauseMs: number;
+  /** @deprecated Use `maxBackoffMs`. */
+  longestPauseMs: number;
+  /** @deprecated Use `dedupWindowMs`. */
+  keyWindowMs: number;
+  /** @deprecated Use `maxEntries`. */
+  mostEntries: number;
+  /** @deprecated Use `maxBytes`. */
+  mostBytes: number;
+}
+
 /** The number of a queue's entries in each state. */
 export type QueueCounts = Record<"ready" | "blocked" | "delayed" | "active" | "dead", number>;
 
@@ -217,15 +240,15 @@ export interface QueueInfo {
   name: string;
   /** The total number of waiting entries, which are ready, blocked or delayed. */
   length: number;
-  /** Alias of `ready`. */
+  /** @deprecated Use `ready`. */
   due: number;
-  /** Alias of `blocked`. */
+  /** @deprecated Use `blocked`. */
   behind: number;
-  /** Alias of `delayed`. */
+  /** @deprecated Use `delayed`. */
   later: number;
-  /** Alias of `active`. */
+  /** @deprecated Use `active`. */
   taken: number;
-  /** Alias of `dead`. */
+  /** @deprecated Use `dead`. */
   aside: number;
   bytes: number;
   /** The number of entries that all of the queue's workers together can process at once. */
@@ -244,6 +267,7 @@ export interface QueueInfo {
   /** The number of handler timeouts since the queue was created. */
   timedOut?: number;
   warning: string | null;
+  /** @deprecated Use `settings`. */
   options: QueueSettings;
   /** The number of finished entries that are kept for the result TTL. */
   finished?: number;
@@ -251,10 +275,18 @@ export interface QueueInfo {
   workers?: QueueWorkerInfo[];
 }
 
+/** The result of `Queue.info`. */
+export interface QueueDetails extends QueueInfo, QueueCounts {
+  /** The queue's settings. To change only some, pass a modified copy to `Queue.configure`. */
+  settings: QueueConfiguration;
+  /** @deprecated Use `settings`. */
+  options: QueueSettings & QueueConfiguration;
+}
+
 export interface QueueWorkerOptions extends WorkerOptions {
   /** The maximum number of entries that the worker processes at once. Defaults to 1. */
   concurrency?: number | undefined;
-  /** Alias of `concurrency`. */
+  /** @deprecated Use `concurrency`. */
   atATime?: number | undefined;
 }
 

@@ -1,6 +1,7 @@
 // A queue: each entry is done by one worker at a time, until it is done.
 import { randomUUID } from "node:crypto";
 
+import { IDEMPOTENCY_KEY, isGiven } from "../common/aliases.js";
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, indeterminate, isOutage, unless } from "../common/errors.js";
 import {
@@ -9,29 +10,28 @@ import {
 import type { CallOptions, Data } from "../common/types.js";
 import { now } from "../common/waiting.js";
 import { toJson, type Request } from "../common/wire.js";
-import { maxBackoffFor } from "../compat/requests.js";
 import { preferQuorum } from "../transport/quorum.js";
 import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
 import type { Chain } from "./middleware.js";
 import { addRequest, type QueueAdds } from "./queue-adds.js";
 import {
-  decodeEntry, decodeStatus, encodeEntry, encodeFilter, entryOf, validTraceparent, withCounts,
-  type EncodedStatus,
+  decodeEntry, decodeInfo, decodeSettings, decodeStatus, encodeEntry, encodeFilter, encodeSettings,
+  entryOf, validTraceparent, type EncodedStatus,
 } from "./queue-codec.js";
 import { adaptHandler, sourceOf } from "./queue-handler.js";
 import type {
   AddAllOptions, AddedEntry, AddOptions, EntryFilter, EntryState, EntryStatus, NewQueueEntry,
-  PurgeOptions, QueueControls, QueueCounts, QueueEntry, QueueHandler, QueueInfo, QueueSettings,
-  QueueWorkerOptions, ReceivedEntry,
+  PurgeOptions, QueueConfiguration, QueueControls, QueueDetails, QueueEntry, QueueHandler,
+  QueueInfo, QueueSettings, QueueWorkerOptions, ReceivedEntry,
 } from "./queue-types.js";
 import { sessionConnector } from "./session-worker.js";
 import type { Trade } from "./shift.js";
 import { reporterOf, Worker } from "./worker.js";
 
 const ENTRY_FIELDS = [
-  "type", "key", "group", "priority", "delayMs", "notBefore", "expiresMs", "handlerTimeoutMs",
-  "traceparent", "attempts",
+  "type", "idempotencyKey", "group", "priority", "delayMs", "notBefore", "expiresMs",
+  "handlerTimeoutMs", "traceparent", "attempts", "key",
 ] as const;
 const ADD = [...CALL, ...ENTRY_FIELDS];
 const CONTROLS = [
@@ -76,8 +76,7 @@ function isAtLevel6({ entry }: { entry: QueueEntry }): boolean {
 /** Returns the entry with the fields that only the options specify. */
 function mergedEntry(entry: Data | NewQueueEntry<Data>, options: AddOptions): NewQueueEntry<Data> {
   const own = entryOf(entry);
-  const given = ENTRY_FIELDS
-    .filter((field) => own[field] !== undefined || options[field] !== undefined);
+  const given = ENTRY_FIELDS.filter((field) => own[field] !== undefined || isGiven(options, field));
   const fields = given.map((field) => [field, own[field] ?? options[field]] as const);
   return fields.length > 0 ? entryOf({ ...own, ...Object.fromEntries(fields) }) : own;
 }
@@ -117,8 +116,8 @@ export class Queue {
   }
 
   /**
-   * Adds an entry that has a `key`, as `add` does, and also returns whether that key was already in
-   * use. The call is not ordered with concurrent adds. It needs nodes of version 0.6.0.
+   * Adds an entry that has an `idempotencyKey`, as `add` does, and also returns whether that key
+   * was in use. The call is not ordered with concurrent adds. It needs nodes of version 0.6.0.
    */
   async addIfAbsent(
     entry: Data | NewQueueEntry<Data>,
@@ -126,7 +125,9 @@ export class Queue {
   ): Promise<AddedEntry> {
     rejectUnknown("queue.addIfAbsent", options, ADD);
     const merged = mergedEntry(entry, options);
-    if (!merged.key) throw new CoterieError("bad_argument", "addIfAbsent needs an entry's key");
+    if (!IDEMPOTENCY_KEY.toOlder(merged).key) {
+      throw new CoterieError("bad_argument", "addIfAbsent needs an idempotencyKey");
+    }
     const send = ([changed = merged]: NewQueueEntry<Data>[]): Promise<AddedEntry> =>
       this.#adds.addIfAbsent(this.name, encodeEntry(entryOf(changed)), options);
     return this.#chain.add([[this.name, merged]], send, ({ id }) => [id]);
@@ -140,12 +141,13 @@ export class Queue {
     all: (Data | NewQueueEntry<Data>)[],
     options: AddAllOptions = {},
   ): Promise<number[]> {
-    warnUnknown("queue.addAll", options, [...CALL, "key", "traceparent"]);
-    const key = options.key || randomUUID();
+    warnUnknown("queue.addAll", options, [...CALL, "idempotencyKey", "traceparent", "key"]);
+    const givenKey = IDEMPOTENCY_KEY.toOlder(options).key;
+    const key = givenKey || randomUUID();
     const traceparent = validTraceparent(options.traceparent);
     const send = async (entries: typeof all): Promise<number[]> => {
       const encoded = entries.map(entryOf).map(encodeEntry);
-      const terms = { key, isGenerated: !options.key, traceparent };
+      const terms = { key, isGenerated: !givenKey, traceparent };
       const request = addRequest(this.name, encoded, terms);
       return this.#adds.send(this.name, { request, key }, options);
     };
@@ -186,28 +188,27 @@ export class Queue {
    * Returns the queue's statistics and settings. Throws a `CoterieError` with the code `not_found`
    * if it does not exist.
    */
-  info(options: CallOptions = {}): Promise<QueueInfo & QueueCounts> {
+  info(options: CallOptions = {}): Promise<QueueDetails> {
     warnUnknown("queue.info", options, CALL);
     const request = { method: "GET", path: "queues", name: this.name, returns: ["due"] } as const;
-    return this.#transport.json<QueueInfo>(request, options).then(withCounts);
+    return this.#transport.json<QueueInfo>(request, options).then(decodeInfo);
   }
 
   /**
    * Replaces the queue's settings cluster-wide and returns them. Omitted settings are reset to
-   * their defaults. The queue's controls do not change. If `lazyConnect` defers the call, the
-   * result has only the settings that you passed.
+   * their defaults. Rate limits, timeouts and the other controls do not change: use `setControls`
+   * for those. If `lazyConnect` defers the call, the result has only the settings that you passed.
    */
   async configure(
-    settings: Partial<QueueSettings>,
+    settings: Partial<QueueConfiguration & QueueSettings>,
     options: CallOptions = {},
-  ): Promise<QueueSettings> {
+  ): Promise<QueueConfiguration & QueueSettings> {
     warnUnknown("queue.configure", options, CALL);
-    const longestPauseMs = settings.longestPauseMs ?? maxBackoffFor(settings.pauseMs);
-    const body = toJson({ ...settings, longestPauseMs });
-    const request = { method: "PUT", path: "queues", name: this.name, body } as const;
+    const sent = encodeSettings(settings);
+    const request = { method: "PUT", path: "queues", name: this.name, body: toJson(sent) } as const;
     const answer = await this.#sessions.startup
       .declare({ ...request, returns: ["attempts"] }, options);
-    return (answer ? answer.json : settings) as QueueSettings;
+    return decodeSettings(answer ? answer.json : sent);
   }
 
   /** Stops deliveries cluster-wide. Running handlers continue, and entries can still be added. */
@@ -340,7 +341,7 @@ export class Queue {
     for await (const entry of all) yield decodeEntry(entry);
   }
 
-  /** Alias of `deadLetters`. */
+  /** @deprecated Use `deadLetters`. */
   aside(options: CallOptions = {}): AsyncIterableIterator<QueueEntry> {
     return this.deadLetters(options);
   }
