@@ -253,6 +253,7 @@ const OPERATIONS = {
   get_many: async (c, r) =>
     Object.fromEntries([...await c.values.getMany(r.keys)].map(([key, { text }]) => [key, text])),
   increment,
+  counter_add: (c, r) => c.values.add(r.key, r.amount, { ttlMs: r.ttl_ms }),
   burst: (c, r) => Promise.all(Array.from({ length: r.count },
     async () => (await Promise.all([increment(c, r), c.values.get(r.key)]))[0])),
   transact: async (c, r) => (await c.values.transact({

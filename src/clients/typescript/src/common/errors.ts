@@ -195,6 +195,15 @@ export function isCommitted(error: unknown): error is CoterieError & { status: n
   return error instanceof CoterieError && committed.has(error);
 }
 
+/**
+ * @internal Replaces the stack of an error from a socket or a timer with the functions that await
+ * the failed call. Call it in an `async` function that the application awaits.
+ */
+export function withCallerStack(error: unknown): unknown {
+  if (error instanceof CoterieError) Error.captureStackTrace(error, withCallerStack);
+  return error;
+}
+
 /** @internal Adds the idempotency key to the error of a write whose outcome is unknown. */
 export async function namingKey<T>(key: string, write: Promise<T>): Promise<T> {
   try {

@@ -1,5 +1,6 @@
 // Detects unknown and invalid options, which plain JavaScript would silently ignore.
 import { CoterieError } from "./errors.js";
+import { warnOnce } from "./warnings.js";
 
 export const CALL = ["signal", "timeoutMs"];
 export const FEED = ["signal"];
@@ -7,9 +8,6 @@ export const READ = [...CALL, "stale", "maxAgeMs"];
 export const GUARDED = [...CALL, "guard"];
 export const WAIT = [...CALL, "waitMs", "label"];
 export const WORKER = [...CALL, "graceMs", "onError"];
-
-const MAX_WARNINGS = 100;
-const warned = new Set<string>();
 
 function describeUnknown(call: string, options: object, known: string[]): string[] {
   return Object.keys(options).filter((key) => !known.includes(key))
@@ -19,11 +17,7 @@ function describeUnknown(call: string, options: object, known: string[]): string
 /** Warns once about each unknown option. Calls that version 0.3.0 has must not fail for one. */
 export function warnUnknown(call: string, options: object, known: string[]): void {
   if (Object.keys(options).every((key) => known.includes(key))) return;
-  for (const message of describeUnknown(call, options, known)) {
-    if (warned.has(message) || warned.size >= MAX_WARNINGS) continue;
-    warned.add(message);
-    process.emitWarning(message, "CoterieOption");
-  }
+  for (const message of describeUnknown(call, options, known)) warnOnce(message, "CoterieOption");
 }
 
 /** Throws `bad_argument` if there is an unknown option. */

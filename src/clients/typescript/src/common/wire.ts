@@ -2,6 +2,7 @@
 import { types } from "node:util";
 
 import { CoterieError } from "./errors.js";
+import { checkName } from "./names.js";
 import type { Content, Data, Guard } from "./types.js";
 
 /** Of an answer or a line. A batch of 8 MiB fits, even when JSON escapes each byte. */
@@ -154,6 +155,7 @@ export function fieldsOf(headers: Request["headers"]): string {
 
 /** Headers are written as Latin-1, and HTTP drops spaces at their ends. */
 export function headerOf(key: string): string {
+  checkName("an idempotency key", key);
   if (/^$|^ | $|\p{Cc}/u.test(key)) {
     throw new CoterieError("bad_argument",
       `invalid idempotency key ${JSON.stringify(key)}: use a non-empty string without ` +

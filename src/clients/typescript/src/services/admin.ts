@@ -1,6 +1,7 @@
 // The operator's routes: instances, sessions, nodes, tokens and events.
 import { Aliases } from "../common/aliases.js";
 import { CoterieError } from "../common/errors.js";
+import { checkName } from "../common/names.js";
 import { CALL, checkInteger, rejectUnknown } from "../common/options.js";
 import type { CallOptions, Guard, Status } from "../common/types.js";
 import { toJson, type JsonRequest, type Request } from "../common/wire.js";
@@ -79,12 +80,12 @@ export class Admin {
 
   /** Passivates an instance, without waiting for it to drain. */
   passivateInstance(application: string, name: string, options: CallOptions = {}): Promise<void> {
-    return this.#setPassive(`${application}/${name}`, true, options);
+    return this.#setPassive(application, name, true, options);
   }
 
   /** Activates a passive instance. */
   activateInstance(application: string, name: string, options: CallOptions = {}): Promise<void> {
-    return this.#setPassive(`${application}/${name}`, false, options);
+    return this.#setPassive(application, name, false, options);
   }
 
   /** Revokes a session. Its locks and work are freed when its TTL has run out at the latest. */
@@ -94,6 +95,7 @@ export class Admin {
 
   /** Takes a lock from the holder with this fencing token, which may still be working. */
   async breakLock({ name, fence }: Guard, options: CallOptions = {}): Promise<void> {
+    checkName("a lock's name", name);
     await this.#send({ method: "DELETE", path: "locks", name, query: { fence } }, options);
   }
 
@@ -113,6 +115,7 @@ export class Admin {
 
   /** Removes a member that is permanently down. */
   async removeMember(name: string, options: CallOptions = {}): Promise<void> {
+    checkName("a member's name", name);
     await this.#send({ method: "DELETE", path: "members", name, hasOwnConnection: true }, options);
   }
 
@@ -129,6 +132,7 @@ export class Admin {
     token: NewToken,
     options: CallOptions = {},
   ): Promise<TokenInfo & { token: string }> {
+    checkName("a token's name", name);
     const body = toJson(encodeToken(token));
     const request = { method: "POST", path: "tokens", name, body, returns: ["token"] } as const;
     const added = await this.#json<TokenInfo & { token: string }>(request, options);
@@ -137,6 +141,7 @@ export class Admin {
 
   /** Revokes an API token and its sessions. */
   async removeToken(name: string, options: CallOptions = {}): Promise<void> {
+    checkName("a token's name", name);
     await this.#send({ method: "DELETE", path: "tokens", name }, options);
   }
 
@@ -148,8 +153,11 @@ export class Admin {
     return (await this.#json<{ items: NodeEvent[] }>(request, options, first)).items;
   }
 
-  async #setPassive(name: string, passive: boolean, options: CallOptions): Promise<void> {
-    const body = toJson({ passive });
+  async #setPassive(application: string, instance: string, passive: boolean, options: CallOptions):
+    Promise<void> {
+    checkName("an application's name", application);
+    checkName("an instance's name", instance);
+    const [name, body] = [`${application}/${instance}`, toJson({ passive })];
     await this.#send({ method: "PATCH", path: "instances", name, body }, options);
   }
 

@@ -1,5 +1,6 @@
 // Invalidations of a cache. What it holds stays with the program.
 import { Aliases } from "../common/aliases.js";
+import { checkName } from "../common/names.js";
 import { CALL, FEED, warnUnknown } from "../common/options.js";
 import type { CallOptions, FeedOptions } from "../common/types.js";
 import { contentOf, type Request } from "../common/wire.js";
@@ -81,9 +82,12 @@ export class Cache {
    * everything. A string is short for `{ key }`.
    */
   async invalidate(what: InvalidateOptions | string = {}): Promise<void> {
+    if (Array.isArray(what)) checkName("a cache key", what);
     const options = typeof what === "string" ? { key: what } : what;
     warnUnknown("cache.invalidate", options, [...CALL, "key", "tag", "mark", "wait"]);
     const query = { key: options.key, mark: options.tag ?? options.mark };
+    if (query.key !== undefined) checkName("a cache key", query.key);
+    if (query.mark !== undefined) checkName("a cache tag", query.mark);
     await broadcast(this.#transport, { method: "DELETE", name: this.name, query }, options);
   }
 

@@ -4,6 +4,7 @@ import { readFile } from "node:fs/promises";
 import { brand } from "../common/brand.js";
 import { jsonCodec, type Codec } from "../common/codec.js";
 import { CoterieError, messageOf, unless } from "../common/errors.js";
+import { checkName } from "../common/names.js";
 import { CALL, checkInteger, FEED, rejectUnknown, WAIT, warnUnknown } from "../common/options.js";
 import type { CallOptions, FeedOptions, Status } from "../common/types.js";
 import { within } from "../common/waiting.js";
@@ -217,7 +218,8 @@ export class Cluster implements AsyncDisposable {
    * release it. The lock is not reentrant. Throws a `CoterieError` with the code `held` if the lock
    * is not acquired within `waitMs`, and with `passive` if this instance is passive.
    */
-  lock(name: string, options: LockOptions = {}): Promise<Hold> {
+  async lock(name: string, options: LockOptions = {}): Promise<Hold> {
+    checkName("a lock's name", name);
     warnUnknown("lock", options, [...WAIT, "shared", "permits", "delayMs"]);
     const { shared, permits, label, delayMs } = options;
     const query = { shared, permits, label, delayMs };
@@ -235,26 +237,31 @@ export class Cluster implements AsyncDisposable {
 
   /** Returns a handle for the named leader election, without contacting a node. */
   election(name: string): Election {
+    checkName("an election's name", name);
     return new Election(this.#sessions, name);
   }
 
   /** Returns a handle for the named work queue, without contacting a node. */
   queue(name: string): Queue {
+    checkName("a queue's name", name);
     return new Queue(this.#sessions, this.#adds, this.#chain, name);
   }
 
   /** Returns a handle for the named journal, without contacting a node. */
   journal(name: string): Journal {
+    checkName("a journal's name", name);
     return new Journal(this.#sessions, name);
   }
 
   /** Returns a handle for the named publish/subscribe channel, without contacting a node. */
   channel(name: string): Channel {
+    checkName("a channel's name", name);
     return new Channel(this.#sessions, name);
   }
 
   /** Returns a handle for invalidating the named cache, without contacting a node. */
   cache(name: string): Cache {
+    checkName("a cache's name", name);
     return new Cache(this.#transport, name);
   }
 
@@ -262,11 +269,12 @@ export class Cluster implements AsyncDisposable {
    * Creates an in-process cache that calls `loader` for missing values. Create it once and share
    * it: each call returns a separate cache.
    */
-  loadingCache<K, V>(
+  async loadingCache<K, V>(
     name: string,
     loader: (key: K) => V | Promise<V>,
     options: LoadingCacheOptions<K, V> = {},
   ): Promise<LoadingCache<K, V>> {
+    checkName("a cache's name", name);
     return LoadingCache.open(this.#sessions, this.#trusts, name, loader, options);
   }
 
@@ -295,6 +303,7 @@ export class Cluster implements AsyncDisposable {
    * unless you pass a codec. Create it once and share it: each object has its own watch.
    */
   config<T>(name: string, initial: T, codec: Codec<T> = jsonCodec()): Config<T> {
+    checkName("a setting's name", name);
     return new Config(this.#transport, this.values, name, initial, codec);
   }
 

@@ -1,5 +1,6 @@
 // The client's own instance: its names, its registration and its lifecycle.
 import { CoterieError, ignore, indeterminate, messageOf } from "../common/errors.js";
+import { checkName } from "../common/names.js";
 import { CALL, checkInteger, rejectUnknown } from "../common/options.js";
 import type { CallOptions, InstanceState } from "../common/types.js";
 import { pause, Scope } from "../common/waiting.js";
@@ -104,6 +105,7 @@ export class Instance {
    * also during an outage. Two instances can briefly disagree, so use a lock for mutual exclusion.
    */
   async ownerOf(key: string, options: CallOptions = {}): Promise<string | null> {
+    checkName("a key", key);
     rejectUnknown("instance.ownerOf", options, CALL);
     const names = this.#owners.current ??
       await this.#sessions.require("instance.ownerOf", options, (_, left) => {

@@ -89,6 +89,8 @@ export interface JobAdded {
    */
   changed: boolean;
   next: string | null;
+  /** Says how the cron expression may be misunderstood. It is also a process warning. */
+  warning?: string;
 }
 
 /** A scheduled job and its state. Times are RFC 3339 strings in UTC. */

@@ -2,9 +2,12 @@
 import { Aliases } from "../common/aliases.js";
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, ignore, unavailable, unless } from "../common/errors.js";
+import { checkName } from "../common/names.js";
 import { CALL, READ, rejectUnknown, warnUnknown, WORKER } from "../common/options.js";
 import type { CallOptions, Content, ReadOptions } from "../common/types.js";
+import { warnOnce } from "../common/warnings.js";
 import { contentOf, toJson, type Request } from "../common/wire.js";
+import type { Answer } from "../transport/reply.js";
 import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
 import type { Instance } from "./instance.js";
@@ -28,6 +31,11 @@ function checkParams(params: unknown): void {
         `the job parameter '${name}' must be a string, a number, a boolean, or an array of these`);
     }
   }
+}
+
+/** Logs the node's warning about a cron expression, once for each job and expression. */
+function warnAboutCron(job: string, cron = "", warning?: string): void {
+  if (warning) warnOnce(`the schedule '${cron}' of ${job}: ${warning}`, "CoterieSchedule");
 }
 
 /**
@@ -58,17 +66,22 @@ export class Jobs {
     order: JobOrder,
     options: CallOptions & { replace?: boolean } = {},
   ): Promise<JobAdded> {
+    checkName("a job's id", id);
     warnUnknown("jobs.put", options, [...CALL, "replace"]);
     checkParams(order.params);
     const headers: Request["headers"] = options.replace === false ? { "If-None-Match": "*" } : {};
     const request = { path: "jobs", name: id, headers, body: toJson(ALIASES.toOlder(order)) };
+    const onAnswer = ({ json }: Answer): void => {
+      warnAboutCron(`job '${id}'`, order.cron, (json as JobAdded).warning);
+    };
     const answer = await this.#sessions.startup
-      .declare({ ...request, method: "PUT", returns: ["version"] }, options);
+      .declare({ ...request, method: "PUT", returns: ["version"], onAnswer }, options);
     return answer ? answer.json as JobAdded : { id, version: 0, changed: false, next: null };
   }
 
   /** Returns the job with its parameters, or `undefined` if it does not exist. */
-  get(id: string, options: ReadOptions = {}): Promise<Job | undefined> {
+  async get(id: string, options: ReadOptions = {}): Promise<Job | undefined> {
+    checkName("a job's id", id);
     warnUnknown("jobs.get", options, READ);
     const request = { path: "jobs", name: id, returns: ["runner"] };
     return unless("not_found", this.#transport.read<Job>(request, options));
@@ -127,6 +140,7 @@ export class Jobs {
 
   /** Returns up to `limit` (default: 100) of the job's runs, newest first. */
   async history(id: string, options: ReadOptions & { limit?: number } = {}): Promise<Run[]> {
+    checkName("a job's id", id);
     warnUnknown("jobs.history", options, [...READ, "limit"]);
     const request = { path: "runs", name: id, query: { limit: options.limit }, returns: ["items"] };
     return (await this.#transport.read<{ items: Run[] }>(request, options)).items;
@@ -140,6 +154,7 @@ export class Jobs {
     id: string,
     options: CallOptions & { fence?: string } = {},
   ): Promise<(Content & { run: Run }) | undefined> {
+    checkName("a job's id", id);
     rejectUnknown("jobs.output", options, [...CALL, "fence"]);
     interface Output { run: Run; output?: string; outputHex?: string }
     const request = { path: "output", name: id, query: { fence: options.fence }, returns: ["run"] };
@@ -156,11 +171,12 @@ export class Jobs {
    * Any number of clients can register the same name. Without a session, each node accepts only
    * one, and the call throws a `CoterieError` with the code `exists` if every node has one.
    */
-  runner(
+  async runner(
     name: string,
     handler: (run: DueRun, context: WorkContext) => unknown,
     options: WorkerOptions = {},
   ): Promise<Worker> {
+    checkName("a runner's name", name);
     warnUnknown("jobs.runner", options, WORKER);
     const execute = inCurrentContext(handler);
     const connect = runnerConnector<{ run: DueRun }>(this.#sessions, name, {
@@ -193,11 +209,16 @@ export class Jobs {
     handler: (run: DueRun, context: WorkContext) => unknown,
     options: WorkerOptions = {},
   ): Promise<LocalJob> {
+    checkName("a job's id", id);
     rejectUnknown("jobs.scheduleLocal", options, WORKER);
     const report = reporterOf(options);
-    const timetable = await timetableOf(this.#transport, schedule, options, () => {
-      const message = `local job '${id}' has used up its cron times, and waits for a node`;
-      report(unavailable(message));
+    const timetable = await timetableOf(this.#transport, schedule, options, {
+      onExhausted() {
+        report(unavailable(`local job '${id}' has used up its cron times, and waits for a node`));
+      },
+      onWarning(warning) {
+        warnAboutCron(`local job '${id}'`, schedule.cron, warning);
+      },
     });
     // The session registers the instance, but this call must also succeed without a quorum.
     await this.#sessions.get({ signal: options.signal, timeoutMs: 2_000 }).catch(ignore);
@@ -213,6 +234,7 @@ export class Jobs {
   }
 
   async #order(request: Request, options: CallOptions): Promise<void> {
+    checkName("a job's id", request.name);
     await this.#sessions.startup.write(request, options);
   }
 }

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { IDEMPOTENCY_KEY } from "../common/aliases.js";
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, isOutage, namingKey, unless } from "../common/errors.js";
+import { checkName } from "../common/names.js";
 import {
   CALL, checkInteger, FEED, GUARDED, numberOf, rejectUnknown, warnUnknown, WORKER,
 } from "../common/options.js";
@@ -50,6 +51,7 @@ export class Journal extends NamedService {
     options: AppendOptions = {},
   ): Promise<number[]> {
     warnUnknown("journal.append", options, [...GUARDED, "idempotencyKey", "key"]);
+    if (all.length === 0) return [];
     const entries = all.map((one) => (typeof one === "string" ? { message: one } : one));
     const key = IDEMPOTENCY_KEY.toOlder(options).key ?? randomUUID();
     const { ids } = await namingKey(key, this.sessions.json<{ ids: number[] }>({
@@ -122,6 +124,7 @@ export class Journal extends NamedService {
     handler: (entries: JournalEntry[], context: BatchContext) => unknown,
     options: ProcessOptions = {},
   ): Promise<Worker> {
+    checkName("a consumer's name", consumer);
     warnUnknown("journal.process", options, [...WORKER, "limit", "onGap"]);
     const limit = numberOf(options.limit);
     checkInteger("limit", limit, 1, 10_000);
@@ -190,6 +193,7 @@ export class Journal extends NamedService {
     consumer: string,
     options: CallOptions & { limit?: number } = {},
   ): Promise<JournalEntry[]> {
+    checkName("a consumer's name", consumer);
     rejectUnknown("journal.peek", options, [...CALL, "limit"]);
     const { limit } = options;
     const { items } = await this.#withPosition(consumer, options, (after, left) =>
@@ -201,6 +205,7 @@ export class Journal extends NamedService {
 
   /** Returns the number of entries that the consumer has not processed yet. */
   async count(consumer: string, options: CallOptions = {}): Promise<number> {
+    checkName("a consumer's name", consumer);
     rejectUnknown("journal.count", options, CALL);
     return this.#withPosition(consumer, options, async (after, left) => {
       if (after === undefined) {
@@ -213,6 +218,7 @@ export class Journal extends NamedService {
 
   /** Moves the consumer's cursor past all existing entries. A running batch finishes first. */
   async reset(consumer: string, options: CallOptions = {}): Promise<void> {
+    checkName("a consumer's name", consumer);
     rejectUnknown("journal.reset", options, CALL);
     await this.#withCursor(consumer, options, (cursor, left) =>
       cursor ? cursor.reset(left) : this.#writeAtNode("POST", "cursors", consumer, left));
@@ -226,6 +232,7 @@ export class Journal extends NamedService {
 
   /** Deletes a consumer's cursor on the first node. The consumer must not be running. */
   async removeConsumer(consumer: string, options: CallOptions = {}): Promise<void> {
+    checkName("a consumer's name", consumer);
     rejectUnknown("journal.removeConsumer", options, CALL);
     await this.#writeAtNode("DELETE", "consumers", consumer, options);
   }

@@ -1,6 +1,7 @@
 // Caches that load their own values and apply the cluster's invalidations.
 import { jsonCodec, type Codec } from "../common/codec.js";
 import { CoterieError, hasCode, ignore } from "../common/errors.js";
+import { checkName } from "../common/names.js";
 import { CALL, checkInteger, rejectUnknown } from "../common/options.js";
 import { Silence, within } from "../common/waiting.js";
 import type { Transport } from "../transport/transport.js";
@@ -179,7 +180,8 @@ export class LoadingCache<K, V> implements AsyncDisposable {
   }
 
   /** Evicts the entries that have this cache tag, cluster-wide. */
-  invalidateTag(tag: string, options: EvictOptions = {}): Promise<void> {
+  async invalidateTag(tag: string, options: EvictOptions = {}): Promise<void> {
+    checkName("a cache tag", tag);
     return this.#invalidate({ mark: tag }, options);
   }
 

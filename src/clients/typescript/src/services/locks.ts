@@ -1,5 +1,6 @@
 // Locks and elections: waiting for a hold, and looking at those of others.
 import { CoterieError, hasCode, ignore } from "../common/errors.js";
+import { checkName } from "../common/names.js";
 import { FEED, READ, WAIT, warnUnknown } from "../common/options.js";
 import type { FeedOptions, ReadOptions } from "../common/types.js";
 import { now } from "../common/waiting.js";
@@ -62,7 +63,8 @@ export class Locks {
   }
 
   /** Returns the lock's current holders and the number of callers waiting for it. */
-  info(name: string, options: ReadOptions = {}): Promise<LockInfo> {
+  async info(name: string, options: ReadOptions = {}): Promise<LockInfo> {
+    checkName("a lock's name", name);
     warnUnknown("locks.info", options, READ);
     return this.#transport.read({ path: "locks", name, returns: ["holders"] }, options);
   }

@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 
 import {
-  CoterieError, hasCode, indeterminate, lacksSupport, namingKey, unavailable,
+  CoterieError, hasCode, indeterminate, lacksSupport, namingKey, unavailable, withCallerStack,
 } from "../common/errors.js";
 import { List, type Link } from "../common/list.js";
 import type { CallOptions } from "../common/types.js";
@@ -285,12 +285,16 @@ export class QueueAdds {
     return { id: idsOf(answer, 1)[0] as number, duplicate: "duplicates" in answer.json };
   }
 
-  send(name: string, content: Single | Whole, options: CallOptions): Promise<number[]> {
+  async send(name: string, content: Single | Whole, options: CallOptions): Promise<number[]> {
     let batcher = this.#batchers.get(name);
     if (!batcher) {
       this.#batchers.set(name, (batcher = new Batcher(this.#sessions, name)));
       void batcher.run(() => this.#batchers.delete(name));
     }
-    return batcher.add(content, options);
+    try {
+      return await batcher.add(content, options);
+    } catch (error) {
+      throw withCallerStack(error);
+    }
   }
 }

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { IDEMPOTENCY_KEY, isGiven } from "../common/aliases.js";
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, indeterminate, isOutage, unless } from "../common/errors.js";
+import { checkName } from "../common/names.js";
 import {
   CALL, checkInteger, numberOf, rejectUnknown, warnUnknown, WORKER,
 } from "../common/options.js";
@@ -142,6 +143,7 @@ export class Queue {
     options: AddAllOptions = {},
   ): Promise<number[]> {
     warnUnknown("queue.addAll", options, [...CALL, "idempotencyKey", "traceparent", "key"]);
+    if (all.length === 0) return [];
     const givenKey = IDEMPOTENCY_KEY.toOlder(options).key;
     const key = givenKey || randomUUID();
     const traceparent = validTraceparent(options.traceparent);
@@ -324,6 +326,7 @@ export class Queue {
 
   /** Releases an idempotency key, so that it can add an entry again. Returns whether it existed. */
   async releaseKey(key: string, options: CallOptions = {}): Promise<boolean> {
+    checkName("an idempotency key", key);
     const feature = "queue.releaseKey";
     rejectUnknown(feature, options, CALL);
     const request = { path: "queue-keys", name: this.name, query: { key }, feature, ...COUNTED };

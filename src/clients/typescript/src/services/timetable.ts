@@ -38,6 +38,14 @@ export interface Timetable {
   after(from: number, signal: Signal): number | undefined | Promise<number | undefined>;
 }
 
+/** @internal */
+export interface CronListener {
+  /** Called when the schedule has used up its times during an outage. */
+  onExhausted(): void;
+  /** Called each time that a node warns about the expression. */
+  onWarning(warning: string): void;
+}
+
 function invalid(why: string): CoterieError {
   return new CoterieError("bad_argument", `invalid schedule: ${why}`);
 }
@@ -102,7 +110,7 @@ class CronTimetable implements Timetable {
   start = Date.now();
   readonly #transport: Transport;
   readonly #schedule: Schedule;
-  readonly #onExhausted: () => void;
+  readonly #listener: CronListener;
   #times: number[] = [];
   /** Whether the schedule ends with the last of `#times`. */
   #isComplete = false;
@@ -111,11 +119,11 @@ class CronTimetable implements Timetable {
   #refreshing: Promise<void> | undefined;
   #failure: Error | undefined;
 
-  constructor(transport: Transport, schedule: Schedule, onExhausted: () => void) {
+  constructor(transport: Transport, schedule: Schedule, listener: CronListener) {
     this.key = keyOf(schedule);
     this.#transport = transport;
     this.#schedule = structuredClone(schedule);
-    this.#onExhausted = onExhausted;
+    this.#listener = listener;
   }
 
   /** Fetches the first page, with which the node also validates the schedule. */
@@ -144,7 +152,7 @@ class CronTimetable implements Timetable {
       const refreshing = this.#refreshing ?? Promise.resolve();
       await within(refreshing, REPORT_MS, signal).catch((error: unknown) => {
         if (!(error instanceof Silence)) throw error;
-        this.#onExhausted();
+        this.#listener.onExhausted();
         return within(refreshing, Infinity, signal);
       });
     }
@@ -171,28 +179,26 @@ class CronTimetable implements Timetable {
 
   async #page(from: number, limits: CallLimits & Priority): Promise<number[]> {
     const body = toJson({ ...this.#schedule, from: new Date(from), count: PAGE });
-    const { times } = await this.#transport.json<{ times: string[] }>(
+    const { times, warning } = await this.#transport.json<{ times: string[]; warning?: string }>(
       { method: "POST", path: "schedule", body, isIdempotent: true, returns: ["times"] }, limits);
+    if (warning) this.#listener.onWarning(warning);
     return times.map((time) => Date.parse(time));
   }
 }
 
-/**
- * @internal Throws `bad_argument` or `bad_cron` if the schedule is invalid. `onExhausted` is called
- * when a cron schedule has used up its times during an outage.
- */
+/** @internal Throws `bad_argument` or `bad_cron` if the schedule is invalid. */
 export async function timetableOf(
   transport: Transport,
   given: Schedule,
   limits: CallLimits,
-  onExhausted: () => void,
+  listener: CronListener,
 ): Promise<Timetable> {
   const fields = Object.entries<unknown>(given).filter(([, one]) => (one ?? null) !== null);
   const schedule: Schedule = Object.fromEntries(fields);
   if (["cron", "everyMs", "at"].filter((kind) => kind in schedule).length !== 1) {
     throw invalid("specify exactly one of 'cron', 'everyMs' and 'at'");
   }
-  if ("cron" in schedule) return new CronTimetable(transport, schedule, onExhausted).load(limits);
+  if ("cron" in schedule) return new CronTimetable(transport, schedule, listener).load(limits);
   if ("everyMs" in schedule) {
     rejectUnknown("a schedule with 'everyMs'", schedule, ["everyMs", "begin", "end", "except"]);
     return intervalOf(schedule);

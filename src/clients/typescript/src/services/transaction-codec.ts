@@ -1,5 +1,6 @@
 // Converts a transaction to its request in the HTTP API.
 import { CoterieError } from "../common/errors.js";
+import { checkName } from "../common/names.js";
 import { rejectUnknown } from "../common/options.js";
 import { hexOf, toJson, type Request } from "../common/wire.js";
 import { delayedBody, featureOf } from "../compat/requests.js";
@@ -8,6 +9,7 @@ import type { QueueDelivery } from "./queue-types.js";
 import type { Change, Transaction } from "./transaction-types.js";
 
 function encodeChange(change: Change): object {
+  checkName("a key", change.key);
   if (change.op !== "put" || typeof change.value === "string") return change;
   return { ...change, value: undefined, valueHex: hexOf(change.value) };
 }

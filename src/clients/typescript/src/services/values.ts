@@ -1,7 +1,10 @@
 // Values by key: single ones, lists, transactions and watches.
 import { mapConcurrently } from "../common/concurrency.js";
 import { CoterieError, hasCode, indeterminate, unless } from "../common/errors.js";
-import { CALL, FEED, GUARDED, READ, rejectUnknown, warnUnknown } from "../common/options.js";
+import { checkName } from "../common/names.js";
+import {
+  CALL, checkInteger, FEED, GUARDED, READ, rejectUnknown, warnUnknown,
+} from "../common/options.js";
 import type {
   CallOptions, Content, Data, FeedOptions, GuardedOptions, ReadOptions,
 } from "../common/types.js";
@@ -41,6 +44,11 @@ export interface PutOptions extends RemoveOptions {
    * in its next session. The write fails if sessions are turned off or unsupported.
    */
   ephemeral?: boolean | undefined;
+}
+
+export interface CounterOptions extends RemoveOptions {
+  /** The counter's time to live. It applies only if this call creates the key. */
+  ttlMs?: number | undefined;
 }
 
 export interface WatchOptions extends FeedOptions {
@@ -128,6 +136,7 @@ export class Values {
 
   /** Returns the key's value and revision, or `undefined` if the key does not exist. */
   async get(key: string, options: ReadOptions = {}): Promise<Value | undefined> {
+    checkName("a key", key);
     warnUnknown("values.get", options, READ);
     const query = { stale: options.stale, maxAgeMs: options.maxAgeMs };
     const request = { method: "GET", path: "values", name: key, query, returns: "value" } as const;
@@ -154,6 +163,7 @@ export class Values {
    * no longer held.
    */
   async put(key: string, value: Data, options: PutOptions = {}): Promise<number> {
+    checkName("a key", key);
     warnUnknown("values.put", options, PUT);
     const ephemeral = options.ephemeral || undefined;
     const query = { ttlMs: options.ttlMs, ephemeral, ...guardQuery(options.guard) };
@@ -178,6 +188,7 @@ export class Values {
   ): Promise<Map<string, number>> {
     rejectUnknown("values.putMany", options, [...GUARDED, "ttlMs", "ephemeral"]);
     const entries = [...new Map(Symbol.iterator in values ? values : Object.entries(values))];
+    for (const [key] of entries) checkName("a key", key);
     const revisions = new Map<string, number>();
     let doubt: CoterieError | undefined;
     try {
@@ -207,8 +218,27 @@ export class Values {
     return unless("other_revision", this.put(key, value, { ...options, ifRevision: revision }));
   }
 
+  /**
+   * Atomically adds `amount`, which may be negative, to a counter and returns the sum. A missing key
+   * counts as 0. Beyond `Number.MAX_SAFE_INTEGER`, the result is rounded, but the counter is not.
+   */
+  async add(key: string, amount = 1, options: CounterOptions = {}): Promise<number> {
+    checkName("a key", key);
+    checkInteger("amount", amount, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+    if (typeof options !== "object") {
+      throw new CoterieError("bad_argument", "values.add takes a TTL as the option { ttlMs }");
+    }
+    rejectUnknown("values.add", options, [...GUARDED, "ifRevision", "ttlMs"]);
+    const { ttlMs, ifRevision: revision } = options;
+    // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-conversion -- For numbers.
+    const change = { op: "add", key: String(key), amount, ttlMs } as const;
+    const conditions = revision === undefined ? undefined : [{ key: change.key, revision }];
+    return (await this.#commit({ if: conditions, then: [change] }, options)).result;
+  }
+
   /** Removes the key and returns whether it existed. */
   async remove(key: string, options: RemoveOptions = {}): Promise<boolean> {
+    checkName("a key", key);
     warnUnknown("values.remove", options, [...GUARDED, "ifRevision"]);
     const query = guardQuery(options.guard);
     const headers = condition(options);
@@ -224,6 +254,7 @@ export class Values {
    * pages of 1,000, so they are not a consistent snapshot.
    */
   async *list(prefix = "", options: ReadOptions = {}): AsyncIterableIterator<Value> {
+    checkName("a prefix", prefix);
     warnUnknown("values.list", options, READ);
     const request = { path: "values", query: { prefix, limit: 1_000 } };
     for await (const one of this.#transport.list<Listed>(request, options)) yield valueOf(one);
@@ -235,6 +266,7 @@ export class Values {
    * or if a page of 1,000 values takes you more than a minute. Start again in that case.
    */
   async *snapshot(prefix = "", options: CallOptions = {}): AsyncIterableIterator<Value> {
+    checkName("a prefix", prefix);
     rejectUnknown("values.snapshot", options, CALL);
     for await (const one of listSnapshot<Listed>(this.#transport, prefix, options)) {
       yield valueOf(one);
@@ -243,6 +275,7 @@ export class Values {
 
   /** Iterates in order over the keys that start with `prefix`, without fetching values. */
   async *keys(prefix = "", options: ReadOptions = {}): AsyncIterableIterator<string> {
+    checkName("a prefix", prefix);
     warnUnknown("values.keys", options, READ);
     const request = { path: "values", query: { prefix, limit: 1_000, keysOnly: true } };
     for await (const one of this.#transport.list<Listed>(request, options)) yield one.key;
@@ -277,6 +310,7 @@ export class Values {
    * change under the prefix. No change is reported twice.
    */
   watch(prefix = "", options: WatchOptions = {}): Feed<ValueEvent> {
+    checkName("a prefix", prefix);
     warnUnknown("values.watch", options, WATCH);
     return this.openWatch({ query: { prefix } }, options);
   }
@@ -286,6 +320,7 @@ export class Values {
    * change is reported twice.
    */
   watchKey(key: string, options: WatchOptions = {}): Feed<ValueEvent> {
+    checkName("a key", key);
     warnUnknown("values.watch", options, WATCH);
     return this.openWatch({ name: key }, options);
   }

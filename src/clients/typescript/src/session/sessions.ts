@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { leaseTime } from "../common/clock.js";
 import {
   CoterieError, hasCode, isCommitted, lacksSupport, unavailable, unless, Unsupported,
+  withCallerStack,
 } from "../common/errors.js";
 import {
   hasTimeToRetry, now, pause, Scope, Silence, within, type CallLimits, type Priority, type Signal,
@@ -146,7 +147,9 @@ export class Sessions {
           options.signal?.throwIfAborted();
           const limitMs = isCommitted(error) ? error.retryAfterMs : undefined;
           const pauseMs = hasCode(error, "session_ended") ? 20 : limitMs;
-          if (pauseMs === undefined || !hasTimeToRetry(deadline - pauseMs, timeoutMs)) throw error;
+          if (pauseMs === undefined || !hasTimeToRetry(deadline - pauseMs, timeoutMs)) {
+            throw withCallerStack(error);
+          }
           if (limitMs !== undefined) options.onLimit?.(error);
           await pause(pauseMs, scope);
         }

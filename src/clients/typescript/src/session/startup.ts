@@ -26,6 +26,9 @@ interface Sessions {
   write(request: Request, options: CallLimits): Promise<Answer>;
 }
 
+/** `onAnswer` receives the response, even if the write was deferred. */
+type Declaration = Request & { onAnswer?: (answer: Answer) => void };
+
 /** An instance's state in the replica of the responding node. */
 export interface KnownState {
   passive: boolean;
@@ -47,7 +50,7 @@ export class Startup {
   /** Whether the first address is the client's managed node. */
   hasManagedNode = false;
   readonly #sessions: Sessions;
-  readonly #deferred: Request[] = [];
+  readonly #deferred: Declaration[] = [];
   readonly #changed = new Condition();
 
   constructor(sessions: Sessions) {
@@ -70,7 +73,7 @@ export class Startup {
   }
 
   /** Sends an idempotent write, or keeps it for later and returns `undefined`. */
-  async declare(request: Request, options: CallLimits): Promise<Answer | undefined> {
+  async declare(request: Declaration, options: CallLimits): Promise<Answer | undefined> {
     const isAlone = this.#sessions.isStarting && await this.isAlone(options);
     if (!isAlone || this.#deferred.length >= MAX_DEFERRED) return this.write(request, options);
     if (this.#deferred.push(request) === 1) {
@@ -80,13 +83,13 @@ export class Startup {
   }
 
   /** Sends a write that must not overtake the deferred ones. */
-  async write(request: Request, options: CallLimits): Promise<Answer> {
+  async write(request: Declaration, options: CallLimits): Promise<Answer> {
     const isDone = (): boolean => this.#deferred.length === 0;
     const timeoutMs = this.#sessions.transport.timeoutOf(options);
     if (!isDone() && !await this.#changed.until(isDone, timeoutMs, options.signal)) {
       throw unavailable("no node accepted the writes deferred at startup in time");
     }
-    return this.#sessions.write(request, options);
+    return this.#send(request, options);
   }
 
   /** Puts the instance into service if it gets no session in time, and was last known as active. */
@@ -117,11 +120,17 @@ export class Startup {
     await new Promise((resolve) => { process.nextTick(resolve); });
   }
 
+  async #send(request: Declaration, options: CallLimits): Promise<Answer> {
+    const answer = await this.#sessions.write(request, options);
+    request.onAnswer?.(answer);
+    return answer;
+  }
+
   async #sendDeferred(): Promise<void> {
     const { closed, errors } = this.#sessions.transport;
     for (let request; (request = this.#deferred[0]); ) {
       try {
-        await this.#sessions.write(request, {});
+        await this.#send(request, {});
       } catch (error) {
         if (closed.aborted) return;
         if (!isFinal(error) && !isCommitted(error)) {

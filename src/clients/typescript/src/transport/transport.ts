@@ -1,7 +1,7 @@
 // Which node is asked, and what may be repeated at another. It knows no service.
 import { inCurrentContext } from "../common/context.js";
 import {
-  CoterieError, hasCode, ignore, isCommitted, unavailable, Unsupported,
+  CoterieError, hasCode, ignore, isCommitted, unavailable, Unsupported, withCallerStack,
 } from "../common/errors.js";
 import { Handlers } from "../common/handlers.js";
 import type { ReadOptions, Status } from "../common/types.js";
@@ -241,8 +241,8 @@ export class Transport {
       isAnswered = error instanceof CoterieError && ORDINARY_REFUSALS.includes(error.status ?? 0);
       course.signal?.throwIfAborted();
       // Whatever a later attempt was told, an earlier one may have been done.
-      if (doubt && !isCommitted(error)) throw doubt;
-      if (!hasCode(error, "indeterminate")) throw error;
+      if (doubt && !isCommitted(error)) throw withCallerStack(doubt);
+      if (!hasCode(error, "indeterminate")) throw withCallerStack(error);
       throw unavailable(error.message, error.cause, { status: error.status });
     } finally {
       if (isAnswered && this.onAnswer && !course.opensSession) {
