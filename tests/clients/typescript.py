@@ -209,7 +209,7 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
     world = {"token": TOKEN, "caFile": str(top / "api.pem"), "one": one.described(), "three": three.described()}
 
     def without_sessions() -> None:
-        for name in ("services", "stopping"):
+        for name in ("services", "codecs", "stopping"):
             suite(user, name, world | {"one": plain.described()}, plain, sessions=False)
 
     def with_mocks() -> None:
@@ -227,7 +227,7 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
                       pool.submit(suite, user, "services", world, one), pool.submit(suite, user, "autonomy", world)]
             examples(build, user)
             check_restricted_runtimes(user, one.folder / "s")
-            for name in ("batching", "sharing", "managed", "failures", "instances", "ending", "names", "arguments"):
+            for name in ("batching", "sharing", "managed", "failures", "instances", "ending", "names", "arguments", "codecs"):
                 suite(user, name, world, one)
         for task in tasks:
             task.result()

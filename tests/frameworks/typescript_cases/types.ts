@@ -1,5 +1,5 @@
 // Must compile both as an ES module and as CommonJS.
-import { connect, start, type Cluster } from "coterie";
+import { connect, start, type Cluster, type Queue, type TypedQueue } from "coterie";
 import { CoterieStore } from "coterie/express-session";
 import { KeyvCoterie } from "coterie/keyv";
 import { localCluster, type LocalNode } from "coterie/testing";
@@ -19,4 +19,21 @@ test("types", async (t) => {
   new KeyvCoterie({ cluster: await start({ data: new URL("file:///a"), maxVoters: 3, client }) });
   // @ts-expect-error The prefix must be a string.
   new CoterieStore({ prefix: 1 });
+});
+
+test("a codec types what is sent and received", async () => {
+  const cluster = await connect();
+  const queue: TypedQueue<{ to: string }> = cluster.queue("mail", "json");
+  await queue.add({ to: "ann" }, { type: "welcome" });
+  await queue.work(({ value }) => value.to.length);
+  // @ts-expect-error A typed queue takes only its values.
+  await queue.add("ann");
+  const dates = { encode: (date: Date) => date.toJSON(), decode: () => new Date() };
+  await cluster.journal("days", dates).process("c", ([first]) => first?.value.getDay());
+  for await (const event of cluster.channel<number>("load", "json").listen()) {
+    if (event.type === "message") event.value.toFixed();
+  }
+  const plain: Queue[] = ["a", "b"].map(cluster.queue, cluster);
+  // @ts-expect-error Without a codec, an entry has no value.
+  await plain[0]?.work(({ value }) => value);
 });

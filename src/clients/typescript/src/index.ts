@@ -10,7 +10,7 @@ export type * from "./services/admin.js";
 export type * from "./services/cache-types.js";
 export type { Cache, CacheEvent, InvalidateOptions } from "./services/caches.js";
 export type { Cluster, ConnectOptions } from "./services/cluster.js";
-export type { Codec } from "./common/codec.js";
+export type { Codec, Decoded } from "./common/codec.js";
 export type { Config } from "./services/config.js";
 export type { DataFolder, SharedFolder } from "./services/directories.js";
 export type { ErrorCode, Repeat } from "./common/errors.js";

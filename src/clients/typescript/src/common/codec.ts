@@ -1,11 +1,19 @@
 // Converts the application's values to and from stored bytes.
-import { CoterieError } from "./errors.js";
+import { types } from "node:util";
+
+import { CoterieError, messageOf } from "./errors.js";
 import type { Content, Data } from "./types.js";
+import { warnOnce } from "./warnings.js";
 
 /** Converts values to and from their stored form. `decode` throws if the content is invalid. */
 export interface Codec<T> {
   encode(value: T): Data;
   decode(content: Content): T;
+}
+
+/** What a codec adds to a received entry, message or request. */
+export interface Decoded<T> {
+  readonly value: T;
 }
 
 /** @internal */
@@ -18,4 +26,35 @@ export function jsonCodec<T>(): Codec<T> {
     },
     decode: ({ text }) => JSON.parse(text) as T,
   };
+}
+
+/**
+ * @internal Returns the codec of a queue, journal or channel. Any other argument only causes a
+ * warning, because released versions ignore it.
+ */
+export function codecOf(call: string, given: unknown): Codec<unknown> | undefined {
+  if (given === undefined) return undefined;
+  if (given === "json") return jsonCodec();
+  const { encode, decode } = Object(given) as Record<string, unknown>;
+  if (typeof encode === "function" && typeof decode === "function") return given as Codec<unknown>;
+  warnOnce(`${call} has ignored its second argument: expected "json", or a codec with the ` +
+    "methods encode and decode", "CoterieOption");
+  return undefined;
+}
+
+/** @internal Throws the codec's error, or `bad_argument` if its result cannot be sent. */
+export function encodeValue(codec: Codec<unknown>, value: unknown): Data {
+  const data: unknown = codec.encode(value);
+  if (typeof data === "string" || types.isUint8Array(data)) return data;
+  throw new CoterieError("bad_argument",
+    `a codec must encode to a string or a Uint8Array, but has returned the type ${typeof data}`);
+}
+
+/** @internal Throws `bad_answer` with the codec's error as its cause. `what` names the content. */
+export function decodeValue(codec: Codec<unknown>, content: Content, what: string): unknown {
+  try {
+    return codec.decode(content);
+  } catch (cause) {
+    throw new CoterieError("bad_answer", `cannot decode ${what}: ${messageOf(cause)}`, { cause });
+  }
 }

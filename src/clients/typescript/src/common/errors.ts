@@ -5,8 +5,8 @@ import { brand } from "./brand.js";
 
 /**
  * A stable code that identifies an error. Newer nodes may return additional codes. The codes
- * `bad_answer` (invalid response) and `bad_certificate` (TLS verification failed) come from the
- * client library, never from a node.
+ * `bad_answer` (invalid response, or content that a codec cannot decode) and `bad_certificate` (TLS
+ * verification failed) come from the client library, never from a node.
  */
 export type ErrorCode =
   | "bad_answer" | "bad_argument" | "bad_certificate" | "bad_cron" | "bad_name" | "closed"

@@ -2,7 +2,7 @@
 import { readFile } from "node:fs/promises";
 
 import { brand } from "../common/brand.js";
-import { jsonCodec, type Codec } from "../common/codec.js";
+import { codecOf, jsonCodec, type Codec } from "../common/codec.js";
 import { CoterieError, messageOf, unless } from "../common/errors.js";
 import { checkName } from "../common/names.js";
 import { CALL, checkInteger, FEED, rejectUnknown, WAIT, warnUnknown } from "../common/options.js";
@@ -26,18 +26,18 @@ import type { Hold } from "./hold.js";
 import { instanceSource, type InstanceInfo } from "./instance-list.js";
 import { Instance } from "./instance.js";
 import { Jobs } from "./jobs.js";
-import { Journal } from "./journals.js";
+import { Journal, type TypedJournal } from "./journals.js";
 import { CACHE_SETTINGS, CachedReference, LoadingCache } from "./loading-cache.js";
 import type { LockOptions } from "./lock-types.js";
 import { acquire, Election, Locks } from "./locks.js";
 import { memberSource, type Member, type MemberEvent, type Plugins } from "./members.js";
-import { Channel } from "./messages.js";
+import { Channel, type TypedChannel } from "./messages.js";
 import { Chain, type Middleware } from "./middleware.js";
 import { NearCache, type NearCacheLimits } from "./near-cache.js";
 import { QueueAdds } from "./queue-adds.js";
 import { decodeInfo } from "./queue-codec.js";
 import type { QueueDetails, QueueInfo } from "./queue-types.js";
-import { Queue } from "./queues.js";
+import { Queue, type TypedQueue } from "./queues.js";
 import { Acquisition } from "./session-hold.js";
 import { Values } from "./values.js";
 
@@ -241,22 +241,34 @@ export class Cluster implements AsyncDisposable {
     return new Election(this.#sessions, name);
   }
 
+  /**
+   * Returns a handle for a work queue of typed values, which are encoded with `codec` or as JSON.
+   * JSON is parsed, but not validated against `T`.
+   */
+  queue<T>(name: string, codec: Codec<T> | "json"): TypedQueue<T>;
   /** Returns a handle for the named work queue, without contacting a node. */
-  queue(name: string): Queue {
+  queue(name: string): Queue;
+  queue(name: string, codec?: unknown): Queue<never> {
     checkName("a queue's name", name);
-    return new Queue(this.#sessions, this.#adds, this.#chain, name);
+    return new Queue(this.#sessions, this.#adds, this.#chain, name, codecOf("queue", codec));
   }
 
+  /** Returns a handle for a journal of typed values, with a codec as for `queue`. */
+  journal<T>(name: string, codec: Codec<T> | "json"): TypedJournal<T>;
   /** Returns a handle for the named journal, without contacting a node. */
-  journal(name: string): Journal {
+  journal(name: string): Journal;
+  journal(name: string, codec?: unknown): Journal<never> {
     checkName("a journal's name", name);
-    return new Journal(this.#sessions, name);
+    return new Journal(this.#sessions, name, codecOf("journal", codec));
   }
 
+  /** Returns a handle for a channel of typed values, with a codec as for `queue`. */
+  channel<T>(name: string, codec: Codec<T> | "json"): TypedChannel<T>;
   /** Returns a handle for the named publish/subscribe channel, without contacting a node. */
-  channel(name: string): Channel {
+  channel(name: string): Channel;
+  channel(name: string, codec?: unknown): Channel<never> {
     checkName("a channel's name", name);
-    return new Channel(this.#sessions, name);
+    return new Channel(this.#sessions, name, codecOf("channel", codec));
   }
 
   /** Returns a handle for invalidating the named cache, without contacting a node. */

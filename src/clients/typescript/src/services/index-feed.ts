@@ -19,11 +19,11 @@ const MAX_BACKOFF_MS = 60_000;
  * asynchronous. If one throws, the feed reports the error to the client's `onError` and backs off.
  * It then calls `position` to find out where to resume.
  */
-export interface Index {
+export interface Index<Out = unknown> {
   /** Returns the id that is stored with the index, or 0 if there is no index. */
   position(): number | Promise<number>;
   /** Adds the entries, and stores the last one's id with them. Entries may be repeated. */
-  add(entries: JournalEntry[]): unknown;
+  add(entries: (JournalEntry & Out)[]): unknown;
   /**
    * Builds the index from your own data, and then stores `rebuild.position` with it. Until then,
    * keep the old index or store 0. To replay the retained entries instead, clear the index and
@@ -130,7 +130,7 @@ export class IndexFeed implements AsyncDisposable {
 
   /**
    * Waits until the index has every entry that was acknowledged anywhere before this call. Returns
-   * false after `timeoutMs`. This needs a quorum. Throws `closed` if the feed is closed.
+   * false after `timeoutMs`. This needs a quorum. Throws if the feed has stopped.
    */
   async waitCurrent(options: CallOptions = {}): Promise<boolean> {
     rejectUnknown("indexFeed.waitCurrent", options, CALL);
@@ -162,13 +162,24 @@ export class IndexFeed implements AsyncDisposable {
    * inside such a method, because that would deadlock.
    */
   close(): Promise<void> {
-    this.#stop.abort(new CoterieError("closed", "the index feed is closed"));
-    this.#changed.notify();
+    this.#end(new CoterieError("closed", "the index feed is closed"));
     return this.#done;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /** @internal Stops the feed because of an error that no retry can mend. */
+  fail(error: Error): void {
+    this.#end(error);
+    this.#show({ error: error.message });
+    this.#transport.errors.reportFinal(error, error.message, "CoterieCodec");
+  }
+
+  #end(why: Error): void {
+    this.#stop.abort(why);
+    this.#changed.notify();
   }
 
   #show(changes: Partial<IndexProgress>): void {

@@ -17,6 +17,8 @@ export interface JournalEntry {
 }
 
 export interface AppendOptions extends GuardedOptions {
+  /** The type of each entry that has none of its own. */
+  type?: string | undefined;
   /**
    * An idempotency key: a retry with the same key appends nothing and returns the original ids.
    * Defaults to a random key.
@@ -26,8 +28,8 @@ export interface AppendOptions extends GuardedOptions {
   key?: string | undefined;
 }
 
-export interface JournalPage {
-  items: JournalEntry[];
+export interface JournalPage<Out = unknown> {
+  items: (JournalEntry & Out)[];
   /**
    * The value to pass as `after` to read the journal's next page, or null if there are currently no
    * more entries.
@@ -51,7 +53,9 @@ export interface Gap {
   last: number;
 }
 
-export type JournalEvent = { type: "entry"; entry: JournalEntry } | ({ type: "gap" } & Gap);
+export type JournalEvent<Out = unknown> =
+  | { type: "entry"; entry: JournalEntry & Out }
+  | ({ type: "gap" } & Gap);
 
 export interface Position {
   /**

@@ -2,8 +2,9 @@
 import { randomUUID } from "node:crypto";
 
 import { IDEMPOTENCY_KEY } from "../common/aliases.js";
+import type { Codec, Decoded } from "../common/codec.js";
 import { inCurrentContext } from "../common/context.js";
-import { CoterieError, isOutage, namingKey, unless } from "../common/errors.js";
+import { CoterieError, isOutage, namingKey, Retry, unless } from "../common/errors.js";
 import { checkName } from "../common/names.js";
 import {
   CALL, checkInteger, FEED, GUARDED, numberOf, rejectUnknown, warnUnknown, WORKER,
@@ -13,8 +14,10 @@ import { now, type CallLimits } from "../common/waiting.js";
 import { guardQuery, headerOf, toJson, type Request } from "../common/wire.js";
 import { NodeProgress } from "../compat/node-progress.js";
 import { Feed, type Cut } from "../transport/feed.js";
+import type { Sessions } from "../session/sessions.js";
 import { Cursor, cursorQuery, CursorWorker, pageAfter, positions, visibleIds } from "./cursor.js";
 import { IndexFeed, type Index, type IndexFeedOptions } from "./index-feed.js";
+import { decodeEntry, encodeEntry } from "./journal-codec.js";
 import type {
   AppendOptions, BatchContext, ConsumerInfo, Gap, JournalEntry, JournalEvent, JournalPage,
   NewJournalEntry, Position, ProcessOptions,
@@ -36,23 +39,41 @@ function refuseGap({ first, last }: Gap): never {
     `journal entries ${first} to ${last} may have been deleted unprocessed: handle this in onGap`);
 }
 
-/** A durable, append-only log. Every reader receives every entry in the same order. */
-export class Journal extends NamedService {
+/**
+ * A journal with a codec, which must produce text. You append values, and a received entry has its
+ * decoded message as `value`.
+ *
+ * No entry is skipped. One that cannot be decoded fails a read with `bad_answer`, and stops a feed
+ * or a worker with that error, before its batch. To get past such entries, make `decode` return a
+ * placeholder for them.
+ */
+export type TypedJournal<T> = Journal<T, Decoded<T>>;
+
+/**
+ * A durable, append-only log. Every reader receives every entry in the same order. `In` is what you
+ * append, and `Out` is what a codec adds to each received entry.
+ */
+export class Journal<In = string | NewJournalEntry, Out = unknown> extends NamedService {
+  readonly #codec: Codec<unknown> | undefined;
+
+  /** @internal */
+  constructor(sessions: Sessions, name: string, codec?: Codec<unknown>) {
+    super(sessions, name);
+    this.#codec = codec;
+  }
+
   /** Appends an entry and resolves to its id once it is durable. */
-  async append(entry: string | NewJournalEntry, options: AppendOptions = {}): Promise<number> {
+  async append(entry: In, options: AppendOptions = {}): Promise<number> {
     const [id] = await this.appendAll([entry], options);
     if (id === undefined) throw new CoterieError("bad_answer", "the response has no entry id");
     return id;
   }
 
   /** Appends the entries atomically and resolves to their ids once they are durable. */
-  async appendAll(
-    all: (string | NewJournalEntry)[],
-    options: AppendOptions = {},
-  ): Promise<number[]> {
-    warnUnknown("journal.append", options, [...GUARDED, "idempotencyKey", "key"]);
+  async appendAll(all: In[], options: AppendOptions = {}): Promise<number[]> {
+    warnUnknown("journal.append", options, [...GUARDED, "type", "idempotencyKey", "key"]);
     if (all.length === 0) return [];
-    const entries = all.map((one) => (typeof one === "string" ? { message: one } : one));
+    const entries = all.map((one) => encodeEntry(this.#codec, one, options.type));
     const key = IDEMPOTENCY_KEY.toOlder(options).key ?? randomUUID();
     const { ids } = await namingKey(key, this.sessions.json<{ ids: number[] }>({
       method: "POST",
@@ -67,10 +88,11 @@ export class Journal extends NamedService {
   }
 
   /** Returns a page of up to `limit` (default: 100) entries with ids greater than `after`. */
-  read(options: CallOptions & Position & { limit?: number } = {}): Promise<JournalPage> {
+  async read(options: CallOptions & Position & { limit?: number } = {}): Promise<JournalPage<Out>> {
     warnUnknown("journal.read", options, [...CALL, "after", "limit"]);
     const { after, limit } = options;
-    return pageAfter(this.transport, this.name, { after, limit }, options);
+    const page = await pageAfter(this.transport, this.name, { after, limit }, options);
+    return { ...page, items: page.items.map(this.#decode) };
   }
 
   /**
@@ -98,15 +120,16 @@ export class Journal extends NamedService {
    * Returns a feed that yields each entry once, in order. A `gap` event reports entries that were
    * deleted before they could be read.
    */
-  follow(options: FeedOptions & Position = {}): Feed<JournalEvent> {
+  follow(options: FeedOptions & Position = {}): Feed<JournalEvent<Out>> {
     warnUnknown("journal.follow", options, [...FEED, "after"]);
     let { after } = options;
+    const decode = this.#decode;
     return Feed.open(this.transport, options, {
       isReplicated: true,
       request: () => ({ path: "journals", name: this.name, query: { watch: true, after } }),
-      *hear(line: JournalLine | Cut): Iterable<JournalEvent> {
+      *hear(line: JournalLine | Cut): Iterable<JournalEvent<Out>> {
         if (line.type === "entry" || line.type === "beat") after = line.after ?? after;
-        if (line.type === "entry") yield { type: "entry", entry: line.entry };
+        if (line.type === "entry") yield { type: "entry", entry: decode(line.entry) };
         if (line.type === "gap") yield { type: "gap", first: line.first, last: line.last };
       },
     });
@@ -121,7 +144,7 @@ export class Journal extends NamedService {
    */
   async process(
     consumer: string,
-    handler: (entries: JournalEntry[], context: BatchContext) => unknown,
+    handler: (entries: (JournalEntry & Out)[], context: BatchContext) => unknown,
     options: ProcessOptions = {},
   ): Promise<Worker> {
     checkName("a consumer's name", consumer);
@@ -129,7 +152,8 @@ export class Journal extends NamedService {
     const limit = numberOf(options.limit);
     checkInteger("limit", limit, 1, 10_000);
     const newQuery = { client: this.sessions.identity.clientId };
-    const consume = inCurrentContext(handler);
+    const consume = inCurrentContext((entries: JournalEntry[], context: BatchContext) =>
+      handler(this.#decodeFor(worker, entries), context));
     let atNode: NodeProgress | undefined;
     const trade: Trade<{ entries: JournalEntry[] }> = {
       request: { path: "work/journals", name: this.name, query: { consumer, limit }, newQuery },
@@ -158,7 +182,8 @@ export class Journal extends NamedService {
         }
       },
     });
-    return Worker.start(this.transport, options, (course, report) =>
+    // No handler starts before the next turn of the event loop, so `consume` finds the worker.
+    const worker: Worker = await Worker.start(this.transport, options, (course, report) =>
       this.#withCursor(consumer, course, async (cursor, left) => {
         if (!cursor) {
           if (identity.fields.named) atNode ??= new NodeProgress();
@@ -168,6 +193,7 @@ export class Journal extends NamedService {
         await cursor.read(left);
         return new CursorWorker(cursor, trade, limit, report, atNode);
       }));
+    return worker;
   }
 
   /**
@@ -176,13 +202,18 @@ export class Journal extends NamedService {
    * expired or were lost in a restore. Always change your own data before you append its entry.
    * This needs nodes of 0.6.0 or later.
    */
-  indexFeed(index: Index, options: IndexFeedOptions = {}): IndexFeed {
+  indexFeed(index: Index<Out>, options: IndexFeedOptions = {}): IndexFeed {
     rejectUnknown("journal.indexFeed", options, ["limit"]);
     checkInteger("limit", options.limit, 1, 10_000);
     if ((["position", "add", "rebuild"] as const).some((one) => typeof index[one] !== "function")) {
       throw new CoterieError("bad_argument", "the index lacks position, add or rebuild");
     }
-    return new IndexFeed(this.transport, this.name, index, options.limit);
+    const feed: IndexFeed = new IndexFeed(this.transport, this.name, {
+      position: () => index.position(),
+      add: (entries) => index.add(this.#decodeFor(feed, entries)),
+      rebuild: (rebuild) => index.rebuild(rebuild),
+    }, options.limit);
+    return feed;
   }
 
   /**
@@ -192,7 +223,7 @@ export class Journal extends NamedService {
   async peek(
     consumer: string,
     options: CallOptions & { limit?: number } = {},
-  ): Promise<JournalEntry[]> {
+  ): Promise<(JournalEntry & Out)[]> {
     checkName("a consumer's name", consumer);
     rejectUnknown("journal.peek", options, [...CALL, "limit"]);
     const { limit } = options;
@@ -200,7 +231,7 @@ export class Journal extends NamedService {
       after === undefined
         ? this.#readAtNode<{ items: JournalEntry[] }>("pending", { consumer, limit }, left)
         : pageAfter(this.transport, this.name, { after, limit }, left));
-    return items;
+    return items.map(this.#decode);
   }
 
   /** Returns the number of entries that the consumer has not processed yet. */
@@ -249,6 +280,20 @@ export class Journal extends NamedService {
     await this.#patch({ maxMessageLength }, options);
   }
 
+  readonly #decode = (entry: JournalEntry): JournalEntry & Out =>
+    (this.#codec ? decodeEntry(this.#codec, entry) : entry) as JournalEntry & Out;
+
+  /** Stops the reader if an entry is invalid, because it would receive that entry again forever. */
+  #decodeFor(reader: Worker | IndexFeed, entries: JournalEntry[]): (JournalEntry & Out)[] {
+    try {
+      return entries.map(this.#decode);
+    } catch (error) {
+      reader.fail(error as CoterieError);
+      // The batch stays unprocessed, and the error is not reported a second time.
+      throw new Retry((error as CoterieError).message);
+    }
+  }
+
   #patch(change: object, options: CallOptions): Promise<unknown> {
     const [name, body] = [this.name, toJson(change)];
     return this.sessions.write({ method: "PATCH", path: "journals", name, body }, options);
@@ -261,8 +306,9 @@ export class Journal extends NamedService {
     action: (cursor: Cursor | undefined, remaining: CallLimits) => Promise<T>,
   ): Promise<T> {
     if (!this.sessions.identity.fields.named) return action(undefined, options);
+    const undecoded = new Journal(this.sessions, this.name);
     return this.sessions.use(options, (session, remaining) =>
-      action(session && new Cursor(session, this, consumer), remaining));
+      action(session && new Cursor(session, undecoded, consumer), remaining));
   }
 
   /** Like `#withCursor`, but passes only the cursor's position, which needs no quorum. */

@@ -1,11 +1,13 @@
 // Messages and questions: from node to node, at most once, and never stored.
+import { decodeValue, encodeValue, type Codec, type Decoded } from "../common/codec.js";
 import { inCurrentContext } from "../common/context.js";
-import { CoterieError } from "../common/errors.js";
+import { CoterieError, messageOf } from "../common/errors.js";
 import { CALL, FEED, rejectUnknown, warnUnknown, WORKER } from "../common/options.js";
 import type { CallOptions, Content, Data, FeedOptions } from "../common/types.js";
 import { later } from "../common/waiting.js";
 import { contentOf } from "../common/wire.js";
 import { Feed, type Cut } from "../transport/feed.js";
+import type { Sessions } from "../session/sessions.js";
 import { NamedService } from "./named-service.js";
 import { streamConnector, Worker, type WorkContext, type WorkerOptions } from "./worker.js";
 
@@ -28,7 +30,7 @@ export interface Message extends Content {
 }
 
 /** A received message, or a `gap` event if messages may have been lost. */
-export type MessageEvent = Message | { type: "gap" };
+export type MessageEvent<Out = unknown> = (Message & Out) | { type: "gap" };
 
 export interface ListenOptions extends FeedOptions {
   /**
@@ -83,12 +85,32 @@ function received<T>({ body, bodyHex, ...rest }: Sent<T>): T {
   return { ...rest, ...contentOf(body, bodyHex) } as T;
 }
 
-/** A named channel for publish/subscribe and request/reply. Messages are not stored. */
-export class Channel extends NamedService {
+/**
+ * A channel with a codec for its messages and requests, which arrive decoded as `value`. Replies
+ * are not encoded.
+ *
+ * A message that cannot be decoded is reported to the client's `onError`, and `listen` yields a
+ * `gap` in its place. Such a request fails without a call of the handler.
+ */
+export type TypedChannel<T> = Channel<T, Decoded<T>>;
+
+/**
+ * A named channel for publish/subscribe and request/reply. Messages are not stored. `In` is what
+ * you send, and `Out` is what a codec adds to each received message or request.
+ */
+export class Channel<In = Data, Out = unknown> extends NamedService {
+  readonly #codec: Codec<unknown> | undefined;
+
+  /** @internal */
+  constructor(sessions: Sessions, name: string, codec: Codec<unknown> | undefined) {
+    super(sessions, name);
+    this.#codec = codec;
+  }
+
   /** Sends a message to the channel's current subscribers, with at-most-once delivery. */
-  async publish(body: Data, options: CallOptions = {}): Promise<void> {
+  async publish(message: In, options: CallOptions = {}): Promise<void> {
     warnUnknown("channel.publish", options, CALL);
-    const { name } = this;
+    const [name, body] = [this.name, this.#encode(message)];
     const newQuery = { client: this.sessions.identity.clientId };
     const request = { method: "POST", path: "messages", name, body, newQuery } as const;
     await this.transport.send({ ...request, latestQuery: this.#sender }, options);
@@ -98,14 +120,15 @@ export class Channel extends NamedService {
    * Subscribes to the channel. The returned feed yields the messages that are published after its
    * `ready` promise resolves.
    */
-  listen(options: ListenOptions = {}): Feed<MessageEvent> {
+  listen(options: ListenOptions = {}): Feed<MessageEvent<Out>> {
     warnUnknown("channel.listen", options, [...FEED, "remote"]);
     const newQuery = { client: this.sessions.identity.clientId };
     const query = { remote: options.remote };
     const last = new Map<string, { boot: string; seq: number }>();
+    const eventOf = this.#eventOf.bind(this);
     return Feed.open(this.transport, options, {
       request: () => ({ path: "messages", name: this.name, query, newQuery }),
-      *hear(line: Sent<Message> | Omitted | Cut): Iterable<MessageEvent> {
+      *hear(line: Sent<Message> | Omitted | Cut): Iterable<MessageEvent<Out>> {
         if (line.type === "cut here" || last.size > MOST_SENDERS) last.clear();
         if (line.type === "cut here") yield { type: "gap" };
         if (line.type !== "message" && line.type !== "omitted") return;
@@ -113,13 +136,13 @@ export class Channel extends NamedService {
         const before = last.get(sender);
         last.set(sender, { boot, seq });
         if (before?.boot === boot && seq > before.seq + 1) yield { type: "gap" };
-        if (line.type === "message") yield received<Message>(line);
+        if (line.type === "message") yield eventOf(line);
       },
     });
   }
 
   /** Sends a request to all nodes, or only to `node`, and returns one `Answer` per node. */
-  async ask(body: Data = "", options: AskOptions = {}): Promise<Answer[]> {
+  async ask(body?: In, options: AskOptions = {}): Promise<Answer[]> {
     warnUnknown("channel.ask", options, [...CALL, "node", "patienceMs"]);
     return this.#ask(body, options);
   }
@@ -129,12 +152,13 @@ export class Channel extends NamedService {
    * answer without `instance` comes from an older client or an embedded node, or describes a node
    * whose instances could not be asked.
    */
-  async askInstances(body: Data = "", options: Omit<AskOptions, "node"> = {}): Promise<Answer[]> {
+  async askInstances(body?: In, options: Omit<AskOptions, "node"> = {}): Promise<Answer[]> {
     rejectUnknown("channel.askInstances", options, [...CALL, "patienceMs"]);
     return (await this.#ask(body, options, true)).filter((answer) => answer.result !== "nobody");
   }
 
-  async #ask(body: Data, options: AskOptions, instances?: true): Promise<Answer[]> {
+  async #ask(request: In | undefined, options: AskOptions, instances?: true): Promise<Answer[]> {
+    const body = this.#encode(request);
     const { node, signal, patienceMs = 5_000, timeoutMs = this.transport.timeoutMs } = options;
     const query = { node, timeoutMs: patienceMs };
     const { items } = await this.transport.json<{ items: Sent<Answer>[] }>(
@@ -153,12 +177,13 @@ export class Channel extends NamedService {
    * Throws a `CoterieError` with the code `exists` if no node known to the client accepts this one.
    */
   answer(
-    handler: (question: Question, context: WorkContext) => Data | Promise<Data>,
+    handler: (question: Question & Out, context: WorkContext) => Data | Promise<Data>,
     options: WorkerOptions = {},
   ): Promise<Worker> {
     warnUnknown("channel.answer", options, WORKER);
     const newQuery = { client: this.sessions.identity.clientId, ...this.#sender };
-    const respond = inCurrentContext(handler);
+    const respond = inCurrentContext((question: Sent<Question>, context: WorkContext) =>
+      handler(this.#decode(received<Question>(question)), context));
     const connect = streamConnector<{ question: Sent<Question> }>(this.transport, {
       request: { path: "work/questions", name: this.name, newQuery },
       most: 100,
@@ -168,13 +193,32 @@ export class Channel extends NamedService {
           stop.abort(new CoterieError("timeout", "the requester timed out waiting for this reply"));
         });
         try {
-          result.message = await respond(received<Question>(question), { signal: stop.signal });
+          result.message = await respond(question, { signal: stop.signal });
         } finally {
           clearTimeout(late);
         }
       },
     });
     return Worker.start(this.transport, options, connect);
+  }
+
+  #encode(value: In | undefined): Data | undefined {
+    return this.#codec ? encodeValue(this.#codec, value) : value as Data | undefined;
+  }
+
+  #decode<T extends Message | Question>(content: T): T & Out {
+    if (!this.#codec) return content as T & Out;
+    const value = decodeValue(this.#codec, content, `a message on channel '${this.name}'`);
+    return Object.assign(content as T & Out, { value });
+  }
+
+  #eventOf(line: Sent<Message>): MessageEvent<Out> {
+    try {
+      return this.#decode(received<Message>(line));
+    } catch (error) {
+      this.transport.errors.reportFinal(error, messageOf(error), "CoterieCodec");
+      return { type: "gap" };
+    }
   }
 
   get #sender(): { instance?: string } {

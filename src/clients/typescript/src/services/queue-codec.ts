@@ -3,6 +3,7 @@ import { isUtf8 } from "node:buffer";
 import { types } from "node:util";
 
 import { Aliases, IDEMPOTENCY_KEY } from "../common/aliases.js";
+import { decodeValue, type Codec } from "../common/codec.js";
 import { CoterieError } from "../common/errors.js";
 import { rejectUnknown } from "../common/options.js";
 import type { Data } from "../common/types.js";
@@ -76,6 +77,12 @@ export function decodeEntry<E extends QueueEntry>(entry: E): E & ReceivedEntry {
     get: () => (bytes ??= Buffer.from(message, binary ? "hex" : "utf8")),
     set: (value: Uint8Array) => (bytes = value),
   }) as E & ReceivedEntry;
+}
+
+/** Returns an entry's decoded message. Throws `bad_answer` if the codec refuses it. */
+export function valueOf(codec: Codec<unknown>, entry: ReceivedEntry): unknown {
+  const text = entry.binary ? Buffer.from(entry.bytes).toString() : entry.message;
+  return decodeValue(codec, { bytes: entry.bytes, text }, `entry ${entry.id}`);
 }
 
 export function decodeStatus({ result, resultHex, ...status }: EncodedStatus): EntryStatus {

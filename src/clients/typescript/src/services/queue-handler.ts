@@ -1,11 +1,12 @@
 // Calls a queue handler with its context, and collects its result.
 import { types } from "node:util";
 
-import { CoterieError, messageOf } from "../common/errors.js";
+import type { Codec } from "../common/codec.js";
+import { CoterieError, messageOf, Reject } from "../common/errors.js";
 import type { Data } from "../common/types.js";
 import type { Report, WorkSource } from "../common/work-loop.js";
 import type { Transport } from "../transport/transport.js";
-import { decodeEntry } from "./queue-codec.js";
+import { decodeEntry, valueOf } from "./queue-codec.js";
 import { Progress } from "./queue-progress.js";
 import type { QueueEntry, QueueHandler } from "./queue-types.js";
 import type { Trade } from "./shift.js";
@@ -31,6 +32,18 @@ function copyResult(value: unknown, report: Report): Data | undefined {
 
 export function sourceOf({ entry: { queue, id, attempt } }: { entry: QueueEntry }): WorkSource {
   return { queue, id, attempt };
+}
+
+/** Returns a handler that adds each entry's `value`, or rejects an entry that has none. */
+export function decoding(codec: Codec<unknown>, handler: QueueHandler): QueueHandler {
+  return (entry, context) => {
+    try {
+      Object.assign(entry, { value: valueOf(codec, entry) });
+    } catch (error) {
+      throw new Reject(messageOf(error), { cause: (error as CoterieError).cause });
+    }
+    return handler(entry, context);
+  };
 }
 
 /** Returns the function that a worker calls for each delivery. */

@@ -305,4 +305,5 @@ export interface QueueContext extends WorkContext {
 }
 
 /** Processes one delivery of an entry. The return value is awaited and then ignored. */
-export type QueueHandler = (entry: ReceivedEntry, context: QueueContext) => unknown;
+export type QueueHandler<Out = unknown> =
+  (entry: ReceivedEntry & Out, context: QueueContext) => unknown;

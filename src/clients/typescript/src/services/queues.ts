@@ -2,6 +2,7 @@
 import { randomUUID } from "node:crypto";
 
 import { IDEMPOTENCY_KEY, isGiven } from "../common/aliases.js";
+import { encodeValue, type Codec, type Decoded } from "../common/codec.js";
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, indeterminate, isOutage, unless } from "../common/errors.js";
 import { checkName } from "../common/names.js";
@@ -18,9 +19,9 @@ import type { Chain } from "./middleware.js";
 import { addRequest, type QueueAdds } from "./queue-adds.js";
 import {
   decodeEntry, decodeInfo, decodeSettings, decodeStatus, encodeEntry, encodeFilter, encodeSettings,
-  entryOf, validTraceparent, type EncodedStatus,
+  entryOf, validTraceparent, valueOf, type EncodedStatus,
 } from "./queue-codec.js";
-import { adaptHandler, sourceOf } from "./queue-handler.js";
+import { adaptHandler, decoding, sourceOf } from "./queue-handler.js";
 import type {
   AddAllOptions, AddedEntry, AddOptions, EntryFilter, EntryState, EntryStatus, NewQueueEntry,
   PurgeOptions, QueueConfiguration, QueueControls, QueueDetails, QueueEntry, QueueHandler,
@@ -66,7 +67,7 @@ function warnIgnored(queue: string, options: unknown, third: unknown): void {
     ? `the unknown options ${JSON.stringify(unknown.slice(0, 10))}`
     : `its ${isObject ? "third" : "second"} argument`;
   process.emitWarning(`queue.add on ${JSON.stringify(queue)} has ignored ${what}: to pass data, ` +
-    "call add({ type: name, message: JSON.stringify(data) }, options), where the options are " +
+    "call queue(name, 'json').add(data, options), where the options are " +
     ADD.join(", "), "CoterieOption");
 }
 
@@ -75,26 +76,45 @@ function isAtLevel6({ entry }: { entry: QueueEntry }): boolean {
 }
 
 /** Returns the entry with the fields that only the options specify. */
-function mergedEntry(entry: Data | NewQueueEntry<Data>, options: AddOptions): NewQueueEntry<Data> {
-  const own = entryOf(entry);
+function mergedEntry(own: NewQueueEntry<Data>, options: AddOptions): NewQueueEntry<Data> {
   const given = ENTRY_FIELDS.filter((field) => own[field] !== undefined || isGiven(options, field));
   const fields = given.map((field) => [field, own[field] ?? options[field]] as const);
   return fields.length > 0 ? entryOf({ ...own, ...Object.fromEntries(fields) }) : own;
 }
 
-/** A durable work queue. Each entry is delivered at least once, to one worker at a time. */
-export class Queue {
+/**
+ * A queue with a codec. You add values, and pass an entry's other fields as options. A received
+ * entry has its decoded message as `value`.
+ *
+ * A worker dead-letters an entry that it cannot decode, without calling the handler. The calls that
+ * inspect entries still return it, and reading its `value` throws `bad_answer`.
+ */
+export type TypedQueue<T> = Queue<T, Decoded<T>>;
+
+/**
+ * A durable work queue. Each entry is delivered at least once, to one worker at a time. `In` is what
+ * you add, and `Out` is what a codec adds to each received entry.
+ */
+export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
   readonly name: string;
   readonly #adds: QueueAdds;
   readonly #chain: Chain;
+  readonly #codec: Codec<unknown> | undefined;
   readonly #sessions: Sessions;
   readonly #transport: Transport;
 
   /** @internal */
-  constructor(sessions: Sessions, adds: QueueAdds, chain: Chain, name: string) {
+  constructor(
+    sessions: Sessions,
+    adds: QueueAdds,
+    chain: Chain,
+    name: string,
+    codec: Codec<unknown> | undefined,
+  ) {
     this.name = name;
     this.#adds = adds;
     this.#chain = chain;
+    this.#codec = codec;
     this.#sessions = sessions;
     this.#transport = sessions.transport;
   }
@@ -106,10 +126,10 @@ export class Queue {
    * With a session, concurrent calls share requests, but each succeeds or fails by itself. Unless
    * the queue is full, they take effect in call order, together with those of `addAll`.
    */
-  async add(entry: Data | NewQueueEntry<Data>, options: AddOptions = {}): Promise<number> {
+  async add(entry: In, options: AddOptions = {}): Promise<number> {
     // eslint-disable-next-line prefer-rest-params -- A rest parameter would change the type.
     warnIgnored(this.name, options, arguments[2]);
-    const merged = mergedEntry(entry, options);
+    const merged = mergedEntry(this.#entryOf(entry), options);
     if (!this.#chain.interceptsAdds) return this.#adds.add(this.name, encodeEntry(merged), options);
     const send = ([changed = merged]: NewQueueEntry<Data>[]): Promise<number> =>
       this.#adds.add(this.name, encodeEntry(entryOf(changed)), options);
@@ -120,12 +140,9 @@ export class Queue {
    * Adds an entry that has an `idempotencyKey`, as `add` does, and also returns whether that key
    * was in use. The call is not ordered with concurrent adds. It needs nodes of version 0.6.0.
    */
-  async addIfAbsent(
-    entry: Data | NewQueueEntry<Data>,
-    options: AddOptions = {},
-  ): Promise<AddedEntry> {
+  async addIfAbsent(entry: In, options: AddOptions = {}): Promise<AddedEntry> {
     rejectUnknown("queue.addIfAbsent", options, ADD);
-    const merged = mergedEntry(entry, options);
+    const merged = mergedEntry(this.#entryOf(entry), options);
     if (!IDEMPOTENCY_KEY.toOlder(merged).key) {
       throw new CoterieError("bad_argument", "addIfAbsent needs an idempotencyKey");
     }
@@ -138,23 +155,21 @@ export class Queue {
    * Adds the entries atomically and returns their ids. Throws a `CoterieError` with the code
    * `limit` if the entries would exceed the queue's size limits.
    */
-  async addAll(
-    all: (Data | NewQueueEntry<Data>)[],
-    options: AddAllOptions = {},
-  ): Promise<number[]> {
+  async addAll(all: In[], options: AddAllOptions = {}): Promise<number[]> {
     warnUnknown("queue.addAll", options, [...CALL, "idempotencyKey", "traceparent", "key"]);
     if (all.length === 0) return [];
     const givenKey = IDEMPOTENCY_KEY.toOlder(options).key;
     const key = givenKey || randomUUID();
     const traceparent = validTraceparent(options.traceparent);
-    const send = async (entries: typeof all): Promise<number[]> => {
+    const given = all.map((entry) => this.#entryOf(entry));
+    const send = async (entries: typeof given): Promise<number[]> => {
       const encoded = entries.map(entryOf).map(encodeEntry);
       const terms = { key, isGenerated: !givenKey, traceparent };
       const request = addRequest(this.name, encoded, terms);
       return this.#adds.send(this.name, { request, key }, options);
     };
-    if (!this.#chain.interceptsAdds) return send(all);
-    const traced = all.map(entryOf).map((entry) =>
+    if (!this.#chain.interceptsAdds) return send(given);
+    const traced = given.map((entry) =>
       [this.name, { ...entry, traceparent: entry.traceparent ?? traceparent }] as const);
     return this.#chain.add(traced, send, (ids) => ids);
   }
@@ -168,12 +183,15 @@ export class Queue {
    * aborted, other errors requeue the entry without counting a failed attempt. If the entry was
    * cancelled, has timed out or was completed by a transaction, the handler's outcome is ignored.
    */
-  async work(handler: QueueHandler, options: QueueWorkerOptions = {}): Promise<Worker> {
+  async work(handler: QueueHandler<Out>, options: QueueWorkerOptions = {}): Promise<Worker> {
     warnUnknown("queue.work", options, [...WORKER, "concurrency", "atATime"]);
     const atATime = numberOf(options.concurrency ?? options.atATime);
     checkInteger("concurrency", atATime, 1);
     const { name } = this;
-    const handle = inCurrentContext(this.#chain.around(handler));
+    const given = handler as QueueHandler;
+    // Middleware sees the encoded message in both directions, so it may transform it.
+    const inner = this.#codec ? decoding(this.#codec, given) : given;
+    const handle = inCurrentContext(this.#chain.around(inner));
     const trade: Trade<{ entry: QueueEntry }> = {
       request: { path: "work/queues", name, query: { atATime } },
       isReplicated: true,
@@ -238,31 +256,32 @@ export class Queue {
   async *entries(
     filter: EntryFilter = {},
     options: CallOptions = {},
-  ): AsyncIterableIterator<EntryStatus> {
+  ): AsyncIterableIterator<EntryStatus & Out> {
     rejectUnknown("queue.entries", options, CALL);
     const query = { ...encodeFilter(filter, "all"), newestFirst: filter.newestFirst };
     const request = { path: "entries", name: this.name, query, feature: "queue.entries" };
     const all = this.#transport.list<EncodedStatus>(request, options);
-    for await (const status of all) yield decodeStatus(status);
+    for await (const status of all) yield this.#withValue(decodeStatus(status));
   }
 
   /**
    * Returns an entry's status, or `undefined` if there is no such entry. A finished entry is kept
    * only for the queue's result TTL.
    */
-  async entry(id: number, options: CallOptions = {}): Promise<EntryStatus | undefined> {
+  async entry(id: number, options: CallOptions = {}): Promise<(EntryStatus & Out) | undefined> {
     rejectUnknown("queue.entry", options, CALL);
     const request = { ...ENTRY, name: this.name, query: { id }, feature: "queue.entry" };
     const status = await unless("not_found", this.#transport.read<EncodedStatus>(request, options));
-    return status && decodeStatus(status);
+    return status && this.#withValue(decodeStatus(status));
   }
 
   /**
    * Waits until an entry is completed, dead, cancelled or expired, and returns its status. Throws a
-   * `CoterieError` with the code `timeout` after `timeoutMs`, which may be 0 or `Infinity`. The
-   * code is `not_found` if there is no such entry, and `bad_argument` without a result TTL.
+   * `CoterieError` with the code `timeout` after `timeoutMs`, which may be 0 or `Infinity` and
+   * defaults to the client's. The code is `not_found` if there is no such entry, and `bad_argument`
+   * without a result TTL.
    */
-  async wait(id: number, options: CallOptions = {}): Promise<EntryStatus> {
+  async wait(id: number, options: CallOptions = {}): Promise<EntryStatus & Out> {
     rejectUnknown("queue.wait", options, CALL);
     const timeoutMs = options.timeoutMs === 0 ? 0 : this.#transport.timeoutOf(options);
     const deadline = now() + timeoutMs;
@@ -271,7 +290,7 @@ export class Queue {
     do {
       try {
         const status = await this.#poll(id, deadline, marginMs, options.signal);
-        if (FINAL_STATES.includes(status.state)) return decodeStatus(status);
+        if (FINAL_STATES.includes(status.state)) return this.#withValue(decodeStatus(status));
       } catch (error) {
         options.signal?.throwIfAborted();
         if (!isOutage(error)) throw error;
@@ -338,10 +357,10 @@ export class Queue {
    * Iterates over the queue's dead letters: entries that a worker rejected or that failed too many
    * times.
    */
-  async *deadLetters(options: CallOptions = {}): AsyncIterableIterator<ReceivedEntry> {
+  async *deadLetters(options: CallOptions = {}): AsyncIterableIterator<ReceivedEntry & Out> {
     warnUnknown("queue.deadLetters", options, CALL);
     const all = this.#transport.list<QueueEntry>({ path: "aside", name: this.name }, options);
-    for await (const entry of all) yield decodeEntry(entry);
+    for await (const entry of all) yield this.#withValue(decodeEntry(entry));
   }
 
   /** @deprecated Use `deadLetters`. */
@@ -371,6 +390,17 @@ export class Queue {
   async drop(options: CallOptions = {}): Promise<void> {
     warnUnknown("queue.drop", options, CALL);
     await this.#sessions.write({ method: "DELETE", path: "queues", name: this.name }, options);
+  }
+
+  #entryOf(entry: In): NewQueueEntry<Data> {
+    return entryOf(this.#codec ? encodeValue(this.#codec, entry) : entry as NewQueueEntry<Data>);
+  }
+
+  /** Decodes on access, so that one invalid dead letter does not hide the others. */
+  #withValue<E extends ReceivedEntry>(entry: E): E & Out {
+    const codec = this.#codec;
+    if (codec) Object.defineProperty(entry, "value", { get: () => valueOf(codec, entry) });
+    return entry as E & Out;
   }
 
   async #control(feature: string, controls: object, options: CallOptions): Promise<void> {

@@ -89,6 +89,7 @@ export class Worker implements AsyncDisposable {
   readonly #closing = new Scope();
   #shift: WorkLoop | undefined;
   #closed: Promise<void> | undefined;
+  #failure: Error | undefined;
 
   private constructor(
     transport: Transport,
@@ -99,7 +100,9 @@ export class Worker implements AsyncDisposable {
     this.#options = options;
     const close = (graceMs?: number): Promise<void> => (this.#closed ??= this.#close(graceMs));
     transport.workers.add(close);
-    this.done = run(this).finally(() => transport.workers.delete(close));
+    this.done = run(this).then(() => {
+      if (this.#failure) throw this.#failure;
+    }).finally(() => transport.workers.delete(close));
     this.done.catch(this.#report);
   }
 
@@ -134,6 +137,12 @@ export class Worker implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /** @internal Closes the worker, and makes `done` reject with the error. */
+  fail(error: Error): void {
+    this.#failure ??= error;
+    void this.close();
   }
 
   #close(graceMs = this.#options.graceMs): Promise<void> {
