@@ -227,7 +227,7 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
                       pool.submit(suite, user, "services", world, one), pool.submit(suite, user, "autonomy", world)]
             examples(build, user)
             check_restricted_runtimes(user, one.folder / "s")
-            for name in ("batching", "sharing", "managed", "failures", "instances", "ending", "names", "arguments", "codecs"):
+            for name in ("batching", "sharing", "managed", "failures", "instances", "ending", "names", "arguments", "codecs", "external"):
                 suite(user, name, world, one)
         for task in tasks:
             task.result()

@@ -1,6 +1,5 @@
 // The entry point coterie/testing: temporary clusters of real nodes for an application's tests.
 /// <reference lib="esnext.disposable" preserve="true" />
-import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -9,10 +8,10 @@ import { checkInteger, rejectUnknown } from "./common/options.js";
 import type { Status } from "./common/types.js";
 import { now } from "./common/waiting.js";
 import { connectWith, type Cluster, type ConnectOptions } from "./services/cluster.js";
-import { GuardedDirectory } from "./fixture/guarded-process.js";
+import { externalEnvironment, ExternalNode, notWithExternalNode } from "./fixture/external-node.js";
+import { Launcher } from "./fixture/launcher.js";
 import { LocalNode } from "./fixture/local-node.js";
-import { reservePort, type ReservedPort } from "./fixture/reserved-port.js";
-import { FIND_PROGRAM, findProgram } from "./managed/program.js";
+import { externalNode, FIND_PROGRAM } from "./managed/program.js";
 
 export type { LocalNode };
 
@@ -32,35 +31,33 @@ export interface LocalClusterOptions {
 
 const LOG_TAIL_LENGTH = 2_000;
 
-function cleanEnvironment(): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(process.env)
-    .filter(([name]) => !name.startsWith("COTERIE_") || name === "COTERIE_BIN"));
-}
-
 /**
  * A cluster of real nodes in a temporary directory. It runs the CLI from `COTERIE_BIN`, the
  * platform package or the PATH, and ignores all other `COTERIE_*` variables. Its nodes and files
  * are removed on `close()`, or when this process exits or is killed.
+ *
+ * A node runs only on Linux. If `COTERIE_EXTERNAL_NODE` is set, on any system, the cluster is that
+ * node instead, with `COTERIE_TOKEN` and `COTERIE_CA`. Its data is kept, and `args`, several nodes,
+ * `kill`, `restart` and `freeze` throw `bad_argument`.
  */
 export class LocalCluster implements AsyncDisposable {
   readonly nodes: readonly LocalNode[];
-  readonly #directory = new GuardedDirectory();
-  /** The unique name keeps out another cluster's node that reuses the port of a killed node. */
-  readonly #name = `test-${randomBytes(8).toString("hex")}`;
-  readonly #args: readonly string[];
+  /** It is undefined if the node is external. */
+  readonly #launcher: Launcher | undefined;
   readonly #timeoutMs: number;
-  readonly #servesStart: boolean;
   readonly #clients: Cluster[] = [];
-  readonly #ports: ReservedPort[] = [];
   #closing: Promise<void> | undefined;
   #isClosed = false;
 
-  private constructor(count: number, args: readonly string[], timeoutMs: number, managed: boolean) {
-    this.#args = args;
+  private constructor(source: Launcher | ExternalNode, count: number, timeoutMs: number) {
     this.#timeoutMs = timeoutMs;
-    this.#servesStart = managed;
-    this.nodes = Array.from({ length: count }, (_, index) =>
-      new LocalNode(`n${index + 1}`, this.#directory.path, (node) => this.#start(node)));
+    if (source instanceof ExternalNode) {
+      this.nodes = [source];
+      return;
+    }
+    this.#launcher = source;
+    this.nodes = Array.from({ length: count }, (_, index) => `n${index + 1}`).map((name) =>
+      new LocalNode(name, join(source.directory.path, name), (node) => this.#start(source, node)));
   }
 
   /**
@@ -74,9 +71,16 @@ export class LocalCluster implements AsyncDisposable {
     if (![1, 3, 5].includes(nodes)) {
       throw new CoterieError("bad_argument", `nodes must be 1, 3 or 5, but is ${nodes}`);
     }
-    const local = new LocalCluster(nodes, args, timeoutMs, managed);
+    const external = externalNode(process.env);
+    if (external) {
+      if (nodes > 1) throw notWithExternalNode(`start ${nodes} nodes`);
+      if (args.length > 0) throw notWithExternalNode("pass arguments to a node");
+      return new LocalCluster(await ExternalNode.at(external, timeoutMs), 1, timeoutMs);
+    }
+    const launcher = new Launcher(args, managed);
+    const local = new LocalCluster(launcher, nodes, timeoutMs);
     try {
-      while (nodes > 1 && local.#ports.length < nodes) local.#ports.push(await reservePort());
+      await launcher.reservePorts(nodes);
       await Promise.all(local.nodes.map((node) => node.restart()));
       await local.#waitFor("the cluster to form", async () =>
         (await local.#statuses()).every((status) => status?.ready && status.voters === nodes));
@@ -94,18 +98,8 @@ export class LocalCluster implements AsyncDisposable {
 
   /** A complete environment for a child process, in which clients and the CLI use this cluster. */
   get env(): NodeJS.ProcessEnv {
-    const node = this.nodes.find((one) => one.running) ?? this.nodes[0];
-    return {
-      ...cleanEnvironment(),
-      COTERIE_API: this.addresses.join(","),
-      COTERIE_NODE: node && join(node.address, "control.sock"),
-      ...(this.#servesStart && {
-        COTERIE_NODE_DATA: this.nodes[0]?.address,
-        COTERIE_NODE_CLUSTER: this.#name,
-        COTERIE_NODE_BOOTSTRAP: "single",
-        COTERIE_NODE_BIND: "127.0.0.1:0",
-      }),
-    };
+    const env = this.#launcher?.environmentFor(this.nodes) ?? externalEnvironment();
+    return { ...env, COTERIE_API: this.addresses.join(",") };
   }
 
   /** Returns a new client, which is closed with the cluster. By default, it uses all nodes. */
@@ -144,9 +138,7 @@ export class LocalCluster implements AsyncDisposable {
     }
     this.#isClosed = true;
     await Promise.allSettled(this.#clients.map((client) => client.close()));
-    await Promise.all(this.nodes.map((node) => node.kill()));
-    for (const port of this.#ports) port.release();
-    await this.#directory.remove();
+    await this.#launcher?.remove(this.nodes);
   }
 
   #checkOpen(): void {
@@ -157,26 +149,12 @@ export class LocalCluster implements AsyncDisposable {
     return 2 * this.nodes.filter((node) => node.running).length > this.nodes.length;
   }
 
-  async #start(node: LocalNode): Promise<void> {
+  async #start(launcher: Launcher, node: LocalNode): Promise<void> {
     await node.kill();
     this.#checkOpen();
-    // A private runtime directory hides the node from the developer's other programs.
-    const env = { ...cleanEnvironment(), XDG_RUNTIME_DIR: this.#directory.path };
     // A concurrent restart may have started the node already.
-    if (!node.running) node.adopt(this.#directory.run(this.#commandOf(node), env, node.logFile));
+    if (!node.running) launcher.run(node, this.nodes.indexOf(node));
     await this.#waitFor(`node ${node.name} to start`, () => node.status());
-  }
-
-  #commandOf(node: LocalNode): string[] {
-    const seeds = this.#ports.map((port) => port.address);
-    // A single node starts fastest on port 0, where it need not listen for an existing cluster.
-    const bind = seeds[this.nodes.indexOf(node)] ?? "127.0.0.1:0";
-    return [
-      findProgram(process.env), "run", "--name", node.name, "--cluster", this.#name,
-      "--data", node.address, "--bind", bind, "--no-busy-wait",
-      ...(seeds.length > 0 ? ["--seeds", seeds.join(",")] : ["--bootstrap", "single"]),
-      ...this.#args,
-    ];
   }
 
   #statuses(): Promise<(Status | undefined)[]> {

@@ -1,15 +1,35 @@
-// Finds the coterie program for managed nodes and test clusters.
+// Finds the coterie program for managed nodes and test clusters, or the node that replaces it.
 import { realpathSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 
+import { CoterieError } from "../common/errors.js";
+
 const PACKAGE = `coterie-bin-${process.platform}-${process.arch}`;
 
 /** @internal The advice in errors about a missing program. */
-export const FIND_PROGRAM = process.platform === "linux"
-  ? `install the package ${PACKAGE} (also beside a bundle), add the coterie CLI to PATH, ` +
-    "or set COTERIE_BIN to its path"
-  : "nodes run only on Linux, so use connect()";
+export const FIND_PROGRAM = `install the package ${PACKAGE} (also beside a bundle), ` +
+  "add the coterie CLI to PATH, or set COTERIE_BIN to its path";
+
+const PLATFORMS: Partial<Record<string, string>> = { darwin: "macOS", win32: "Windows" };
+
+/**
+ * @internal Returns the address in COTERIE_EXTERNAL_NODE, or `undefined` if the caller has to run
+ * the program. Throws `unavailable` if this system cannot run it.
+ */
+export function externalNode(env: NodeJS.ProcessEnv): string | undefined {
+  const address = env.COTERIE_EXTERNAL_NODE?.trim();
+  if (address) {
+    if (/^https?:\/\//.test(address)) return address;
+    throw new CoterieError("bad_argument",
+      "COTERIE_EXTERNAL_NODE must be http://HOST:PORT or https://HOST:PORT");
+  }
+  if (process.platform === "linux") return undefined;
+  throw new CoterieError("unavailable",
+    `cannot start a node on ${PLATFORMS[process.platform] ?? process.platform}, because a node ` +
+    "runs only on Linux: run one in a container, and set COTERIE_EXTERNAL_NODE to its address. " +
+    'See "Develop on macOS or Windows" in docs/how-to/install.md');
+}
 
 /** Returns the program of the platform package that the module in `file` can import, if any. */
 function packagedProgram(file: string | undefined): string | undefined {

@@ -13,6 +13,7 @@ import {
 import { rewindCursors } from "../services/cursor.js";
 import { Attachment, type Command, type LogLevel } from "./attachment.js";
 import { closeOnExit } from "./exit.js";
+import { externalNode } from "./program.js";
 import { requestOf, type NodeSettings } from "./settings.js";
 
 /** A command that has run for this long resets the backoff. */
@@ -118,12 +119,17 @@ class Supervisor {
  * The program comes from `COTERIE_BIN`, the platform package or the PATH. If it cannot start,
  * this throws a `CoterieError` with the node's message. The code is `bad_argument` for an invalid
  * setting, and `timeout` after `startTimeoutMs`. It does not wait for the other machines.
+ *
+ * A node runs only on Linux. If `COTERIE_EXTERNAL_NODE` is set, on any system, this ignores the
+ * node's settings and is the same as `connect` with that address and the options in `client`.
  */
 export async function start(options: StartOptions = {}): Promise<Cluster> {
   const { client = {}, onLog, startTimeoutMs: timeoutMs = 60_000, ...settings } = options;
   rejectUnknown("start's client", client, CONNECT);
   checkInteger("startTimeoutMs", timeoutMs, 1);
   const request = requestOf(settings);
+  const external = externalNode(process.env);
+  if (external) return connectWith({ ...client, addresses: [external] }, process.env);
   const fallbacks = splitAddresses(client.addresses ?? []);
   client.signal?.throwIfAborted();
   // A later run must find the same node, even if the process has changed these in the meantime.
