@@ -2,11 +2,12 @@
 """Tests the npm package: its module formats, the Keyv and Express stores, the test fixture, tracing and the how-to pages.
 
 usage: COTERIE=path/to/coterie [NODE=another/node] typescript.py [--long]
-NODE runs the cases. --long uses the result of `npm pack`, and adds the slow cases, the how-to pages, the type declarations, esbuild and Jest.
+NODE runs the cases. --long uses the result of `npm pack`, and adds the slow cases, the how-to pages, the type declarations, esbuild, Jest and Bun.
 """
 
 import os
 import pathlib
+import platform
 import re
 import shutil
 import sys
@@ -22,7 +23,8 @@ from nodes import COTERIE, check, finish, skip  # noqa: E402
 CASES = ROOT / "tests/frameworks/typescript_cases"
 PAGES = [ROOT / "docs/how-to" / name for name in ("nodejs-applications.md", "moving-from-bullmq.md")]
 GENERATED = shutil.ignore_patterns("node_modules", "dist", "*.tgz")
-TOOLS = ["esbuild@0.28.2", "jest@29.7.0"]
+BUN = "@oven/bun-linux-" + ("aarch64" if platform.machine() == "aarch64" else "x64")
+TOOLS = ["esbuild@0.28.2", "jest@29.7.0", f"{BUN}@1.5.0"]
 LONG = "--long" in sys.argv[1:]
 
 
@@ -98,9 +100,10 @@ def main() -> None:
             run_cases(app, "mail.test.mjs")
             check_types(build, app)
             tools = top / "tools"
-            require("npm installs esbuild and Jest", *run(top, "npm", "install", "--prefix", tools, "--ignore-scripts", *TOOLS, *NPM))
-            os.environ["PATH"] = f"{tools}/node_modules/.bin{os.pathsep}{os.environ['PATH']}"
+            require("npm installs esbuild, Jest and Bun", *run(top, "npm", "install", "--prefix", tools, "--ignore-scripts", *TOOLS, *NPM))
+            os.environ["PATH"] = os.pathsep.join([f"{tools}/node_modules/.bin", f"{tools}/node_modules/{BUN}/bin", os.environ["PATH"]])
             run_cases(app, "toolchains.js")
+            run_cases(app, "bun.js")
     finish()
 
 

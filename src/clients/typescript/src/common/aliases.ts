@@ -17,6 +17,7 @@ export class Aliases {
   constructor(names: Record<string, string>) {
     this.#pairs = Object.entries(names);
     this.#accessors = this.#pairs.map(([standard, older]) => [standard, {
+      enumerable: false,
       get(this: Fields) { return this[older]; },
       set(this: Fields, value: unknown) { this[older] = value; },
     }]);

@@ -128,7 +128,10 @@ export class Attachment {
     const [stdin, stdout, stderr] = this.#child.stdio as unknown as [Socket, Socket, Socket];
     running.add(this.#child);
     this.#child.once("exit", () => running.delete(this.#child)).unref();
-    for (const pipe of [stdin, stdout, stderr]) pipe.unref().on("error", ignore);
+    // Under Bun, the pipe to the command has no `unref`, and does not keep the process alive.
+    for (const pipe of [stdin, stdout, stderr]) {
+      (pipe.on("error", ignore) as Partial<Socket>).unref?.();
+    }
     stderr.setEncoding("utf8").on("data", (text: string) => {
       this.#stderr = (this.#stderr + text).slice(-STDERR_TAIL_LENGTH);
     });

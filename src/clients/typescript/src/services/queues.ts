@@ -92,8 +92,8 @@ function mergedEntry(own: NewQueueEntry<Data>, options: AddOptions): NewQueueEnt
 export type TypedQueue<T> = Queue<T, Decoded<T>>;
 
 /**
- * A durable work queue. Each entry is delivered at least once, to one worker at a time. `In` is what
- * you add, and `Out` is what a codec adds to each received entry.
+ * A durable work queue. Each entry is delivered at least once, to one worker at a time. `In` is
+ * what you add, and `Out` is what a codec adds to each received entry.
  */
 export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
   readonly name: string;

@@ -219,8 +219,8 @@ export class Values {
   }
 
   /**
-   * Atomically adds `amount`, which may be negative, to a counter and returns the sum. A missing key
-   * counts as 0. Beyond `Number.MAX_SAFE_INTEGER`, the result is rounded, but the counter is not.
+   * Atomically adds `amount`, which may be negative, to a counter and returns the sum. A missing
+   * key counts as 0. Beyond `Number.MAX_SAFE_INTEGER`, only the result is rounded.
    */
   async add(key: string, amount = 1, options: CounterOptions = {}): Promise<number> {
     checkName("a key", key);

@@ -106,11 +106,13 @@ export class Connection {
     }
   };
 
-  readonly #receive = (size: number): boolean => {
+  /** Bun passes a buffer of its own, and leaves `#buffer` untouched. */
+  readonly #receive = (size: number, buffer: Uint8Array): boolean => {
     const parser = this.#parser;
     try {
+      const bytes = (buffer as Buffer).subarray(0, size);
       if (!parser) this.close();
-      else if (parser.push(this.#buffer.subarray(0, size))) this.#complete(parser.keepAliveMs);
+      else if (parser.push(bytes)) this.#complete(parser.keepAliveMs);
     } catch (error) {
       this.close(error as Error);
     }
