@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """The client for TypeScript: packed, installed, linted, its README's examples, and the tests in typescript/.
 
-usage: COTERIE=path/to/coterie [NODE=another/node] typescript.py
+usage: COTERIE=path/to/coterie [NODE=another/node] typescript.py [--record-api]
 NODE runs the examples and the tests; the tools run with the node on the PATH.
+--record-api rewrites typescript-released-api.txt from the commits in tests/released/versions.txt. Run it after a release.
 """
 
 import concurrent.futures
@@ -28,6 +29,7 @@ from nodes import COTERIE, check, cluster, eventually, finish  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 SOURCE = HERE.parent.parent / "src/clients/typescript"
+RELEASED_API = HERE / "typescript-released-api.txt"
 NODE = os.environ.get("NODE", shutil.which("node") or "node")
 NPM = ["--no-audit", "--no-fund", "--no-update-notifier"]
 # npm, tsc and eslint end before V8's optimizer pays, and make much garbage. The client itself runs without these.
@@ -133,7 +135,8 @@ def install(build: pathlib.Path, user: pathlib.Path) -> bool:
     files = sorted(p.name for p in (user / "node_modules/coterie").iterdir())
     say("without dependencies, and with its page and its licence",
         (installed, files) == (["coterie"], ["LICENSE", "README.md", "dist", "package.json"]), (installed, files))
-    (user / "node_modules/@types").symlink_to(build / "node_modules/@types")
+    for tool in ("@types", "typescript"):
+        (user / "node_modules" / tool).symlink_to(build / "node_modules" / tool)
     shutil.copytree(HERE / "typescript", user / "tests")
     return True
 
@@ -192,21 +195,45 @@ def suite(user: pathlib.Path, name: str, world: dict[str, object], nodes: served
     say(f"{title}: the process runs its cases and exits, without a warning", bool(results) and status == 0 and not warnings, (status, warnings))
 
 
-def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
-    build, user = top / "build", top / "user"
+def prepare(build: pathlib.Path) -> bool:
+    """Copies the sources and the tests, and installs the tools beside them."""
     shutil.copytree(SOURCE, build, ignore=shutil.ignore_patterns("node_modules", "dist", "*.tgz"))
     shutil.copytree(HERE / "typescript", build / "tests")
-    user.mkdir()
     good, seen = run(build, "npm", "ci", "--prefer-offline", "--ignore-scripts", "--include=dev", "--fetch-retries=0", *NPM)
     if not good and re.search(r"\b(ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ENETUNREACH|ETIMEDOUT|ENOTCACHED)\b", seen):
         skip("npm can't fetch TypeScript and ESLint")
-    if not say("npm ci", good, seen):
+    return say("npm ci", good, seen)
+
+
+def record_api(build: pathlib.Path) -> None:
+    """Lists under each version the lines that no earlier version has."""
+    if not prepare(build):
+        return
+    (build / "tests/package.json").write_text('{"type": "module"}\n')
+    lines = {"# The released API of the TypeScript client. `typescript.py --record-api` writes this file.": None}
+    for release in (HERE.parent / "released/versions.txt").read_text().splitlines():
+        version, commit = release.split()
+        if not subprocess.check_output(["git", "ls-tree", commit], cwd=SOURCE):
+            continue
+        (build / version).mkdir()
+        subprocess.run(["tar", "-x"], input=subprocess.check_output(["git", "archive", commit], cwd=SOURCE), cwd=build / version, check=True)
+        subprocess.run(["node_modules/.bin/tsc", "--project", version, "--emitDeclarationOnly", "--noCheck"], cwd=build, check=True)
+        described = subprocess.check_output(["node", "tests/declarations.js", version], cwd=build, text=True)
+        lines |= dict.fromkeys([f"# {version}", *described.splitlines()])
+    RELEASED_API.write_text("".join(f"{line}\n" for line in lines))
+
+
+def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
+    build, user = top / "build", top / "user"
+    user.mkdir()
+    if not prepare(build):
         return
     (top / "token").touch(0o600)
     (top / "token").write_text(TOKEN + "\n")
     run(top, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=tests",
         "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "api.key", "-out", "api.pem")
-    world = {"token": TOKEN, "caFile": str(top / "api.pem"), "one": one.described(), "three": three.described()}
+    world = {"token": TOKEN, "caFile": str(top / "api.pem"), "one": one.described(), "three": three.described(),
+             "releasedApi": str(RELEASED_API)}
 
     def without_sessions() -> None:
         for name in ("services", "codecs", "stopping"):
@@ -217,6 +244,8 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
         suite(user, "http", world, sessions=False)
         suite(user, "protocol", world)
         suite(user, "realms", world)
+        suite(user, "released-api", world)
+        suite(user, "cli-options", world)
 
     with concurrent.futures.ThreadPoolExecutor(6) as pool:
         tasks = [pool.submit(lambda: say("eslint", *run(build, "npm", "run", "lint", *NPM)))]
@@ -248,6 +277,9 @@ def main() -> None:
         top = pathlib.Path(name).resolve()
         os.environ["TMPDIR"] = str(top)
         quicken_tools(top / "bin")
+        if "--record-api" in sys.argv[1:]:
+            record_api(top / "build")
+            finish()
         # No load makes the single node lose a lease. Tests with the three expect that it may happen.
         one = served(top, "one", "s", "--bootstrap", "single", "--session-ttl", "120s")
         plain = served(top, "plain", "s", "--bootstrap", "single", "--session-ttl", "120s")
