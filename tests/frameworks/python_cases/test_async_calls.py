@@ -116,6 +116,19 @@ def test_the_middleware_of_aenqueue_may_block(local, queue):
     assert seen == ["the caller's context", int(result.id.rpartition(":")[2])]
 
 
+def test_aenqueue_raises_whatever_its_middleware_raises(local):
+    class Abort(BaseException):
+        pass
+
+    class Middleware:
+        def add(self, queue, entry):
+            raise Abort
+            yield
+
+    with local.connect(middleware=[Middleware()]) as client, _shared.override(client), pytest.raises(Abort):
+        run_without_threads(lambda: double.aenqueue(1))
+
+
 @pytest.mark.parametrize("options", [{}, {"near_cache": {"max_entries": 9, "max_age": 60}}])
 def test_the_cache(client, cache, options):
     async def use():
@@ -125,6 +138,7 @@ def test_the_cache(client, cache, options):
         assert [await cache.atouch("a"), await cache.atouch("z"), await cache.adelete("a"), await cache.ahas_key("a")] == [True, False, True, False]
         await cache.adelete_many("bc")
         assert [await cache.aget(key, "missing") for key in "bcd"] == ["missing", "missing", 4]
+        assert [await cache.aadd("e", 5), await cache.atouch("e", 0), await cache.ahas_key("e")] == [True, True, False]
         await cache.aclear()
         assert await cache.aget("d") is None
 
@@ -158,15 +172,56 @@ def test_concurrent_increments_below_level_6(local, cache):
 
 def test_a_subclass_that_overrides_only_a_blocking_method_is_not_bypassed(client, cache):
     class Mixin:
-        def get(self, key, default=None, version=None):
+        def get(self, key, default, version):
             return super().get(key, default, version) + 1
+
+        def delete(self, key, version=None):
+            return f"deleted {key}"
 
     class Subclass(Mixin, type(cache())):
         pass
 
     subclass = Subclass(uuid.uuid4().hex, {})
-    run_without_threads(lambda: subclass.aset("key", 1))
+    asyncio.run(subclass.aset("key", 1))
     assert asyncio.run(subclass.aget("key")) == 2
+    assert subclass.touch("key", 0) == "deleted key"
+
+
+def test_a_key_function_sees_the_thread_of_its_request(client, cache):
+    from asgiref.sync import async_to_sync
+
+    tenant = threading.local()
+    cache = type(cache())(uuid.uuid4().hex, {"KEY_FUNCTION": lambda key, *_: f"{getattr(tenant, 'name', 'public')}:{key}"})
+    cache.set("key", "public")
+    tenant.name = "acme"
+    cache.set("key", "private")
+    assert async_to_sync(cache.aget)("key") == "private"
+
+
+def query(result):
+    """Like Django's ORM, it refuses to run on an event loop."""
+    from django.utils.asyncio import async_unsafe
+    return async_unsafe("a query has run on the event loop")(lambda: result)()
+
+
+def test_values_and_keys_may_query_the_database(client, cache):
+    from django.utils.functional import SimpleLazyObject
+
+    class Lazy:
+        def __reduce__(self):
+            return query, (query("rows"),)
+
+        def __iter__(self):
+            return map(query, "ab")
+
+    async def use():
+        await cache.aset("a", Lazy())
+        assert await cache.aadd("b", SimpleLazyObject(lambda: query("rows"))) and await cache.aget("a") == "rows"
+        for keys in (Lazy(), iter(Lazy()), iter("ab")):
+            assert await cache.aget_many(keys) == {"a": "rows", "b": "rows"}
+
+    cache = cache()
+    asyncio.run(use())
 
 
 @pytest.fixture
@@ -193,6 +248,29 @@ def test_sessions(client, store):
     run_without_threads(use)
 
 
+def test_a_session_subclass_chooses_its_keys(client, store):
+    class Subclass(store):
+        def _get_new_session_key(self):
+            return "shop-" + super()._get_new_session_key()
+
+    session = Subclass()
+    asyncio.run(session.asave())
+    assert session.session_key.startswith("shop-")
+
+
+def test_a_session_serializer_may_query_the_database(client, store):
+    class Serializer(store().serializer):
+        def loads(self, data):
+            return query(super().loads(data))
+
+    session = store()
+    session["user"] = "ada"
+    session.save()
+    other = store(session.session_key)
+    other.serializer = Serializer
+    assert asyncio.run(other.aget("user")) == "ada"
+
+
 def test_sessions_time_out_in_an_outage(outage, store):
     names = ["aload", "asave", "acreate", "adelete", "aflush", "acycle_key", "akeys"]
     assert_all_time_out(lambda: store().aexists("some-cookie"), *(lambda name=name: getattr(store("some-cookie"), name)() for name in names))
@@ -215,6 +293,18 @@ def test_django_tasks(native_add, queue):
     result = asyncio.run(native_add.using(queue_name=queue).aenqueue(1, right=2))  # Django calls blocking receivers in a thread.
     stored = run_without_threads(lambda: native_add.aget_result(result.id))
     assert (stored.args, stored.kwargs, seen) == ([1], {"right": 2}, [result.id])
+
+
+def test_a_subclass_of_the_tasks_back_end_is_not_bypassed(native_add):
+    class Subclass(type(native_add.get_backend())):
+        def enqueue(self, task, args, kwargs):
+            return args
+
+        def get_result(self, result_id):
+            return result_id
+
+    backend = Subclass("default", {})
+    assert [asyncio.run(call) for call in (backend.aenqueue(native_add, [1], {}), backend.aget_result("id"))] == [[1], "id"]
 
 
 def test_django_tasks_time_out_in_an_outage(outage, native_add):

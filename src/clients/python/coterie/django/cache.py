@@ -11,7 +11,7 @@ import re
 from datetime import timedelta
 from typing import Any, AsyncIterator, Collection, Iterable, Mapping
 
-from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache
+from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache, default_key_func
 from django.core.exceptions import ImproperlyConfigured
 
 from .. import Add, BadArgument, Limit, Put, Remove, RemovePrefix, Touch, aio
@@ -19,8 +19,8 @@ from .._callers import ASYNC, Caller, blocking
 from .._core.common.shapes import in_seconds
 from .._core.services.cache_feed import MAX_STALENESS
 from .._core.services.cache_store import Bounds, bounds_of
+from ._custom_code import custom_code_in_thread
 from ._near_cache import NearCache, near_cache, read
-from ._overrides import HonorsOverrides
 from ._storage import MAX_TTL, apply, apply_if_absent, apply_if_present, digest, limited, write_step
 
 _MAX_VALUE = 1 << 20
@@ -31,7 +31,8 @@ _LOCATION = re.compile(r"[\w./-]{1,128}", re.ASCII)
 log = logging.getLogger("coterie.django")
 
 
-class CoterieCache(HonorsOverrides, BaseCache):
+@custom_code_in_thread(lambda cache: cache.key_func is not default_key_func)
+class CoterieCache(BaseCache):
     """Stores pickled values under the key prefix in LOCATION (default: "django/cache").
 
     `add`, `incr` and `decr` are atomic. A value above 1 MiB is not cached. Keys expire, but are
@@ -116,15 +117,17 @@ class CoterieCache(HonorsOverrides, BaseCache):
         return bool(changed)
 
     def touch(self, key: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> bool:
-        return blocking(self._touch, self._key(key, version), self._ttl(timeout))
+        if (ttl := self._ttl(timeout)) is not None and ttl <= 0:
+            return self.delete(key, version)
+        return blocking(self._touch, self._key(key, version), ttl)
 
     async def atouch(self, key: Any, timeout: Any = DEFAULT_TIMEOUT,
                      version: int | None = None) -> bool:
-        return await self._touch(ASYNC, self._key(key, version), self._ttl(timeout))
+        if (ttl := self._ttl(timeout)) is not None and ttl <= 0:
+            return await self.adelete(key, version)
+        return await self._touch(ASYNC, self._key(key, version), ttl)
 
     async def _touch(self, caller: Caller, name: str, ttl: float | None) -> bool:
-        if ttl is not None and ttl <= 0:
-            return await self._delete(caller, name)
         with limited():
             committed = await caller.call(lambda client: client.values.transact(Touch(name, ttl)))
         return committed.result > 0

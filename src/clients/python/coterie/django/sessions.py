@@ -8,17 +8,19 @@ import time
 from typing import Any
 
 from django.contrib.sessions.backends.base import CreateError, SessionBase, UpdateError
+from django.core.signing import JSONSerializer
 
 from .. import Value
 from .._callers import ASYNC, Caller, blocking
-from ._overrides import HonorsOverrides
+from ._custom_code import custom_code_in_thread
 from ._storage import apply_if_absent, apply_if_present, digest, limited, session_prefix, write_step
 
 # The stored data has this extra key, which holds a Unix time. Version 0.4.0 did not write it.
 _EXPIRES = "_coterie_expires"
 
 
-class SessionStore(HonorsOverrides, SessionBase):
+@custom_code_in_thread(lambda session: session.serializer is not JSONSerializer)
+class SessionStore(SessionBase):
     """Stores each session as a key with a TTL, under the setting COTERIE_SESSION_PREFIX.
 
     A TTL pauses while the cluster is down, so each session also stores its time of expiry.

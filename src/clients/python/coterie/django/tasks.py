@@ -30,7 +30,6 @@ from ..tasks._encoding import encode
 from ..tasks._entries import add_entry, parse_message
 from ..tasks._execution import (
     UNKNOWN_TASK, Handler, RetryPolicy, RunCoroutine, UnstorableResult, is_final, log, result_text)
-from ._overrides import HonorsOverrides
 
 _STATUS_BY_STATE = {
     "active": TaskResultStatus.RUNNING, "completed": TaskResultStatus.SUCCESSFUL,
@@ -38,7 +37,7 @@ _STATUS_BY_STATE = {
     "expired": TaskResultStatus.FAILED}
 
 
-class CoterieBackend(HonorsOverrides, BaseTaskBackend):
+class CoterieBackend(BaseTaskBackend):
     """Stores tasks in the coterie queues that QUEUES names, for `manage.py coterie_worker`.
 
     OPTIONS accepts `retries`, `backoff`, `max_backoff` and `retry_on` of `coterie.tasks.task`.
@@ -64,6 +63,8 @@ class CoterieBackend(HonorsOverrides, BaseTaskBackend):
 
     async def aenqueue(self, task: Task, args: Sequence[Any],
                        kwargs: Mapping[str, Any]) -> TaskResult:
+        if type(self) is not CoterieBackend:  # A subclass may override only the blocking methods.
+            return await super().aenqueue(task, args, kwargs)
         result = await self._enqueue(ASYNC, task, args, kwargs)
         await signals.task_enqueued.asend(type(self), task_result=result)
         return result
@@ -86,6 +87,8 @@ class CoterieBackend(HonorsOverrides, BaseTaskBackend):
         return blocking(self._get_result, result_id)
 
     async def aget_result(self, result_id: str) -> TaskResult:
+        if type(self) is not CoterieBackend:
+            return await super().aget_result(result_id)
         return await self._get_result(ASYNC, result_id)
 
     async def _get_result(self, caller: Caller, result_id: str) -> TaskResult:

@@ -15,7 +15,7 @@ from . import native
 
 T = TypeVar("T")
 
-_running: dict[Hashable, asyncio.Future[tuple[Any, Exception | None]]] = {}
+_running: dict[Hashable, asyncio.Future[tuple[Any, BaseException | None]]] = {}
 
 
 async def call_in_thread(function: Callable[..., T], *arguments: Hashable) -> T:
@@ -28,10 +28,10 @@ async def call_in_thread(function: Callable[..., T], *arguments: Hashable) -> T:
     key = loop, function, arguments
 
     def run() -> None:
-        outcome: tuple[Any, Exception | None]
+        outcome: tuple[Any, BaseException | None]
         try:
             outcome = context.run(function, *arguments), None
-        except Exception as error:
+        except BaseException as error:
             outcome = None, error
         finished = _running.pop(key)
         with contextlib.suppress(RuntimeError):  # The loop has been closed.
@@ -44,6 +44,6 @@ async def call_in_thread(function: Callable[..., T], *arguments: Hashable) -> T:
         except RuntimeError:  # Since Python 3.12, exit handlers cannot start threads.
             run()
     result, failure = await asyncio.shield(future)
-    if failure:
+    if failure is not None:
         raise failure
     return cast(T, result)
