@@ -3,6 +3,7 @@ import coterie.QueueItem;
 import coterie.Result;
 import coterie.WorkQueue;
 import java.io.IOException;
+import java.lang.management.ManagementFactory;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.Locale;
@@ -20,11 +21,14 @@ import java.util.stream.IntStream;
  * The Java driver of the client benchmark.
  *
  * <p>Usage: {@code Driver SYSTEM ADDRESS CASE COUNT CONCURRENCY REPLICAS}. The system property
- * {@code warmup} sets the number of operations that precede the measurement.
+ * {@code warmup} sets the number of operations with which the warm-up begins.
  */
 public final class Driver {
   static final String VALUE = "v".repeat(100);
   private static final int WARMUP_THREADS = 16;
+  /** The JIT compiler has settled once it works for less than this share of a second of calls. */
+  private static final double SETTLED = 0.01;
+  private static final int MAX_WARMUP_SECONDS = 8;
 
   /** The system under test. Each thread passes its own index, which selects its key or lock. */
   interface Store {
@@ -64,7 +68,9 @@ public final class Driver {
     int warmupThreads = Math.max(threads, WARMUP_THREADS);
     var store = connect(arguments[0], arguments[1], warmupThreads, Integer.parseInt(arguments[5]));
     prepare(store, name, warmup, warmupThreads).call();
-    prepare(store, name, warmup / 10, threads).call();
+    // A lone caller takes other branches, most of which it reaches soonest with reads.
+    prepare(store, "get", 2 * warmup, 1).call();
+    settleCompiler(store, name, warmup / 10, threads);
     var run = prepare(store, name, count, threads);
     long expectedBacklog = name.equals("add") ? store.backlog() + count : 0;
     awaitIdleCompiler();
@@ -158,6 +164,22 @@ public final class Driver {
     });
     verify(intact.size() == count, "entries were lost or damaged");
     return new long[0];
+  }
+
+  /** Runs the case in rounds of this many operations until the JIT compiler has settled. */
+  private static void settleCompiler(Store store, String name, int count, int threads)
+      throws Exception {
+    var compiler = ManagementFactory.getCompilationMXBean();
+    for (int second = 0; second < MAX_WARMUP_SECONDS; second++) {
+      long compiledMillis = compiler.getTotalCompilationTime();
+      long start = System.nanoTime();
+      while (System.nanoTime() - start < TimeUnit.SECONDS.toNanos(1)) {
+        prepare(store, name, Math.max(count, threads), threads).call();
+      }
+      if (compiler.getTotalCompilationTime() - compiledMillis < SETTLED * 1000) {
+        return;
+      }
+    }
   }
 
   /** Waits for the compilations that the warm-up has queued, which would count as CPU time. */
