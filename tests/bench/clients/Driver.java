@@ -28,7 +28,7 @@ public final class Driver {
   private static final int WARMUP_THREADS = 16;
   /** The JIT compiler has settled once it works for less than this share of a second of calls. */
   private static final double SETTLED = 0.01;
-  private static final int MAX_WARMUP_SECONDS = 8;
+  private static final int MAX_WARMUP_SECONDS = 5;
 
   /** The system under test. Each thread passes its own index, which selects its key or lock. */
   interface Store {
