@@ -43,6 +43,7 @@ def test_a_collection_or_none_is_refused_as_a_name(cluster, wrong):
         cluster.queue, cluster.journal, cluster.channel, cluster.cache, values.get, values.add,
         values.remove, values.watch_key, jobs.get, jobs.run, jobs.remove, jobs.history, jobs.runner,
         journal.process, journal.reset, journal.remove_consumer, cluster.admin.remove_token,
+        cluster.queue("q").release_key, cluster.instance.owner_of,
         lambda name: cluster.config(name, 1), lambda name: cluster.loading_cache(name, str),
         lambda name: values.put(name, ""), lambda name: values.get_many([name]),
         lambda name: values.transact(coterie.RemovePrefix(name)),

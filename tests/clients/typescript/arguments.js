@@ -44,6 +44,7 @@ await test("an array, a plain object, null or undefined is refused as a name", a
   const optional = [
     ["list", (wrong) => all(client.values.list(wrong))],
     ["invalidate", (key) => client.cache("c").invalidate({ key })],
+    ["invalidate a key", (key) => client.cache("c").invalidate(key === null ? key : [key])],
   ];
   const refusal = { code, message: /must be a string, but is / };
   for (const wrong of [["a", "b"], { a: 1 }, Object.create(null), null, undefined]) {
@@ -85,6 +86,9 @@ await test("a counter returns each sum once, and obeys its conditions", async ()
     await assert.rejects(values.add("hits", ...rest), { code });
   }
   assert.equal((await values.get("hits")).text, "-5");
+  assert.equal(await values.add("large", Number.MAX_SAFE_INTEGER), Number.MAX_SAFE_INTEGER);
+  await assert.rejects(values.add("large", 2), { code: "bad_answer" });
+  assert.equal((await values.get("large")).text, "9007199254740993");
 });
 
 await test("a node's warning about a cron expression is logged once for each job", async (use) => {

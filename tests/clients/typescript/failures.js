@@ -41,7 +41,7 @@ await test("any thrown value becomes a small, well-formed result", async (use) =
   const error = (depth) => Object.assign(new Error(text()), {
     name: text(), stack: `\n    at ${text()}`, cause: depth > 0 ? error(depth - 1) : pick(odd),
   }, pick([{}, { message: { code: 1 } }, { errors: [proxy, ...odd] }]));
-  const errors = [...odd, ...Array.from({ length: 30 }, () => error(pick([0, 12])))];
+  const errors = [...odd, proxy, ...Array.from({ length: 30 }, () => error(pick([0, 12])))];
   for (const { message, failure } of await resultsOf(use, errors, { postponements: 0 })) {
     const texts = [failure, ...failure.causes].flatMap((one) => [one.type, one.message, one.stack]);
     assert(failure.causes.length <= 8 && Buffer.byteLength(texts.join("")) <= 16 << 10);

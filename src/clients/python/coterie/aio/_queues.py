@@ -10,7 +10,7 @@ from .._aliases import deprecated, one_of
 from .._core.common.clock import monotonic
 from .._core.common.middleware import Adding
 from .._core.common.shapes import (
-    Json, as_bytes, as_text, encoded, in_seconds, json_of, ms, parse, rfc3339)
+    Json, as_bytes, as_text, checked_name, encoded, in_seconds, json_of, ms, parse, rfc3339)
 from .._core.compat import Convert, requires, with_max_backoff
 from .._core.services.adds import Adds
 from .._core.services.deliveries import Source
@@ -286,7 +286,7 @@ class Queue(NamedService):
 
     async def release_key(self, key: str) -> bool:
         """Lets an idempotency key add an entry again, and returns whether the key was in use."""
-        request = Request("DELETE", "queue-keys", self.name, {"key": key})
+        request = Request("DELETE", "queue-keys", self.name, {"key": checked_name(key)})
         with requires("releasing idempotency keys"):
             return bool((await self._client.write(request))["count"])
 

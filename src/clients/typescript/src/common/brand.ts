@@ -11,7 +11,11 @@ export function brand(type: { prototype: object }, name: string): void {
     value(this: unknown, value: unknown): boolean {
       if (this !== type) return Function.prototype[Symbol.hasInstance].call(this, value);
       if (typeof value !== "object" || value === null) return false;
-      return key in Object(Object.getPrototypeOf(value));
+      try {
+        return key in Object(Object.getPrototypeOf(value));
+      } catch {
+        return false; // A handler can throw any value, even a revoked proxy.
+      }
     },
   });
 }

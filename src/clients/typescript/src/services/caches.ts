@@ -82,7 +82,7 @@ export class Cache {
    * everything. A string is short for `{ key }`.
    */
   async invalidate(what: InvalidateOptions | string = {}): Promise<void> {
-    if (Array.isArray(what)) checkName("a cache key", what);
+    if (Array.isArray(what) || (what as unknown) === null) checkName("a cache key", what);
     const options = typeof what === "string" ? { key: what } : what;
     warnUnknown("cache.invalidate", options, [...CALL, "key", "tag", "mark", "wait"]);
     const query = { key: options.key, mark: options.tag ?? options.mark };

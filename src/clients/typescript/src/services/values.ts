@@ -220,7 +220,8 @@ export class Values {
 
   /**
    * Atomically adds `amount`, which may be negative, to a counter and returns the sum. A missing
-   * key counts as 0. Beyond `Number.MAX_SAFE_INTEGER`, only the result is rounded.
+   * key counts as 0. If a number cannot hold the sum exactly, the counter still changes, and the
+   * call throws `bad_answer`.
    */
   async add(key: string, amount = 1, options: CounterOptions = {}): Promise<number> {
     checkName("a key", key);
@@ -233,7 +234,10 @@ export class Values {
     // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-conversion -- For numbers.
     const change = { op: "add", key: String(key), amount, ttlMs } as const;
     const conditions = revision === undefined ? undefined : [{ key: change.key, revision }];
-    return (await this.#commit({ if: conditions, then: [change] }, options)).result;
+    const { result } = await this.#commit({ if: conditions, then: [change] }, options);
+    if (Number.isSafeInteger(result)) return result;
+    throw new CoterieError("bad_answer", `the counter '${change.key}' was changed, but its sum ` +
+      "exceeds Number.MAX_SAFE_INTEGER: read it with values.get, or use a smaller counter");
   }
 
   /** Removes the key and returns whether it existed. */

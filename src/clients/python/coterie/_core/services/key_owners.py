@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 
 from ...errors import Closed, Unavailable
-from ..common.shapes import Json, as_bytes
+from ..common.shapes import Json, as_bytes, checked_name
 from ..transport.connections import Connection
 from ..transport.http import Request
 from .client import Client
@@ -50,6 +50,6 @@ class KeyOwners:
             raise feed._failure or Closed("the client is closed")
 
     def owner_of(self, key: str | bytes) -> str | None:
-        names, suffix = self._feed and self._feed.names, b"\0" + as_bytes(key)
+        names, suffix = self._feed and self._feed.names, b"\0" + as_bytes(checked_name(key))
         return max(names or (), key=lambda name: hashlib.sha256(name.encode() + suffix).digest(),
                    default=None)
