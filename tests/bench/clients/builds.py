@@ -32,12 +32,16 @@ def output(*command: object, cwd: pathlib.Path | None = None) -> str:
     return done.stdout.strip()
 
 
-def copy_tree(checkout: pathlib.Path, tree: pathlib.Path) -> None:
-    """Combines the clients of a checkout with the current drivers."""
+def copy_tree(commit: str | None, tree: pathlib.Path) -> None:
+    """Combines the clients of a commit, or else of the working tree, with the current drivers."""
     products = shutil.ignore_patterns("node_modules", "dist", "target", "__pycache__", ".mypy_cache")
-    shutil.copytree(checkout / "src/clients", tree / "src/clients", ignore=products)
     shutil.copytree(HERE, tree / DRIVERS, ignore=products)
     shutil.copy(ROOT / "LICENSE", tree)
+    if commit:
+        output("git", "archive", "--output", tree / "clients.tar", commit, "src/clients", cwd=ROOT)
+        output("tar", "-xf", "clients.tar", cwd=tree)
+    else:
+        shutil.copytree(ROOT / "src/clients", tree / "src/clients", ignore=products)
 
 
 def python(tree: pathlib.Path, scale: float) -> Driver:

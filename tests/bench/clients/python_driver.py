@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Measures one case with the Python client, redis-py, RQ or Celery.
 
-The driver warms up, prints `ready`, reads a line, runs the case, and prints one line of JSON.
+The driver warms up with a third as many calls as it measures, prints `ready`, reads a line, runs
+the case, and prints one line of JSON.
+
 coterie and redis-py use their blocking APIs at concurrency 1, and asyncio above that. RQ and Celery
 add from threads, and run non-forking workers in at most one process per CPU. Neither of those two
 can wait for replicas. All workers acknowledge an entry after its handler and store no result.
@@ -24,7 +26,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "src/clients/p
 
 NAME = "bench." + uuid.uuid4().hex
 VALUE = b"v" * 100
-WARM_UP = 100
+MIN_WARM_UP = 100
 TIMEOUT = 600
 
 
@@ -64,9 +66,9 @@ def in_threads(args, operation):
         list(pool.map(caller, keys(args)))
 
     with ThreadPoolExecutor(args.concurrency) as pool:
-        run(iter(range(WARM_UP)), [])
+        run(iter(range(args.warm_up)), [])
         with measured(args.count) as (figures, latencies):
-            run(iter(range(WARM_UP, args.total)), latencies)
+            run(iter(range(args.warm_up, args.total)), latencies)
     return figures
 
 
@@ -79,9 +81,9 @@ async def in_tasks(args, operation):
                 latencies.append(time.perf_counter() - began)
         await asyncio.gather(*map(caller, keys(args)))
 
-    await run(iter(range(WARM_UP)), [])
+    await run(iter(range(args.warm_up)), [])
     with measured(args.count) as (figures, latencies):
-        await run(iter(range(WARM_UP, args.total)), latencies)
+        await run(iter(range(args.warm_up, args.total)), latencies)
     return figures
 
 
@@ -215,7 +217,7 @@ class WorkerProcesses:
         self.index = None
 
     def handle(self, number):
-        if number >= WARM_UP:
+        if number >= self.args.warm_up:
             if self.index is None:
                 self.index = int(multiprocessing.current_process().name)
                 self.began = time.process_time()
@@ -302,7 +304,8 @@ def main():
     if args.system != "coterie" and "://" not in args.address:
         args.address = ("redis+socket://" if args.system == "celery" else "unix://") + args.address
     args.api = args.api or ("blocking" if args.concurrency == 1 else "asyncio")
-    args.total = WARM_UP + args.count
+    args.warm_up = max(MIN_WARM_UP, args.count // 3)
+    args.total = args.warm_up + args.count
     print(json.dumps(run(args)), flush=True)
 
 

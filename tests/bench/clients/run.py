@@ -10,7 +10,7 @@ three nodes with the replicated Redis and with a follower of three etcd servers.
 for the replicas after each add. The case `hit` reads from the near cache of the Keyv store; compare it with a Redis get.
 
 --managed compares a managed node, which clients reach through its Unix socket, with one Redis over TCP. Each language
-makes one call at a time, and blocking Python also calls from 16 threads.
+makes one call at a time, and blocking Python also calls from 16 threads. Add --baseline to include a release in the run.
 
 COTERIE names the CLI. The Python driver runs in this interpreter. The servers store their data under TMPDIR, which must
 be on a disk for the flushes to count.
@@ -27,7 +27,7 @@ import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 sys.dont_write_bytecode = True
@@ -46,7 +46,7 @@ class System(NamedTuple):
     cases: dict[str, list[str]]  # By language.
     replicas: int = 0
     scale: float = 1  # Slow systems run fewer operations.
-    checkout: pathlib.Path = builds.ROOT
+    commit: str | None = None  # The source of the clients, if it is not the working tree.
     program: str = os.environ["COTERIE"]
 
 
@@ -142,10 +142,10 @@ def build(args: argparse.Namespace, folder: pathlib.Path) -> dict[Row, builds.Dr
     """Returns the driver of each row that can run, and reports the other rows."""
     built, drivers = {}, {}
     for row in (row for rows in comparisons(args) for row in rows):
-        checkout = SYSTEMS[row.system].checkout
-        tree = folder / ("current" if checkout == builds.ROOT else row.system.split()[-1])
+        commit = SYSTEMS[row.system].commit
+        tree = folder / (row.system.split()[-1] if commit else "current")
         if not tree.exists():
-            builds.copy_tree(checkout, tree)
+            builds.copy_tree(commit, tree)
         if (tree, row.language) not in built:
             print(f"Building the {tree.name} {row.language} client", file=sys.stderr)
             built[tree, row.language] = builds.LANGUAGES[row.language](tree, args.scale)
@@ -184,12 +184,17 @@ def run_round(args: argparse.Namespace, number: int, drivers: dict[Row, builds.D
                     print(f"Round {number + 1}, {row.language} {row.case} on {row.system}: {error}", file=sys.stderr)
 
 
-def table_line(row: Row, samples: list[Sample], rounds: int) -> str:
+def summary(values: Sequence[float], style: str) -> str:
+    return f"{statistics.median(values):{style}} ({min(values):{style}} to {max(values):{style}})"
+
+
+def table_line(row: Row, samples: list[Sample], redis: list[Sample], rounds: int) -> str:
     cells = [f"{rounds - len(samples)} of {rounds} rounds failed", "", "", "", ""]
     if len(samples) == rounds:
         rates, latencies, client, server = zip(*samples)
-        cells = [f"{statistics.median(rates):,.0f}", f"{min(rates):,.0f} to {max(rates):,.0f}",
-                 "" if None in latencies else f"{statistics.median(latencies):.2f}", f"{statistics.median(client):,.1f}", f"{statistics.median(server):,.1f}"]
+        shares = [rate / peer.rate for rate, peer in zip(rates, redis)]
+        cells = [summary(rates, ",.0f"), summary(shares, ".2f") if len(shares) == rounds and row.system != "redis" else "",
+                 "" if None in latencies else f"{statistics.median(latencies):.2f}", summary(client, ",.1f"), summary(server, ",.1f")]
     return "| " + " | ".join([row.language, row.case, str(row.concurrency), row.system, *cells]) + " |"
 
 
@@ -200,9 +205,9 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--systems", nargs="+", choices=SYSTEMS)
     parser.add_argument("--like-for-like", action="store_true", help="compare equal numbers of servers from Node.js, which also needs etcd on the PATH")
     parser.add_argument("--managed", action="store_true", help="compare a managed node with one Redis")
-    parser.add_argument("--baseline", nargs=3, action="append", default=[], metavar=("VERSION", "DIR", "PROGRAM"),
-                        help="also measure the clients in DIR/src/clients against nodes of PROGRAM; can be repeated")
-    parser.add_argument("--rounds", type=int, default=3, help="report the medians of this many rounds (default: 3)")
+    parser.add_argument("--baseline", nargs=3, action="append", default=[], metavar=("VERSION", "COMMIT", "PROGRAM"),
+                        help="also measure the clients of COMMIT against nodes of PROGRAM; can be repeated")
+    parser.add_argument("--rounds", type=int, default=5, help="report the medians and ranges of this many rounds (default: 5)")
     parser.add_argument("--scale", type=float, default=1, help="multiply the operation counts and the JIT warm-up by this factor")
     parser.add_argument("--concurrency", type=int, help="run every case with this many concurrent calls")
     parser.add_argument("--redis-server", default="redis-server", metavar="PROGRAM", help="run this Redis server (default: from PATH)")
@@ -214,8 +219,8 @@ def parse_arguments() -> argparse.Namespace:
     if args.like_for_like:
         args.languages = ["node"]
     for name in [name for name in args.systems if SYSTEMS[name].library == "coterie"]:
-        for version, checkout, program in args.baseline:
-            SYSTEMS[f"{name} {version}"] = SYSTEMS[name]._replace(checkout=pathlib.Path(checkout), program=program)
+        for version, commit, program in args.baseline:
+            SYSTEMS[f"{name} {version}"] = SYSTEMS[name]._replace(commit=commit, program=program)
             args.systems.insert(args.systems.index(name), f"{name} {version}")
     return args
 
@@ -236,13 +241,14 @@ def main() -> int:
         for number in range(args.rounds):
             for row, sample in run_round(args, number, drivers):
                 samples[row].append(sample)
-                print(f"Round {number + 1} {table_line(row, [sample], 1)}", file=sys.stderr)
+                print(f"Round {number + 1}, {row.language} {row.case} ({row.concurrency}) on {row.system}: {sample.rate:,.0f} per second", file=sys.stderr)
 
-    print("| Language | Case | Concurrency | System | Per second | Range | p50, ms | Client CPU, µs | Server CPU, µs |")
+    print("| Language | Case | Concurrency | System | Per second | Share of Redis | p50, ms | Client CPU, µs | Server CPU, µs |")
     print("|---|---|--:|---|--:|--:|--:|--:|--:|")
     for row in drivers:
-        print(table_line(row, samples[row], args.rounds))
-    print("\nFigures are medians over the rounds. CPU time is per operation, summed over all nodes or replicas.\n")
+        print(table_line(row, samples[row], samples.get(row._replace(system="redis"), []), args.rounds))
+    print("\nFigures are medians over the rounds, with their ranges. A share divides a rate by that of one Redis in the same round.")
+    print("CPU time is per operation, summed over all nodes or replicas.\n")
     print(f"- Rounds: {args.rounds}; CPUs: {len(os.sched_getaffinity(0))}; initial load: {load:.1f}; node options: {' '.join(args.node_option) or 'none'}")
     for line in dict.fromkeys([*versions, *(", ".join(driver.versions) for driver in drivers.values())]):
         print(f"- {line}")
