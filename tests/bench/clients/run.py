@@ -75,7 +75,7 @@ COUNTS = {
 }
 LIKE_FOR_LIKE_COUNTS = {("get", 1): 8000, ("get", 64): 60_000, ("put", 1): 2000, ("put", 64): 24_000, ("lock", 1): 1000, ("add", 1): 800, ("add", 64): 10_000,
                         ("hit", 1): 300_000}
-LONE_COUNTS = {("get", 1): 8000, ("put", 1): 2000, ("lock", 1): 1000}
+LONE_COUNTS = {("get", 1): 8000, ("put", 1): 1000, ("lock", 1): 500}
 THREADED_COUNTS = {("get", 16): 8000, ("put", 16): 4000, ("lock", 16): 2000}
 
 
