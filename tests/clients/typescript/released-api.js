@@ -53,6 +53,26 @@ await test("the declarations have all released names, members and signatures", (
   assert.deepEqual(brokenAmong(lines), new Map());
 });
 
+await test("a released program's test doubles compile, and typed handles keep their types", () => {
+  writeFileSync("doubles.mts", `${IMPORTS} import { Retry as Base } from "coterie";
+    declare const cluster: Cluster, queue: Queue, journal: Journal, channel: Channel;
+    declare const numbers: Codec<number>;
+    ({ queue: () => queue, journal: () => journal, channel: () => channel }) satisfies
+      Partial<Cluster>;
+    ["a"].map(cluster.queue, cluster) satisfies Queue[];
+    class Limited extends Base {
+      constructor(readonly backoffMs: number) { super("", { pauseMs: backoffMs }); }
+    }
+    const declared: TypedQueue<number> = cluster.queue("q", "json");
+    cluster.queue("q", numbers).work(({ value }) => value satisfies number);
+    // @ts-expect-error
+    cluster.queue<number>("q", "json").add("text");
+    // @ts-expect-error
+    const other: TypedQueue<string> = cluster.queue("q", numbers);`);
+  const errors = ts.getPreEmitDiagnostics(compile(["doubles.mts"]));
+  assert.deepEqual(errors.map((one) => ts.flattenDiagnosticMessageText(one.messageText, " ")), []);
+});
+
 await test("the check reports each kind of break", () => {
   const lines = [
     "Removed is a type of coterie",

@@ -90,6 +90,7 @@ export function conflictingNames(standard: string, older: string): CoterieError 
 export class Retry extends Error {
   static { brand(this, "Retry"); }
   override readonly name = "Retry";
+  readonly backoffMs: number | undefined;
   /** @deprecated Use `backoffMs`. */
   readonly pauseMs: number | undefined;
 
@@ -100,15 +101,12 @@ export class Retry extends Error {
   } = {}) {
     super(message);
     const { backoffMs, pauseMs } = options;
-    if (backoffMs !== undefined && pauseMs !== undefined) {
+    // Another `Retry` has both names, and can be passed as the options.
+    if (backoffMs !== undefined && pauseMs !== undefined && !(options instanceof Retry)) {
       throw conflictingNames("backoffMs", "pauseMs");
     }
     const given = backoffMs ?? pauseMs;
-    this.pauseMs = given && Math.ceil(given);
-  }
-
-  get backoffMs(): number | undefined {
-    return this.pauseMs;
+    this.backoffMs = this.pauseMs = given && Math.ceil(given);
   }
 }
 

@@ -241,11 +241,14 @@ export class Cluster implements AsyncDisposable {
     return new Election(this.#sessions, name);
   }
 
+  // With the result as the type parameter `H`, a test double need not implement the typed overload.
+  /* eslint-disable @typescript-eslint/no-unnecessary-type-parameters */
+
   /**
    * Returns a handle for a work queue of typed values, which are encoded with `codec` or as JSON.
    * JSON is parsed, but not validated against `T`.
    */
-  queue<T>(name: string, codec: Codec<T> | "json"): TypedQueue<T>;
+  queue<T, H extends TypedQueue<T> = TypedQueue<T>>(name: string, codec: Codec<T> | "json"): H;
   /** Returns a handle for the named work queue, without contacting a node. */
   queue(name: string): Queue;
   queue(name: string, codec?: unknown): Queue<never> {
@@ -254,7 +257,8 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** Returns a handle for a journal of typed values, with a codec as for `queue`. */
-  journal<T>(name: string, codec: Codec<T> | "json"): TypedJournal<T>;
+  journal<T, H extends TypedJournal<T> = TypedJournal<T>>(name: string, codec: Codec<T> | "json"):
+    H;
   /** Returns a handle for the named journal, without contacting a node. */
   journal(name: string): Journal;
   journal(name: string, codec?: unknown): Journal<never> {
@@ -263,13 +267,16 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** Returns a handle for a channel of typed values, with a codec as for `queue`. */
-  channel<T>(name: string, codec: Codec<T> | "json"): TypedChannel<T>;
+  channel<T, H extends TypedChannel<T> = TypedChannel<T>>(name: string, codec: Codec<T> | "json"):
+    H;
   /** Returns a handle for the named publish/subscribe channel, without contacting a node. */
   channel(name: string): Channel;
   channel(name: string, codec?: unknown): Channel<never> {
     checkName("a channel's name", name);
     return new Channel(this.#sessions, name, codecOf("channel", codec));
   }
+
+  /* eslint-enable @typescript-eslint/no-unnecessary-type-parameters */
 
   /** Returns a handle for invalidating the named cache, without contacting a node. */
   cache(name: string): Cache {
