@@ -77,6 +77,29 @@ await test("Retry, jobs, tokens and cache events have the standard names", async
   await eventually(async () => (await feed.next()).value.tag === "t");
 });
 
+await test("middleware reads and replaces a key under either name", async (use) => {
+  const middleware = ["key", "idempotencyKey", "key"].map((name, i) =>
+    ({ add: (_, entry, next) => next({ ...entry, [name]: `${entry[name]}${i}` }) }));
+  const client = use(await open(world.one.s.data, { middleware }));
+  const queue = client.queue("named.middleware");
+  for (const name of ["key", "idempotencyKey"]) {
+    await queue.add("m", { [name]: `add ${name} ` });
+    await client.values.transact({ enqueue: [{ queue: queue.name, message: "m", [name]: name }] });
+  }
+  assert.deepEqual((await all(queue.entries())).map(({ key }) => key),
+    ["add key 012", "key012", "add idempotencyKey 012", "idempotencyKey012"]);
+});
+
+await test("a Retry can be the options of another, and a subclass can set backoffMs", () => {
+  class Limited extends Retry {
+    constructor(backoffMs) {
+      super("limited", { pauseMs: backoffMs });
+      this.backoffMs = backoffMs;
+    }
+  }
+  assert.equal(new Retry("again", new Limited(7)).backoffMs, 7);
+});
+
 await test("an option under both of its names is refused", async () => {
   const queue = cluster.queue("both");
   await queue.configure({});
