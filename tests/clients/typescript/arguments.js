@@ -62,6 +62,7 @@ await test("a number or an object with a string of its own is still a name", asy
   }
   use(await cluster.lock(17));
   assert.equal(await cluster.tryLock(new Id()), undefined);
+  assert.equal(await cluster.tryLock({ toString: () => "17" }), undefined);
   assert.equal(await values.add(17), 1);
   assert.equal((await values.get(new Id())).text, "1");
   assert.equal((await cluster.queue("17").entry(await cluster.queue(17).add("m"))).message, "m");

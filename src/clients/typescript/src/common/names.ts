@@ -3,8 +3,9 @@ import { inspect } from "node:util";
 
 import { CoterieError } from "./errors.js";
 
-/** It also recognizes the objects of another realm. */
+/** It also recognizes the objects of another realm. One that converts itself is not plain. */
 function isPlainObject(value: object): boolean {
+  if (Object.hasOwn(value, "toString") || Object.hasOwn(value, Symbol.toPrimitive)) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
