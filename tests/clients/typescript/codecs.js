@@ -97,6 +97,13 @@ await test("every reader of a journal decodes, and stops at an invalid entry", a
   assert.deepEqual(processed, [{ n: 1 }, NaN, 2]);
 });
 
+await test("the type of an append applies to each entry that has none", async () => {
+  const journal = cluster.journal("typed");
+  const entries = ["a", { message: "b", type: undefined }, { message: "c", type: "own" }];
+  await journal.appendAll(entries, { type: "given" });
+  assert.deepEqual((await journal.read()).items.map(({ type }) => type), ["given", "given", "own"]);
+});
+
 await test("a channel reports an invalid message or request, and continues", async (use) => {
   const [channel, plain] = [cluster.channel("json", "json"), cluster.channel("json")];
   const feed = use(channel.listen());
@@ -116,8 +123,9 @@ await test("a channel reports an invalid message or request, and continues", asy
 });
 
 await test("a second argument that is no codec is ignored with one warning", async () => {
+  assert.deepEqual(await warningsOf(() => ["a", "b"].map(cluster.journal, cluster)), []);
   const warnings = await warningsOf(async () => {
-    for (const queue of ["plain.a", "plain.b"].map(cluster.queue, cluster)) {
+    for (const queue of ["plain.a", "plain.b"].map((name) => cluster.queue(name, {}))) {
       const entry = await queue.entry(await queue.add("m"));
       assert.deepEqual([entry.message, "value" in entry], ["m", false]);
     }

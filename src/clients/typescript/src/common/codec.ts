@@ -33,7 +33,8 @@ export function jsonCodec<T>(): Codec<T> {
  * warning, because released versions ignore it.
  */
 export function codecOf(call: string, given: unknown): Codec<unknown> | undefined {
-  if (given === undefined) return undefined;
+  // `names.map(cluster.queue, cluster)` passes an index.
+  if (given === undefined || typeof given === "number") return undefined;
   if (given === "json") return jsonCodec();
   const { encode, decode } = Object(given) as Record<string, unknown>;
   if (typeof encode === "function" && typeof decode === "function") return given as Codec<unknown>;

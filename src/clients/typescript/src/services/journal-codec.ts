@@ -21,7 +21,8 @@ export function encodeEntry(
   type: string | undefined,
 ): NewJournalEntry {
   const entry = codec ? encodeText(codec, given) : given as string | NewJournalEntry;
-  return typeof entry === "string" ? { message: entry, type } : { type, ...entry };
+  if (typeof entry === "string") return { message: entry, type };
+  return { ...entry, type: entry.type ?? type };
 }
 
 /** Adds the entry's `value`. Throws `bad_answer` if the codec refuses its message. */
