@@ -30,22 +30,6 @@ function stopClock(use, time) {
   return (to) => (time = to);
 }
 
-await test("an operator's passivation begins with the drain delay", async (use) => {
-  const node = await mockNode(use);
-  const client = await node.connect({ drainDelayMs: 200 });
-  const { performance } = globalThis;
-  const passivating = gate();
-  client.instance.onState(() => passivating.open(performance.now()));
-  assert(client.instance.ready());
-  await node.publish(10);
-  await eventually(async () => (await node.publish(11)) && client.instance.ready());
-  const began = performance.now();
-  await node.publish(12, { active: false });
-  assert(!client.instance.ready());
-  assert(await passivating - began >= 200);
-  assert.deepEqual(healthOf(client), [false, false]);
-});
-
 await test("an activation does not overtake a passivation in its drain delay", async (use) => {
   const client = use(await open(data, { drainDelayMs: 200 }));
   const states = [];
@@ -70,16 +54,6 @@ await test("a local job that falls due during an activation waits for it", async
   await instance.activate();
   await (await eventually(() => job)).done;
   assert.deepEqual(job.history().map((run) => run.message), ["true"]);
-});
-
-await test("without a session, readiness follows the node", async (use) => {
-  const node = await mockNode(use);
-  const client = await node.connect({ sessions: false, drainDelayMs: 0 });
-  await eventually(() => client.instance.ready());
-  node.routes["GET status"] = (call) => call.reply({ node: "n", state: "active", quorum: false });
-  await eventually(() => !client.instance.ready());
-  assert(client.instance.acceptingRequests());
-  await assert.rejects(client.instance.ownerOf("k"), { code: "bad_argument" });
 });
 
 await test("a bound function is stopped after the drain or the grace period", async (use) => {
@@ -132,36 +106,6 @@ await test("a failed refresh keeps the value, and only some caches accept a put"
   assert.deepEqual([(await reported).code, cache.peek(1)], ["ERR_ASSERTION", "old"]);
   const clustered = await client.loadingCache("clustered", String);
   await assert.rejects(clustered.put(1, "1"), { code: "bad_argument" });
-});
-
-await test("a copy is stored only while the cache has a single lease", async (use) => {
-  const POLL = "POST leases/caches";
-  const node = await mockNode(use);
-  const opening = (await node.connect()).loadingCache("c", String, { byCopy: true });
-  const deliver = (lease, position) => eventually(async () => {
-    const call = await node.pending(POLL);
-    if (call.body.caches[0].leases.some((one) => one.position === position)) return true;
-    const invalidated = [{ key: "k", schema: 1, value: String(position) }];
-    call.reply({ items: [{ lease, position, valid_ms: DAY_MS, reset: false, invalidated }] });
-  });
-  await deliver("a", 1);
-  const cache = await opening;
-  assert.equal(cache.peek("k"), 1);
-  await deliver("b", 2);
-  assert.equal(cache.peek("k"), undefined);
-});
-
-await test("a cursor from a replica is never below one that the client has seen", async (use) => {
-  const node = await mockNode(use, {
-    "GET session/cursors": (call) => call.reply({ position: 7 }),
-    "GET instance-cursors": (call) => call.reply({ position: 3 }),
-    "GET journals": (call) => call.reply({ items: [], behind: 10 - call.query.after }),
-  });
-  const journal = (await node.connect({ instance: "i" })).journal("j");
-  assert.equal(await journal.count("seen"), 3);
-  node.routes["GET session/cursors"] = (call) => call.refuse(503, "no_quorum", "safe");
-  node.routes["GET status"] = (call) => call.reply({ node: "n", state: "active", quorum: false });
-  assert.deepEqual(await Promise.all([journal.count("seen"), journal.count("other")]), [3, 7]);
 });
 
 await test("an interval has the times that a node computes, without asking one", async (use) => {

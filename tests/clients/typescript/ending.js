@@ -10,7 +10,7 @@ import { failureNotice, Retry } from "coterie";
 import {
   aborted, eventually, finish, gate, open, range, test, warningsOf, world,
 } from "./harness.js";
-import { committed, delivery, mockNode, POLL, QUEUES, state } from "./session-mock.js";
+import { committed, delivery, mockNode, QUEUES } from "./session-mock.js";
 
 const { data } = world.one.s;
 const COUNT = 5;
@@ -106,20 +106,6 @@ await test("a Retry sets the backoff after a timeout, but not after a close", as
   await worker.close();
   assert.deepEqual(Object.values(node.results()).map((one) => [one.what, one.pause_ms]),
     [["retry", 7], ["requeue", undefined]]);
-});
-
-await test("a hung, cancelled run does not keep its runner from a new session", async (use) => {
-  const node = await mockNode(use, RUNNERS);
-  const [client, started, mayEnd] = [await node.connect(), gate(), gate()];
-  use({ [Symbol.asyncDispose]: mayEnd.open });
-  await client.jobs.runner("r", () => (started.open(), mayEnd), { onError() {} });
-  await node.publish(11, { work: [runOf(1)] });
-  await started;
-  await node.publish(12, { stop: ["r1"] });
-  node.routes[POLL] = (call) => call.handle === "h1"
-    ? call.refuse(410, "session_ended", "no")
-    : call.body.after < 11 && call.reply({ ...state(11), work: [], tickets: [] });
-  await eventually(() => node.seen("PUT session/runners").at(-1).handle === "h2");
 });
 
 /** Starts one handler of each kind, with a grace period of 0. Returns their signals. */

@@ -4,9 +4,7 @@ import assert from "node:assert/strict";
 import { symlinkSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 
-import {
-  aborted, eventually, fallbackWarnings, finish, gate, open, take, test,
-} from "./harness.js";
+import { aborted, eventually, fallbackWarnings, finish, gate, open, test } from "./harness.js";
 import {
   committed, delivery, mockNode, POLL, QUEUES, RESULTS, state, TTL_MS,
 } from "./session-mock.js";
@@ -170,16 +168,6 @@ await test("a cursor's gap is reported before the cursor moves", async (use) => 
   await journal.process("c", (batch) => events.push(batch), { onGap: (gap) => events.push(gap) });
   await eventually(() => position === 6);
   assert.deepEqual(events, [{ first: 3, last: 5 }, [{ id: 6 }]]);
-});
-
-await test("a missing message is a gap, but an omitted own message is not", async (use) => {
-  const lines = [["message", 1], ["omitted", 2], ["message", 3], ["omitted", 5], ["message", 7]];
-  const node = await mockNode(use, {
-    "GET messages": (call) =>
-      lines.forEach(([type, seq]) => call.line({ type, seq, sender: "a", boot: "1" })),
-  });
-  const events = await take((await node.connect()).channel("c").listen({ remote: true }), 5);
-  assert.deepEqual(events.map((one) => one.seq ?? one.type), [1, 3, "gap", "gap", 7]);
 });
 
 await test("a loading cache evicts by size, by age and by last access", async (use) => {

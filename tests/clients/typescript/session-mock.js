@@ -1,4 +1,5 @@
-// A node that speaks the session protocol, and whose responses a test can replace or delay.
+// A scripted node in the test's own process, for what the conformance drivers cannot reach: fake
+// clocks, turns of the event loop, thrown values, and this client's own options and scheduling.
 import { once } from "node:events";
 import { mkdtempSync } from "node:fs";
 import { createServer } from "node:http";

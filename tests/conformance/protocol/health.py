@@ -1,5 +1,6 @@
 """The first health check of a process, which cannot wait for the registration that it begins."""
 
+import time
 from typing import Any
 
 from expect import becomes, equal
@@ -156,3 +157,24 @@ def failed_renewal(node: ScriptedNode) -> None:
     client.put(key="k", value="")
     node.wait(RENEW, count=2)
     equal(health(client), (False, True))
+
+
+@rule(SECTION, "An operator's passivation ends readiness a drain delay before the drain begins")
+def passivated_by_operator(node: ScriptedNode) -> None:
+    client = node.connect(drain_delay=1)
+    states = client.on_state()
+    node.publish(10)
+    becomes(client.ready)
+    began = time.monotonic()
+    node.publish(12, active=False)
+    equal(client.ready(), False)
+    becomes(states.take, "passivating")
+    equal((states.events.arrived - began >= 1, health(client)), (True, OUT_OF_SERVICE))
+
+
+@rule(SECTION, "Without a session, readiness follows the node", slow=True)
+def sessionless(node: ScriptedNode) -> None:
+    client = node.connect(sessions=False, drain_delay=0)
+    becomes(client.ready)
+    node.on(STATUS, STATUSES["no quorum"][0])
+    becomes(lambda: health(client), (False, True))

@@ -155,3 +155,14 @@ def single_to_shared(node):
     node.on(LEASES, leases)
     node.wait(LEASES, lambda poll: caches_in(poll)[0]["leases"], count=2, name=None)
     equal((cache.load(key="k"), node.seen(STREAM)), (before, []))
+
+
+@rule("Cache leases", "A copy is stored only while the cache has a single lease")
+def copy_with_two_leases(node):
+    leases, cache = open_cache(node, by_copy=True, schema=1)
+    cached(cache, "k")
+    leases.change(a={"invalidated": [{"key": "k", "schema": 1, "value": "first"}]})
+    equal(cache.load(key="k"), "first")
+    leases.grant["lease"] = "2"
+    leases.change(a={"invalidated": [{"key": "k", "schema": 1, "value": "second"}]})
+    assert cache.load(key="k").startswith("k:")

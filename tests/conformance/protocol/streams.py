@@ -163,3 +163,11 @@ def shared_directory(node):
     assert not (node.folder / "export").exists()
     (node.folder / ".coterie-home").touch()
     assert (node.folder / "export").samefile(client.shared_directory(folder="export"))
+
+
+# Java's driver does not report gaps.
+@rule("Identify the client without a session", "A missing message is a gap, but an omitted own message is not", unsupported=("Java",))
+def omitted_messages(node):
+    lines = [("message", 1), ("omitted", 2), ("message", 3), ("omitted", 5), ("message", 7)]
+    node.on("GET messages", stream(*({"type": kind, "seq": seq, "sender": "a", "boot": "1", "name": "c", "body": str(seq)} for kind, seq in lines)))
+    equal(node.connect().listen(name="c", remote=True).take(5), ["1", "3", None, None, "7"])

@@ -2,7 +2,7 @@
 
 from expect import becomes, equal
 from rules import rule
-from scripted_node import CLOSE, EPOCH, POLL, REGISTER, RESULTS
+from scripted_node import CLOSE, EPOCH, POLL, REGISTER, RESULTS, STATUS
 from wire import drop, hold, lacking, ok, proxy, refuse, stream, when
 
 CURSOR, READ = "POST session/cursors", "GET journals"
@@ -196,3 +196,15 @@ def visible(node, is_new):
     equal((client.read(name="j", after=0), node.distinct(READ, "visible")), (["9"], ["9"] if is_new else ["9", None]))
     client.read(name="other", after=0)
     equal(node.distinct(READ, "visible", name="other"), [None])
+
+
+@rule("Journal cursors", "A cursor from a node's own state is never below one that the client has seen")
+def stale_cursor(node):
+    node.on("GET session/cursors", ok(position=7, trimmed=0))
+    node.on("GET instance-cursors", ok(position=3, trimmed=0))
+    node.on(READ, lambda request: ok(items=[], gap=False, after=10, behind=10 - int(request.after), next=None)(request))
+    client = node.connect(instance="one")
+    equal(client.count(name="j", consumer="seen"), 3)
+    node.on("GET session/cursors", refuse("no_quorum"))
+    node.on(STATUS, ok(node="n", cluster="c", ready=False, quorum=False, state="active"))
+    equal([client.count(name="j", consumer=consumer) for consumer in ("seen", "other")], [3, 7])
