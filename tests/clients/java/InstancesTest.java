@@ -10,7 +10,6 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
@@ -45,23 +44,6 @@ final class InstancesTest extends Fixture {
       client.close();
       assertFalse(client.instance().ready() || client.instance().acceptingRequests());
     }
-  }
-
-  @Test
-  void activationDuringTheDrainDelayCancelsThePassivation() throws Exception {
-    var client = mock.builder().drainDelay(Duration.ofDays(1)).shutdownHook(false).connect();
-    var states = new CopyOnWriteArrayList<Instance.State>();
-    var me = client.instance();
-    me.onState(states::add);
-    eventually(me::ready);
-    mock.awaitState(2, "'active':false");
-    assertTrue(!me.ready() && me.acceptingRequests());
-    me.boundExecutor().submit(() -> 1).get();
-    mock.awaitState(3, "'active':true");
-    eventually(me::ready);
-    assertEquals(List.of(), states);
-    // This ends the client's threads, which close() would do after a day.
-    client(client).transport().loop().close(LONG);
   }
 
   @Test
@@ -119,9 +101,13 @@ final class InstancesTest extends Fixture {
 
   @Test
   void restartedPassiveInstanceRunsNoBoundTask() {
-    mock.active = false;
-    mock.setState(1, "'active':false");
-    assertEquals("passive", rejection(named.instance().boundExecutor()));
+    var builder = builder("a").instance("restarted");
+    try (var first = builder.connect()) {
+      first.instance().passivate();
+    }
+    try (var second = builder.connect()) {
+      assertEquals("passive", rejection(second.instance().boundExecutor()));
+    }
   }
 
   @ParameterizedTest

@@ -7,7 +7,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Set;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -134,33 +133,6 @@ final class JournalsTest extends Fixture {
     }
     assertEquals(4L, progress.endOfBatch(3).getAsLong());
     assertTrue(progress.endOfBatch(2).isEmpty() && progress.endOfBatch(7).isEmpty());
-  }
-
-  @Test
-  void cursorNeverMovesBackwardsWithoutAQuorum() throws Exception {
-    var counted = beside(() -> named.journals().countEntries("j")
-        + named.journals().countEntries("j"));
-    var answers = new AtomicInteger();
-    var afters = new CopyOnWriteArrayList<String>();
-    var server = beside(() -> {
-      while (true) {
-        mock.calls.take().reply(asked -> {
-          var head = asked.head();
-          if (head.contains("/session/cursors") && answers.getAndIncrement() == 0) {
-            asked.answer("{'position':7}");
-          } else if (head.contains("/instance-cursors")) {
-            asked.answer("{'position':3}");
-          } else if (head.contains("/journals")) {
-            afters.add(asked.option("after"));
-            mock.hasQuorum = false;
-            asked.answer("{'items':[]}");
-          }
-        });
-      }
-    });
-    done(counted);
-    server.cancel(true);
-    assertEquals(Set.of("7"), Set.copyOf(afters));
   }
 
   private static void pollJournal(Coterie client, String name) {

@@ -12,7 +12,6 @@ import java.nio.channels.ServerSocketChannel;
 import java.nio.channels.SocketChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
-import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
@@ -28,8 +27,12 @@ import java.util.regex.Pattern;
 /**
  * A scripted node, in whose JSON an apostrophe stands for a quote. It serves the status and the
  * opens, renewals, polls and closes of sessions by itself, and passes other requests to the test.
+ * It is for what a conformance driver cannot express: threads, interrupts, sockets, and calls that
+ * only Java has. Behaviour that all clients share belongs in tests/conformance/protocol.
  */
 final class Mock implements AutoCloseable {
+  private static final String STATE =
+      "{'index':1,'active':true,'node_active':true,'valid_ms':600000,'tickets':[],'work':[]}";
   private static int count;
 
   final Path path = Kit.FOLDER.resolve("mock" + ProcessHandle.current().pid() + "-" + ++count);
@@ -40,17 +43,11 @@ final class Mock implements AutoCloseable {
   final AtomicInteger probes = new AtomicInteger();
   volatile boolean available = true;
   volatile boolean answersStatus = true;
-  volatile boolean hasQuorum = true;
-  volatile boolean active = true;
-  volatile boolean hasEnded;
   /** If this is set, the node accepts batches, but reads a large one only with a permit. */
   volatile Semaphore batchGate;
   private final ServerSocketChannel listener;
   private final List<SocketChannel> channels = new CopyOnWriteArrayList<>();
   private final Map<String, Call> seen = new ConcurrentHashMap<>();
-  private final List<String> work = new CopyOnWriteArrayList<>();
-  private volatile String state = "'index':1,'active':true";
-  private volatile long clientIndex;
 
   record Asked(String head, String body, SocketChannel channel) {
     void raw(String text) throws IOException {
@@ -186,21 +183,6 @@ final class Mock implements AutoCloseable {
     return call;
   }
 
-  void setState(int index, String fields) {
-    state = "'index':" + index + ",'active':true," + fields;
-  }
-
-  /** Sets the state, and waits until a poll shows that the client has processed it. */
-  void awaitState(int index, String fields) throws Exception {
-    setState(index, fields);
-    Kit.eventually(() -> clientIndex == index);
-  }
-
-  /** Delivers entries of the queue q, whose messages are their tickets. */
-  void deliver(String... tickets) {
-    work.addAll(List.of(tickets));
-  }
-
   @Override
   public void close() throws IOException {
     listener.close();
@@ -239,20 +221,19 @@ final class Mock implements AutoCloseable {
       request.answer("");
       probes.incrementAndGet();
     } else if (route.equals("/v1/status") && answersStatus) {
-      request.answer("{'node':'n','state':'active','quorum':" + hasQuorum + "}");
-    } else if (route.equals("/v1/sessions") && (!available || hasEnded)) {
+      request.answer("{'node':'n','state':'active','quorum':true}");
+    } else if (route.equals("/v1/sessions") && !available) {
       request.refuse(503, "no_quorum", "safe", "");
     } else if (route.equals("/v1/sessions")) {
-      request.answer("{'id':1,'handle':'" + request.json().text("key") + "','ttl_ms':600,'active':"
-          + active + ",'valid_ms':600000,'window':64}");
-    } else if (hasEnded) {
-      request.refuse(410, "session_ended", "no", "");
+      request.answer("{'id':1,'handle':'" + request.json().text("key") + "','ttl_ms':600,"
+          + "'active':true,'valid_ms':600000,'window':64}");
     } else if (route.equals("/v1/session/close")) {
       request.answer("{}");
     } else if (route.equals("/v1/session/renew")) {
-      request.answer("{'node_active':true,'valid_ms':600000," + state + "}");
+      request.answer(STATE);
     } else if (route.equals("/v1/session/poll")) {
-      poll(request);
+      CompletableFuture.delayedExecutor(request.json().number("wait_ms"), TimeUnit.MILLISECONDS)
+          .execute(() -> send(poll -> poll.answer(STATE), request));
     } else {
       var key = request.header("Coterie-Session") + request.header("Coterie-Sequence").split(" ")[0]
           + target.replaceAll("[?&]timeout_ms=\\d+", "");
@@ -262,18 +243,5 @@ final class Mock implements AutoCloseable {
       }
       asked.add(request);
     }
-  }
-
-  private void poll(Asked request) {
-    var body = request.json();
-    clientIndex = body.number("after");
-    var tickets = List.copyOf(work);
-    var fresh = tickets.stream().filter(ticket -> !body.list("known").contains(ticket))
-        .map(ticket -> Map.of("ticket", ticket,
-            "entry", Map.of("queue", "q", "message", ticket, "created", Instant.EPOCH))).toList();
-    var response = "{'node_active':true,'tickets':" + Json.write(tickets) + ",'work':"
-        + Json.write(fresh) + "," + state + "}";
-    CompletableFuture.delayedExecutor(body.number("wait_ms"), TimeUnit.MILLISECONDS)
-        .execute(() -> send(attempt -> attempt.answer(response), request));
   }
 }

@@ -2,7 +2,6 @@ package coterie;
 
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -12,10 +11,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -162,31 +159,6 @@ final class QueuesTest extends Fixture {
   }
 
   @Test
-  void waitContinuesWithoutAQuorum() throws Exception {
-    plain.status();  // This starts the preview, whose request the script does not expect.
-    mock.answersStatus = false;
-    var status = beside(() -> mockQueue.wait(1, LONG));
-    var poll = mock.next();
-    while (!poll.header("Coterie-Require-Quorum").isEmpty()) {
-      poll.refuse(503, "no_quorum", "safe", "");
-      poll = mock.next();
-    }
-    poll.answer("{'state':'completed'}");
-    assertEquals(EntryStatus.State.COMPLETED, done(status).state());
-  }
-
-  @Test
-  void latestProgressIsResentIfItFails() throws Exception {
-    var work = deliver(1).get(0);
-    IntStream.rangeClosed(1, 1000).forEach(step -> work.progress("step " + step));
-    for (var expected : List.of("step 1", "step 1000", "step 1000")) {
-      var report = mock.next();
-      assertEquals(expected, report.body());
-      report.refuse(503, "no_quorum", "safe", "");
-    }
-  }
-
-  @Test
   void transactionKeepsItsOneDeliveryAndCopiesItsItems() throws Exception {
     var works = deliver(2);
     var item = new QueueItem("m");
@@ -199,61 +171,6 @@ final class QueuesTest extends Fixture {
     assertEquals(List.of(Map.of("queue", "next", "message", "m")), body.list("enqueue"));
     assertEquals(Map.of("queue", "q", "id", 7L, "fence", "1", "complete", true, "result_hex", "72"),
         body.object("delivery").asMap());
-  }
-
-  @Test
-  void waitingResultsShareARequestEvenIfTheyAreUnencodable() throws Exception {
-    var last = new CompletableFuture<Void>();
-    beside(() -> named.queue("q").work(1, work -> {
-      if (work.message().equals("d")) {
-        last.complete(null);
-        work.stop().await();
-      }
-      return Result.done("\ud800");
-    }));
-    mock.expect("PUT", "session/queues").commit(2, "{}");
-    mock.deliver("a");
-    var first = mock.expect("POST", "session/entries");
-    mock.deliver("b", "c", "d");
-    done(last);
-    first.commit(3, "{}");
-    assertEquals(List.of("b done", "c done"), results(mock.expect("POST", "session/entries")));
-    mock.hasEnded = true;
-  }
-
-  @Test
-  void stoppedEntryThatWaitsForASlotIsRequeuedAtOnce() throws Exception {
-    var stops = new LinkedBlockingQueue<Signal>();
-    beside(() -> named.queue("q").work(1, work -> {
-      stops.add(work.stop());
-      work.stop().await();
-      return Result.done();
-    }));
-    mock.expect("PUT", "session/queues").commit(2, "{}");
-    mock.deliver("running", "waiting", "stopped");
-    var stop = next(stops);
-    mock.setState(3, "'stop':['stopped']");
-    var report = mock.expect("POST", "session/entries");
-    assertEquals(List.of("stopped requeue"), results(report));
-    assertFalse(stop.isSet());
-    mock.hasEnded = true;
-  }
-
-  @Test
-  void retryAfterATimeoutKeepsItsBackoff() throws Exception {
-    var started = new CompletableFuture<Void>();
-    beside(() -> named.queue("q").work(1, work -> {
-      started.complete(null);
-      work.stop().await();
-      return Result.retry("slow", LONG);
-    }));
-    mock.expect("PUT", "session/queues").commit(2, "{}");
-    mock.deliver("a");
-    done(started);
-    mock.setState(3, "'stop':['a'],'timed_out':['a']");
-    assertEquals(List.of(Map.of("ticket", "a", "what", "retry", "message", "slow", "pause_ms",
-        LONG.toMillis())), mock.expect("POST", "session/entries").first().json().list("results"));
-    mock.hasEnded = true;
   }
 
   @Test
@@ -279,10 +196,6 @@ final class QueuesTest extends Fixture {
       eventually(() -> assertThrows(CoterieException.class, () -> hasty.queue(queue).add(message))
           .code().equals("limit"));
     }
-  }
-
-  private static List<String> results(Mock.Call call) {
-    return call.first().json().objects("results", j -> j.text("ticket") + " " + j.text("what"));
   }
 
   /** Starts a worker, and returns deliveries whose handlers run until they are stopped. */

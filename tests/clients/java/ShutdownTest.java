@@ -65,26 +65,6 @@ final class ShutdownTest extends Fixture {
   }
 
   @Test
-  void givenTimeAlsoAppliesToAWorkerThatIsAlreadyClosing() throws Exception {
-    var client = mock.builder().drain(Duration.ofDays(1)).shutdownHook(false).connect();
-    var stops = new LinkedBlockingQueue<Signal>();
-    var starting = beside(() -> client.queue("q").work(1, work -> {
-      stops.add(work.stop());
-      work.stop().await();
-      return Result.done();
-    }));
-    mock.expect("PUT", "session/queues").commit(2, "{}");
-    mock.deliver("running");
-    var stop = next(stops);
-    ((Worker) done(starting)).beginToEnd();
-    mock.expect("PUT", "session/queues").commit(3, "{}");
-    var closed = closeBeside(client, Duration.ZERO);
-    assertTrue(stop.await(LONG));
-    mock.expect("POST", "session/entries").commit(4, "{}");
-    done(closed);
-  }
-
-  @Test
   void shutdownHookLeavesLockHoldersTheTimeOfClose() throws Exception {
     var process = java(Closing.class, "holder").start();
     try {

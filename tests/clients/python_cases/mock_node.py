@@ -1,4 +1,8 @@
-"""A node whose responses a test sends by hand, in any order, and a clock that it can advance."""
+"""A node whose responses a test sends by hand, in any order, and a clock that it can advance.
+
+It is for what a conformance driver cannot express: the clock, threads, sockets, and calls that only
+Python has. Behaviour that all clients share belongs in tests/conformance/protocol.
+"""
 
 import contextlib
 import json

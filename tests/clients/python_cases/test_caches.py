@@ -112,14 +112,11 @@ def test_caches_beyond_the_limit_of_a_poll_get_another_one(node, monkeypatch):
     assert [[one["name"] for one in poll.json["caches"]] for _, poll in opened] == [["a"], ["b"]]
 
 
-def test_copies_are_stored_only_while_one_node_delivers_them(node):
+def test_a_copy_can_be_binary_and_any_tag_invalidates_it(node):
     cache, poll = open_cache(node, by_copy=coterie.Codec(schema=7))
     poll = extend(node, poll, invalidated=[{"key": "a", "schema": 7, "value_hex": b"[1]".hex()}])
     assert cache.peek("a") == [1]
-    poll = extend(node, poll, invalidated=[{"mark": "any tag"}])
-    assert cache.peek("a") is None
-    poll = extend(node, poll, lease="2")
-    extend(node, poll, invalidated=[{"key": "a", "schema": 7, "value": "1"}])
+    extend(node, poll, invalidated=[{"mark": "any tag"}])
     assert cache.peek("a") is None
 
 

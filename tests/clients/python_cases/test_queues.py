@@ -103,9 +103,8 @@ def test_pending_results_are_combined_and_an_invalid_one_fails_alone(node):
     raises(coterie.BadArgument, retried.result, PATIENCE)
 
 
-@pytest.mark.parametrize("result", ["\ud800", {"not": "bytes"}])
-def test_an_unencodable_result_still_completes_its_entry(node, result):
-    reporting = beside(node.deliver(1)[0].done, result)
+def test_a_result_of_the_wrong_type_still_completes_its_entry(node):
+    reporting = beside(node.deliver(1)[0].done, {"not": "bytes"})
     assert node.results() == [{"ticket": "1", "what": "done"}]
     reporting.result(PATIENCE)
 

@@ -2,13 +2,11 @@
 
 import socket
 import time
-from unittest import mock
 
 from pytest import raises
 
 import coterie
 from coterie._core.common import validity
-from coterie._core.transport import retries
 from mock_node import VALID
 from support import PATIENCE, beside, take, until
 
@@ -120,22 +118,6 @@ def test_a_cursor_passes_a_gap_only_after_the_application_has_seen_it(node):
     until(lambda: worker._feed._items)
     assert (node.count("PUT session/cursors"), take(worker)) == (0, coterie.Gap(3, 5))
     assert node.next("PUT session/cursors").query["position"] == "5"
-
-
-def test_a_cursor_without_a_quorum_never_moves_back(node):
-    journal = node.connect(instance="one").journal("j")
-    peeking = beside(journal.peek, "index")
-    node.open()
-    node.next("GET session/cursors").respond(position=8, trimmed=0)
-    node.next("GET journals").respond(items=[])
-    peeking.result(PATIENCE)
-    node.answers_status = False
-    with mock.patch.object(retries.Tries, "left", return_value=0):
-        beside(journal.peek, "index")
-        node.next("GET session/cursors").respond(503, repeat="safe")
-        node.next("GET status").respond(quorum=False)
-        node.next("GET instance-cursors").respond(position=5, trimmed=0)
-        assert node.next("GET journals").query["after"] == "8"
 
 
 def test_a_setting_ignores_older_and_undecodable_values_and_partial_listings(node):

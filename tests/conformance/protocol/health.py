@@ -130,6 +130,23 @@ def silent_preview(node: ScriptedNode) -> None:
     node.wait(STATE)
 
 
+# TypeScript becomes ready again only at the end of the delay.
+@rule(SECTION, "An activation during the drain delay cancels the passivation", unsupported=("TypeScript",))
+def activated_in_delay(node: ScriptedNode) -> None:
+    client = node.connect(drain_delay=600)
+    states = client.on_state()
+    node.publish(10)
+    becomes(client.ready)
+    node.publish(11, active=False)
+    bound = client.begin("run_bound")
+    equal(health(client), (False, True))
+    client.take().finish(outcome="done")
+    bound.take()
+    node.publish(12)
+    becomes(client.ready)
+    assert states.events.empty()
+
+
 @rule(SECTION, "A session overrides an earlier preview")
 def overridden(node: ScriptedNode) -> None:
     node.grant["node_active"] = False

@@ -118,6 +118,20 @@ def outlasting(node: ScriptedNode, end: str) -> None:
         equal(node.wait(CLOSE).json["started"], [])
 
 
+@rule("Stop work by one deadline", "The caller's time also applies to a worker that is already closing")
+def closing_worker(node: ScriptedNode) -> None:
+    client = node.connect(grace=600)
+    worker = client.work(name="q", concurrency=1)
+    node.publish(11, work="a")
+    task = worker.take()
+    worker.begin("close")
+    node.wait(REGISTER, concurrency="0")
+    closing = client.begin("close", drain=0)
+    task.await_stop()
+    task.finish(outcome="done")
+    closing.take()
+
+
 @rule("Stop work by one deadline", "The warning names about ten items, and counts the rest")
 def many_outlasting(node: ScriptedNode) -> None:
     client, name, count = node.connect(), "crowded", 47

@@ -95,6 +95,13 @@ def entry_wait(node):
     equal((node.connect(other).wait(name="q", entry=1, timeout=600)["state"], other.seen(ENTRY)[0].needs_quorum), ("dead", True))
 
 
+@rule("Choose a node", "A wait for an entry continues if no node has a quorum", unsupported=("Python",))
+def local_entry_wait(node):
+    node.has_quorum = False
+    node.on(ENTRY, ok(id=1, state="completed", message="", created=EPOCH, attempt=1, worker=None, progress=None, error=None, stopping=False))
+    equal(node.connect(sessions=False).wait(name="q", entry=1, timeout=600)["state"], "completed")
+
+
 @rule("Choose a node", "Only a node with a quorum confirms a waiting invalidation")
 def waiting_invalidation(node):
     other, node.has_quorum = node.another(), False

@@ -65,6 +65,18 @@ def stopped_delivery(node):
     equal((node.wait_result("a"), worker.events.empty()), ("requeue", True))
 
 
+# TypeScript requeues every delivery that finds no free slot.
+@rule("Workers", "A stopped delivery that waits for a slot is requeued at once", unsupported=("TypeScript",))
+def stopped_waiter(node):
+    worker = node.connect().work(name="q", concurrency=1)
+    node.publish(11, work="abc")
+    running = worker.take()
+    node.publish(12, stop=["c"])
+    equal((node.wait_result("c"), list(node.results()), running.stopped()), ("requeue", ["c"], False))
+    running.finish(outcome="done")
+    worker.take().finish(outcome="done")
+
+
 @rule("Workers", "A delivery that arrives after its worker has stopped is requeued")
 def late_delivery(node):
     node.on(REGISTER, ok(20))
@@ -86,6 +98,17 @@ def lapse(node):
     task.finish(outcome="done")
     equal(node.wait(CLOSE).json, {"started": ["a"]})
     equal((node.wait(REGISTER, handle="h2").concurrency, "a" in node.results(), worker.events.empty()), ("1", False, True))
+
+
+@rule("Handler timeouts", "A retry keeps its backoff after a timeout")
+def backoff_after_timeout(node):
+    worker = node.connect().work(name="q", concurrency=1, ignore_stop=True)
+    node.publish(11, work="a")
+    task = worker.take()
+    node.publish(12, stop=["a"], timed_out=["a"])
+    task.await_stop()
+    task.finish(outcome="retry", reason="later")
+    equal(node.wait(RESULTS).json["results"], [{"ticket": "a", "what": "retry", "message": "later", "pause_ms": 1}])
 
 
 @rule("Locks and elections", "A result that is refused permanently ends the session")
@@ -124,6 +147,20 @@ def large_results(node):
     node.on(RESULTS, ok())
     becomes(node.results, dict.fromkeys(tickets, "done"))
     assert max(len(request.body) for request in node.seen(RESULTS)) < 4 << 20
+
+
+@rule("Workers", "Results that cannot be encoded still complete their entries, and share requests")
+def unencodable_results(node):
+    tickets = [str(number) for number in range(20)]
+    node.on(RESULTS, hold)
+    worker = node.connect().work(name="q", concurrency=len(tickets))
+    node.set_state(11, work=tickets)
+    for task in worker.take(len(tickets)):
+        task.finish(outcome="done", result="\ud800")
+    node.publish(12)
+    node.on(RESULTS, ok())
+    becomes(node.results, dict.fromkeys(tickets, "done"))
+    assert node.seen(RESULTS, lambda request: len(request.json["results"]) > 1)
 
 
 @rule("Write exactly once", "After a proxy's 413 for combined results, they are sent separately")
@@ -167,6 +204,18 @@ def progress(node):
     equal((last.id, last.fence, last.handle), ("1", "1", None))
     task.finish(outcome="done")
     equal(node.wait_result("a"), "done")
+
+
+@rule("Workers", "The latest progress is sent again if its request fails")
+def failed_progress(node):
+    node.on("PUT progress", refuse("no_quorum"))
+    worker = node.connect().work(name="q", concurrency=1)
+    node.set_state(11, work="a")
+    task = worker.take()
+    for text in ("first", "last"):
+        task.progress(text=text)
+    node.wait("PUT progress", count=2, body=b"last")
+    task.finish(outcome="done")
 
 
 @rule("Choose a node", "A session's poll leaves a node without a quorum")
