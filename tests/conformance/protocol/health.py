@@ -130,8 +130,7 @@ def silent_preview(node: ScriptedNode) -> None:
     node.wait(STATE)
 
 
-# TypeScript becomes ready again only at the end of the delay.
-@rule(SECTION, "An activation during the drain delay cancels the passivation", unsupported=("TypeScript",))
+@rule(SECTION, "An activation during the drain delay cancels the passivation")
 def activated_in_delay(node: ScriptedNode) -> None:
     client = node.connect(drain_delay=600)
     states = client.on_state()

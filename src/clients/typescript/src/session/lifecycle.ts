@@ -65,6 +65,8 @@ export class Lifecycle {
   /** The number of calls of `leave` in progress, and the end of the drain delay that they share. */
   #leaving = 0;
   #delayEnd = 0;
+  /** An activation aborts it, to end the drain delay of the current passivation. */
+  #passivation: Scope | undefined;
 
   constructor(transport: Transport, preview: { readonly isInService: boolean | undefined }) {
     this.#transport = transport;
@@ -127,6 +129,7 @@ export class Lifecycle {
     const update = (): void => {
       if (session.ended.aborted) return;
       this.#wantsActive = session.state.active;
+      if (this.#wantsActive) this.#passivation?.abort();
       if (!this.isChanging && !this.#isSettled()) void this.#transition();
     };
     this.#session = session;
@@ -148,7 +151,10 @@ export class Lifecycle {
   async #transition(): Promise<void> {
     this.isChanging = true;
     while (!this.#isSettled()) {
-      await (this.#wantsActive ? this.#activate() : this.leave(() => this.#passivate()));
+      this.#passivation = new Scope();
+      await (this.#wantsActive
+        ? this.#activate()
+        : this.leave(() => this.#passivate(), this.#passivation).catch(ignore));
     }
     this.isChanging = false;
     this.changed.notify();
