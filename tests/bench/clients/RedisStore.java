@@ -50,7 +50,7 @@ final class RedisStore implements Driver.Store {
 
   @Override
   public void lockAndUnlock(int thread) {
-    var keyAndOwner = prefix + thread + " " + ThreadLocalRandom.current().nextLong();
+    var keyAndOwner = prefix + "lock" + thread + " " + ThreadLocalRandom.current().nextLong();
     write(thread, "SET " + keyAndOwner + " NX PX 30000");
     var released = write(thread, "EVALSHA " + unlockScript + " 1 " + keyAndOwner);
     Driver.verify(released.equals("1"), "a lock was not held");
