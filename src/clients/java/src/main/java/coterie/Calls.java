@@ -83,12 +83,15 @@ final class Calls {
     return join(promise);
   }
 
-  /** Starts an operation and awaits it. An interrupted thread starts none if it would abort it. */
+  /**
+   * Starts an operation and awaits it. The supplier must not block. An interrupted thread starts no
+   * operation if it would abort it.
+   */
   <T> T await(Supplier<Promise<T>> operation) {
     if (interruptible && Thread.currentThread().isInterrupted()) {
       throw Errors.of(Problem.interrupted());
     }
-    return await(operation.get());
+    return await(loop.drive(operation));
   }
 
   /** Blocks until another thread has completed the future, or until an interrupt ends the wait. */

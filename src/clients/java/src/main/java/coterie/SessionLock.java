@@ -68,11 +68,13 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
     released = transport.loop().promise();
   }
 
-  /** Returns the future hold, which is null if sessions are unavailable. */
+  /** Returns the future hold, which is null if sessions are unavailable. This may block. */
   Promise<Hold> start() {
     client.add(this);
-    transport.loop().post(this::restart);
-    return granted;
+    return transport.loop().drive(() -> {
+      transport.loop().post(this::restart);
+      return granted;
+    });
   }
 
   void cancel() {
@@ -279,7 +281,10 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
 
   private void close() {
     boolean wasValid = lease.giveBack();
-    transport.loop().postUrgent(this::release);
+    transport.loop().drive(() -> {
+      transport.loop().postUrgent(this::release);
+      return released;
+    });
     if (!released.joinOr(true) || !wasValid) {
       var reason = lossCause != null ? lossCause.getMessage()
           : wasValid ? "an operator broke it" : "the client's session expired";

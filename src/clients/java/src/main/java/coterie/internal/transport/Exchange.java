@@ -1,6 +1,7 @@
 package coterie.internal.transport;
 
 import coterie.internal.Loop;
+import coterie.internal.Sockets;
 import java.io.IOException;
 import java.net.ProtocolException;
 import java.net.SocketAddress;
@@ -18,6 +19,7 @@ final class Exchange implements Link.User {
   private final ResponseParser parser;
   private final Loop.Timer timer;
   private final Loop.Timer connectTimer;
+  private Sockets.Use use = Sockets.Use.LONG;
   private long silence;
   private long connectTimeout = Long.MAX_VALUE;
   private long connectDue;
@@ -62,6 +64,12 @@ final class Exchange implements Link.User {
   /** Limits the nanoseconds for connecting, including the TLS handshake. */
   Exchange connectWithin(long nanos) {
     connectTimeout = nanos;
+    return this;
+  }
+
+  /** Sets whether the node responds as soon as it can, unlike for a poll or a stream. */
+  Exchange expectPromptly(boolean isPrompt) {
+    use = isPrompt ? Sockets.Use.SHORT : Sockets.Use.LONG;
     return this;
   }
 
@@ -207,6 +215,11 @@ final class Exchange implements Link.User {
         onBroken(timeoutError(silence));
       }
     }
+  }
+
+  @Override
+  public Sockets.Use use() {
+    return use;
   }
 
   @Override

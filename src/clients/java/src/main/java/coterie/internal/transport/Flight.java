@@ -40,7 +40,8 @@ final class Flight implements Exchange.Listener {
     exchange = new Exchange(transport, endpoint.node(), request,
         silence + nanosToSend + EventStream.PATIENCE,
         isBatch() ? new FrameParser(items.size(), this::onFrame) : null, this)
-        .connectWithin(connectTimeout);
+        .connectWithin(connectTimeout)
+        .expectPromptly(!items.isEmpty() && items.get(0).lane() != Lane.DIRECT);
   }
 
   /** Returns the System.nanoTime() from which the node's silence counts. */

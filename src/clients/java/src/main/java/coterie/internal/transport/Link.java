@@ -1,6 +1,7 @@
 package coterie.internal.transport;
 
 import coterie.internal.Loop;
+import coterie.internal.Sockets;
 import java.io.EOFException;
 import java.io.IOException;
 import java.net.SocketAddress;
@@ -12,13 +13,12 @@ import java.nio.channels.SocketChannel;
 import javax.net.ssl.SSLException;
 
 /** One connection: bytes in and out, on the loop. It is closed only by close(). */
-final class Link implements Loop.Connection {
+final class Link implements Sockets.Connection {
   private static final int READS_AT_A_TIME = 16;
-  private static final int MOST_AT_ONCE = 256 << 10;
 
   private final Loop loop;
   private final SocketChannel channel;
-  private SelectionKey key;
+  private final Sockets.Socket socket;
   private Tls tls;
   private User user;
   private ByteBuffer out = ByteBuffer.allocate(0);
@@ -31,6 +31,8 @@ final class Link implements Loop.Connection {
 
   /** Who has the link now: an exchange, or the pool. */
   interface User {
+    Sockets.Use use();
+
     void onBytes(ByteBuffer bytes) throws IOException;
 
     /** Reports that bytes were sent or received. */
@@ -52,14 +54,14 @@ final class Link implements Loop.Connection {
         channel.setOption(StandardSocketOptions.TCP_NODELAY, true);
       }
       channel.connect(to);
+      socket = loop.sockets().register(channel, this);
       if (address.tls()) {
-        tls = new Tls(transport.options().ssl(), address, channel,
+        tls = new Tls(transport.options().ssl(), address, socket,
             task -> loop.threads().execute(() -> {
               task.run();
               loop.postUrgent(this::pump);
             }));
       }
-      key = loop.register(channel, this);
     } catch (IOException | RuntimeException e) {
       channel.close();
       throw new IOException(e.getMessage(), e);
@@ -120,7 +122,7 @@ final class Link implements Loop.Connection {
         return;
       }
       if (!channel.isConnected() && !channel.finishConnect()) {
-        key.interestOps(SelectionKey.OP_CONNECT);
+        socket.watch(SelectionKey.OP_CONNECT, Sockets.Use.LONG);
         return;
       }
       connected = true;
@@ -134,7 +136,8 @@ final class Link implements Loop.Connection {
       if (!broken) {
         boolean writes = !writeFailed && (tls == null ? out.hasRemaining() : tls.hasUnsent());
         boolean reads = !paused && (tls == null || !tls.isBusy());
-        key.interestOps((writes ? SelectionKey.OP_WRITE : 0) | (reads ? SelectionKey.OP_READ : 0));
+        socket.watch((writes ? SelectionKey.OP_WRITE : 0) | (reads ? SelectionKey.OP_READ : 0),
+            user.use());
       }
     } catch (IOException e) {
       fail(e);
@@ -152,7 +155,7 @@ final class Link implements Loop.Connection {
       return false;
     }
     var bytes = loop.buffer();
-    int count = tls == null ? channel.read(bytes) : tls.read(bytes);
+    int count = tls == null ? socket.read(bytes) : tls.read(bytes);
     // A failed write may have consumed the reset, which the read then mistakes for the end.
     if (count < 0 && !writeFailed) {
       user.onEnd();
@@ -181,13 +184,8 @@ final class Link implements Loop.Connection {
     try {
       if (tls != null) {
         tls.write(out);
-      } else if (out.hasRemaining()) {
-        // The channel copies all that it is offered, each time.
-        var some = out.slice(out.position(), Math.min(out.remaining(), MOST_AT_ONCE));
-        if (channel.write(some) > 0) {
-          out.position(out.position() + some.position());
-          user.onProgress();
-        }
+      } else if (out.hasRemaining() && socket.write(out) > 0) {
+        user.onProgress();
       }
       if (!sentAll && !out.hasRemaining() && (tls == null || !tls.hasUnsent())) {
         sentAll = true;
@@ -204,10 +202,7 @@ final class Link implements Loop.Connection {
   public void fail(IOException why) {
     if (!broken) {
       broken = true;
-      // A failed connection attempt has already closed the channel and cancelled its key.
-      if (key.isValid()) {
-        key.interestOps(0);
-      }
+      socket.ignore();
       user.onBroken(why);
     }
   }
@@ -215,7 +210,7 @@ final class Link implements Loop.Connection {
   @Override
   public void close() {
     broken = true;
-    try (channel) {
+    try (socket) {
       if (tls != null && channel.isConnected()) {
         tls.close();
       }

@@ -1,6 +1,7 @@
 package coterie.internal.transport;
 
 import coterie.internal.Loop;
+import coterie.internal.Sockets;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
@@ -9,7 +10,7 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 
-/** Connections between requests. They are still read, so one that its node closes is dropped. */
+/** Connections between requests. One that its node has closed is dropped before it is reused. */
 final class Pool {
   /** Each long wait needs a connection, and a servlet container has about 200 threads. */
   private static final int MOST_FOR_A_NODE = 256;
@@ -31,6 +32,11 @@ final class Pool {
     Idle(Deque<Idle> among, Link link) {
       this.among = among;
       this.link = link;
+    }
+
+    @Override
+    public Sockets.Use use() {
+      return Sockets.Use.IDLE;
     }
 
     @Override
