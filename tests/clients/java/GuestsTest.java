@@ -159,6 +159,21 @@ final class GuestsTest extends Fixture {
   }
 
   @Test
+  void callerIsNoGuestWhileAnotherRequestIsInFlight() throws Exception {
+    var calls = client(plain).calls();
+    Callable<Boolean> isGuest = () -> Thread.currentThread() == calls.<Thread>await(
+        () -> calls.start(result -> result.complete(Thread.currentThread())));
+    var pending = plain.values().putAsync("k", "v");
+    var request = mock.next();
+    for (int i = 0; i < 100; i++) {
+      assertFalse(isGuest.call());
+    }
+    SUCCESS.to(request);
+    done(pending);
+    eventually(isGuest);
+  }
+
+  @Test
   void concurrentCallersReceiveTheirOwnResponses() throws Exception {
     var holders = new AtomicInteger();
     var callers = IntStream.range(0, 4).mapToObj(caller -> beside(() -> {

@@ -166,7 +166,8 @@ public final class Loop {
    */
   public <T> Promise<T> drive(Supplier<Promise<T>> operation) {
     var caller = Thread.currentThread();
-    boolean isIdle = sleeping && !hasTasks() && guest.get() == null;
+    // Concurrent calls are cheaper on the I/O thread, where they share wake-ups and batches.
+    boolean isIdle = sleeping && !hasTasks() && sockets.isQuiet() && guest.get() == null;
     if (!isIdle || caller.isInterrupted() || !Threads.mayRunLoop()
         || !guest.compareAndSet(null, caller)) {
       return operation.get();

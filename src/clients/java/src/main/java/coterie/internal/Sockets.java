@@ -25,6 +25,10 @@ public final class Sockets {
   private final BooleanSupplier isGuest;
   /** For a heap buffer, the JDK would keep a direct one in each thread that has been a guest. */
   private final ByteBuffer direct = ByteBuffer.allocateDirect(64 << 10);
+  /** The number of sockets with a short request. */
+  private volatile int busy;
+  /** Whether the latest short request began while another was in flight. */
+  private volatile boolean hasOverlapped;
   private Socket lent;
   /** Whether the guest has to wait for the lent socket. */
   private boolean isAwaited;
@@ -53,6 +57,7 @@ public final class Sockets {
     private final Connection connection;
     private final SelectionKey key;
     private SelectionKey guestKey;
+    private boolean isBusy;
 
     private Socket(SocketChannel channel, Connection connection) throws IOException {
       this.channel = channel;
@@ -62,6 +67,7 @@ public final class Sockets {
 
     /** Has the connection pumped as soon as one of these operations of SelectionKey is ready. */
     public void watch(int operations, Use use) throws IOException {
+      setBusy(use == Use.SHORT);
       boolean mayLend = isGuest.getAsBoolean() && use != Use.LONG;
       if (mayLend && lent != this && use == Use.SHORT && !isAwaited) {
         lend();
@@ -78,6 +84,7 @@ public final class Sockets {
 
     /** Stops waiting for the socket, which stays open. */
     public void ignore() {
+      setBusy(false);
       if (lent == this) {
         takeBack();
       }
@@ -116,6 +123,14 @@ public final class Sockets {
       channel.close();
     }
 
+    private void setBusy(boolean is) {
+      if (isBusy != is) {
+        isBusy = is;
+        hasOverlapped = is ? busy > 0 : hasOverlapped;
+        busy += is ? 1 : -1;
+      }
+    }
+
     private void lend() throws IOException {
       if (guestKey == null) {
         guestKey = channel.register(guestSelector, 0);
@@ -152,6 +167,11 @@ public final class Sockets {
 
   List<Connection> connections() {
     return selector.keys().stream().map(key -> ((Socket) key.attachment()).connection).toList();
+  }
+
+  /** Returns whether the latest short request was alone and is over. Any thread may call this. */
+  boolean isQuiet() {
+    return busy == 0 && !hasOverlapped;
   }
 
   /** Returns the connection for which the guest has to wait, or null. */
