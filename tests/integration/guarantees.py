@@ -52,6 +52,29 @@ def election_order(c: cluster) -> None:
         candidate.end()
 
 
+def descendants(c: cluster) -> None:
+    """`timeout` moves itself and its command to a process group of their own."""
+    def start(name: str, wrapper: str) -> tuple[background, str]:
+        log, inner = c.folder / name, shlex.quote(f"trap 'echo TERM >>\"$0\"; exit' TERM; echo $$ >>\"$0\"; {AWAIT_FILE}")
+        script = f'{wrapper} sh -c {inner} "$0" "$2" & {AWAIT_FILE}'
+        holder = background(c, "a", "lock", "exec", name, "--", "sh", "-c", script, log, c.folder / f"{name}.exit", c.folder / "never")
+        return holder, soon(lambda: lines(log))[0]
+
+    bystander, spared = start("bystander", "timeout 600")
+    daemon_holder, daemon = start("daemon", "setsid")
+    daemon_holder.end()
+    ended = []
+    for name in ("terminated", "killed", "exited"):
+        holder, pid = start(name, "timeout 600")
+        {"terminated": holder.process.terminate, "killed": holder.process.kill, "exited": (c.folder / "exited.exit").touch}[name]()
+        holder.process.wait(TIMEOUT)
+        ended.append(soon(lambda: not alive(pid)))
+    same("a descendant with a process group of its own ends with its command", ended, [True] * 3)
+    check("it gets the forwarded signal first", "TERM" in lines(c.folder / "terminated"))
+    same("daemons and the descendants of other commands continue", [alive(daemon), alive(spared)], [True, True])
+    bystander.end()
+
+
 def passive_leader(c: cluster) -> None:
     log, drain = c.folder / "stubborn", 2
     script = f"trap 'echo TERM >>\"$0\"' TERM; echo $$ >>\"$0\"; {AWAIT_FILE}"
@@ -196,7 +219,7 @@ with tempfile.TemporaryDirectory(prefix="coterie-guarantees-") as folder:
         for name in "abc":
             start(nodes, name)
         if check("the cluster is ready", nodes.all_ready(seconds=TIMEOUT)):
-            for test in (election_order, passive_leader, stopped_command, unavailable_runner, transaction_visibility, immediate_completion,
+            for test in (election_order, descendants, passive_leader, stopped_command, unavailable_runner, transaction_visibility, immediate_completion,
                          slow_subscriber, crash_in_handler, minority):
                 test(nodes)
     finally:

@@ -94,6 +94,7 @@ sources = files(
   'run/sample.cpp',
   'run/settings.cpp',
   'shell/account.cpp',
+  'shell/descendants.cpp',
   'shell/line_writer.cpp',
   'shell/errors.cpp',
   'shell/local_times.cpp',

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <charconv>
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
@@ -27,6 +28,7 @@
 
 #include <fmt/format.h>
 
+#include "shell/descendants.hpp"
 #include "shell/errors.hpp"
 
 namespace coterie::command {
@@ -47,10 +49,18 @@ children& ours() {
   return c;
 }
 
+process_scope own_scope() {
+  const std::scoped_lock lock(ours().mutex);
+  process_scope scope{::getsid(0), ours().pids};
+  scope.excluded.insert(::getpgrp());
+  return scope;
+}
+
 rlimit limit_before{};  ///< of descriptors; zero = it was not raised
 
 /// The life of the watcher: numbers come in, a positive one is a group to kill at the end, a negative one is no more.
 [[noreturn]] void watch_until_end(int socket, const std::string& directory) {
+  process_scope scope{::getsid(0), {::getpgrp()}};
   ::setsid();
   ::prctl(PR_SET_NAME, "coterie-watch");
   sigset_t all;
@@ -69,7 +79,9 @@ rlimit limit_before{};  ///< of descriptors; zero = it was not raised
     else
       groups.erase(-said);
   }
-  for (const auto g : groups) ::kill(-g, SIGKILL);
+  for (const auto g : groups) ::kill(-g, SIGKILL);  // The searches below take longer.
+  scope.excluded.insert(groups.begin(), groups.end());
+  for (const auto g : groups) signal_command(g, SIGKILL, scope);
   // Those that were just killed may still be writing there.
   std::error_code ec;
   for (int i = 0; i < 50 && !directory.empty() && std::filesystem::exists(directory, ec); ++i) {
@@ -175,7 +187,10 @@ struct child_plan {
   int report;           ///< where trouble goes
   const account* user;  ///< null = as we are
   const char* directory;
+  char* group_id;  ///< The environment has zeroed room here for the value of group_variable.
 };
+
+constexpr std::size_t max_pid_digits = 10;
 
 /// Why there is no command: the step that failed, and its errno.
 struct child_trouble {
@@ -198,6 +213,7 @@ bool change_to(const account& a) {
 [[noreturn]] void become(const child_plan& p, const watcher& w) {
   ::setpgid(0, 0);
   w.watch(::getpid());
+  std::to_chars(p.group_id, p.group_id + max_pid_digits, ::getpid());
   if (p.foreground) ::tcsetpgrp(STDIN_FILENO, ::getpid());  // SIGTTOU is blocked here
   for (int i = 0; i < 3; ++i)
     if (p.descriptors[static_cast<std::size_t>(i)] >= 0) ::dup2(p.descriptors[static_cast<std::size_t>(i)], i);
@@ -237,7 +253,8 @@ std::vector<std::string> environment_of(const spawn_options& o) {
   std::vector<std::string> r;
   for (char** e = environ; *e != nullptr; ++e) {
     const std::string_view variable(*e), name = variable.substr(0, variable.find('='));
-    const bool replaced = std::ranges::any_of(o.environment, [&](const auto& v) { return v.first == name; });
+    const bool replaced =
+        name == group_variable || std::ranges::any_of(o.environment, [&](const auto& v) { return v.first == name; });
     if (!replaced && std::ranges::count(o.not_inherited, name) == 0) r.emplace_back(variable);
   }
   for (const auto& [k, v] : o.environment) r.push_back(k + "=" + v);
@@ -250,15 +267,22 @@ pid_t spawn(const spawn_options& o, const watcher& w) {
   w.revive();
   auto command = o.command;
   auto environment = environment_of(o);
+  auto& mark = environment.emplace_back(std::string(group_variable) + '=' + std::string(max_pid_digits, '\0'));
   const auto arguments = pointers(command);
   const auto variables = pointers(environment);
   std::array<int, 2> report{};
   if (::pipe2(report.data(), O_CLOEXEC) != 0) give_up("cannot create a pipe");
   // Who is not root has no other rights than ours.
   const auto* user = o.user && ::geteuid() == 0 ? &*o.user : nullptr;
-  const child_plan plan{
-      arguments.data(),   variables.data(), {o.input, o.output, o.error}, o.foreground, ::getpid(), report[1], user,
-      o.directory.c_str()};
+  const child_plan plan{arguments.data(),
+                        variables.data(),
+                        {o.input, o.output, o.error},
+                        o.foreground,
+                        ::getpid(),
+                        report[1],
+                        user,
+                        o.directory.c_str(),
+                        mark.data() + group_variable.size() + 1};
   sigset_t all, before;
   ::sigfillset(&all);
   ::pthread_sigmask(SIG_BLOCK, &all, &before);
@@ -297,7 +321,7 @@ std::optional<int> reap(pid_t pid, const watcher& w, bool wait) {
          errno == EINTR) {
   }
   if (r < 0 || info.si_pid == 0) return std::nullopt;
-  ::kill(-pid, SIGKILL);
+  signal_command(pid, SIGKILL, own_scope());
   w.forget(pid);
   int s = 0;
   const std::scoped_lock lock(ours().mutex);
@@ -307,33 +331,16 @@ std::optional<int> reap(pid_t pid, const watcher& w, bool wait) {
   return s;
 }
 
-namespace {
-
-/// kill() with signal 0 cannot answer this, because it also finds zombies.
-bool has_running_member(pid_t group) {
-  std::error_code ec;
-  for (std::filesystem::directory_iterator it("/proc", ec), end; !ec && it != end; it.increment(ec)) {
-    const pid_t pid = std::atoi(it->path().filename().c_str());
-    if (pid <= 0 || ::getpgid(pid) != group) continue;
-    std::string stat;  // "PID (NAME) STATE ..."
-    std::getline(std::ifstream(it->path() / "stat"), stat, '\0');
-    if (const auto name_end = stat.rfind(") "); name_end != stat.npos && stat[name_end + 2] != 'Z') return true;
-  }
-  return false;
-}
-
-}  // namespace
-
 void process_group::signal(int s) {
   got_sigterm_ |= s == SIGTERM;
-  if (id_ > 0) ::kill(-id_, s);
+  if (id_ > 0) signal_command(id_, s, own_scope());
 }
 
 std::optional<int> process_group::try_reap(const watcher& w) {
   siginfo_t info{};
   if (::waitid(P_PID, static_cast<id_t>(id_), &info, WEXITED | WNOWAIT | WNOHANG) != 0 || info.si_pid == 0)
     return std::nullopt;
-  if (got_sigterm_ && info.si_code == CLD_KILLED && info.si_status == SIGTERM && has_running_member(id_))
+  if (got_sigterm_ && info.si_code == CLD_KILLED && info.si_status == SIGTERM && is_command_running(id_, own_scope()))
     return std::nullopt;
   return reap(std::exchange(id_, -1), w, false);
 }

@@ -72,7 +72,8 @@ class process_group {
   process_group() = default;
   explicit process_group(pid_t leader) : id_(leader) {}
   pid_t id() const { return id_; }
-  /// Signals every member. Does nothing before the command has started or after try_reap() has returned its status.
+  /// Signals every member, and the groups that they have created. Does nothing before the command has started or after
+  /// try_reap() has returned its status.
   void signal(int);
   /// If true, the command may end without a SIGCHLD: call try_reap() every `group_poll_interval`.
   bool got_sigterm() const { return got_sigterm_; }
