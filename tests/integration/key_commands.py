@@ -64,6 +64,9 @@ def rotation(c, work, files, control):
 
     status, _, err = changed(c, "a", "remove", first)
     check("a key in use is not removed", status != 0 and "in use on a, b, c" in err, err)
+    for command in ("use", "remove"):
+        status, out, err = c.run("a", "key", command, old)
+        check(f"{command} refuses a key in place of its name, without showing it", status == 2 and old not in out + err, err)
     done = changed(c, "c", "use", second)
     check("use reaches all", done == (0, dict.fromkeys("abc", "done"), ""), done)
     check("it is the first in each file", [key_of(f)[:64] for f in files.values()] == [new] * 3)

@@ -148,11 +148,23 @@ int key_install(const common& c, const std::string& file) {
   return change_all(c, {{wire::key_change::install, *alone, ""}}, "already there");
 }
 
+namespace {
+
+/// The message omits the argument, which may be the key itself.
+void check_key_name(std::string_view name) {
+  if (name.size() != secure::key_id().str().size() || name.find_first_not_of("0123456789abcdefABCDEF") != name.npos)
+    throw command_error(wrong_usage, "name the key by its six hexadecimal digits, as coterie key list shows them");
+}
+
+}  // namespace
+
 int key_use(const common& c, const std::string& name, bool force) {
+  check_key_name(name);
   return change_all(c, {{wire::key_change::use, {}, name}, force}, "already in use");
 }
 
 int key_remove(const common& c, const std::string& name) {
+  check_key_name(name);
   return change_all(c, {{wire::key_change::remove, {}, name}}, "has no such key");
 }
 
