@@ -57,7 +57,10 @@ final class Calls {
 
   /** Blocks until the promise has settled. An interrupt aborts it if calls are interruptible. */
   <T> T await(Promise<T> promise) {
-    long deadline = transport.deadline();
+    return awaitWithPreview(transport.deadline(), promise);
+  }
+
+  private <T> T awaitWithPreview(long deadline, Promise<T> promise) {
     try {
       return awaitOutcome(promise);
     } finally {
@@ -91,7 +94,8 @@ final class Calls {
     if (interruptible && Thread.currentThread().isInterrupted()) {
       throw Errors.of(Problem.interrupted());
     }
-    return await(loop.drive(operation));
+    long deadline = transport.deadline();
+    return awaitWithPreview(deadline, loop.drive(operation));
   }
 
   /** Blocks until another thread has completed the future, or until an interrupt ends the wait. */

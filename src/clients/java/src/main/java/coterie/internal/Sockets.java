@@ -20,11 +20,11 @@ import java.util.function.Consumer;
  * that it is still open. Only the loop may call a method, unless its comment says otherwise.
  */
 public final class Sockets {
+  /** For a heap buffer, the JDK would keep a direct one in each thread that has been a guest. */
+  private final ByteBuffer direct = ByteBuffer.allocateDirect(64 << 10);
   private final Selector selector = Selector.open();
   private final Selector guestSelector;
   private final BooleanSupplier isGuest;
-  /** For a heap buffer, the JDK would keep a direct one in each thread that has been a guest. */
-  private final ByteBuffer direct = ByteBuffer.allocateDirect(64 << 10);
   /** The number of sockets with a short request. */
   private volatile int busy;
   /** Whether the latest short request began while another was in flight. */
