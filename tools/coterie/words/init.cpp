@@ -49,7 +49,8 @@ void add_init_words(grammar& g) {
   g.add_note(
       "init",
       "The machines of the first run are the seeds of the cluster. Run the command again to add machines or to renew "
-      "certificates. It never generates a key, a token or a configuration file a second time. After a key rotation, "
+      "certificates. It never replaces a key, a token or a configuration file, but generates a missing token or node "
+      "key again. After a key rotation, "
       "copy the current key to cluster.key in the directory, and run the command again to update the scripts.");
   g.add_example("init", "coterie init 10.0.0.1 10.0.0.2 10.0.0.3");
   g.add_example("init", "coterie init spare=db4.example.org");
