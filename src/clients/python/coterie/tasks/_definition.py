@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generic, TypeVar, ov
 from uuid import UUID
 
 from .. import BadArgument, Duration, Exists, Indeterminate, NewTask, Unavailable
+from .._aliases import one_of
 from .._callers import ASYNC, Caller, blocking
 from .._core.common.shapes import parse
 from .._core.services.queue_codec import key_text
@@ -118,11 +119,7 @@ class TaskFunction(Generic[P, R]):
         alias of the Django database whose transaction `enqueue_on_commit` waits for. `key` is the
         deprecated name of `idempotency_key`.
         """
-        if key is None:
-            key = idempotency_key
-        elif idempotency_key is not None:
-            raise BadArgument("`key` is the older name of `idempotency_key`: pass only "
-                              "`idempotency_key`")
+        given_key = one_of(idempotency_key=idempotency_key, key=key)
         if at and (delay is not None or at.utcoffset() is None):
             raise BadArgument(f"invalid time {at}: give it a time zone, and do not pass `delay`")
         if isinstance(expires, datetime):
@@ -132,7 +129,7 @@ class TaskFunction(Generic[P, R]):
         changed._database = database or self._database
         start = {"delay": delay, "not_before": at} if at or delay is not None else {}
         changed._entry_options = {**self._entry_options, **start, **_given(
-            priority=priority, key=key_text(key), group=group, expires=expires,
+            priority=priority, key=key_text(given_key), group=group, expires=expires,
             traceparent=traceparent)}
         return changed
 
