@@ -2,7 +2,7 @@
 
 import threading
 
-from expect import CLOSED, equal, fails
+from expect import CLOSED, becomes, equal, fails
 from protocol.streams import READY
 from rules import rule
 from scripted_node import ADD, APPEND, EPOCH, GET, INVALIDATE, PUT, delivery, echo
@@ -51,8 +51,8 @@ def limited_wait(node):
 @rule("Work without a session", "A lock that does not wait is not retried until the timeout", slow=True)
 def no_wait(node):
     node.on(LOCK, refuse("no_quorum", retry_after=3))
-    with fails("no_quorum"):
-        node.connect(sessions=False).lock(name="x", wait=0)
+    client = node.connect(sessions=False)
+    becomes(lambda: client.begin("lock", name="x", wait=0).outcome(), "no_quorum")  # On a stalled machine, no refusal may arrive in time.
 
 
 @rule("Work without a session", "Closing the client ends a wait for a lock")

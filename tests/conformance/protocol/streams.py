@@ -112,6 +112,16 @@ def waiting_invalidation(node):
     equal(node.distinct(INVALIDATE, "needs_quorum") + other.distinct(INVALIDATE, "needs_quorum"), [True, True])
 
 
+@rule("Choose a node", "A retry that the call's timeout cuts short does not hide no_quorum", slow=True)
+def cut_retry(node):
+    def read():
+        fresh = node.another()
+        fresh.on(GET, refuse("no_quorum"), hold)
+        return fresh.connect(timeout=1.5, start_offline=True).begin("get", key="k").outcome(), len(fresh.seen(GET))
+
+    becomes(read, ("no_quorum", 2))  # A stalled machine may leave no time for both attempts.
+
+
 @rule("Resume a stream", "A watch holds back a revision that is cut in two, and forgets its position at a reset")
 def cut_revision(node):
     reset, half = {"type": "reset"}, put_line("a", 6)

@@ -184,7 +184,8 @@ export class Transport {
     let endpoint = course.endpoint ?? course.start ?? this.#preferred;
     let { streak } = course;
     let doubt: CoterieError | undefined;
-    let previous: CoterieError | undefined;
+    /** The most informative error of the attempts so far. */
+    let reason: CoterieError | undefined;
     /** A proxy's refusal of the request's size, and how many addresses remain to be tried. */
     let tooLarge: { error: CoterieError; left: number } | undefined;
     let isAnswered = false;
@@ -211,8 +212,9 @@ export class Transport {
           if (isCommitted(error)) throw error;
           if (error.repeat === "same_key" && course.kind !== "free") doubt = error;
           signal.throwIfAborted();
-          if (error instanceof QueueTimeout) throw previous ?? error;
-          previous = error;
+          if (error instanceof QueueTimeout) throw reason ?? error;
+          // A missing quorum explains more than a later attempt that gets no response.
+          reason = hasCode(reason, "no_quorum") && error.code === "indeterminate" ? reason : error;
           // Another node may have a good certificate, or no runner of that name yet.
           const isOfNode = hasCode(error, "bad_certificate") ||
             (hasCode(error, "exists") && course.kind === "free");
@@ -230,7 +232,7 @@ export class Transport {
           }
           if (tooLarge && --tooLarge.left === 0) throw tooLarge.error;
           const pauseMs = Math.max(backoffMs(failures++), error.retryAfterMs ?? 0);
-          if (!hasTimeToRetry(deadline - pauseMs, timeoutMs)) throw error;
+          if (!hasTimeToRetry(deadline - pauseMs, timeoutMs)) throw reason;
           // Without a deadline, no caller would ever see the error.
           if (timeoutMs === Infinity) (streak ??= new FailureStreak(this.errors)).add(error);
           await pause(pauseMs, signal, course);

@@ -63,9 +63,10 @@ final class Call implements Receiver {
       unsure = failure.error();
     }
     attempt = null;
-    // The last attempt may have too little time to leave, or to get a proxy's error again.
-    if (reason == null
-        || !failure.neverLeft() && !(reason.is("bad_answer") && failure.is("unreachable"))) {
+    // The last attempt may have too little time to leave, or to get the earlier error again.
+    boolean hidesResponse = reason != null && failure.is("unreachable")
+        && (reason.is("bad_answer") || reason.is("no_quorum"));
+    if (reason == null || !failure.neverLeft() && !hidesResponse) {
       reason = failure.error();
     }
     if (request.requiresQuorum() && failure.is("no_quorum")) {
