@@ -79,7 +79,7 @@ def rotation(c, work, files, control):
     check("it doesn't get in", eventually(lambda: not gets_in(control, folder / "first.key")))
     check("but the new one does", gets_in(control, folder / "second.key"))
     goes_on()
-    check("no member was suspected", troubles(c) == seen, troubles(c) - seen)
+    check("no node refused a message or lost a member", troubles(c) == seen, troubles(c) - seen)
     after = c.json("a", "status")
     check("the leader stays", all(after[k] == before[k] for k in ("leader", "term", "view_id")), after)
     check("all is well", after["warnings"] == [], after["warnings"])

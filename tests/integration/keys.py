@@ -133,9 +133,14 @@ def logged(c, text):
 
 
 def troubles(c):
-    """Who was suspected or lost, as each node saw it."""
-    return {(n, m, t["time"], t["what"]) for n in "abc" for m in "abc" for t in (c.json(n, "why", m) or {"transitions": []})["transitions"]
-            if t["what"] in ("suspect", "unreachable", "failed")}
+    """Returns the members that each node has lost, and its counts of refused datagrams and connections.
+
+    A suspicion is not included, because it also follows when a busy machine delays a node by a fraction of a second.
+    """
+    lost = {(n, m, t["time"], t["what"]) for n in "abc" for m in "abc" for t in (c.json(n, "why", m) or {"transitions": []})["transitions"]
+            if t["what"] in ("unreachable", "failed")}
+    refusals = ("secure.unknown_key", "secure.changed", "secure.stream_refused")
+    return lost | {(n, *count) for n in "abc" for count in c.json(n, "status")["counters"].items() if count[0] in refusals}
 
 
 def rotation(c, work, paths, first):
@@ -153,7 +158,7 @@ def rotation(c, work, paths, first):
             return {k["node"]: k["sends"] for k in c.json("a", "key", "list")}
         check("key list shows it", eventually(lambda: listed() == dict.fromkeys("abc", said.split("key ")[1][:6])), listed())
         check("each node " + said.strip(), eventually(lambda: logged(c, said)), (c.folder / "a.log").read_text()[-600:])
-    check("no member was suspected", troubles(c) == seen, troubles(c) - seen)
+    check("no node refused a message or lost a member", troubles(c) == seen, troubles(c) - seen)
     after = c.json("a", "status")
     check("the leader stays", all(after[k] == before[k] for k in ("leader", "term", "view_id")), after)
     paths["b"].write_text("no key at all\n")
