@@ -47,6 +47,16 @@ def roll_back(told: Callable[..., bool], c: cluster, work: load, old: str) -> No
     told("all nodes run the released version again", versions == [".".join(map(str, version_of(old)))] * 3, versions)
 
 
+def refuse_newcomer(told: Callable[..., bool], c: cluster, new: str) -> None:
+    """Starts a new node of the released version after the cluster has raised its level."""
+    c.start("d")
+    status = c.nodes["d"].wait(60)
+    said = (c.folder / "d.log").read_text()
+    told("a new node of the released version stops", status != 0 and "too old for this cluster" in said, said[-300:])
+    nodes.COTERIE = new
+    told("it does not block invalidations", eventually(lambda: c.run("a", "cache", "invalidate", "prices")[0] == 0, 60), c.run("a", "members"))
+
+
 def upgrade(name, old, new, home):
     def told(what, good, seen=""):
         return check(f"{name}: {what}", good, seen)
@@ -118,6 +128,7 @@ def upgrade(name, old, new, home):
             told("the released version refuses what is newer", c.nodes["c"].wait(20) != 0)
             said = (home / "c.log").read_text()
             told("and says what to do", "run that version" in said, said[-300:])
+            refuse_newcomer(told, c, new)
     except subprocess.TimeoutExpired as e:
         told("every command ends", False, e)
     finally:

@@ -235,8 +235,10 @@ void hellos::introduce(const swim::hello& h) {
 
 std::optional<wire::join_answer> hellos::too_old(const swim::hello& h) const {
   if (!replica_ || h.protocol_max >= replica_->machine().globals().level) return std::nullopt;
+  // A newcomer must stop, or its gossip would make it a member that no connection reaches.
+  const bool is_newcomer = !replica_->machine().member(h.id) && members_.meets({h.cluster, h.cluster_known, h.digest});
   return wire::join_answer{
-      wire::join_verdict::elsewhere,
+      is_newcomer ? wire::join_verdict::refused : wire::join_verdict::elsewhere,
       fmt::format("{} at {} runs version {}, which is too old for this cluster: it supports level {}, the cluster has "
                   "{}; start it with a newer version",
                   h.name, h.advertise.str(), h.version, h.protocol_max, replica_->machine().globals().level)};

@@ -110,9 +110,9 @@ TEST_CASE("levels: a version that is too old is told so, and takes no part") {
   // One that knows nothing yet is told by the others.
   w.wipe(2);
   w.exchange(2, 1);
-  REQUIRE(w.run_until([&] { return w.logged(2, "too old for this cluster") > 0; }));
-  w.run(10s);
-  CHECK(!w.active(2));
+  REQUIRE(w.run_until([&] { return w.end_of(2).has_value(); }));
+  CHECK(w.end_of(2)->how == engine::node_end::failed);
+  CHECK(w.end_of(2)->reason.find("too old for this cluster") != std::string::npos);
   w.exchange(2, newest_level);
   REQUIRE(w.run_until([&] { return w.active(2); }, 120s));
 }
