@@ -149,7 +149,12 @@ final class Mock implements AutoCloseable {
       while (true) {
         var channel = listener.accept();
         channels.add(channel);
-        Kit.beside(() -> serve(channel));
+        // close() can miss a connection that is accepted just then, so its thread closes it too.
+        Kit.beside(() -> {
+          try (channel) {
+            return serve(channel);
+          }
+        });
       }
     });
   }
@@ -208,7 +213,6 @@ final class Mock implements AutoCloseable {
         text.setLength(0);
       }
     }
-    channel.close();
     return null;
   }
 
