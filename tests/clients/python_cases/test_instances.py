@@ -135,6 +135,24 @@ def test_a_replaced_local_job_neither_repeats_nor_shifts_its_times(folder):
     assert not any((one - times[0]) % interval for one in times)
 
 
+def test_a_local_job_that_is_replaced_twice_during_a_run_waits_for_it(folder):
+    def handle(run):
+        times.append(run.scheduled)
+        may_end.wait(PATIENCE)
+
+    times, may_end, ticks = [], threading.Event(), []
+    with coterie.connect(folder / "none.sock", sessions=False) as cluster:
+        for _ in range(3):
+            cluster.jobs.schedule_local("job", handle, every=0.1)
+            until(lambda: times)
+        cluster.jobs.schedule_local("clock", ticks.append, every=0.1)
+        until(lambda: len(ticks) >= 3)
+        overlapping = times[1:]
+        may_end.set()
+        until(lambda: len(times) >= 2)
+    assert (overlapping, times) == ([], sorted(set(times)))
+
+
 def test_a_cron_job_runs_from_fetched_times_and_reports_when_they_run_out(node, monkeypatch):
     def page(delay, step):
         first = job_times.now() + timedelta(seconds=delay)

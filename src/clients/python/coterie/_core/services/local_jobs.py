@@ -39,6 +39,7 @@ class LocalJobFeed(WorkFeed):
         self.history: tuple[PastRun, ...] = ()  # Any thread may read it.
         self._after = now()  # All times up to this one have been run or skipped.
         self._knows_state = False
+        self._predecessor: LocalJobFeed | None = None  # This job starts when that one has ended.
         self._schedule = schedule
         self._begin: str | None = schedule["begin"]
         if schedule["every_ms"] and not self._begin:
@@ -63,9 +64,13 @@ class LocalJobFeed(WorkFeed):
         lifecycle.plan_lone_start()
         try:
             if replaced:
-                await replaced._drain()
-                if replaced._schedule == self._schedule:
-                    self._after = max(self._after, replaced._after)
+                replaced.finish()
+                # A job that is still waiting has not run, so its predecessor is the one that runs.
+                earlier = self._predecessor = replaced._predecessor or replaced
+                await earlier._drain()
+                self._predecessor = None
+                if earlier._schedule == self._schedule:
+                    self._after = max(self._after, earlier._after)
             # Other instances cannot start passive, so their jobs also start without a quorum.
             may_be_passive = options.instance or options.follow_node
             await self._bell.until(lambda: self._knows_state or lifecycle.is_known,
