@@ -21,6 +21,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tests/integration"))
 
 from nodes import COTERIE, check, eventually, finish, same, skip  # noqa: E402
+from ports import free_ports  # noqa: E402
 from program_packages import wrap  # noqa: E402
 
 SOURCE = ROOT / "src/clients/java"
@@ -97,7 +98,7 @@ def run_cases(folder: pathlib.Path, path: str) -> None:
     classes = sorted(file.stem for directory in (CASES, folder) for file in directory.glob("*Test.java"))
     good, output = run("java", *QUICK, f"-Djava.io.tmpdir={temporary}", f"-Dlong={LONG}",
                        "-cp", path, "Runner", *classes, COTERIE_BIN=os.path.abspath(COTERIE), TMPDIR=str(temporary),
-                       RELEASED_API=str(ROOT / "tests/clients/java-released-api.txt"), **settings)
+                       API_PORT=str(free_ports(1)[0]), RELEASED_API=str(ROOT / "tests/clients/java-released-api.txt"), **settings)
     for status, name, details in re.findall(r"^(SUCCESSFUL|FAILED|ABORTED)\t(.*?)\t(.*)", output, re.M):
         check(name, status == "SUCCESSFUL", details)
     check("every class runs, and the JVM exits", good and all(f"\t{name}" in output for name in classes), output[-3000:])

@@ -284,7 +284,7 @@ def last_copy(folder):
 
     application, pid = started("last-copy")
     try:
-        shutil.rmtree(folder / "last-copy")
+        shutil.rmtree(folder / "last-copy", ignore_errors=True)  # The running node may create a file meanwhile.
         check("a node reports that its files were deleted", eventually(lambda: has_condition("last-copy"), PATIENCE), application.lines)
         check("the application's log says so", eventually(lambda: application.logged("were deleted"), PATIENCE), application.lines)
         application.close()
@@ -304,13 +304,13 @@ def last_copy(folder):
     data = folder / "outdated-copy"
     newer = Application(single(data, name=data.name, tag={"release": "2"}))
     newer.outcome()
-    shutil.rmtree(data / "db")
+    shutil.rmtree(data / "db", ignore_errors=True)
     refusal = subprocess.run([COTERIE, "--node", data, "--timeout", "5s", "stop"], capture_output=True, text=True).stderr
     check("coterie stop says how to end a last copy", "SIGTERM" in refusal, refusal)
     assert eventually(lambda: has_condition(data), PATIENCE)
     application.process.kill()
     check("no update replaces the last copy", eventually(lambda: newer.logged("an operator to stop it"), PATIENCE) and node_pid(data) == pid, newer.lines)
-    shutil.rmtree(data / "run")
+    shutil.rmtree(data / "run", ignore_errors=True)
     os.kill(pid, signal.SIGKILL)
     check("a process launches no node in a deleted directory", eventually(lambda: newer.process.poll() is not None, PATIENCE)
           and eventually(lambda: "was deleted while it was in use" in newer.lines[-1].get("message", "")), newer.lines)

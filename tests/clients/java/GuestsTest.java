@@ -99,6 +99,8 @@ final class GuestsTest extends Fixture {
     var first = guest(() -> plain.values().put("k", "v"));
     SUCCESS.to(first.request);
     done(first.result);
+    // Closing takes effect only when the mock's thread has left its read.
+    first.request.channel().shutdownOutput();
     first.request.cut();
     var second = beside(() -> plain.values().put("k", "v"));
     var request = mock.next();

@@ -104,6 +104,7 @@ def test_a_passivation_stops_a_local_job_although_the_session_ends(cluster, name
     session, held = cluster._inner._client.sessions.latest, cluster.lock(name)
     passivating = beside(cluster.instance.passivate, 1)
     assert held.ending.wait(PATIENCE)
+    until(lambda: cluster._inner._client.sessions.was_passivated)
     cluster._thread.soon(lambda: session.end("the test has ended it"))
     assert runs[0].stop.wait(PATIENCE)
     passivating.result(PATIENCE)

@@ -10,7 +10,7 @@ const code = "bad_argument";
 
 await test("an array, a plain object, null or undefined is refused as a name", async (use) => {
   const node = await mockNode(use);
-  const client = await node.connect({ timeoutMs: 100 });
+  const client = await node.connect();
   const [journal, local] = [client.journal("j"), { local: true }];
   const callsOf = (target, names, ...rest) =>
     names.split(" ").map((name) => [name, (wrong) => target[name](wrong, ...rest)]);

@@ -9,8 +9,6 @@ import coterie.CoterieException;
 import coterie.testing.CoterieTest;
 import coterie.testing.LocalCluster;
 import java.io.IOException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -85,10 +83,7 @@ class ExternalNodeTest {
 
   @Test
   void otherSystemsUseANodeOverTcpAndLeaveItsData() throws IOException {
-    String address;
-    try (var free = new ServerSocket(0, 1, InetAddress.getByName("127.0.0.1"))) {
-      address = "127.0.0.1:" + free.getLocalPort();
-    }
+    var address = "127.0.0.1:" + System.getenv("API_PORT");
     try (var local = LocalCluster.builder().args("--api", address).start()) {
       var client = local.connect();
       var token = client.admin()

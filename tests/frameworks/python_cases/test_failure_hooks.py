@@ -63,6 +63,7 @@ def test_the_hook_gets_the_cause_and_the_arguments_in_any_queue(client, queue, s
         retried, rejected = ship.enqueue("retry", 2), elsewhere.enqueue(how="reject", order=3)
         ship.enqueue("succeed")
         task(queue=queue)(lambda: 1 / 0).enqueue()
+        until(lambda: len(calls) >= 3)  # The worker is idle during a backoff, even one of 0.
         worker.wait_until_idle(PATIENCE)
         assert sorted((order, how, one.id, one.name, one.cause, one.attempt, one.error.partition("\n")[0]) for one, how, order in calls) == [
             (1, "succeed", expired.id, ship.name, "expired", 1, mock.ANY),

@@ -62,13 +62,14 @@ def test_a_task_does_not_start_until_its_options_are_stored(client, queue):
 
 def test_a_stored_timeout_that_has_just_passed_uses_no_attempt(client, queue):
     def set_options_late(delivery, *options):
+        original(delivery, 0.001, 1)
         until(delivery._has_timed_out)
         original(delivery, *options)
 
     original, runs = coterie.Task._set_options, []
     task(queue=queue, name=queue)(lambda: runs.append(running_task().attempt))
     with mock.patch.object(coterie.Task, "_set_options", set_options_late), TaskWorker(queue):
-        status = client.queue(queue).wait(client.queue(queue).add("{}", type=queue, handler_timeout=1, attempts=1), PATIENCE)
+        status = client.queue(queue).wait(client.queue(queue).add("{}", type=queue, handler_timeout=777, attempts=1), PATIENCE)
     assert (status.state, runs) == ("completed", [1])
 
 
