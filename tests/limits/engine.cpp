@@ -48,7 +48,9 @@ class cluster : public test::nodes {
     mine_ = hold(owner, "mine");
     took = [this](std::size_t, duration d) {
       if (d > longest.took) longest = {d, when};
+#ifndef __SANITIZE_ADDRESS__  // With the sanitizers, a turn takes about 15 times as long as in the product.
       pass(d);
+#endif
     };
   }
   std::size_t leading() const { return leader_; }
