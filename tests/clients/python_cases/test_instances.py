@@ -153,6 +153,45 @@ def test_a_local_job_that_is_replaced_twice_during_a_run_waits_for_it(folder):
     assert (overlapping, times) == ([], sorted(set(times)))
 
 
+def test_closing_a_local_job_waits_for_the_run_of_the_job_that_it_replaced(folder):
+    def handle(run):
+        started.set()
+        may_end.wait(PATIENCE)
+
+    started, may_end, ticks = threading.Event(), threading.Event(), []
+    with coterie.connect(folder / "none.sock", sessions=False) as cluster:
+        cluster.jobs.schedule_local("job", handle, every=0.1)
+        assert started.wait(PATIENCE)
+        closing = threading.Thread(target=cluster.jobs.schedule_local("job", handle, every=0.1).close)
+        closing.start()
+        cluster.jobs.schedule_local("clock", ticks.append, every=0.1)
+        until(lambda: len(ticks) >= 3)
+        has_waited = closing.is_alive()
+        may_end.set()
+        closing.join(PATIENCE)
+        assert has_waited and not closing.is_alive()
+        assert "job" not in cluster._inner._client.part(local_jobs.local_jobs)
+
+
+def test_a_local_job_does_not_overlap_a_run_that_has_closed_its_own_replacement(folder):
+    def handle(run):
+        cluster.jobs.schedule_local("job", runs.append, every=0.1).close()
+        has_closed.set()
+        may_end.wait(PATIENCE)
+
+    has_closed, may_end, runs, ticks = threading.Event(), threading.Event(), [], []
+    with coterie.connect(folder / "none.sock", sessions=False) as cluster:
+        cluster.jobs.schedule_local("job", handle, every=0.1)
+        assert has_closed.wait(PATIENCE)
+        cluster.jobs.schedule_local("job", runs.append, every=0.1)
+        cluster.jobs.schedule_local("clock", ticks.append, every=0.1)
+        until(lambda: len(ticks) >= 3)
+        overlapping = list(runs)
+        may_end.set()
+        until(lambda: runs)
+    assert overlapping == []
+
+
 def test_a_cron_job_runs_from_fetched_times_and_reports_when_they_run_out(node, monkeypatch):
     def page(delay, step):
         first = job_times.now() + timedelta(seconds=delay)

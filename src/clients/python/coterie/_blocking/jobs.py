@@ -15,15 +15,15 @@ from ..errors import Closed, LockLost
 from ..records import Duration, PastRun
 from .facade import Facade, call, listing
 from .streams import Worker, working
-from .thread import start_handler
+from .thread import LoopThread, start_handler
 from .work import Run
 
 
 class LocalJob:
     __doc__ = aio.LocalJob.__doc__
 
-    def __init__(self, worker: Worker[Run], feed: LocalJobFeed) -> None:
-        self._worker = worker
+    def __init__(self, thread: LoopThread, feed: LocalJobFeed) -> None:
+        self._thread = thread
         self._feed = feed
 
     def history(self) -> list[PastRun]:
@@ -32,7 +32,7 @@ class LocalJob:
 
     def close(self) -> None:
         """Removes the job. Waits for a run in progress, unless that run is the caller."""
-        self._worker.close()
+        self._thread.end(self._feed.remove)
 
     def __enter__(self) -> LocalJob:
         return self
@@ -86,4 +86,4 @@ class Jobs(Facade[aio.Jobs]):
         feed = LocalJobFeed(self._inner._client, id, schedule)
         worker = Worker(self._thread, feed, functools.partial(Run, self._thread))
         start_handler("coterie-job", serve)
-        return LocalJob(worker, feed)
+        return LocalJob(self._thread, feed)

@@ -35,7 +35,7 @@ class LocalJob:
 
     async def close(self) -> None:
         """Removes the job. Waits for a run in progress, unless that run is the caller."""
-        await self._feed.close()
+        await self._feed.remove()
 
     async def __aenter__(self) -> LocalJob:
         return self

@@ -47,6 +47,12 @@ class LocalJobFeed(WorkFeed):
         if schedule["at"]:
             self._after = min(self._after, time_of(schedule["at"]) - timedelta(seconds=1))
 
+    async def remove(self) -> None:
+        """Closes the job, and waits for a run of the job that it has replaced too."""
+        await self.close()
+        if self._predecessor:
+            await self._predecessor.close()
+
     async def _keep_reading(self) -> None:
         jobs, shift = self.client.part(local_jobs), _LocalShift()
         previous = jobs.get(self._id)
@@ -89,6 +95,8 @@ class LocalJobFeed(WorkFeed):
             self.client.workers.discard(self._drain)
             if jobs.get(self._id) is self:
                 del jobs[self._id]
+                if self._predecessor and self._predecessor._shifts:
+                    jobs[self._id] = self._predecessor  # The next job must wait for its run too.
 
     async def _register(self) -> None:
         """Follows the instance's state from the time at which the cluster supports sessions."""
