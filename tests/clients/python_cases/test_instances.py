@@ -162,7 +162,8 @@ def test_closing_a_local_job_waits_for_the_run_of_the_job_that_it_replaced(folde
     with coterie.connect(folder / "none.sock", sessions=False) as cluster:
         cluster.jobs.schedule_local("job", handle, every=0.1)
         assert started.wait(PATIENCE)
-        closing = threading.Thread(target=cluster.jobs.schedule_local("job", handle, every=0.1).close)
+        replacement = cluster.jobs.schedule_local("job", handle, every=0.1)
+        closing = threading.Thread(target=replacement.close)
         closing.start()
         cluster.jobs.schedule_local("clock", ticks.append, every=0.1)
         until(lambda: len(ticks) >= 3)
