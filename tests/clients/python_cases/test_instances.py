@@ -135,18 +135,24 @@ def test_a_replaced_local_job_neither_repeats_nor_shifts_its_times(folder):
     assert not any((one - times[0]) % interval for one in times)
 
 
+def await_three_intervals(cluster):
+    """Waits until another job has run three times, which gives a wrong run the time to begin."""
+    ticks = []
+    cluster.jobs.schedule_local("clock", ticks.append, every=0.1)
+    until(lambda: len(ticks) >= 3)
+
+
 def test_a_local_job_that_is_replaced_twice_during_a_run_waits_for_it(folder):
     def handle(run):
         times.append(run.scheduled)
         may_end.wait(PATIENCE)
 
-    times, may_end, ticks = [], threading.Event(), []
+    times, may_end = [], threading.Event()
     with coterie.connect(folder / "none.sock", sessions=False) as cluster:
         for _ in range(3):
             cluster.jobs.schedule_local("job", handle, every=0.1)
             until(lambda: times)
-        cluster.jobs.schedule_local("clock", ticks.append, every=0.1)
-        until(lambda: len(ticks) >= 3)
+        await_three_intervals(cluster)
         overlapping = times[1:]
         may_end.set()
         until(lambda: len(times) >= 2)
@@ -158,15 +164,14 @@ def test_closing_a_local_job_waits_for_the_run_of_the_job_that_it_replaced(folde
         started.set()
         may_end.wait(PATIENCE)
 
-    started, may_end, ticks = threading.Event(), threading.Event(), []
+    started, may_end = threading.Event(), threading.Event()
     with coterie.connect(folder / "none.sock", sessions=False) as cluster:
         cluster.jobs.schedule_local("job", handle, every=0.1)
         assert started.wait(PATIENCE)
         replacement = cluster.jobs.schedule_local("job", handle, every=0.1)
         closing = threading.Thread(target=replacement.close)
         closing.start()
-        cluster.jobs.schedule_local("clock", ticks.append, every=0.1)
-        until(lambda: len(ticks) >= 3)
+        await_three_intervals(cluster)
         has_waited = closing.is_alive()
         may_end.set()
         closing.join(PATIENCE)
@@ -180,13 +185,12 @@ def test_a_local_job_does_not_overlap_a_run_that_has_closed_its_own_replacement(
         has_closed.set()
         may_end.wait(PATIENCE)
 
-    has_closed, may_end, runs, ticks = threading.Event(), threading.Event(), [], []
+    has_closed, may_end, runs = threading.Event(), threading.Event(), []
     with coterie.connect(folder / "none.sock", sessions=False) as cluster:
         cluster.jobs.schedule_local("job", handle, every=0.1)
         assert has_closed.wait(PATIENCE)
         cluster.jobs.schedule_local("job", runs.append, every=0.1)
-        cluster.jobs.schedule_local("clock", ticks.append, every=0.1)
-        until(lambda: len(ticks) >= 3)
+        await_three_intervals(cluster)
         overlapping = list(runs)
         may_end.set()
         until(lambda: runs)
