@@ -100,7 +100,13 @@ def removal(g):
 
 def isolated_advice(g):
     faults.isolation(g)
-    check("isolated_advice: the node blames the others", eventually(lambda: condition(g, g.victim, "member_unreachable"), 60))
+
+    def blames_both():
+        """The node gives up on the others one at a time. Until it has lost both, a majority seems to be alive."""
+        found = condition(g, g.victim, "member_unreachable")
+        return found and set(found["subjects"]) == {g.leader, g.other}
+
+    check("isolated_advice: the node blames the others", eventually(blames_both, 60), g.status(g.victim)["warnings"])
     warnings = " ".join(g.status(g.victim)["warnings"])
     check("isolated_advice: it advises neither removing them nor a recovery",
           "repair this node's network" in warnings and "coterie remove" not in warnings and "recover" not in warnings, warnings)
