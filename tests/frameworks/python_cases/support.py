@@ -2,6 +2,8 @@
 
 import time
 
+from coterie.tasks import cluster, running_task
+
 PATIENCE = 90  # Only a failing case waits this long.
 
 
@@ -12,6 +14,18 @@ def until(condition):
         assert time.monotonic() < deadline, "the condition never became true"
         time.sleep(0.05)
     return value
+
+
+def time_out():
+    """Makes the calling task time out, which must be the only one that runs in its queue.
+
+    A timeout counts from the delivery, so a short one that is set in advance can pass before the task starts.
+    """
+    delivery = running_task().delivery
+    queue = cluster().queue(delivery.queue)
+    queue.set_controls(handler_timeout=0.001)
+    assert delivery.stop.wait(PATIENCE)
+    queue.set_controls(handler_timeout=0)
 
 
 def read_until(process, text):

@@ -70,10 +70,9 @@ def test_the_workers_retries_apply_and_a_final_timeout_sends_a_signal(app, clien
         seen.append(task_result.status)
 
     signals.task_finished.connect(record)
-    client.queue(queue).set_controls(handler_timeout=1)
-    with mock.patch.object(app.wait_for_stop.get_backend(), "_policy", RetryPolicy()):
+    with mock.patch.object(app.return_late.get_backend(), "_policy", RetryPolicy()):
         client.queue(queue).pause()
-        result = app.wait_for_stop.using(queue_name=queue).enqueue()
+        result = app.return_late.using(queue_name=queue).enqueue()
     client.queue(queue).resume()
     assert (finished(result).status, result.attempts, seen) == ("FAILED", 2, ["FAILED"])
 

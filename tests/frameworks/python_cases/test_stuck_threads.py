@@ -8,7 +8,7 @@ import pytest
 import coterie
 from coterie.tasks import TaskFailed, TaskWorker, _slots, _worker, task
 from shop.pool_tasks import hang_in_thread_pool
-from support import PATIENCE, read_until, until
+from support import PATIENCE, read_until, time_out, until
 
 
 @pytest.fixture
@@ -21,8 +21,9 @@ def released():
 def test_a_coroutine_is_cancelled_at_its_timeout(queue):
     ended = []
 
-    @task(queue=queue, timeout=1)
+    @task(queue=queue)
     async def fetch():
+        time_out()
         try:
             await asyncio.Event().wait()
         finally:
@@ -35,8 +36,9 @@ def test_a_coroutine_is_cancelled_at_its_timeout(queue):
 
 
 def test_stuck_threads_are_logged_and_replaced_up_to_a_limit(queue, released, monkeypatch, caplog):
-    @task(queue=queue, timeout=1)
+    @task(queue=queue)
     def hang():
+        time_out()
         released.wait()
 
     monkeypatch.setattr(_worker, "MAX_STUCK_THREADS", 2)

@@ -12,7 +12,7 @@ import pytest
 import coterie
 from coterie.tasks import TaskFailed, TaskResult, TaskWorker, _slots, running_task, task
 from shop import pool_tasks
-from support import PATIENCE, read_until, until
+from support import PATIENCE, read_until, time_out, until
 
 
 def logged(caplog, result: TaskResult) -> list[tuple[str, str]]:
@@ -75,9 +75,11 @@ def test_a_stored_timeout_that_has_just_passed_uses_no_attempt(client, queue):
 
 @pytest.mark.parametrize("ending", ["raises", "returns", "is stuck"])
 def test_a_timeout_is_logged_and_followed_by_the_tasks_backoff(client, queue, ending, caplog, monkeypatch):
-    @task(queue=queue, timeout=1, retries=1, backoff=3000)
+    @task(queue=queue, retries=1, backoff=3000)
     def slow():
-        (released if ending == "is stuck" else running_task().delivery.stop).wait(PATIENCE)
+        time_out()
+        if ending == "is stuck":
+            released.wait(PATIENCE)
         assert ending != "raises"
 
     released = threading.Event()
@@ -85,12 +87,12 @@ def test_a_timeout_is_logged_and_followed_by_the_tasks_backoff(client, queue, en
         monkeypatch.setattr(_slots, "STUCK_AFTER", 0)
     with TaskWorker(queue, concurrency=1):
         result = slow.enqueue()
-        until(lambda: result.status().state == "delayed")
+        until(lambda: result.status().state == "delayed" and not client.queue(queue).info().controls.handler_timeout)
         assert result.status().due > datetime.now(timezone.utc) + timedelta(seconds=2000)
         client.queue(queue).retry_all(coterie.EntryFilter(states="delayed"))
         until(lambda: "is dead-lettered" in caplog.text)
         released.set()
-        with pytest.raises(TaskFailed, match="timed out after 1000 ms"):
+        with pytest.raises(TaskFailed, match="timed out after 1 ms"):
             result.get(PATIENCE)
     lines = [(level, text[:26]) for level, text in logged(caplog, result) if not text.startswith(("is stuck", "was ignored"))]
     assert lines == [("WARNING", "timed out, and is retried "), ("ERROR", "is dead-lettered because i")]
@@ -98,12 +100,12 @@ def test_a_timeout_is_logged_and_followed_by_the_tasks_backoff(client, queue, en
 
 def test_a_pool_applies_the_definition_and_logs_a_final_timeout(client, python, queue):
     worker = python("-m", "coterie.tasks", "shop.pool_tasks", "--pool=processes", f"--queue={queue}", "--log-level=error")
-    for function in (pool_tasks.hang, pool_tasks.hang_in_coroutine):
-        client.queue(queue).add("{}", type=function.name, attempts=5)
     flaky = client.queue(queue).add("{}", type=pool_tasks.fail_twice.name, attempts=1)
-    lines = [read_until(worker, "is dead-lettered") for _ in range(2)]
-    assert all(" ERROR " in line and "because it timed out" in line for line in lines), lines
-    assert client.queue(queue).wait(flaky, PATIENCE).state == "completed"
+    until(lambda: client.queue(queue).entry(flaky).state == "completed")
+    for function in (pool_tasks.time_out_in_coroutine, pool_tasks.time_out_and_hang):
+        client.queue(queue).add("{}", type=function.name, handler_timeout=777, attempts=5)
+        line = read_until(worker, "is dead-lettered")
+        assert " ERROR " in line and "because it timed out" in line, line
 
 
 def test_entries_for_a_chain_and_a_fan_out(client, queue):

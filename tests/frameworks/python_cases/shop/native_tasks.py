@@ -5,7 +5,7 @@ from decimal import Decimal
 
 from django.tasks import task
 
-from coterie.tasks import running_task
+from support import time_out
 
 calls = []
 
@@ -35,5 +35,5 @@ async def wait_forever():
 
 
 @task
-def wait_for_stop():
-    running_task().delivery.stop.wait()
+def return_late():
+    time_out()

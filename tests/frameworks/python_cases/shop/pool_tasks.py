@@ -11,6 +11,7 @@ import threading
 
 import coterie
 from coterie.tasks import cluster, running_task, task
+from support import time_out
 
 leaked = []
 
@@ -31,9 +32,21 @@ async def hang_in_coroutine():
     await asyncio.Event().wait()
 
 
-@task(timeout=1)
+@task
+def time_out_and_hang():
+    time_out()
+    threading.Event().wait()
+
+
+@task
+async def time_out_in_coroutine():
+    time_out()
+    await asyncio.Event().wait()
+
+
+@task
 async def hang_in_thread_pool():
-    await asyncio.to_thread(threading.Event().wait)
+    await asyncio.to_thread(time_out_and_hang)
 
 
 @task(timeout=1)
