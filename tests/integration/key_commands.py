@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 
 import nodes
-from keys import new_key, troubles
+from keys import check_leader_stays, leadership, new_key, troubles
 from load import load
 from nodes import check, cluster, eventually, finish
 from ports import free_ports
@@ -44,7 +44,7 @@ def rotation(c, work, files, control):
     c.all_ready()
     work.start()
     eventually(lambda: len(work.appended) > 5)
-    before, seen = c.json("a", "status"), troubles(c)
+    before, seen = leadership(c), troubles(c)
 
     def goes_on():
         done = len(work.appended)
@@ -80,9 +80,9 @@ def rotation(c, work, files, control):
     check("but the new one does", gets_in(control, folder / "second.key"))
     goes_on()
     check("no node refused a message or lost a member", troubles(c) == seen, troubles(c) - seen)
-    after = c.json("a", "status")
-    check("the leader stays", all(after[k] == before[k] for k in ("leader", "term", "view_id")), after)
-    check("all is well", after["warnings"] == [], after["warnings"])
+    check_leader_stays(c, before)
+    warnings = c.json("a", "status")["warnings"]
+    check("all is well", warnings == [], warnings)
     work.settle()
     said = b"".join((folder / f"{n}.log").read_bytes() for n in "abc")
     check("no log has a key", old.encode() not in said and new.encode() not in said)
