@@ -52,7 +52,7 @@ def eventually(condition, seconds=10.0, closely=False):
 def alive(pid):
     try:
         return pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] != "Z"
-    except FileNotFoundError:
+    except (FileNotFoundError, ProcessLookupError):  # The process can be reaped between the open and the read.
         return False
 
 
