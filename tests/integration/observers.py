@@ -20,6 +20,13 @@ def retained(c, node):
     return (c.json(node, "journal", "count", "orders") or {}).get("retained", 0)
 
 
+def listed_parent(c, observer):
+    """Returns the observer's parent if its status and both forms of the list agree. It can change parents between the reads."""
+    parent = c.json(observer, "status")["parent"]
+    row = next(m for m in c.json(observer, "cluster", "voters") if m["name"] == observer)
+    return (row["parent"], row["depth"]) == (parent, 1) and f"{parent} (1)" in c.run(observer, "cluster", "voters")[1] and parent
+
+
 def main():
     with tempfile.TemporaryDirectory() as folder:
         c = cluster(folder, NAMES)
@@ -31,14 +38,11 @@ def main():
             o = of(c, "observer")[0]
             status = eventually(lambda: (s := c.json(o, "status")) and s["ready"] and s["parent"] and s, 30) or {}
             check("the observer is ready, and says who feeds it", status.get("role") == "observer" and status.get("depth") == 1, status)
-            row = [m for m in c.json(o, "cluster", "voters") if m["name"] == o][0]
-            check("so does the list of voters", row["parent"] == status.get("parent") and row["depth"] == 1, row)
-            shown = c.run(o, "cluster", "voters")[1]
-            check("for people too", f"{status.get('parent')} (1)" in shown, shown)
+            parent = eventually(lambda: listed_parent(c, o))
+            check("so does the list of voters, also for people", parent, c.run(o, "cluster", "voters"))
             check("it writes", all(c.run(o, "journal", "append", "orders", "t", f"m{i}")[0] == 0 for i in range(5)))
             check("and has what was written", eventually(lambda: retained(c, o) == 5), retained(c, o))
             check("and takes a lock", c.run(o, "lock", "exec", "l", "--", "true")[0] == 0)
-            parent = status.get("parent")
             other = next(n for n in of(c, "voter") if n != parent)
             c.kill(parent)
             check("without its parent it is fed by another one",

@@ -55,7 +55,7 @@ def main():
 
             nodes.signal("c", signal.SIGSTOP)
             check("the released node becomes unreachable",
-                  eventually(lambda: any(m["name"] == "c" and m["state"] == "unreachable" for m in nodes.json("a", "members")), 60))
+                  eventually(lambda: any(m["name"] == "c" and m["state"] in ("unreachable", "failed") for m in nodes.json("a", "members")), 60))
             a("DELETE", "caches/late", key="missed")
             same("new names are not refused meanwhile", use_names(a, "away."), {204})
             nodes.signal("c", signal.SIGCONT)

@@ -20,15 +20,16 @@ def questions(c):
     commands = {"a": 'echo "$COTERIE_CHANNEL of $COTERIE_SENDER: $(cat)"', "b": "exit 3", "c": "sleep 100"}
     running = {n: subprocess.Popen(c.command(n, "answer", "load", "--", "sh", "-c", s)) for n, s in commands.items()}
 
-    def all_are_there():
-        return "nobody" not in {result for result, _ in asked(c, "a", "load", "", "--timeout", "200ms")[1].values()}
+    wanted = {"a": ("answered", "load of b: two\nlines"), "b": ("failed", "sh exited with 3"), "c": ("late", "no answer within 1000 ms")}
+    seen = []
+
+    def has_wanted_results():
+        """A node has another result until its command has registered, and whenever that command takes more than a second."""
+        seen.append(asked(c, "b", "load", "two\nlines", "--timeout", "1s"))
+        return seen[-1] == (1, wanted)
 
     try:
-        check("three commands answer", eventually(all_are_there))
-        status, said = asked(c, "b", "load", "two\nlines", "--timeout", "1s")
-        check("of each node there is an answer, or why not",
-              status == 1 and said == {"a": ("answered", "load of b: two\nlines"), "b": ("failed", "sh exited with 3"),
-                                       "c": ("late", "no answer within 1000 ms")}, said)
+        check("of each node there is an answer, or why not", eventually(has_wanted_results, 30), seen[-1])
         check("one node's answer stands alone", c.run("b", "ask", "load", "x", "--of", "a")[:2] == (0, "load of b: x\n"))
         status, _, errors = c.run("b", "ask", "load", "x", "--of", "nobody")
         check("a node that is not there", status == 1 and "nobody" in errors, errors)

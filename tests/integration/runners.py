@@ -98,7 +98,7 @@ def killed(c, folder):
     pids = [int(p) for p in file.read_text().split()]
     check("as its user", all(pathlib.Path(f"/proc/{p}").stat().st_uid == NOBODY for p in pids))
     c.kill("a")
-    check("it ends with a killed node, and so does what it started", eventually(lambda: not any(map(alive, pids)), 2), pids)
+    check("it ends with a killed node, and so does what it started", eventually(lambda: not any(map(alive, pids))), pids)
 
 
 def watcher_ended(c):

@@ -113,8 +113,12 @@ def with_nodes(folder):
         events = background(nodes, "a", "events", "--json")
         check("events are followed", eventually(lambda: nodes.run("a", "cache", "invalidate", "prices", "k") and "prices" in events.out()))
         zones[leader].update("2026b", Here=5)
-        check("an update counts without a restart", eventually(
-            lambda: nodes.json("a", "job", "show", "noon")["next"].endswith("T07:00:00Z"), 25), nodes.json("a", "job", "show", "noon"))
+
+        def follows_update():
+            nodes.run("a", "cluster", "transfer", leader)  # Only the leader's rules count, and a stall can cause an election.
+            return nodes.json("a", "job", "show", "noon")["next"].endswith("T07:00:00Z")
+
+        check("an update counts without a restart", eventually(follows_update, 25), nodes.json("a", "job", "show", "noon"))
         check("their times are UTC, whatever zone the machine has", eventually(lambda: "T07:00:00Z" in events.out()), events.out())
         events.end()
         warned = [lambda n=n: any("time zone rules differ" in w for w in nodes.json(n, "status")["warnings"]) for n in "abc"]

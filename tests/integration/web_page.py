@@ -305,8 +305,8 @@ def a_real_one(b):
             c.kill(leader)
             check("a kill is seen on the page", eventually(lambda: text(b, "#verdict") == f"{leader} cannot be reached", 20),
                   text(b, "#verdict"))
-            new = c.leader()
-            check("with the new leader", eventually(lambda: text(b, "#more").split("attention. ")[-1].startswith(f"{new} "), 20), (new, text(b, "#more")))
+            check("with the new leader", eventually(lambda: (new := c.leader()) not in (None, leader)
+                                                    and text(b, "#more").split("attention. ")[-1].startswith(f"{new} "), 20), (c.leader(), text(b, "#more")))
         finally:
             c.end()
 
