@@ -236,6 +236,7 @@ def log_as_json(c):
 
 
 def archive(c, folder):
+    os.environ["TMPDIR"] = str(folder)  # Other tests run `coterie debug` at the same time.
     c.run("a", "lock", "exec", "some-lock", "--", "true")
     c.run("a", "journal", "append", "orders", "t", "journal-secret")
     c.run("a", "cache", "invalidate", "prices", "key-secret")
@@ -275,7 +276,7 @@ def archive(c, folder):
     check("of one that is gone, too", status == 0 and "no node answers" in inside["README.txt"] and "node a " in inside["log.txt"]
           and any(s["from"] == "option" for s in json.loads(inside["settings.json"])), out + errors)
     unrecorded(c, folder)
-    check("no temporary file stays", not list(pathlib.Path(tempfile.gettempdir()).glob("coterie-debug-*")))
+    check("no temporary file stays", not list(folder.glob("coterie-debug-*")))
 
 
 def unrecorded(c: cluster, folder: pathlib.Path) -> None:
