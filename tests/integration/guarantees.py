@@ -5,6 +5,7 @@ import json
 import pathlib
 import shlex
 import signal
+import subprocess
 import tempfile
 import time
 from collections.abc import Callable
@@ -77,18 +78,21 @@ def descendants(c: cluster) -> None:
 
 def passive_leader(c: cluster) -> None:
     log, drain = c.folder / "stubborn", 2
-    script = f"trap 'echo TERM >>\"$0\"' TERM; echo $$ >>\"$0\"; {AWAIT_FILE}"
+    script = f"trap '' TERM; echo $$ >>\"$0\"; {AWAIT_FILE}"
     candidate = background(c, "b", "lead", "drained", "--", "sh", "-c", script, log, c.folder / "never")
     [pid] = soon(lambda: lines(log))
+    # The command may not be scheduled between SIGTERM and SIGKILL. The exit status of this process in its group records the first signal.
+    witness = subprocess.Popen(["sleep", str(TIMEOUT)], process_group=int(pid))
     began = time.monotonic()
     passivation = background(c, "b", "passivate", "--drain", f"{drain}s")
-    eventually(lambda: len(lines(log)) > 1 or not alive(pid), TIMEOUT, closely=True)
+    first_signal = -witness.wait()
     check("a leader's command gets the whole drain period", time.monotonic() - began >= drain, time.monotonic() - began)
-    check("it then gets SIGTERM, and is killed if it ignores that", soon(lambda: not alive(pid)) and lines(log) == [pid, "TERM"], lines(log))
+    killed, grace = soon(lambda: not alive(pid)), time.monotonic() - began - drain
+    check("it then gets SIGTERM, and is killed if it ignores that", first_signal == signal.SIGTERM and killed and grace > 0.5, (first_signal, killed, grace))
     passivation.process.wait(TIMEOUT)
     successor = background(c, "c", "lead", "drained", "--", "echo", "leading")
     soon(lambda: successor.out().count("leading") >= 2)  # The passive candidate would have had a turn between these terms.
-    same("a candidate on a passive node is not elected", (successor.out().count("leading") >= 2, lines(log)), (True, [pid, "TERM"]))
+    same("a candidate on a passive node is not elected", (successor.out().count("leading") >= 2, lines(log)), (True, [pid]))
     successor.end()
     candidate.end()
     c.run("b", "activate")
@@ -126,7 +130,8 @@ def unavailable_runner(c: cluster) -> None:
 def transaction_visibility(c: cluster) -> None:
     """The worker's node is paused during each commit, so it receives the entry while it catches up."""
     seen = c.folder / "seen"
-    worker_node, producer = [node for node in "abc" if node != c.leader()]
+    leader = soon(c.leader)
+    worker_node, producer = [node for node in "abc" if node != leader]
     worker = background(c, worker_node, "queue", "work", "orders", "--", "sh", "-c", f'{shlex.join(c.command(worker_node, "kv", "get", "order"))} >>"$0"', seen)
     soon(lambda: (c.json("a", "queue", "show", "orders") or {}).get("places"))
     for number in range(3):
@@ -157,18 +162,19 @@ def immediate_completion(c: cluster) -> None:
 
 
 def slow_subscriber(c: cluster) -> None:
-    publisher, node = door(c.folder / "a/api.sock"), door(c.folder / "b/api.sock")
+    """The subscribers' own node publishes, because another one would skip it while it seems unreachable."""
+    node = door(c.folder / "b/api.sock")
     slow, quick = node("GET", "messages/news"), node("GET", "messages/news")
     for subscriber in (slow, quick):
         subscriber.line(beats=True)  # The first heartbeat confirms the subscription.
     count, received = 100, []
     for _ in range(count):  # These are 6 MB, which is more than the slow subscriber's buffer and socket hold.
-        publisher("POST", "messages/news", "x" * 60_000)
+        node("POST", "messages/news", "x" * 60_000)
         received.append(quick.line()["seq"])
     same("a subscriber that does not read costs another one no message", received, list(range(1, count + 1)))
     kept = [0]
     while kept[-1] < count:  # A further message arrives once the buffer has room again.
-        publisher("POST", "messages/news", "")
+        node("POST", "messages/news", "")
         kept.append(slow.line()["seq"])
     check("a slow HTTP subscriber loses the messages that its buffer has no room for", kept[1] == 1 and count not in kept, kept)
     slow.close()
