@@ -42,12 +42,15 @@ class alone(cluster):
 def time_namespaces(folder):
     c = alone(folder)
     try:
-        check("a node", c.begin("--session-ttl", "2s"), c.log())
+        check("a node", c.begin("--session-ttl", "5s"), c.log())
         behind = -min(1000, int(time.monotonic()) - 1)  # no clock begins before zero
-        for ahead in (behind, 1000):
+        holders = {}
+        for ahead in (behind, 1000):  # Each command outlasts the TTL, so it depends on renewals.
             enter = [word.format(ahead) for word in OTHER_CLOCKS]
-            done = subprocess.run([*enter, *c.command("a", "lock", "exec", "l", "--", "sleep", "4")], capture_output=True, text=True, timeout=60)
-            check(f"a lock is held where clocks are {ahead} s off", done.returncode == 0, done)
+            holders[ahead] = subprocess.Popen([*enter, *c.command("a", "lock", "exec", f"l{ahead}", "--", "sleep", "6")], stderr=subprocess.PIPE, text=True)
+        for ahead, holder in holders.items():
+            said = holder.communicate(timeout=60)[1]
+            check(f"a lock is held where clocks are {ahead} s off", holder.returncode == 0, (holder.returncode, said))
         begun = folder / "begun"
         enter = [word.format(behind) for word in OTHER_CLOCKS]
         work = subprocess.Popen([*enter, *c.command("a", "lock", "exec", "l", "--", "sh", "-c", f"touch {begun}; exec sleep 50")],
