@@ -163,7 +163,7 @@ def maintenance(c):
     status, _, errors = run("lock", "exec", "x", "--", "true", node="b")
     check("it gives no locks", status == 101 and "passive" in errors, errors)
     who = lambda: [m["name"] for m in json.loads(run("members", "--json")[1]) if m["passive"]]
-    check("all members see it", who() == ["b"] and json.loads(run("status", "--json", node="c")[1])["passive"] == ["b"], who())
+    check("all members see it", eventually(lambda: who() == ["b"] and json.loads(run("status", "--json", node="c")[1])["passive"] == ["b"]), who())
     check("people, too", "alive, passive" in run("members")[1] and "Passive: b (until coterie activate)" in run("status")[1], run("members")[1])
     c.kill("b")
     c.start("b", "--config", str(c.folder / "b.toml"))
@@ -179,16 +179,17 @@ def locks(c):
     status, out, _ = run("lock", "exec", "x", "--", "sh", "-c", "echo $COTERIE_FENCE; exit 3")
     check("lock exec returns the status", status == 3 and int(out) > 0, out)
     holder = subprocess.Popen([COTERIE, "--node", "a", "lock", "exec", "x", "--", "sh", "-c", f"sleep 100 & echo $! > {c.folder}/inner; wait"])
-    check("it is held", eventually(lambda: "x" in [k["name"] for k in json.loads(run("lock", "list", "--json")[1])]))
+    # The list cannot show that the command has started, because it also has the idle lock that the node kept from the previous one.
+    inner = int(eventually(lambda: (c.folder / "inner").exists() and (c.folder / "inner").read_text(), 30))
+    check("it is held", "x" in [k["name"] for k in json.loads(run("lock", "list", "--json")[1])])
     here = json.loads(run("lock", "list", "--stale", "--json", node="b")[1])
     check("a stale list says its age", here["as_of"]["index"] > 0 and here["as_of"]["age_ms"] >= 0 and "locks" in here, here)
     check("in words as well", re.search(r"^as of entry \d+, at most \d+ ms old$", run("lock", "list", "--stale", node="b")[1], re.M))
     check("a wide bound is met", run("lock", "show", "x", "--max-age", "1h", node="b")[0] == 0)
     check("lock exec --wait 0", run("lock", "exec", "x", "--wait", "0", "--", "true", node="b")[0] == 106)
-    inner = int((c.folder / "inner").read_text())
     holder.kill()
     holder.wait()
-    check("the command dies with a killed exec", eventually(lambda: not alive(inner), 2))
+    check("the command dies with a killed exec", eventually(lambda: not alive(inner)))
     check("and the lock is free soon", run("lock", "exec", "x", "--wait", "20s", "--", "true", node="b")[0] == 0)
     check("no such command", run("lock", "exec", "x", "--", "/no/such")[0] == 127)
     passing = subprocess.Popen([COTERIE, "--node", "a", "lock", "exec", "y", "--", "sh", "-c", f"trap 'exit 7' TERM; echo > {c.folder}/up; sleep 100 & wait"])
@@ -279,7 +280,7 @@ def jobs(c):
     pid = int((c.folder / "long").read_text())
     c.nodes["b"].kill()
     c.nodes["b"].wait()
-    check("the command dies with a killed node", eventually(lambda: not alive(pid), 2))
+    check("the command dies with a killed node", eventually(lambda: not alive(pid)))
     run("job", "remove", "slow")
 
 

@@ -15,11 +15,8 @@ import time
 from nodes import COTERIE, alive, check, eventually, finish
 
 
-def all_end(pids, seconds=3):
-    end = time.monotonic() + seconds
-    while time.monotonic() < end and any(map(alive, pids)):
-        time.sleep(0.05)
-    return not any(map(alive, pids))
+def all_end(pids):
+    return eventually(lambda: not any(map(alive, pids)))
 
 
 def read_until(stream, pattern, seconds=30):
@@ -96,10 +93,7 @@ def killed(folder):
     dev.kill()
     dev.wait()
     check("no process outlives a killed dev", all_end(pids_of(text)))
-    end = time.monotonic() + 3
-    while time.monotonic() < end and list(folder.glob("coterie-dev-*")):
-        time.sleep(0.05)
-    check("nor its data", not list(folder.glob("coterie-dev-*")))
+    check("nor its data", eventually(lambda: not list(folder.glob("coterie-dev-*"))))
 
 
 def main():

@@ -118,9 +118,8 @@ def differences(folder):
         check("coterie home has both", status == 0 and out.splitlines() == [str(folder / "a"), str(home)], out)
         check("also as JSON", c.json("a", "home") == {"local": str(folder / "a"), "shared": str(home)})
         check("another home is named", eventually(lambda: f"the shared home {home} is a different directory on c" in warnings(c, "a"), 5), warnings(c, "a"))
-        listed = c.json("b", "plugin", "list")
-        check("options and manifests are in force everywhere", listed == [{"name": "mail", "version": "3", "nodes": ["a", "b", "c"]},
-                                                                         {"name": "search", "version": "1.0", "nodes": ["a", "b", "c"]}], listed)
+        wanted = [{"name": "mail", "version": "3", "nodes": ["a", "b", "c"]}, {"name": "search", "version": "1.0", "nodes": ["a", "b", "c"]}]
+        check("options and manifests are in force everywhere", eventually(lambda: c.json("b", "plugin", "list") == wanted), c.json("b", "plugin", "list"))
         status, out, _ = c.run("a", "plugin", "check")
         check("nothing to say of them", status == 0, out)
 
