@@ -11,6 +11,7 @@ import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
@@ -46,7 +47,8 @@ final class GuestsTest extends Fixture {
 
   @Test
   void callToAFrozenNodeTimesOutAndClosesItsConnection() throws Exception {
-    try (var c = mock.builder().sessions(false).timeout(SHORT).connect()) {
+    // After a third of the TTL, the client opens another connection to ask for the node's status.
+    try (var c = mock.builder().sessions(false).sessionTtl(LONG).timeout(SHORT).connect()) {
       var put = guest(() -> c.values().put("k", "v"));
       long descriptors = descriptors();
       failsLater("indeterminate", put.result);
@@ -74,8 +76,7 @@ final class GuestsTest extends Fixture {
     numbered.request.cut();
     var retry = mock.next();
     assertEquals(numbered.request.header("Coterie-Sequence"), retry.header("Coterie-Sequence"));
-    SUCCESS.to(retry);
-    assertEquals(1, done(numbered.result));
+    assertEquals(1, succeed(retry, numbered.result));
   }
 
   @Test
@@ -256,10 +257,19 @@ final class GuestsTest extends Fixture {
       if (isIn(thread, "selectAsGuest")) {
         return new Guest<>(thread, result, request);
       }
-      SUCCESS.to(request);
-      done(result);
+      succeed(request, result);
     }
     throw new AssertionError("the caller never waited on the socket");
+  }
+
+  /** Also responds to the call's retries, because an attempt in a session times out after 2 s. */
+  private <T> T succeed(Mock.Asked request, Future<T> result) throws Exception {
+    Mock.send(SUCCESS, request);
+    eventually(() -> {
+      Optional.ofNullable(mock.asked.poll()).ifPresent(retry -> Mock.send(SUCCESS, retry));
+      return result.isDone();
+    });
+    return done(result);
   }
 
   private static boolean isIn(Thread thread, String method) {

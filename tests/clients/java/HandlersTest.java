@@ -62,10 +62,12 @@ final class HandlersTest extends Fixture {
   void timedOutEntryShowsWhereItsHandlerWas() throws Exception {
     var queue = a.queue("overdue");
     queue.work(1, work -> {
+      // A timeout that is set in advance could pass before the handler starts.
+      queue.setControls(new QueueControls().handlerTimeout(Duration.ofMillis(1)));
       work.stop().await();
       throw new IllegalStateException("stopped");
     });
-    long id = queue.add(new QueueItem("").attempts(1).handlerTimeout(Duration.ofSeconds(2)));
+    long id = queue.add(new QueueItem("").attempts(1));
     eventually(() -> queue.entry(id).orElseThrow().state() == EntryStatus.State.DEAD);
     var attempt = queue.entry(id).orElseThrow().history().get(0);
     assertEquals(List.of("timed_out", "stopped"),
