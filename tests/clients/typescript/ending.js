@@ -88,7 +88,8 @@ await test("a handler that blocks beyond its timeout is reported", async (use) =
     for (const index of [12, 13]) await node.publish(index, { stop: ["t1"], timed_out: ["t1"] });
   });
   Object.assign(node.routes, QUEUES);
-  (await node.pending("POST session/entries")).reply({}, 14);
+  // No attempt is open if the client is just about to repeat its report.
+  node.seen("POST session/entries").at(-1).reply({}, 14);
   assert.match(warnings.map(([text]) => text).join("\n"), /^.*entry 1 of queue q timed out.*$/);
 });
 
