@@ -148,7 +148,9 @@ def test_a_release_during_another_one_does_not_report_a_broken_lock(node):
     held = acquiring.result(PATIENCE)
     first = beside(held.release)
     in_flight = node.next("DELETE session/locks")
-    node.cluster._inner._client.transport.attempt_time = 0.5
+    # This shortens only the wait for the first release, and not the attempt that follows it.
+    acquire = held._sending.acquire
+    held._sending = mock.Mock(acquire=lambda timeout: acquire(timeout=min(timeout, 0)))
     second = beside(held.release)  # Like a signal handler, it cannot wait for the first.
     node.next("DELETE session/locks").respond(committed=4, released=False)
     second.result(PATIENCE)
