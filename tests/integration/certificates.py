@@ -7,7 +7,8 @@ import signal
 import subprocess
 import tempfile
 
-from keys import check_leader_stays, leadership, new_key
+from keys import new_key
+from leader_watch import LeaderWatch
 from load import load
 from nodes import check, cluster, eventually, finish
 
@@ -74,13 +75,13 @@ def main():
             check("doctor sees the certificate", found["certificate"]["result"] == "ok" and "for a, for 36" in found["certificate"]["value"], found)
             check("and reaches the others with it", all(f["result"] == "ok" for k, f in found.items() if "seed" in k), found)
 
-            before = leadership(c)
+            leader = LeaderWatch(c)
             ours.give("b", days=20)
             check("a new certificate counts at once", eventually(lambda: "b.pem expires on" in warnings(c, "b"), 30), warnings(c, "b"))
             c.nodes["b"].send_signal(signal.SIGHUP)
             ours.give("b")
             check("and status warns no longer", eventually(lambda: "expires on" not in warnings(c, "b"), 30), warnings(c, "b"))
-            check_leader_stays(c, before)
+            leader.check_that_it_stayed()
 
             (folder / "others").mkdir()
             others = cluster(folder / "others", "de")

@@ -6,7 +6,8 @@ import subprocess
 import tempfile
 
 import nodes
-from keys import check_leader_stays, leadership, new_key, troubles
+from keys import new_key, troubles
+from leader_watch import LeaderWatch
 from load import load
 from nodes import check, cluster, eventually, finish
 from ports import free_ports
@@ -44,7 +45,7 @@ def rotation(c, work, files, control):
     c.all_ready()
     work.start()
     eventually(lambda: len(work.appended) > 5)
-    before, seen = leadership(c), troubles(c)
+    leader, seen = LeaderWatch(c), troubles(c)
 
     def goes_on():
         done = len(work.appended)
@@ -80,7 +81,7 @@ def rotation(c, work, files, control):
     check("but the new one does", gets_in(control, folder / "second.key"))
     goes_on()
     check("no node refused a message or lost a member", troubles(c) == seen, troubles(c) - seen)
-    check_leader_stays(c, before)
+    leader.check_that_it_stayed()
     warnings = c.json("a", "status")["warnings"]
     check("all is well", warnings == [], warnings)
     work.settle()

@@ -14,6 +14,7 @@ import tempfile
 import threading
 
 import nodes
+from leader_watch import LeaderWatch
 from load import load, messages
 from nodes import check, cluster, eventually, finish, skip
 from ports import free_ports
@@ -143,22 +144,8 @@ def troubles(c):
     return lost | {(n, *count) for n in "abc" for count in c.json(n, "status")["counters"].items() if count[0] in refusals}
 
 
-def leadership(c):
-    """Returns the leader, the term and the view, and how often a node has woken up late or a leader's writes have stalled."""
-    statuses = [c.json(n, "status") for n in "abc"]
-    stalls = sum(s["counters"].get(k, 0) for s in statuses for k in ("late_wakes", "pauses", "raft_stalled"))
-    return {"stalls": stalls} | {k: statuses[0][k] for k in ("leader", "term", "view_id")}
-
-
-def check_leader_stays(c, before):
-    """A stall of 300 ms is enough to cause an election, so only the view must stay if a node has reported one."""
-    after = leadership(c)
-    kept = ["view_id"] if after["stalls"] > before["stalls"] else ["leader", "term", "view_id"]
-    check("the leader stays, unless a node stalls", all(after[k] == before[k] for k in kept), (before, after))
-
-
 def rotation(c, work, paths, first):
-    before, seen = leadership(c), troubles(c)
+    leader, seen = LeaderWatch(c), troubles(c)
     second = new_key(c.folder / "second.key")
     old, new = paths["a"].read_text(), (c.folder / "second.key").read_text()
     for text, said in ((old + new, f"encrypts with the key {first}; also accepts {second}"),
@@ -173,7 +160,7 @@ def rotation(c, work, paths, first):
         check("key list shows it", eventually(lambda: listed() == dict.fromkeys("abc", said.split("key ")[1][:6])), listed())
         check("each node " + said.strip(), eventually(lambda: logged(c, said)), (c.folder / "a.log").read_text()[-600:])
     check("no node refused a message or lost a member", troubles(c) == seen, troubles(c) - seen)
-    check_leader_stays(c, before)
+    leader.check_that_it_stayed()
     paths["b"].write_text("no key at all\n")
     check("a broken file changes nothing, and is told",
           eventually(lambda: "keeps using its previous keys" in " ".join(c.json("b", "status")["warnings"])))

@@ -15,6 +15,7 @@ import threading
 import time
 
 import nodes
+from leader_watch import LeaderWatch
 from nodes import check, cluster, eventually, finish
 from ports import free_ports
 
@@ -136,23 +137,6 @@ def run_sink():
     os._exit(0)
 
 
-class stall_watch(threading.Thread):
-    """Notices when the machine stands still for long enough to cause an election. A node's own reports would not do, because
-    the flood could be their cause."""
-
-    def __init__(self):
-        super().__init__(daemon=True)
-        self.has_stalled = False
-        self.start()
-
-    def run(self):
-        last = time.monotonic()
-        while not self.has_stalled:
-            time.sleep(0.01)
-            now = time.monotonic()
-            self.has_stalled, last = now - last > 0.25, now
-
-
 def appends(c, name):
     """Milliseconds of each, and what was refused."""
     took, refused = [], []
@@ -195,11 +179,10 @@ def main():
             print("on a sink:", load.end())
             away.end()
             memory = max(resident(c, n) for n in "abc")
-            machine = stall_watch()
-            before = eventually(lambda: (s := c.json("a", "status"))["quorum"] and s)
+            leader = LeaderWatch(c, ("leader", "term"))
             load = flood(c.ports.values(), words)
             under, refused = appends(c, "a")
-            other = next(n for n in "bc" if n != before["leader"])
+            other = next(n for n in "bc" if n != leader.before["leader"])
             c.stop(other)
             c.start(other, "--key", str(folder / "key"))
             back = eventually(lambda: (c.json(other, "status") or {}).get("ready"), 30)
@@ -208,7 +191,7 @@ def main():
             after = c.json("a", "status")
             print("on the cluster:", load.end())
             check("no append failed", not refused, refused[:3])
-            check("the leader stays, unless the machine stalls", machine.has_stalled or all(after[k] == before[k] for k in ("leader", "term")), (before, after))
+            leader.check_that_it_stayed()
             check("status says that strangers come", warned, after["warnings"])
             check("and nobody joined", len(c.json("a", "members")) == 3)
             grown = max(resident(c, n) for n in "abc") - memory
