@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from nodes import eventually
 
 TIMEOUT = 90  # Only a failing scenario waits this many seconds.
+ATTEMPT_TIME = 2  # A client gives up an attempt after this many seconds of silence.
 # The libraries have different codes for a call that reached no node in time, and for a call of a closed client.
 NO_EFFECT = ("unavailable", "unreachable", "no_quorum", "timeout", "bad_answer")
 CLOSED = ("closed", "client_closed")

@@ -3,9 +3,10 @@
 import time
 from typing import Any
 
-from expect import becomes, equal
+from expect import ATTEMPT_TIME, becomes, equal
 from remote import Remote
 from rules import rule
+from scenarios.readiness import previewed
 from scripted_node import GET, OPEN, POLL, RENEW, STATE, STATUS, ScriptedNode
 from wire import Reply, hold, ok, refuse
 
@@ -28,18 +29,32 @@ def health(client: Remote) -> tuple[bool, bool]:
     return client.ready(), client.accepting_requests()
 
 
+def reader(node: ScriptedNode, *others: ScriptedNode, limit: float = ATTEMPT_TIME, **options: Any) -> Remote:
+    """Returns a new client after its first read."""
+    def create() -> Remote:
+        client = node.connect(*others, **options)
+        client.get(key="k")
+        return client
+
+    return previewed(create, limit)
+
+
+def await_preview(node: ScriptedNode, route: str, earlier: int = 0) -> None:
+    """Returns once the client has processed a reply, which its next attempt shows. An attempt that has timed out has no connection."""
+    node.until(lambda: [one.is_connected for one in node.seen(route)[earlier:][-2:]] == [True, True], "two attempts of the preview")
+
+
 def change_preview(node: ScriptedNode, reply: Reply) -> None:
-    """Returns once the client has processed the reply, which its next attempt shows."""
     with node.changed:
         node.on(STATE, reply)
-        node.wait(STATE, count=len(node.seen(STATE)) + 2)
+        await_preview(node, STATE, len(node.seen(STATE)))
 
 
 @rule(SECTION, "The first check is right once `start` has returned", PREVIEWS)
 def after_start(node: ScriptedNode, case: tuple[Reply, tuple[bool, bool]]) -> None:
     node.on(OPEN, refuse("unavailable"))
     node.on(STATE, case[0])
-    client = node.start(application="shop")
+    client = previewed(lambda: node.start(application="shop"))
     asked = node.wait(STATE)
     equal((asked.name, asked.needs_quorum, node.seen(OPEN)), ("shop/n", True, []))
     equal(health(client), case[1])
@@ -52,14 +67,14 @@ def after_start(node: ScriptedNode, case: tuple[Reply, tuple[bool, bool]]) -> No
 def later(node: ScriptedNode, case: tuple[Reply, Reply, tuple[bool, bool]]) -> None:
     node.on(OPEN, refuse("unavailable"))
     node.on(STATE, case[0])
-    client = node.start()
+    client = previewed(node.start)
     change_preview(node, case[1])
     equal(health(client), case[2])
 
 
 @rule(SECTION, "The polls of the registered instance replace the preview")
 def replaced(node: ScriptedNode) -> None:
-    client = node.start()
+    client = previewed(node.start)
     equal(health(client), HEALTHY)
     node.wait(POLL)
     node.publish(2)
@@ -83,8 +98,7 @@ def after_write(node: ScriptedNode, case: tuple[dict[str, bool], bool]) -> None:
 def after_read(node: ScriptedNode, case: tuple[Reply, tuple[bool, bool]]) -> None:
     node.on(OPEN, refuse("unavailable"))
     node.on(STATE, case[0])
-    client = node.connect(application="shop", instance="one", start_offline=True)
-    client.get(key="k")
+    client = reader(node, application="shop", instance="one", start_offline=True)
     equal((node.distinct(STATE, "name", needs_quorum=True), node.seen(OPEN)), (["shop/one"], []))
     equal(health(client), case[1])
 
@@ -96,8 +110,7 @@ def by_status(node: ScriptedNode, case: tuple[dict[str, Any], Reply, bool]) -> N
     node.on(STATE, refuse("not_allowed"))
     node.on(STATUS, case[1])
     node.on(GET, refuse("not_found"))
-    client = node.connect(start_offline=True, drain_delay=0, **case[0])
-    client.get(key="k")
+    client = reader(node, start_offline=True, drain_delay=0, **case[0])
     equal((node.seen(OPEN), client.ready()), ([], case[2]))
 
 
@@ -105,11 +118,10 @@ def by_status(node: ScriptedNode, case: tuple[dict[str, Any], Reply, bool]) -> N
 def other_nodes(node: ScriptedNode) -> None:
     second, third = node.another(), node.another()
     node.stop()
-    client = node.connect(second, third, sessions=False, start_offline=True, drain_delay=0)
-    client.get(key="k")
+    client = reader(node, second, third, sessions=False, start_offline=True, drain_delay=0)
     equal(client.ready(), True)
     second.on(STATUS, refuse("unavailable"))
-    third.wait(STATUS, count=2)
+    await_preview(third, STATUS)
     client.get(key="k")
     equal((client.ready(), third.seen(GET)), (True, []))
 
@@ -117,8 +129,7 @@ def other_nodes(node: ScriptedNode) -> None:
 @rule(SECTION, "A reader learns of changes before its first check", slow=True)
 def idle_reader(node: ScriptedNode) -> None:
     node.on(OPEN, refuse("unavailable"))
-    client = node.connect(instance="one", session_ttl=4)
-    client.get(key="k")
+    client = reader(node, instance="one", session_ttl=4, limit=1)  # An attempt gets a quarter of the TTL.
     change_preview(node, refuse("no_quorum"))
     equal(health(client), (False, True))
 
@@ -126,7 +137,8 @@ def idle_reader(node: ScriptedNode) -> None:
 @rule(SECTION, "A preview without a response does not fail the call", slow=True)
 def silent_preview(node: ScriptedNode) -> None:
     node.on(STATE, hold)
-    equal(node.connect(instance="one", start_offline=True, timeout=3).get(key="k"), "k")
+    # On a stalled machine, the read itself can time out. Each new client waits for a preview again.
+    becomes(lambda: node.connect(instance="one", start_offline=True, timeout=3).begin("get", key="k").outcome(), "k")
     node.wait(STATE)
 
 

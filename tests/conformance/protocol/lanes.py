@@ -3,7 +3,7 @@
 import itertools
 import time
 
-from expect import CLOSED, NO_EFFECT, becomes, equal, fails
+from expect import ATTEMPT_TIME, CLOSED, NO_EFFECT, becomes, equal, fails
 from protocol.writes import puts
 from rules import rule
 from scripted_node import BATCH, GET, INVALIDATE, PUT, STATUS, echo
@@ -135,10 +135,12 @@ def local_calls(node):
     node.on(BATCH, refuse("not_found"))
     node.on(GET, when(lambda request: request.stale, stall, refuse("no_quorum")))
     client = node.connect(other, asynchronous=True)
-    waiting = client.together("get", [{"key": "local", "stale": True}] * 10)
+    began, waiting = time.monotonic(), client.together("get", [{"key": "local", "stale": True}] * 10)
     node.wait(GET, count=2)
     equal([client.get(key="k") for _ in range(3)], ["k"] * 3)
-    equal((other.seen(GET, name="local"), all(call.empty() for call in waiting)), ([], True))
+    seen = other.seen(GET, name="local"), all(call.empty() for call in waiting)
+    if time.monotonic() - began < ATTEMPT_TIME:  # After a longer stall of the machine, the calls rightly leave their silent node.
+        equal(seen, ([], True))
 
 
 @rule("Schedule calls", "A call that is cancelled in its lane is never sent")

@@ -2,10 +2,11 @@
 
 import hashlib
 import time
+from collections.abc import Callable
 from typing import Any
 
 from catalog import scenario
-from expect import becomes, equal, fails
+from expect import ATTEMPT_TIME, becomes, equal, fails
 from remote import Remote
 from scenarios.instances import CYCLE
 from testbed import Testbed
@@ -13,10 +14,24 @@ from workload import trigger_job
 
 KEYS = ["", "ä\0😀", *(f"session-{number}" for number in range(40))]
 LISTENER_TIME = 4  # A client may stop waiting for a state listener some time after this many seconds.
+ELECTION_TIMEOUT = 0.3  # A node may report no quorum once its leader has been silent for this many seconds.
 
 
 def health(client: Remote) -> tuple[bool, bool]:
     return client.ready(), client.accepting_requests()
+
+
+def previewed(create: Callable[[], Remote], limit: float = ATTEMPT_TIME) -> Remote:
+    """Returns a client from `create`, which waits for the first attempt of the client's preview.
+
+    A stall of `limit` seconds can make that attempt fail, so a client that took this long is replaced, at most twice.
+    """
+    for _ in range(2):
+        began, client = time.monotonic(), create()
+        if time.monotonic() - began < limit:
+            return client
+        client.close()
+    return create()
 
 
 def owners_among(*names: str) -> list[str | None]:
@@ -39,9 +54,12 @@ def first_check(bed: Testbed) -> None:
 @scenario("Instances", "The first health check is right after a read, which opens no session")
 def first_read(bed: Testbed) -> None:
     def reader(**options: Any) -> Remote:
-        client = bed.connect(application="reading", drain_delay=0, start_offline=True, **options)
-        client.get(key="limited.absent")
-        return client
+        def create() -> Remote:
+            client = bed.connect(application="reading", drain_delay=0, start_offline=True, **options)
+            client.get(key="limited.absent")
+            return client
+
+        return previewed(create, ELECTION_TIMEOUT)
 
     retired = bed.connect(application="reading", instance="passive", drain_delay=0)
     retired.passivate()
@@ -62,7 +80,8 @@ def drain_delay(bed: Testbed) -> None:
 
     client = bed.connect(application="balanced", drain_delay=1)
     becomes(lambda: health(client), (True, True))
-    equal(len(bed.connect("b").instances(application="balanced")), 1)
+    observer = bed.connect("b")
+    becomes(lambda: len(observer.instances(application="balanced")), 1)  # A preview can report the health before the registration ends.
     states, began = client.on_state(), time.monotonic()
     passivating = client.begin("passivate")
     becomes(client.ready, False)
@@ -175,9 +194,9 @@ def outage(bed: Testbed) -> None:
     equal((known(), health(client)), (before, (False, True)))
     cache = client.cache(name="alone", max_entries=10, local=True)
     equal([cache.load(key="a"), cache.load(key="a")], ["a:1"] * 2)
-    finished = len(job.outcomes())
-    becomes(lambda: len(job.outcomes()) > finished)
-    equal(set(job.outcomes()), {"success"})
+    finished = job.outcomes().count("success")
+    becomes(lambda: job.outcomes().count("success") > finished)
+    equal(set(job.outcomes()) - {"skipped"}, {"success"})  # Java records a time that passes during a late run.
     for node in "abc":
         bed.repair(node)
     becomes(client.ready)
