@@ -57,7 +57,7 @@ def true_outcomes(bed: Testbed) -> None:
     seed = int(os.environ.get("OUTCOME_SEED", 2))
     choose, labels = random.Random(seed), map(str, itertools.count())
     relays = [Relay(bed.folder / f"outcomes-{node}.sock", bed.folder / node / "api.sock") for node in "ab"]
-    clients = [bed.connect(addresses=[relay.address for relay in relays], timeout=CALL_TIMEOUT, **options)
+    clients = [bed.connect(addresses=[relay.address for relay in relays], timeout=CALL_TIMEOUT, start_offline=True, **options)
                for options in ({}, {"session_ttl": 2}, {"sessions": False})]
     bed.connect("c").add(name=NAME, message="first")
     outcomes: dict[str, str] = {}
