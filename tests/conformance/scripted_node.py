@@ -97,7 +97,7 @@ class ScriptedNode:
         return client
 
     def on(self, route: str, *replies: Reply) -> None:
-        """Gives these replies to the route's held and future requests, in order. The last reply repeats."""
+        """Gives these replies to the route's held and future requests, in order. The last reply repeats, as does one whose client has gone."""
         with self.changed:
             self.scripts[route] = list(replies)
             for request in self.seen(route, is_held=True):
@@ -230,4 +230,4 @@ class ScriptedNode:
         elif request.needs_quorum and not self.has_quorum:
             refuse("no_quorum")(request)
         else:
-            (script.pop(0) if len(script) > 1 else script[0])(request)
+            (script.pop(0) if len(script) > 1 and not request.connection.is_abandoned() else script[0])(request)

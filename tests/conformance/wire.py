@@ -32,6 +32,13 @@ class Connection:
         except OSError:
             self.closed.set()
 
+    def is_abandoned(self) -> bool:
+        """Returns whether the client has already closed the connection, as it does when an attempt times out."""
+        try:
+            return not self.peer.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
+        except OSError as error:
+            return not isinstance(error, BlockingIOError)
+
     def write_chunk(self, data: bytes) -> None:
         self.write(b"%x\r\n%s\r\n" % (len(data), data))
 

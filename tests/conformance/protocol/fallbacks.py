@@ -22,7 +22,7 @@ def start_without_sessions(node, route, operation, **arguments):
     """Returns a worker at a cluster without sessions, and its stream."""
     node.on(OPEN, refuse("not_found"))
     node.on(route, stream(READY))
-    return node.connect(instance="one").begin(operation, **arguments).take(), node.wait(route)
+    return node.connect(instance="one").begin(operation, **arguments).take(), node.wait(route, is_connected=True)
 
 
 def upgrade(node):
@@ -116,7 +116,7 @@ def runner(node):
     equal(node.wait("PUT session/runners").name, "r")
     finish(node, run, "w.1")
     request.end()
-    equal(node.wait("POST work/jobs", count=2).local, "true")
+    equal(node.wait("POST work/jobs", is_connected=True).local, "true")
 
 
 @rule("End a fallback", "A consumer moves to its own cursor, and resumes at the first entry that it has missed", slow=True)

@@ -1,5 +1,7 @@
 """Streams, and the calls that require a quorum."""
 
+import itertools
+
 from expect import becomes, equal, fails
 from protocol.workers import READ, journal_entry
 from rules import rule
@@ -128,7 +130,7 @@ def cut_revision(node):
     node.on(GET, stream(reset, {"type": "listed", "after": 5}, {"type": "unknown"}, half, then=drop),
             stream(half, {"type": "removed", "key": "b", "revision": 6, "after": 6}, reset, then=drop), stream(reset))
     equal(node.connect().watch(prefix="").take(6), [["reset"], ["listed"], ["put", "a", "v"], ["removed", "b"], ["reset"], ["reset"]])
-    equal([request.after for request in node.seen(GET)], [None, "5", None])
+    equal([after for after, _ in itertools.groupby(request.after for request in node.seen(GET))], [None, "5", None])
 
 
 @rule("Resume a stream", "A stream that is silent for 15 seconds resumes from its position", slow=True)
