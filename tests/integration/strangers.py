@@ -15,7 +15,6 @@ import threading
 import time
 
 import nodes
-from leader_watch import LeaderWatch
 from nodes import check, cluster, eventually, finish
 from ports import free_ports
 
@@ -179,10 +178,10 @@ def main():
             print("on a sink:", load.end())
             away.end()
             memory = max(resident(c, n) for n in "abc")
-            leader = LeaderWatch(c, ("leader", "term"))
+            before = eventually(lambda: (s := c.json("a", "status"))["quorum"] and s)
             load = flood(c.ports.values(), words)
             under, refused = appends(c, "a")
-            other = next(n for n in "bc" if n != leader.before["leader"])
+            other = next(n for n in "bc" if n != before["leader"])
             c.stop(other)
             c.start(other, "--key", str(folder / "key"))
             back = eventually(lambda: (c.json(other, "status") or {}).get("ready"), 30)
@@ -191,7 +190,7 @@ def main():
             after = c.json("a", "status")
             print("on the cluster:", load.end())
             check("no append failed", not refused, refused[:3])
-            leader.check_that_it_stayed()
+            check("the leader stays", all(after[k] == before[k] for k in ("leader", "term")), (before, after))
             check("status says that strangers come", warned, after["warnings"])
             check("and nobody joined", len(c.json("a", "members")) == 3)
             grown = max(resident(c, n) for n in "abc") - memory
