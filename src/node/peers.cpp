@@ -253,6 +253,9 @@ bool node::settle_members() {
                      links.send(x.to, std::move(x.what));
                    },
                    [&](const swim::send_stream_ping& x) {
+                     // dial_members() decides which unreachable members are worth a new stream.
+                     const auto* target = members.find(x.to);
+                     if (target != nullptr && is_gone(target->state) && !links.up(x.to)) return;
                      links.learn(x.to, x.at);
                      links.send(x.to, x.what);
                    },

@@ -263,6 +263,10 @@ void membership::on_stream_ack(const stream_ack& a, const times& now) {
   observe(now);
   record* r = roster_.find(a.from);
   if (r && r->round && r->round->base == a.probe - a.probe % probe_round::ids) r->round->stream_acked = true;
+  // Without UDP, only an exchange of views carries an accusation and its refutation. After a pause, many acks arrive.
+  const auto asked = asked_.find(a.from);
+  const bool was_just_asked = asked != asked_.end() && now.steady - asked->second < options_.small_period;
+  if (r && is_accusation(r->m.state) && !was_just_asked) ask(*r, false, now);
   settle(now);
 }
 
@@ -271,6 +275,7 @@ void membership::on_stream_ack(const stream_ack& a, const times& now) {
 void membership::retry_due(record& r, const times& now) {
   if (r.m.state != member_state::unreachable || !active()) return;
   send(r.m.info.at, r.m.info.id, ping{next_probe_, r.m.info.id});
+  out_.actions.push_back(send_stream_ping{r.m.info.id, r.m.info.at, {next_probe_, r.m.info.id}});
   next_probe_ += probe_round::ids;
   r.retry = std::min(2 * r.retry, options_.retry_max);
   const auto crowd = static_cast<int>(1 + roster_.unreachable() / 64);  // spreads the pings when many are unreachable

@@ -72,7 +72,20 @@ def is_named(g, fault):
     spare = len(g.names) > 3 or fault in HARMLESS
     verdict = g.rack.run(g.other, "status", "--replaceable", "--wait", f"{30 * spare}s")
     same(f"{what}: --replaceable agrees with status", (verdict[0] == 0, bool(g.status(g.other)["may_fail"])), (spare, spare))
+    if fault is faults.blocked_udp:
+        returns_over_tcp(g)
     repair(g, what, code)
+
+
+def returns_over_tcp(g):
+    """The outage ends before it breaks the connections, because a new connection would make the nodes compare their views."""
+    def doubted(name):
+        return [m["name"] for m in g.rack.json(name, "members") if m["state"] != "alive"]
+
+    faults.isolation(g)
+    check("blocked_udp: an outage causes suspicions", eventually(lambda: doubted(g.victim) and doubted(g.leader), 60, closely=True))
+    faults.blocked_udp(g)
+    check("blocked_udp: they are refuted over TCP", eventually(lambda: not any(map(doubted, g.names)), 60), list(map(doubted, g.names)))
 
 
 def repair(g, what, code):

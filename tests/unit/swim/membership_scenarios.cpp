@@ -311,6 +311,45 @@ TEST_CASE("TCP without UDP counts as alive and warns once, naming both", "[swim]
   CHECK(w[0].log.back().find("n1") != std::string::npos);
 }
 
+TEST_CASE("a member that is reachable only by TCP is alive again after a pause", "[swim][indirect]") {
+  const std::size_t n = GENERATE(2u, 3u, 12u);
+  const duration pause = GENERATE(duration(800ms), duration(3s), duration(5min));
+  const bool sends_udp = GENERATE(true, false);
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+    CAPTURE(n, pause, sends_udp, seed);
+    network w(n, seed);
+    w.form();
+    for (std::size_t i = 1; i < n; ++i) {
+      w.no_udp.insert({i, 0});
+      if (!sends_udp) w.no_udp.insert({0, i});
+    }
+    w.run(5s);
+    w.pause(0);
+    w.run(pause);
+    const auto exchanges = w.at(1).stats().get("push_pulls");
+    w.wake(0, seed % 2 == 0);
+    w.run(1s);
+    CHECK(w.at(1).stats().get("push_pulls") - exchanges <= 5);  // Its many late acks do not each cause one.
+    CHECK(w.agreed());
+    w.clear_events();
+    w.run(30s);
+    CHECK(w.count_all(event_kind::suspect) + w.count_all(event_kind::unreachable) == 0);
+  }
+}
+
+TEST_CASE("a partition heals when only TCP works again", "[swim][indirect]") {
+  for (const std::size_t n : {2u, 3u, 12u}) {
+    CAPTURE(n);
+    network w(n, 4);
+    w.form();
+    w.partition({0});
+    w.run(60s);
+    REQUIRE(w.all_believe(0, member_state::unreachable));
+    w.no_udp = std::exchange(w.cut, {});
+    CHECK(w.run_until([&] { return w.agreed(); }, 2 * w.opts.retry_max));
+  }
+}
+
 TEST_CASE("a leave is known everywhere and stays", "[swim][leave]") {
   for (std::size_t n : {3u, 48u}) {
     network w(n, 3);
