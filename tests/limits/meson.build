@@ -9,7 +9,9 @@ test('limits_engine',
 if have_libcoterie
   host = executable('limits_host', 'host.cpp', include_directories: tests_include, dependencies: coterie_dep,
     override_options: quickly_compiled)
-  test('limits_host', host, suite: 'integration', args: ['--part', '0.1', 'locks', 'listeners', 'jobs', 'journals'], timeout: 300)
+  # Its sessions have a TTL of one second. Beside other tests, a node can wait that long for the CPU or the disk.
+  test('limits_host', host, suite: 'integration', args: ['--part', '0.1', 'locks', 'listeners', 'jobs', 'journals'], timeout: 300,
+    is_parallel: false, priority: -1)
   # Less of these: all of it takes a quarter of an hour, and 35 GiB of the disk.
   test('limits_values', host, suite: 'integration', args: ['--part', '0.01', 'keys', 'mebibytes', 'room'], timeout: 300,
     is_parallel: false, priority: -1)
