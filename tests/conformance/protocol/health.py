@@ -6,7 +6,7 @@ from typing import Any
 from expect import ATTEMPT_TIME, becomes, equal
 from remote import Remote
 from rules import rule
-from scenarios.readiness import previewed
+from scenarios.readiness import health, previewed
 from scripted_node import GET, OPEN, POLL, RENEW, STATE, STATUS, ScriptedNode
 from wire import Reply, hold, ok, refuse
 
@@ -23,10 +23,6 @@ PREVIEWS = {
 WITHOUT_STATE = {"unnamed": {}, "no sessions": {"instance": "one", "sessions": False}, "limited token": {"instance": "one"}}
 STATUSES = {label: (ok(node="n", cluster="c", ready=is_ready, state=state, quorum=quorum), is_ready) for label, state, quorum, is_ready in [
     ("active", "active", True, True), ("passive node", "passive", True, False), ("no quorum", "active", False, False)]}
-
-
-def health(client: Remote) -> tuple[bool, bool]:
-    return client.ready(), client.accepting_requests()
 
 
 def reader(node: ScriptedNode, *others: ScriptedNode, limit: float = ATTEMPT_TIME, **options: Any) -> Remote:
