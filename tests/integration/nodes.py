@@ -1,16 +1,24 @@
 """Real nodes on loopback for the integration tests: start, stop, kill, ask. Servers end by process id."""
 
+import contextlib
 import json
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 import sys
-import time
+import tempfile
 
 from ports import free_ports
+from waiting import TIMEOUT, eventually, never  # noqa: F401 (the scripts import these from here)
 
 COTERIE = os.environ["COTERIE"]
+# With this option, a script runs only its cases that depend on real time. Without it, the script runs all the others.
+TIMING = "--timing" in sys.argv
+# No pause of a busy machine outlasts these. Only a case about expiry or a timeout chooses less.
+LONG_TIMERS = {"session-ttl": "60s", "call-timeout": "60s"}
+CLI_TIMEOUT = "60s"
 results = {"passed": 0, "failed": 0, "skipped": 0}
 
 
@@ -35,18 +43,23 @@ def finish():
     sys.exit(1 if results["failed"] else 0)
 
 
-def eventually(condition, seconds=10.0, closely=False):
-    """The first true value of condition(), or its last one when the deadline has passed.
-
-    Most conditions start a process, so in a long wait it looks less often. closely: it does not, for what must never be seen or is timed.
-    """
-    began = time.monotonic()
-    while True:
-        value = condition()
-        waited = time.monotonic() - began
-        if value or waited >= seconds:
-            return value
-        time.sleep(0.05 if closely else max(0.05, min(waited / 10, 0.25, seconds - waited)))
+@contextlib.contextmanager
+def workspace(prefix="coterie-test-"):
+    """Yields the name of a temporary directory, and keeps the directory if the block raises or one of its checks fails."""
+    folder, earlier_failures = tempfile.mkdtemp(prefix=prefix), results["failed"]
+    print(f"logs: {folder}", file=sys.stderr, flush=True)  # A test that is killed at its timeout cannot print this later.
+    failed = True
+    try:
+        yield folder
+        failed = False
+    except SystemExit as stop:
+        failed = stop.code not in (None, 0, 77)
+        raise
+    finally:
+        if failed or results["failed"] > earlier_failures:
+            print(f"the test failed, and keeps its logs: {folder}", file=sys.stderr, flush=True)
+        else:
+            shutil.rmtree(folder, ignore_errors=True)
 
 
 def alive(pid):
@@ -57,7 +70,9 @@ def alive(pid):
 
 
 class cluster:
-    def __init__(self, folder, names="abc", config=None, program=None):
+    def __init__(self, folder, names="abc", config=None, program=None, timers=LONG_TIMERS):
+        """`timers` apply unless a node's options or `config` set them. With {}, the nodes have the product's defaults."""
+        self.timers = timers
         self.folder, self.config, self.nodes, self.program = pathlib.Path(folder), config, {}, program
         self.ports = dict(zip(names, free_ports(len(names))))
         self.seeds = ",".join(f"127.0.0.1:{p}" for p in self.ports.values())
@@ -77,16 +92,27 @@ class cluster:
                  "--seeds", self.seeds, "--data", str(self.folder / name), *more]
         if self.config:
             words += ["--config", str(self.config)]
+        configured = pathlib.Path(self.config).read_text(errors="replace") if self.config else ""
+        for setting, value in self.timers.items():
+            if f"--{setting}" not in more and setting not in configured:
+                words += [f"--{setting}", value]
         log = open(self.folder / f"{name}.log", "ab")
         self.nodes[name] = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.environment(name))
 
     def command(self, name, *words):
-        return [self.program or COTERIE, "--node", str(self.folder / name / "control.sock"), *words]
+        timeout = [] if "--timeout" in words else ["--timeout", CLI_TIMEOUT]
+        return [self.program or COTERIE, "--node", str(self.folder / name / "control.sock"), *timeout, *words]
 
-    def run(self, name, *words, text=None, seconds=60):
+    def run(self, name, *words, text=None, seconds=TIMEOUT):
         """Exit status, output, errors."""
         done = subprocess.run(self.command(name, *words), input=text, capture_output=True, text=True, timeout=seconds)
         return done.returncode, done.stdout, done.stderr
+
+    def must(self, name, *words, **options):
+        """Runs a command that has to succeed, such as one that prepares a check, and returns its output."""
+        status, out, errors = self.run(name, *words, **options)
+        assert status == 0, f"coterie {' '.join(map(str, words)):.200} on {name} exited with {status}: {errors.strip()}"
+        return out
 
     def json(self, name, *words):
         status, out, _ = self.run(name, *words, "--json")
@@ -99,21 +125,21 @@ class cluster:
         self.nodes[name].kill()
         self.nodes[name].wait()
 
-    def stop(self, name, seconds=20):
+    def stop(self, name, seconds=TIMEOUT):
         self.nodes[name].terminate()
         return self.nodes[name].wait(seconds)
 
-    def wait(self, count, name=None, seconds="20s"):
-        words = ["members", "--wait", str(count), "--timeout", seconds]
-        statuses = [self.run(n, *words, seconds=150)[0] for n in ([name] if name else self.running())]
-        if any(statuses):  # the logs go with the folder
-            for log in sorted(self.folder.glob("*.log")):
-                print(f"the end of {log.name}:", log.read_text(errors="replace")[-1000:], file=sys.stderr, flush=True)
-        return statuses
+    def wait(self, count, name=None):
+        """Returns True once this node, or every running node, sees `count` members, and raises otherwise."""
+        asked = [name] if name else self.running()
+        assert asked, "no node is running"
+        for n in asked:
+            self.must(n, "members", "--wait", str(count), "--timeout", f"{TIMEOUT:g}s", seconds=2 * TIMEOUT)
+        return True
 
-    def all_ready(self, names="abc", seconds=30):
-        """These have their sessions. That can be half a second after they are members."""
-        return eventually(lambda: all((self.json(n, "status") or {}).get("ready") for n in names), seconds)
+    def all_ready(self, names="abc"):
+        """Returns True once these nodes have their sessions, which can be after they are members, and raises otherwise."""
+        return eventually(lambda: all((self.json(n, "status") or {}).get("ready") for n in names))
 
     def running(self):
         return [n for n, p in self.nodes.items() if p.poll() is None]
