@@ -17,21 +17,16 @@ import static contract.Tools.nap;
 import static contract.Tools.together;
 import static contract.Tools.until;
 import static java.time.Duration.ofMillis;
-import static java.time.Duration.ofMinutes;
 import static java.time.Duration.ofSeconds;
 
 import coterie.CacheSettings;
-import coterie.CacheStats;
 import coterie.CachedReference;
-import coterie.Codec;
 import coterie.Coterie;
 import coterie.KeyedCache;
-import coterie.Value;
 import java.io.IOException;
 import java.net.StandardProtocolFamily;
 import java.net.UnixDomainSocketAddress;
 import java.nio.channels.ServerSocketChannel;
-import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -40,20 +35,17 @@ import java.util.function.Function;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
-/** The checks of caches and settings. */
+/** The checks of caches. */
 final class CacheChecks {
   private CacheChecks() { }
 
   static void run() {
     check("a cache loads a key once, expires it and is bounded", CacheChecks::loading);
     check("a reset reaches every cached reference", CacheChecks::references);
-    check("a changed setting reaches other instances", CacheChecks::config);
     check("differing cache settings are reported", CacheChecks::differences);
     check("a cache's name has one value type", CacheChecks::types);
     check("the compiler checks the codecs of a cache", CacheChecks::serializers);
-    check("a cache expires, refreshes and evicts", CacheChecks::limits);
-    check("a cache copies values of the same schema", CacheChecks::copies);
-    check("a cache can be flushed and counts its reads", CacheChecks::flushing);
+    check("a cache expires and evicts", CacheChecks::limits);
     check("a local cache causes no traffic", CacheChecks::local);
     check("a reloaded plugin gets new caches", CacheChecks::reloading);
   }
@@ -119,21 +111,6 @@ final class CacheChecks {
     need(until(2100, () -> roles.get(1).get() == later), "stale for over 2 s beside a frozen node");
   }
 
-  private static void config() throws Exception {
-    Codec<Duration> codec = Codec.text(0, Duration::toString, Duration::parse);
-    var writer = use(host(0).config("timeout", ofSeconds(1), codec));
-    var reader = use(host(1).config("timeout", ofSeconds(1), codec));
-    need(reader.get().equals(ofSeconds(1)), "not the initial value");
-    writer.set(ofMinutes(5));
-    need(until(2000, () -> reader.get().equals(ofMinutes(5))), "not visible within 2 s");
-    var theme = b().caches().getCachedReference("theme",
-        () -> b().values().get("theme").map(Value::text).orElse(""));
-    theme.get();
-    a().values().put("theme", "dark");
-    a().caches().invalidateAll("theme");
-    need(until(2000, () -> theme.get().equals("dark")), "not visible through a reference");
-  }
-
   private static void differences() throws Exception {
     var small = use(a().caches().getCache("differ", counter(), new CacheSettings().maxEntries(5)));
     var large = use(b().caches().getCache("differ", counter(), new CacheSettings().maxEntries(9)));
@@ -181,41 +158,9 @@ final class CacheChecks {
         .getCache("written", counter(), new CacheSettings().expireAfterWrite(ofMillis(600))));
     need(expiring.get("k").equals(expiring.get("k")) && until(1000, () -> expiring.get("k") == 2),
         "no expiry after write");
-    var refreshed = use(a().caches()
-        .getCache("refreshed", counter(), new CacheSettings().refreshAfterWrite(ofMillis(300))));
-    refreshed.get("k");
-    Thread.sleep(400);
-    need(refreshed.get("k") == 1 && until(1000, () -> refreshed.get("k") == 2)
-        && refreshed.stats().misses() == 1, "no refresh in the background");
     var small = use(a().caches().getCache("small", counter(), new CacheSettings().maxEntries(2)));
     need(Stream.of("a", "b", "a", "c", "a", "b").map(small::get).toList()
         .equals(List.of(1, 2, 1, 3, 1, 4)), "the size limit is ignored");
-  }
-
-  private static void copies() throws Exception {
-    var caches = IntStream.range(0, 3).mapToObj(i -> {
-      Codec<String> codec = Codec.text(i == 2 ? 8 : 7, text -> text, text -> text);
-      return use(ALL.get(i).caches().<String>getCache("copied", key -> "loaded",
-          new CacheSettings().synchronous().replicateViaCopy(codec)));
-    }).toList();
-    for (int i = 0; i < 20; i++) {
-      caches.get(0).put("k", "put " + i);
-      var seen = caches.stream().map(cache -> cache.get("k")).toList();
-      need(seen.equals(List.of("put " + i, "put " + i, "loaded")), "after a put: " + seen);
-      caches.get(0).remove("k");
-      need(caches.get(1).get("k").equals("loaded"), "a synchronous removal has not arrived");
-    }
-  }
-
-  private static void flushing() {
-    var plain = use(a().caches().getCache("flushed", counter()));
-    var kept = use(a().caches()
-        .getCache("kept", counter(), new CacheSettings().flushable(false).statistics(false)));
-    List.of(plain, kept, plain, kept).forEach(cache -> cache.get("k"));
-    a().caches().flushAll();
-    need(plain.get("k") == 2 && kept.get("k") == 1, "flushable is ignored");
-    need(plain.stats().hits() == 1 && plain.stats().misses() == 2 && plain.stats().loads() == 2
-        && kept.stats().equals(new CacheStats(0, 0, 0, 0, 0, 0, 0, 0)), "wrong statistics");
   }
 
   // Crowd has only local caches. The socket stands in for a node, and must stay unused.
@@ -236,10 +181,6 @@ final class CacheChecks {
       }
       need(socket.accept() == null, "a local cache causes traffic");
     }
-    var own = use(a().caches().getCache("local", counter(), new CacheSettings().local()));
-    own.get("k");
-    b().caches().invalidateAndWait("local", "k");
-    need(own.get("k") == 1, "a local cache receives invalidations");
   }
 
   private static void reloading() throws Exception {

@@ -14,7 +14,7 @@ import java.io.BufferedReader;
 import java.io.File;
 import java.util.concurrent.TimeUnit;
 
-/** A guest in a JVM of its own, which a check can kill or freeze. */
+/** A guest in a JVM of its own, to which a check can send signals. */
 record Child(Process process, BufferedReader output) {
   /** Starts the guest with this name in one of the modes of main(), and waits until it is ready. */
   static Child spawn(String mode, String name) throws Exception {
@@ -42,14 +42,6 @@ record Child(Process process, BufferedReader output) {
     var me = Cluster.guest(arguments[1]).set("bind", arguments[2])
         .set("wait-for-stop", mode.equals("container") ? true : null).start();
     switch (mode) {
-      case "hold" -> {
-        me.lockService().getLockForName(arguments[1]).lock();
-        System.out.println("ready");
-        System.in.read();
-        me.close();
-        System.out.println("closed");
-        return;
-      }
       case "container" -> POOL.execute(() -> workUnderLock(me));
       case "read" -> {
         System.out.println("ready");
@@ -65,14 +57,6 @@ record Child(Process process, BufferedReader output) {
         Runtime.getRuntime().halt(1);
         return null;
       });
-      case "work" -> {
-        System.out.println("ready");
-        me.queue("work").work(1, work -> {
-          System.out.println(work.entry().fence());
-          Thread.sleep(60_000);
-          return null;
-        });
-      }
       default -> workDuringExit(me);
     }
     Thread.sleep(60_000);

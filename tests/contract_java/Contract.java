@@ -8,6 +8,7 @@ import java.util.stream.Stream;
  * Checks what the clustering guides of Jira, Crowd and Confluence promise to a plugin, through the
  * public Java client alone. A "node" of those guides is an application instance here. A comment
  * names the guide's example that a check follows. The checks share one cluster, in this order.
+ * Behaviour that all clients share is tested in tests/conformance.
  */
 public final class Contract {
   private Contract() { }
@@ -27,7 +28,6 @@ public final class Contract {
       LifecycleChecks.run();
       HomeChecks.run();
       QueueChecks.run();
-      ValueChecks.run();
       runSlowChecks();
       Cluster.removeGuests();
       TopologyChecks.run();
@@ -45,7 +45,7 @@ public final class Contract {
     exit(Checks.report() ? 0 : 1);
   }
 
-  /** These checks mostly wait for a TTL, a drain or a restart, so they overlap. */
+  /** These checks mostly wait for a drain or a restart, so they overlap. */
   private static void runSlowChecks() throws Exception {
     concurrently(Stream.of(LockChecks.slowChecks(), LifecycleChecks.slowChecks())
         .flatMap(List::stream).toList());

@@ -12,7 +12,6 @@ import static contract.Cluster.endpoint;
 import static contract.Cluster.host;
 import static contract.Cluster.neighbour;
 import static contract.Tools.beside;
-import static contract.Tools.fails;
 import static contract.Tools.together;
 import static contract.Tools.tryOnce;
 
@@ -87,11 +86,5 @@ final class HomeChecks {
     } while (!writers.isDone());
     writers.get();
     need(List.of(read.getParent().toFile().list()).equals(List.of("logo")), "files are left");
-    var bytes = Files.readAllBytes(read);
-    bytes[bytes.length / 2] ^= 1;
-    for (var damaged : List.of(bytes, Arrays.copyOf(bytes, 1000))) {
-      Files.write(read, damaged);
-      need(fails(() -> AtomicFiles.atomicRead(read)).equals("bad_argument"), "damage is accepted");
-    }
   }
 }

@@ -47,7 +47,6 @@ final class JournalChecks {
     check("a shutdown hook keeps cursors and passivity", JournalChecks::exit);
     check("a new instance reads an expired journal", JournalChecks::retention);
     check("each machine has its own journal cursor", JournalChecks::defaultOptions);
-    check("a journal entry is visible after a wait", JournalChecks::visibility);
   }
 
   // This follows Confluence's batch loop.
@@ -188,17 +187,5 @@ final class JournalChecks {
         "instances with default options get " + counts + " of 10 journal entries");
     limitation(drain(neighbour(), "plain").size() == 10, "two clients on one machine are one"
         + " instance unless they are named, so they get 10 and 0 of 10 journal entries");
-  }
-
-  private static void visibility() {
-    long last = 0;
-    for (int i = 0; i < 300; i++) {
-      long id = host(i % 3).journals().enqueue("visible", "", "");
-      var reader = host((i + 1) % 3);
-      need(reader.journals().waitVisible("visible", ofSeconds(5))
-          && reader.journal("visible").read(last, 1).entries().size() == 1,
-          "an acknowledged entry is not readable");
-      last = id;
-    }
   }
 }

@@ -27,9 +27,6 @@ import static java.time.Duration.ofSeconds;
 import coterie.Instance;
 import coterie.JobConfig;
 import coterie.Result;
-import java.net.InetAddress;
-import java.net.ServerSocket;
-import java.net.Socket;
 import java.time.Instant;
 import java.util.List;
 import java.util.concurrent.Callable;
@@ -52,7 +49,6 @@ final class LifecycleChecks {
   static List<Runnable> slowChecks() {
     return List.of(
         () -> check("a passivation stops a run", LifecycleChecks::stoppedRun),
-        () -> check("a passivation aborts a hung run", LifecycleChecks::hungRun),
         () -> check("a passivation drains a lock", LifecycleChecks::heldLock),
         () -> check("a passive instance restarts passive", LifecycleChecks::restart));
   }
@@ -152,25 +148,6 @@ final class LifecycleChecks {
     me.instance().passivate();
     need(stopped.getCount() == 0 && until(2000, () -> outcomes("drains").equals(List.of("lost"))),
         "the run was not stopped: " + outcomes("drains"));
-  }
-
-  // A socket read ignores both the stop signal and interrupts.
-  private static void hungRun() throws Exception {
-    var me = join("hangs");
-    var silent = use(new ServerSocket(0, 1, InetAddress.getLoopbackAddress()));
-    var socket = use(new Socket(silent.getInetAddress(), silent.getLocalPort()));
-    var hung = new AtomicInteger();
-    me.scheduler().registerJobRunner("hangs", run -> {
-      hung.incrementAndGet();
-      return Result.done("" + socket.getInputStream().read());
-    });
-    schedule("hangs", job("hangs").every(ofSeconds(1)));
-    need(until(5000, () -> hung.get() == 1), "the first run does not start");
-    var elsewhere = new AtomicInteger();
-    use(b().scheduler().registerJobRunner("hangs", counting(elsewhere)));
-    me.instance().passivate();
-    need(until(5000, () -> outcomes("hangs").contains("aborted") && elsewhere.get() > 0)
-        && hung.get() == 1, "a hung run blocks its job after a passivation: " + outcomes("hangs"));
   }
 
   private static void heldLock() throws Exception {

@@ -6,7 +6,6 @@ import static contract.Checks.limitation;
 import static contract.Checks.need;
 import static contract.Checks.use;
 import static contract.Cluster.ALL;
-import static contract.Cluster.ROOT;
 import static contract.Cluster.a;
 import static contract.Cluster.awaitReady;
 import static contract.Cluster.b;
@@ -39,10 +38,7 @@ import coterie.Coterie;
 import coterie.Journal;
 import coterie.Member;
 import coterie.Result;
-import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
@@ -65,7 +61,6 @@ final class OutageChecks {
     check("locks and runs stay unique when leaders fail", OutageChecks::leaderFailures);
     check("a minority reads, but refuses writes", OutageChecks::minority);
     check("jobs and journals survive a crash of all nodes", OutageChecks::totalCrash);
-    check("consumers start over after a lost disk", OutageChecks::lostDisk);
   }
 
   /** All three applications must have stopped before this check. */
@@ -234,35 +229,5 @@ final class OutageChecks {
           && drain(host(i), "durable").size() == 1,
           "application " + i + " is not a working peer among the voters " + voters);
     }
-  }
-
-  /** Starts to copy the journal's messages into a file in c()'s data directory, and returns it. */
-  private static Path feedIndex() throws IOException {
-    var index = Files.createFile(c().dataDirectory("caches").resolve("index"));
-    use(c().journal("pages").process("search", 100, entries -> {
-      Files.write(index, entries.stream().map(Journal.Entry::message).toList(),
-          StandardOpenOption.APPEND);
-      return Result.done();
-    }));
-    return index;
-  }
-
-  private static void lostDisk() throws Exception {
-    for (int i = 0; i < 20; i++) {
-      a().journal("pages").append("page", "" + i);
-    }
-    var index = feedIndex();
-    need(until(5000, () -> Files.readAllLines(index).size() == 20
-        && c().journal("pages").count("search") == 0) && drain(c(), "pages").size() == 20,
-        "the index was not built");
-    c().close();
-    Files.move(ROOT.resolve("n2"), ROOT.resolve("lost disk"));
-    start(2);
-    feedIndex();
-    a().journal("pages").append("page", "new");
-    until(30_000, () -> Files.readAllLines(index).contains("new"));
-    var counts = List.of(Files.readAllLines(index).size(), drain(c(), "pages").size());
-    need(counts.equals(List.of(21, 21)),
-        "after a lost disk, two consumers get " + counts + " of 21 retained entries");
   }
 }

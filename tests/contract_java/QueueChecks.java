@@ -19,29 +19,14 @@ import coterie.QueueOptions;
 import coterie.Result;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.TimeUnit;
 
 /** The checks of work queues. */
 final class QueueChecks {
   private QueueChecks() { }
 
   static void run() {
-    check("a queue entry has one worker at a time", QueueChecks::oneWorker);
     check("a queue delays, deduplicates and retries", QueueChecks::retries);
     check("a queue keeps a group's order and its limit", QueueChecks::groups);
-  }
-
-  private static void oneWorker() throws Exception {
-    a().queue("work").add("x");
-    var child = Child.spawn("work", "works");
-    long fence = Long.parseLong(child.line());
-    var fences = new LinkedBlockingQueue<Long>();
-    use(b().queue("work").work(1, work -> Result.done("" + fences.add(work.entry().fence()))));
-    need(fences.poll(500, TimeUnit.MILLISECONDS) == null, "two workers at once");
-    child.send("KILL");
-    var second = fences.poll(4, TimeUnit.SECONDS);
-    need(second != null && second > fence, "not delivered within the lease");
   }
 
   private static void retries() throws Exception {

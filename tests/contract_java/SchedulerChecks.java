@@ -9,7 +9,6 @@ import static contract.Cluster.ALL;
 import static contract.Cluster.a;
 import static contract.Cluster.b;
 import static contract.Cluster.c;
-import static contract.Cluster.host;
 import static contract.Cluster.neighbour;
 import static contract.Cluster.outcomes;
 import static contract.Cluster.schedule;
@@ -61,7 +60,6 @@ final class SchedulerChecks {
     check("a job's parameters arrive unchanged", SchedulerChecks::parameters);
     check("job parameters have simple types", SchedulerChecks::parameterTypes);
     check("a job's history has outcomes and messages", SchedulerChecks::history);
-    check("a running job names its instance", SchedulerChecks::owner);
     check("a job follows its overlap policy", SchedulerChecks::overlap);
     check("replacing a job skips and repeats no run", SchedulerChecks::replacement);
     check("a local job belongs to one client", SchedulerChecks::localJobs);
@@ -217,22 +215,6 @@ final class SchedulerChecks {
         one -> one.id().equals("bad") && one.last().isPresent() && one.lastOutcome().isPresent()),
         "not listed");
     also(good.instance().equals(Optional.of("default/n1")), "run by " + good.instance());
-  }
-
-  private static void owner() throws Exception {
-    var started = new CountDownLatch(1);
-    var mayEnd = new CountDownLatch(1);
-    use(host(1).scheduler().registerJobRunner("owned", run -> {
-      started.countDown();
-      mayEnd.await();
-      return Result.done();
-    }));
-    use(mayEnd::countDown);
-    schedule("owned", job("owned").at(Instant.now()));
-    need(started.await(5, TimeUnit.SECONDS), "did not run");
-    var listed = host(2).scheduler().getJobsByJobRunnerKey("owned").findAny().get();
-    need(listed.instance().equals(Optional.of("default/n1")) && listed.owner().isPresent(),
-        "a running job is listed with " + listed.instance() + " and " + listed.owner());
   }
 
   private static void overlap() throws Exception {

@@ -22,44 +22,17 @@ import coterie.Plugins;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.stream.IntStream;
 
-/** The checks of the owners of keys, joining applications and their plugins. */
+/** The checks of joining applications and their plugins. */
 final class TopologyChecks {
   private TopologyChecks() { }
 
   static void run() {
-    check("instances agree on the owners of keys", TopologyChecks::owners);
     check("an instance joins under load", TopologyChecks::joining);
     check("differing plugins are reported", TopologyChecks::plugins);
     check("a node with other plugins can stay passive", TopologyChecks::refusal);
-  }
-
-  private static List<String> ownersAt(int index) {
-    return IntStream.range(0, 300)
-        .mapToObj(i -> host(index).instance().ownerOf("session " + i).orElse("")).toList();
-  }
-
-  // This follows the guides' sticky sessions.
-  private static void owners() throws Exception {
-    together(3, TopologyChecks::ownersAt);
-    need(until(2000, () -> Set.copyOf(ownersAt(0)).equals(Set.of("n0", "n1", "n2"))
-        && ownersAt(1).equals(ownersAt(0)) && ownersAt(2).equals(ownersAt(0))),
-        "the instances disagree, or one of them owns nothing");
-    var before = ownersAt(0);
-    use(host(1).instance()::activate);
-    host(1).instance().passivate();
-    need(until(1000, () -> !ownersAt(0).contains("n1") && ownersAt(1).equals(ownersAt(0))),
-        "a passive instance owns keys");
-    var after = ownersAt(0);
-    need(IntStream.range(0, before.size())
-        .allMatch(i -> before.get(i).equals("n1") || before.get(i).equals(after.get(i))),
-        "the keys of other instances move");
-    host(1).instance().activate();
-    need(until(1000, () -> ownersAt(2).equals(before)), "the keys do not return");
   }
 
   private static void joining() throws Exception {

@@ -57,6 +57,7 @@ final class JobsTest extends Fixture {
     eventually(() -> jobs.getJobsByJobRunnerKey("r").allMatch(Scheduler.Job::runnable));
     jobs.runNow(ODD);
     assertEquals(parameters, next(runs).parameters());
+    assertTrue(jobs.getJobsByJobRunnerKey("r").findAny().orElseThrow().owner().isPresent());
     assertEquals(1, jobs.cancelRuns(ODD));
     eventually(() -> jobs.history(ODD, 1).get(0).message().endsWith("stopped"));
     b.scheduler().unregisterJobRunner("r");

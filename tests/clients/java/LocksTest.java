@@ -74,6 +74,7 @@ final class LocksTest extends Fixture {
     var lock = a.lockService().getLockForName("t");
     lock.lock();
     assertTrue(a.lockService().getLockForName("t").tryLock() && lock.isHeldByCurrentThread());
+    assertEquals(a.lockInfo("t").holders().get(0).fence(), lock.hold().fence());
     lock.unlock();
     assertFalse(done(beside(lock::tryLock)).booleanValue());
     assertFalse(b.lockService().getLockForName("t").tryLock(10, TimeUnit.MILLISECONDS));
