@@ -1,13 +1,26 @@
 """The HTTP API of a node for the integration tests. Each request, answer and line is held against the node's OpenAPI
 document: a member that is not described fails as one that is missing does."""
 
+import contextlib
 import http.client
 import json
 import re
 import socket
 import urllib.parse
 
+from waiting import eventually
+
 TYPES = {"string": str, "integer": int, "number": (int, float), "boolean": bool, "object": dict, "array": list, "null": type(None)}
+
+
+def monitoring(port, path, method="GET", headers=None):
+    """Returns the status, text and headers of a page of `--http`. The node waits only a second for its own loop, which a pause outlasts."""
+    def fetch():
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+            connection.request(method, path, headers=headers or {})
+            response = connection.getresponse()
+            return response.status, response.read().decode(), dict(response.getheaders())
+    return eventually(fetch, lambda page: page[1] != "the node does not answer\n")
 
 
 class over_socket(http.client.HTTPConnection):
@@ -84,6 +97,9 @@ class answer:
                 self.body = described.hold(json.loads(self.body), self.schema)
         self.close()
 
+    def __repr__(self):
+        return f"{self.status} {self.body!r:.500}"
+
     @property
     def code(self):
         return self.body["code"] if self.status >= 400 else None
@@ -139,6 +155,16 @@ class door:
             if isinstance(body, dict):
                 door.described.hold(body, operation["requestBody"]["content"]["application/json"]["schema"])
         return got
+
+    def must(self, method, path, *arguments, **options):
+        """Sends a request that has to succeed, such as one that prepares a check."""
+        got = self(method, path, *arguments, **options)
+        assert got.status < 400, f"{method} {path} failed with {got}"
+        return got
+
+    def with_quorum(self, *arguments, **options):
+        """Waits for the end of an election, for the few requests that the node refuses instead of delaying them."""
+        return eventually(lambda: self(*arguments, **options), lambda got: got.code != "no_quorum")
 
     def raw(self, text):
         """All that is answered to these bytes, until the node closes."""

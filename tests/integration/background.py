@@ -2,6 +2,8 @@
 
 import subprocess
 
+from waiting import TIMEOUT
+
 
 class background:
     def __init__(self, c, name, *words):
@@ -19,5 +21,5 @@ class background:
     def end(self):
         """Its status after SIGTERM, as a shell has it."""
         self.process.terminate()
-        status = self.process.wait(30)
+        status = self.process.wait(TIMEOUT)
         return status if status >= 0 else 128 - status

@@ -54,11 +54,5 @@ def look(c, fact, name):
 def still_hold(c, what, facts, name=None):
     """By the node that was asked then, or by this one."""
     for fact in facts:
-        said = {}
-
-        def holds():
-            good, said["now"] = look(c, fact, name or fact["node"])
-            return good
-
-        good = eventually(holds, 20)
-        check(f"{what}: {name or fact['node']} answers as before: {' '.join(words_of(fact)[:5])}", good, str(said["now"])[:2000])
+        check(f"{what}: {name or fact['node']} answers as before: {' '.join(words_of(fact)[:5])}",
+              eventually(lambda: look(c, fact, name or fact["node"]), lambda seen: seen[0]))

@@ -2,7 +2,7 @@
 
 import threading
 
-from nodes import check, eventually
+from nodes import TIMEOUT, check, eventually
 
 
 class load(threading.Thread):
@@ -19,7 +19,7 @@ class load(threading.Thread):
         """As a load balancer does: no call goes there any more, and those under way have ended. Calls to the others go on."""
         with self.moved:
             self.away = name
-            self.moved.wait_for(lambda: self.at != name, 120)
+            assert self.moved.wait_for(lambda: self.at != name, TIMEOUT), f"a call to {name} has not ended"
 
     def ask(self, *words):
         status, out, err = self.c.run(self.at, *words)
@@ -46,11 +46,11 @@ class load(threading.Thread):
         """Ends it. Nothing was refused, and every node has all that was acknowledged, in one order."""
         check("the work went on to the end", self.is_alive())
         self.over.set()
-        self.join(60)
+        self.join()
         check(f"none of {len(self.appended)} appends and {len(self.fences)} locks failed", not self.refused, self.refused[:3])
         check("fences rose", self.fences and self.fences == sorted(set(self.fences)), self.fences[-20:])
         for n in self.names:
-            seen = eventually(lambda: messages(self.c, n) if set(self.appended) <= set(messages(self.c, n)) else None)
+            seen = eventually(lambda: messages(self.c, n), set(self.appended).issubset)
             check(f"{n} has every acknowledged append, in one order", seen and seen == messages(self.c, self.names[0]), n)
 
 

@@ -3,12 +3,12 @@
 import secrets
 
 from api import door
-from nodes import check, same
+from nodes import check, eventually, same
 
 
 class session:
     def __init__(self, node, **fields):
-        self.opened = node("POST", "sessions", {"key": secrets.token_hex(16), "ttl_ms": 600_000, **fields}).body
+        self.opened = node.must("POST", "sessions", {"key": secrets.token_hex(16), "ttl_ms": 600_000, **fields}).body
         self.header, self.seq, self.state = {"Coterie-Session": self.opened["handle"]}, 0, {"index": 0, "tickets": []}
 
     def repeat(self, node, method, path, body=None, **options):
@@ -19,16 +19,18 @@ class session:
         return self.repeat(*arguments, **options)
 
     def renew(self, node):
-        return node("POST", "session/renew", {}, self.header)
+        return node.with_quorum("POST", "session/renew", {}, self.header)
+
+    def poll(self, node):
+        body = {"after": self.state["index"], "known": self.state["tickets"], "wait_ms": 1000}
+        got = eventually(lambda: node("POST", "session/poll", body, self.header), lambda got: got.code not in ("no_quorum", "unavailable"))
+        assert got.status == 200, got
+        self.state = got.body
+        return self.state
 
     def poll_until(self, node, condition):
-        for _ in range(60):
-            self.renew(node)
-            body = {"after": self.state["index"], "known": self.state["tickets"], "wait_ms": 1000}
-            self.state = node("POST", "session/poll", body, self.header).body
-            if found := condition(self.state):
-                return found
-        raise AssertionError(f"the session's state stays {self.state}")
+        assert (renewal := self.renew(node)).status == 200, renewal
+        return condition(eventually(lambda: self.poll(node), condition))
 
     def close(self, node):
         return node("POST", "session/close", {"started": []}, self.header)
@@ -47,35 +49,35 @@ def writes_and_locks(a, b):
     same("the lock lists that waiter", [(w["node"], w["shared"]) for w in a("GET", "locks/s.lock").body["waiting"]], [("b", False)])
     same("the lock is released at another node", first.write(b, "DELETE", "session/locks/s.lock", request=first.seq).body, {"released": True})
     check("the waiter learns of its grant", int(second.poll_until(a, lambda s: s["locks"][0]["fence"])) > int(fence))
-    second.write(a, "PUT", "values/session/alive", "1", ephemeral=True)
+    second.write(a.must, "PUT", "values/session/alive", "1", ephemeral=True)
     same("an ephemeral key ends with its session", [b("GET", "values/session/alive").status, second.close(b).status, a("GET", "values/session/alive").status],
          [200, 204, 404])
     same("a closed session is not renewed", second.renew(a).code, "session_ended")
     guessed = {"Coterie-Session": f"{first.opened['id']}.{'0' * 32}"}
-    same("the public id alone gives no access", a("POST", "session/renew", {}, guessed).code, "session_ended")
+    same("the public id alone gives no access", a.with_quorum("POST", "session/renew", {}, guessed).code, "session_ended")
     same("a revoked session is not renewed", [b("DELETE", f"sessions/{first.opened['id']}").status, first.renew(b).code], [204, "session_ended"])
 
 
 def deliveries(a, b):
     worker, large = session(a), "x" * 500_000
-    b("POST", "queues/session-mail", large)
-    worker.write(a, "PUT", "session/queues/session-mail", concurrency=1)
+    b.must("POST", "queues/session-mail", large)
+    worker.write(a.must, "PUT", "session/queues/session-mail", concurrency=1)
     delivery, = worker.poll_until(b, lambda s: s["work"])
     check("a large entry is delivered by another node", delivery["entry"]["message"] == large)
-    worker.write(a, "POST", "session/entries/session-mail", {"results": [{"ticket": delivery["ticket"], "what": "done"}]})
+    worker.write(a.must, "POST", "session/entries/session-mail", {"results": [{"ticket": delivery["ticket"], "what": "done"}]})
     same("its result is committed", b("GET", "queues/session-mail").body["totals"]["done"], 1)
 
-    worker.write(b, "PUT", "session/runners/s.runner")
-    a("PUT", "jobs/s.job", {"runner": "s.runner", "at": "2099-01-01T00:00:00Z"})
-    a("POST", "runs/s.job")
+    worker.write(b.must, "PUT", "session/runners/s.runner")
+    a.must("PUT", "jobs/s.job", {"runner": "s.runner", "at": "2099-01-01T00:00:00Z"})
+    a.must("POST", "runs/s.job")
     delivery, = worker.poll_until(a, lambda s: s["work"])
-    b("DELETE", "runs/s.job")
+    b.must("DELETE", "runs/s.job")
     same("a renewal reports a cancelled run", worker.renew(a).body["stop"], [delivery["ticket"]])
-    worker.write(b, "POST", "session/runs", {"ticket": delivery["ticket"], "job": "s.job", "what": "reject", "stopped": True})
+    worker.write(b.must, "POST", "session/runs", {"ticket": delivery["ticket"], "job": "s.job", "what": "reject", "stopped": True})
     same("the run is recorded", [r["outcome"] for r in a("GET", "runs/s.job").body["items"]], ["aborted"])
-    worker.write(a, "DELETE", "session/runners/s.runner")
+    worker.write(a.must, "DELETE", "session/runners/s.runner")
     same("the runner is unregistered", b("POST", "runs/s.job").code, "no_runner")
-    worker.close(a)
+    worker.close(a.must)
 
 
 def instances(a, b):
@@ -86,15 +88,15 @@ def instances(a, b):
     same("it reports a new instance", [(i["instance"], i["address"]) for i in watch.line()["items"]], [("one", "10.0.0.1:80")])
     last, = a("POST", "journals/s.pages", "page").body["ids"]
     same("a new cursor starts at 0", one.write(a, "POST", "session/cursors/s.pages").body["position"], 0)
-    one.write(b, "PUT", "session/cursors/s.pages", position="now")
-    b("PATCH", "instances/wiki/one", {"passive": True})
-    one.close(a)
+    one.write(b.must, "PUT", "session/cursors/s.pages", position="now")
+    b.must("PATCH", "instances/wiki/one", {"passive": True})
+    one.close(a.must)
     again = session(b, **names)
     same("the cursor and the passive state outlive the session",
          [a("GET", "session/cursors/s.pages", None, again.header).body["position"], again.write(a, "POST", "session/locks/s.x").code], [last, "passive"])
-    again.write(a, "PATCH", "session", {"passive": False})
+    again.write(a.must, "PATCH", "session", {"passive": False})
     same("an instance activates itself", [i["state"] for i in b("GET", "instances", application="wiki").body["items"]], ["active"])
-    again.close(b)
+    again.close(b.must)
     watch.close()
 
 
@@ -102,27 +104,22 @@ def without_a_session(a, b):
     listener = a("GET", "messages/s.news", client="me", remote=True)
     listener.line(beats=True)
     for sender in ("me", "neighbour"):
-        a("POST", "messages/s.news", sender, client=sender)
+        a.must("POST", "messages/s.news", sender, client=sender)
     same("only the client's own message is omitted", [listener.line()["type"], listener.line()["body"]], ["omitted", "neighbour"])
     listener.close()
 
-    leases = []
-    for _ in range(100):
-        got = a("POST", "leases/caches/s.users", {"leases": leases}).body
-        if got["invalidated"]:
-            break
-        leases = [{"lease": got["lease"], "position": got["position"]}] if got["lease"] else []
-        b("DELETE", "caches/s.users", key="ann")
-    same("a cache lease brings invalidations", got["invalidated"][:1], [{"key": "ann"}])
-    held, written = [], []
-    for _ in range(100):
-        got = a("POST", "leases/caches/s.near", {"leases": held, "prefix": "s.near/"}).body
-        if written := got["invalidated"]:
-            break
-        held = [{"lease": got["lease"], "position": got["position"]}] if got["lease"] else []
-        if got["reset"]:
-            b("PUT", "values/s.near/code", "2")
-    same("with a prefix, it brings the keys that have changed", written[:1], [{"key": "s.near/code"}])
+    def invalidations(cache, held, change, **options):
+        got = a.with_quorum("POST", f"leases/caches/{cache}", {"leases": held, **options}).body
+        held[:] = [{"lease": got["lease"], "position": got["position"]}] if got["lease"] else []
+        if not got["invalidated"]:
+            change()
+        return got["invalidated"]
+
+    leases, near = [], []
+    removed = eventually(lambda: invalidations("s.users", leases, lambda: b.must("DELETE", "caches/s.users", key="ann")))
+    same("a cache lease brings invalidations", removed[0], {"key": "ann"})
+    written = eventually(lambda: invalidations("s.near", near, lambda: b.must("PUT", "values/s.near/code", "2"), prefix="s.near/"))
+    same("with a prefix, it brings the keys that have changed", written[0], {"key": "s.near/code"})
     polls = [{"name": "s.idle"}, {"name": ""}, {"name": "s.users", "leases": leases, "release": True}]
     idle, invalid, released = a("POST", "leases/caches", {"caches": polls}).body["items"]
     same("one poll serves several caches", [idle["reset"], invalid["error"]["code"], released["lease"]], [True, "bad_name", None])
@@ -134,7 +131,7 @@ def without_a_session(a, b):
         job = a("PUT", "jobs/s.weekly", {"runner": "s.runner", "cron": cron}).body
         same(f"'{cron}' means Monday, and warns only of a number beside ?", [times["times"], "warning" in times, job.get("warning")],
              [["2030-01-07T09:00:00Z"], warns, times.get("warning")])
-    a("DELETE", "jobs/s.weekly")
+    a.must("DELETE", "jobs/s.weekly")
 
 
 def tokens(a, port):
@@ -146,22 +143,22 @@ def tokens(a, port):
     same("and what a cache may follow", [mine("POST", "leases/caches/shop.near", {"prefix": ""}).code,
                                          mine("POST", "leases/caches", {"caches": [outside]}).body["items"][0]["error"]["code"]], ["not_allowed"] * 2)
     victim, namesake = session(a, instance="web", named=True), session(other, instance="web")
-    namesake.write(other, "PATCH", "session", {"passive": True})
+    namesake.write(other.must, "PATCH", "session", {"passive": True})
     same("an unnamed session passivates only itself", [victim.renew(a).body["active"], namesake.renew(other).body["active"]], [True, False])
     same("a token cannot pose as an instance of the default application",
          sorted(i["instance"] for i in a("GET", "instances", application="default").body["items"] if i["instance"].endswith("web")), ["other:web", "web"])
     same("nor advertise an address there", other("POST", "sessions", {"key": "b" * 32, "address": "evil:80"}).code, "not_allowed")
-    a("PUT", "jobs/payroll", {"runner": "payroll", "every_ms": 3_600_000})
+    a.must("PUT", "jobs/payroll", {"runner": "payroll", "every_ms": 3_600_000})
     refusals = [own.write(mine, "POST", "session/runs", {"ticket": "0.1", "job": job, "what": "done"}).body for job in ("payroll", "absent")]
     check("a run's report does not reveal which jobs exist", refusals[0] == refusals[1] and refusals[0]["code"] == "not_found", refusals)
-    a("DELETE", "jobs/payroll")
+    a.must("DELETE", "jobs/payroll")
     for name in ("mine", "other"):
-        a("DELETE", f"tokens/{name}")
+        a.must("DELETE", f"tokens/{name}")
     same("removing the token revokes its sessions", [i["state"] for i in a("GET", "instances", application="shop").body["items"]], ["revoked"])
 
 
 def required_inputs(a, b):
-    same("a node with a quorum admits a request that requires one", b("GET", "status", None, {"Coterie-Require-Quorum": "true"}).status, 200)
+    same("a node with a quorum admits a request that requires one", b.with_quorum("GET", "status", None, {"Coterie-Require-Quorum": "true"}).status, 200)
     own, accepted = session(a), []
     for path, methods in door.described.document["paths"].items():
         for method, operation in methods.items():
@@ -171,7 +168,7 @@ def required_inputs(a, b):
                 if (own.write(*request) if "Coterie-Session" in names else a(*request[1:])).code != "bad_argument":
                     accepted.append(operation["operationId"])
     same("the inputs that OpenAPI marks as required are required", accepted, [])
-    own.close(a)
+    own.close(a.must)
 
 
 def check_all(a, b, port_of_a):
