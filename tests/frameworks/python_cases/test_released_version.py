@@ -14,6 +14,8 @@ from shop import pool_tasks
 from shop.versioned_tasks import describe, succeed_in
 from support import PATIENCE, read_until, until
 
+before_typed_values = pytest.mark.parametrize("version", ["0.4.0", "0.5.0", "0.6.0"])
+
 
 @pytest.fixture(params=os.environ.get("RELEASES", "").split())
 def version(request: pytest.FixtureRequest) -> str:
@@ -73,6 +75,7 @@ def test_a_new_producer_with_a_released_worker_and_with_both(released_python, ve
         assert_retry_policy(queue)
 
 
+@before_typed_values
 def test_a_released_worker_keeps_typed_arguments_as_a_dead_letter_without_running_them(released_python, client, queue):
     worker = released_python("-m", "coterie.tasks", "shop.versioned_tasks", "--queue", queue)
     typed, plain = (describe.using(queue=queue).enqueue(value) for value in ([Decimal("9.90")], {"$decimal": "1"}))
@@ -86,6 +89,7 @@ def test_a_released_worker_keeps_typed_arguments_as_a_dead_letter_without_runnin
         assert typed.get(PATIENCE) == "[Decimal('9.90')]"
 
 
+@before_typed_values
 def test_a_released_producer_fails_to_read_a_typed_result(released_python, queue):
     with TaskWorker(queue):
         (result := task(queue=queue, name=queue)(lambda: Decimal(1)).enqueue()).get(PATIENCE)
