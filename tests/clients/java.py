@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Builds and lints the Java client's jar, and runs its README's examples and the JUnit tests in java/.
 
-usage: COTERIE=path/to/coterie java.py [CLASS...]
+usage: COTERIE=path/to/coterie java.py [--timing] [CLASS...]
+--timing runs only the tests with the tag "timing", which a pause of the machine can fail.
 With names such as QueuesTest, only those classes run. A test prints `do ORDER NAME` to act on a node or token, and reads a line in response.
 Behaviour that all clients share is tested in tests/conformance.
 """
@@ -24,7 +25,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parent / "integration"))
 
 from java_names import check_names  # noqa: E402
-from nodes import COTERIE, check, cluster, eventually, finish  # noqa: E402
+from nodes import COTERIE, LONG_TIMERS, TIMING, check, cluster, finish, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 SOURCE = HERE.parent.parent / "src/clients/java"
@@ -33,8 +34,9 @@ LIBRARIES = [pathlib.Path(f"/usr/share/java/{name}.jar") for name in (
     "h2", "org.apache.felix.framework", "junit-jupiter-api", "junit-jupiter-engine", "junit-jupiter-params", "junit-platform-console",
     "junit-platform-reporting")]
 CLASS_PATH = os.pathsep.join(map(str, LIBRARIES))
+MARK = '@Tag("timing")' if TIMING else "org.junit.jupiter.api.Test"
 CLASSES = {file.stem: re.findall(r"package (.*);", file.read_text())[0] + "." + file.stem
-           for file in sorted((HERE / "java").glob("*.java")) if "org.junit.jupiter.api.Test" in file.read_text()}
+           for file in sorted((HERE / "java").glob("*.java")) if MARK in file.read_text()}
 # These classes mostly wait for other processes, so they get a JVM of their own. FailuresTest disturbs the nodes, and runs last.
 SLOW, LAST = ["ManagedTest", "UnloadingTest", "WikiTest"], ["FailuresTest"]
 QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
@@ -81,18 +83,20 @@ def check_layers(jar: pathlib.Path) -> None:
     check("each package uses only the layers below it", len(uses) > len(LAYERS) and not upward, upward)
 
 
-def build(folder: pathlib.Path) -> pathlib.Path:
+def check_jar(jar: pathlib.Path) -> None:
     version = subprocess.check_output([COTERIE, "--version"], text=True).split()[1]
-    jar = folder / f"coterie-client-{version}.jar"
-    if not check("the jar is built without a warning", *run(SOURCE / "build.sh", folder)):
-        finish()
     with zipfile.ZipFile(jar) as made:
-        check("it has the licence, and the pom its version", "META-INF/LICENSE" in made.namelist()
+        check("it has the licence, and the pom its version", "META-INF/LICENSE" in made.namelist() and jar.name == f"coterie-client-{version}.jar"
               and f"<version>{version}</version>" in (SOURCE / "pom.xml").read_text(), made.namelist())
         deprecated = [name for name in made.namelist() if b"Deprecated" in made.read(name)]
         check("it deprecates nothing, which would fail a released program's build with -Werror", not deprecated, deprecated)
     check_layers(jar)
-    check_names()
+
+
+def build(folder: pathlib.Path) -> pathlib.Path:
+    if not check("the jar is built without a warning", *run(SOURCE / "build.sh", folder)):
+        finish()
+    [jar] = folder.glob("*.jar")
     whole, *parts = re.findall(r"```java\n(.*?)```", (SOURCE / "README.md").read_text(), re.S)
     (folder / "Hello.java").write_text(whole)
     # The example of a production node is only compiled.
@@ -110,29 +114,33 @@ class tested(cluster):
 
     def __init__(self, folder: pathlib.Path) -> None:
         super().__init__(folder)
+        self.ttls: dict[str, str] = {}
         tls, plain = free_ports(2)
         self.doors = {"TLS": f"https://localhost:{tls}", "PLAIN": f"http://127.0.0.1:{plain}"}
         self.more = {"a": [], "c": ["--api", f"127.0.0.1:{plain}", "--api-names", "two.test"],
                      "b": ["--api", f"127.0.0.1:{tls}", "--api-certificate", str(folder / "api.pem"), "--api-certificate-key", str(folder / "api.key")]}
         for name in ("api", "other"):
-            run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=localhost",
-                "-addext", "subjectAltName=DNS:localhost", "-keyout", folder / f"{name}.key", "-out", folder / f"{name}.pem")
+            subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=localhost",
+                            "-addext", "subjectAltName=DNS:localhost", "-keyout", f"{name}.key", "-out", f"{name}.pem"], cwd=folder, check=True)
 
-    def obey(self, order: str, name: str) -> str:
+    def obey(self, order: str, name: str, ttl: str = LONG_TIMERS["session-ttl"]) -> str:
         if order == "start":
-            self.start(name, "--gate-delay", "0s", *self.more[name])
+            self.start(name, "--gate-delay", "0s", "--session-ttl", ttl, *self.more[name])
+            self.ttls[name] = ttl
         elif order == "restore":
             self.signal(name, signal.SIGCONT)
+            if ttl != self.ttls[name]:
+                self.stop(name)
             if name not in self.running():
-                self.obey("start", name)
+                self.obey("start", name, ttl)
         elif order == "await":
             self.nodes[name].wait(PATIENCE)
         elif order == "kill":
             self.kill(name)
         elif order == "token":
-            return eventually(lambda: self.run("b", "token", "add", name, "--role", "write")[1].strip(), 60)
+            return self.must("b", "token", "add", name, "--role", "write").strip()
         elif order == "revoke":
-            self.run("b", "token", "remove", name)
+            self.must("b", "token", "remove", name)
         else:
             self.signal(name, {"freeze": signal.SIGSTOP, "stop": signal.SIGTERM}[order])
         return "done"
@@ -153,7 +161,8 @@ def run_tests(nodes: tested, jar: pathlib.Path, classes: list[str]) -> None:
     folder, results = nodes.folder, nodes.folder / f"results-{classes[0]}"
     words = ["java", *QUICK, f"-Djdk.net.hosts.file={folder / 'hosts'}", "-cp", f"{jar}:{folder / 'classes'}:{CLASS_PATH}",
              "org.junit.platform.console.ConsoleLauncher", "--details=none", "--config=junit.jupiter.execution.timeout.default=4m",
-             f"--reports-dir={results}", *(f"--select-class={CLASSES[name]}" for name in classes)]
+             f"--reports-dir={results}", "--include-tag=timing" if TIMING else "--exclude-tag=timing",
+             *(f"--select-class={CLASSES[name]}" for name in classes)]
     # With a runtime directory of their own, managed nodes stay hidden from the test of discovery.
     settings = {"FOLDER": str(folder), "JAR": str(jar), "XDG_RUNTIME_DIR": tempfile.mkdtemp(dir=folder),
                 "WIKI_PORTS": ",".join(map(str, free_ports(3)))}
@@ -180,34 +189,41 @@ def run_tests(nodes: tested, jar: pathlib.Path, classes: list[str]) -> None:
         check("the client's I/O thread logs no unexpected error", not found, trace[:3000])
 
 
+def run_examples(folder: pathlib.Path, jar: pathlib.Path) -> None:
+    for example, says in (("Hello", "hello with fencing token"), ("Examples", "leads 3 members")):
+        good, out = run("java", *QUICK, "-cp", f"{jar}:{folder / 'classes'}", example, cwd=folder, COTERIE_API=",".join(str(folder / node) for node in "abc"))
+        check(f"the README's {example} runs", good and says in out, out)
+        if TIMING:  # Nodes and clients rightly warn about a pause.
+            check("it logs no warning", all("this is a development node" in line for line in out.splitlines() if "WARNING" in line), out)
+
+
 def main() -> None:
     need_tools()
-    chosen = sys.argv[1:]
+    chosen = [word for word in sys.argv[1:] if word != "--timing"]
     if not set(chosen) <= set(CLASSES):
         sys.exit("the test classes are " + ", ".join(CLASSES))
     for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA", "COTERIE_APP", "COTERIE_INSTANCE", "COTERIE_SESSIONS", "COTERIE_EXTERNAL_NODE"):
         os.environ.pop(name, None)
-    with tempfile.TemporaryDirectory(prefix="coterie-java-") as name, concurrent.futures.ThreadPoolExecutor() as beside:
+    with workspace("coterie-java-") as name, concurrent.futures.ThreadPoolExecutor() as beside:
         folder = pathlib.Path(name)
         os.environ.update(COTERIE_BIN=os.path.abspath(COTERIE), XDG_STATE_HOME=str(folder / "state"))
         (folder / "hosts").write_text("127.0.0.1 localhost\n127.0.0.2 two.test\n127.0.0.1 two.test\n")
         nodes = tested(folder)
         try:
-            lint = None if chosen else beside.submit(run, "checkstyle", "-c", SOURCE / "checkstyle.xml", SOURCE / "src", HERE / "java", EXAMPLES,
-                                                     JAVA_ARGS=" ".join(QUICK))
+            lint = None if chosen or TIMING else beside.submit(
+                run, "checkstyle", "-c", SOURCE / "checkstyle.xml", SOURCE / "src", HERE / "java", EXAMPLES, JAVA_ARGS=" ".join(QUICK))
             for node in "abc":
                 nodes.obey("start", node)
             jar = build(folder)
-            if not check("three nodes", eventually(lambda: nodes.wait(3) == [0, 0, 0] and nodes.leader(), 90), (folder / "a.log").read_text()):
-                finish()
-            slow = None if chosen else beside.submit(run_tests, nodes, jar, SLOW)
+            nodes.wait(3)
+            nodes.all_ready()
+            slow = None if chosen else beside.submit(run_tests, nodes, jar, [one for one in SLOW if one in CLASSES])
             if lint:
+                check_jar(jar)
+                check_names()
                 check("checkstyle finds nothing", *lint.result())
-                for example, says in (("Hello", "hello with fencing token"), ("Examples", "leads 3 members")):
-                    good, out = run("java", *QUICK, "-cp", f"{jar}:{folder / 'classes'}", example, cwd=folder,
-                                    COTERIE_API=",".join(str(folder / node) for node in "abc"))
-                    warnings = [line for line in out.splitlines() if "WARNING" in line and "this is a development node" not in line]
-                    check(f"the README's {example} runs", good and says in out and not warnings, out)
+            if not chosen:
+                run_examples(folder, jar)
             run_tests(nodes, jar, chosen or [one for one in CLASSES if one not in SLOW + LAST])
             if slow:
                 slow.result()

@@ -15,9 +15,9 @@ import static contract.Tools.compiles;
 import static contract.Tools.fails;
 import static contract.Tools.nap;
 import static contract.Tools.together;
-import static contract.Tools.until;
 import static java.time.Duration.ofMillis;
 import static java.time.Duration.ofSeconds;
+import static support.Waiting.eventually;
 
 import coterie.CacheSettings;
 import coterie.CachedReference;
@@ -103,20 +103,19 @@ final class CacheChecks {
     int next = database.incrementAndGet();
     need(roles.get(1).get() != next, "not cached");
     roles.get(0).reset();
-    need(until(500, () -> roles.stream().allMatch(one -> one.get() == next)),
-        "reset did not arrive");
+    eventually(ofMillis(500), () -> roles.stream().map(CachedReference::get).toList(),
+        List.of(next, next, next)::equals);
     use(freeze(1));
     int later = database.incrementAndGet();
     roles.get(0).reset();
-    need(until(2100, () -> roles.get(1).get() == later), "stale for over 2 s beside a frozen node");
+    eventually(ofMillis(2100), roles.get(1)::get, value -> value == later);
   }
 
   private static void differences() throws Exception {
     var small = use(a().caches().getCache("differ", counter(), new CacheSettings().maxEntries(5)));
     var large = use(b().caches().getCache("differ", counter(), new CacheSettings().maxEntries(9)));
-    need(until(2500, () -> a().admin().events(0).stream().anyMatch(event ->
-        event.kind().equals("cache.settings_differ") && event.fields().containsValue("differ"))),
-        "no event reports the difference");
+    eventually(ofMillis(2500), () -> a().admin().events(0), all -> all.stream().anyMatch(event ->
+        event.kind().equals("cache.settings_differ") && event.fields().containsValue("differ")));
     IntStream.range(0, 9).forEach(i -> List.of(small, large).forEach(cache -> cache.get("" + i)));
     need(small.stats().evictions() == 4 && large.stats().evictions() == 0,
         "an instance does not keep its own settings");
@@ -156,8 +155,8 @@ final class CacheChecks {
   private static void limits() throws Exception {
     var expiring = use(a().caches()
         .getCache("written", counter(), new CacheSettings().expireAfterWrite(ofMillis(600))));
-    need(expiring.get("k").equals(expiring.get("k")) && until(1000, () -> expiring.get("k") == 2),
-        "no expiry after write");
+    need(expiring.get("k").equals(expiring.get("k")), "not cached");
+    eventually(ofSeconds(1), () -> expiring.get("k"), loads -> loads == 2);
     var small = use(a().caches().getCache("small", counter(), new CacheSettings().maxEntries(2)));
     need(Stream.of("a", "b", "a", "c", "a", "b").map(small::get).toList()
         .equals(List.of(1, 2, 1, 3, 1, 4)), "the size limit is ignored");

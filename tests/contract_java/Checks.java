@@ -5,6 +5,7 @@ import static contract.Tools.now;
 
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Deque;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -41,7 +42,9 @@ final class Checks {
       check.run();
     } catch (Exception | AssertionError e) {
       e.printStackTrace();
-      also(false, e instanceof AssertionError ? e.getMessage() : e.toString());
+      var place = Arrays.stream(e.getStackTrace())
+          .filter(at -> at.getClassName().matches("contract\\.\\w+Checks")).findFirst();
+      also(false, e + place.map(at -> " at " + at).orElse(""));
     }
     running.opened().forEach(resource -> failsToRun(resource::close));
     boolean passed = running.failures().isEmpty();

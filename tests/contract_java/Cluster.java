@@ -1,13 +1,12 @@
 package contract;
 
-import static contract.Checks.need;
 import static contract.Checks.use;
 import static contract.Tools.fails;
 import static contract.Tools.failsToRun;
 import static contract.Tools.http;
 import static contract.Tools.signal;
 import static contract.Tools.together;
-import static contract.Tools.until;
+import static support.Waiting.eventually;
 
 import coterie.Coterie;
 import coterie.JobConfig;
@@ -22,7 +21,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
@@ -126,8 +124,8 @@ final class Cluster {
     var guests = a().members().stream().map(Member::name).filter(name -> !name.matches("n[012]"))
         .toList();
     for (var name : guests) {
-      need(until(30_000, () -> List.of("", "not_found")
-          .contains(failsToRun(() -> a().admin().removeMember(name)))), "cannot remove " + name);
+      eventually(() -> failsToRun(() -> a().admin().removeMember(name)),
+          List.of("", "not_found")::contains);
     }
   }
 
@@ -148,7 +146,7 @@ final class Cluster {
     var node = process(index);
     signal("STOP", SUPERVISORS[index]);
     signal("KILL", node);
-    need(until(10_000, () -> !isReady(index)), "n" + index + " has survived SIGKILL");
+    eventually(() -> !isReady(index));
   }
 
   /** Lets the application restart its crashed node. */
@@ -171,8 +169,7 @@ final class Cluster {
   }
 
   static void awaitReady() throws Exception {
-    need(until(40_000, () -> IntStream.range(0, 3).allMatch(Cluster::isReady)),
-        "a node is not ready");
+    eventually(() -> Stream.of(0, 1, 2).filter(i -> !isReady(i)).toList(), List::isEmpty);
   }
 
   /** Schedules a job until the end of the check. */

@@ -18,9 +18,9 @@ import static contract.Tools.failsToRun;
 import static contract.Tools.nap;
 import static contract.Tools.now;
 import static contract.Tools.together;
-import static contract.Tools.until;
 import static java.time.Duration.ofMinutes;
 import static java.time.Duration.ofSeconds;
+import static support.Waiting.eventually;
 
 import coterie.EntryProcessorResult;
 import coterie.Result;
@@ -139,8 +139,8 @@ final class JournalChecks {
       sent.put(a().journals().enqueue("index", "page", ""), now());
       nap(5);
     }
-    need(until(3000, () -> arrived.size() == 200)
-        && sent.keySet().stream().filter(id -> arrived.get(id) - sent.get(id) > 1000).count() <= 2,
+    eventually(arrived::size, count -> count == 200);
+    need(sent.keySet().stream().filter(id -> arrived.get(id) - sent.get(id) > 1000).count() <= 2,
         "over 1 s");
   }
 
@@ -169,7 +169,7 @@ final class JournalChecks {
     journal.setRetention(ofSeconds(1));
     b().journals().countEntries("short");
     journal.append("", "old");
-    need(until(62_000, () -> journal.read(0, 9).entries().isEmpty()), "not cleared");
+    eventually(ofSeconds(62), () -> journal.read(0, 9).entries(), List::isEmpty);
     journal.setRetention(ofMinutes(9));
     journal.append("", "new");
     for (var fresh : List.of(join("fresh"), host(1))) {

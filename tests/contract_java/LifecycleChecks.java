@@ -20,9 +20,10 @@ import static contract.Tools.job;
 import static contract.Tools.nap;
 import static contract.Tools.now;
 import static contract.Tools.tryOnce;
-import static contract.Tools.until;
 import static java.time.Duration.ofMillis;
 import static java.time.Duration.ofSeconds;
+import static support.Waiting.eventually;
+import static support.Waiting.never;
 
 import coterie.Instance;
 import coterie.JobConfig;
@@ -74,8 +75,8 @@ final class LifecycleChecks {
     me.scheduler().registerJobRunner("standby", counting(runs));
     schedule("standby", job("standby").every(ofMillis(100)));
     me.scheduler().scheduleLocal("local", everyTenthOfASecond(), counting(local));
-    need(me.instance().active() && until(3000, () -> runs.get() > 0 && local.get() > 0),
-        "not active by default");
+    need(me.instance().active(), "not active by default");
+    eventually(() -> List.of(runs.get(), local.get()), counts -> !counts.contains(0));
     me.instance().passivate();
     cache.get("k");
     runs.set(0);
@@ -86,9 +87,9 @@ final class LifecycleChecks {
         && runs.get() + local.get() == 0, "a passive instance works, or reads no journal");
     long began = now();
     me.instance().activate();
-    need(until(1000 - (now() - began), () -> runs.get() > 0)
-        && local.get() <= (now() - began) / 100 + 2 && cache.get("k") == 2,
-        "no run within 1 s, a burst, or an old cache entry");
+    eventually(ofMillis(1000 - (now() - began)), runs::get, count -> count > 0);
+    need(local.get() <= (now() - began) / 100 + 2 && cache.get("k") == 2,
+        "a burst, or an old cache entry");
     need(events.equals(List.of("PASSIVATING", "PASSIVE", "ACTIVATING", "ACTIVE"))
         && others.isEmpty(), "events " + events + others);
     also(early.get() == 0, early + " job runs start before the ACTIVATING listener returns");
@@ -103,12 +104,12 @@ final class LifecycleChecks {
     for (int i = 0; i < 5; i++) {
       try (var me = guest("restarts").start()) {
         Callable<Boolean> serves = () -> me.instance().ready() || me.instance().acceptingRequests();
-        boolean servesAtOnce = serves.call();
+        also(!serves.call(), "a restarted passive instance serves");
         me.scheduler()
             .scheduleLocal("at start", JobConfig.local().at(Instant.now()), counting(ran));
-        servesAtOnce |= until(200, serves);
+        never(ofMillis(200), serves);
         me.instance().register();
-        also(!servesAtOnce && !until(200, serves), "a restarted passive instance serves");
+        never(ofMillis(200), serves);
       }
     }
     also(ran.get() == 0, "a local job ran in " + ran + " of 5 starts of a passive instance");
@@ -120,18 +121,19 @@ final class LifecycleChecks {
     var accepted = new CopyOnWriteArrayList<Boolean>();
     use(me.onState(state -> accepted.add(me.ready() || me.acceptingRequests())));
     use(me::activate);
-    need(until(3000, me::ready) && me.acceptingRequests(), "an active instance is not ready");
+    eventually(me::ready);
+    need(me.acceptingRequests(), "an active instance accepts no requests");
     long began = now();
     b().admin().passivateInstance("default", "n2");
-    need(until(1000, () -> !me.ready()), "a passivation is not visible within 1 s");
+    eventually(ofSeconds(1), me::ready, ready -> !ready);
     need(me.acceptingRequests() && accepted.isEmpty(), "the load balancer gets no time");
-    need(until(4000, () -> !me.acceptingRequests()) && now() - began >= 2000,
+    eventually(ofSeconds(4), me::acceptingRequests, accepts -> !accepts);
+    need(now() - began >= 2000,
         "requests are accepted for " + (now() - began) + " ms of a drain delay of 2 s");
-    need(until(2000, () -> accepted.size() == 2), "not passive");
+    eventually(() -> accepted, all -> all.size() == 2);
     b().admin().activateInstance("default", "n2");
-    need(until(1000, me::ready), "an activation is not visible within 1 s");
-    need(until(1000, () -> accepted.equals(List.of(false, false, false, true))),
-        "in the four states, requests are accepted as follows: " + accepted);
+    eventually(ofSeconds(1), me::ready, ready -> ready);
+    eventually(() -> accepted, List.of(false, false, false, true)::equals);
   }
 
   private static void stoppedRun() throws Exception {
@@ -144,10 +146,10 @@ final class LifecycleChecks {
       return Result.requeue();
     });
     schedule("drains", job("drains").at(Instant.now()));
-    until(3000, () -> stopped.getCount() == 1);
+    eventually(stopped::getCount, count -> count == 1);
     me.instance().passivate();
-    need(stopped.getCount() == 0 && until(2000, () -> outcomes("drains").equals(List.of("lost"))),
-        "the run was not stopped: " + outcomes("drains"));
+    need(stopped.getCount() == 0, "the run was not stopped");
+    eventually(() -> outcomes("drains"), List.of("lost")::equals);
   }
 
   private static void heldLock() throws Exception {
@@ -175,8 +177,8 @@ final class LifecycleChecks {
     me.onState(state -> outcomes.add(fails(() -> executor.submit(() -> 1).get())));
     var running = executor.submit(() -> mayEnd.await(20, TimeUnit.SECONDS));
     var passivation = beside(me::passivate);
-    need(until(3000, () -> outcomes.size() == 1) && !until(300, passivation::isDone),
-        "the passivation does not wait for a task");
+    eventually(() -> outcomes, all -> all.size() == 1);
+    never(ofMillis(300), passivation::isDone);
     mayEnd.countDown();
     passivation.get(3, TimeUnit.SECONDS);
     me.activate();

@@ -11,8 +11,8 @@ import static contract.Tools.fails;
 import static contract.Tools.now;
 import static contract.Tools.together;
 import static contract.Tools.tryOnce;
-import static contract.Tools.until;
 import static java.time.Duration.ofSeconds;
+import static support.Waiting.eventually;
 
 import coterie.LockOptions;
 import java.util.List;
@@ -72,14 +72,14 @@ final class LockChecks {
             order.add(i);
           }
         });
-        until(3000, () -> a().lockInfo("fifo").waiters() > i);
+        eventually(() -> a().lockInfo("fifo"), info -> info.waiters() > i);
       }
     }
-    need(until(3000, () -> order.equals(expected)), "order " + order);
+    eventually(() -> order, expected::equals);
     together(20, thread -> IntStream.range(0, 100)
         .forEach(i -> tryOnce(a(), "lock_for_task_" + thread + "." + i)));
-    need(until(3000, () -> b().locks().noneMatch(one -> one.name().startsWith("lock_for"))),
-        "names stay");
+    eventually(() -> b().locks().filter(one -> one.name().startsWith("lock_for")).toList(),
+        List::isEmpty);
   }
 
   /** Queues b() for a lock that is taken. The result is the time at which it gets the lock. */
@@ -89,7 +89,7 @@ final class LockChecks {
         return now();
       }
     });
-    need(until(5000, () -> b().lockInfo(name).waiters() == 1), "nobody holds " + name);
+    eventually(() -> b().lockInfo(name), info -> info.waiters() == 1);
     return granted;
   }
 

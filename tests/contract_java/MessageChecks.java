@@ -10,7 +10,7 @@ import static contract.Cluster.host;
 import static contract.Cluster.neighbour;
 import static contract.Tools.fails;
 import static contract.Tools.failsToRun;
-import static contract.Tools.until;
+import static support.Waiting.eventually;
 
 import coterie.Message;
 import java.util.Optional;
@@ -61,7 +61,7 @@ final class MessageChecks {
     use(host(1).messaging().registerListener("senders", got::add));
     host(0).messaging().publish("senders", "1");
     host(0).messaging().publish("senders", "2");
-    need(until(2000, () -> got.size() == 2), "not delivered");
+    eventually(() -> got, all -> all.size() == 2);
     var first = got.get(0);
     need(first.sender().equals(host(0).instance().name()) && !first.boot().isEmpty()
         && first.instance().equals(Optional.of("default/n0"))

@@ -30,9 +30,10 @@ import static contract.Tools.nap;
 import static contract.Tools.now;
 import static contract.Tools.together;
 import static contract.Tools.tryOnce;
-import static contract.Tools.until;
 import static java.time.Duration.ofMillis;
 import static java.time.Duration.ofMinutes;
+import static java.time.Duration.ofSeconds;
+import static support.Waiting.eventually;
 
 import coterie.Coterie;
 import coterie.Journal;
@@ -69,8 +70,7 @@ final class OutageChecks {
       var me = use(voter(0).client(Coterie.builder().startInBackground(true)).start());
       var runs = new AtomicInteger();
       me.scheduler().scheduleLocal("sweep", everyTenthOfASecond(), counting(runs));
-      need(until(25_000, () -> runs.get() > 0 && me.instance().acceptingRequests()),
-          "after a start without a quorum, no local job runs or no request is accepted");
+      eventually(ofSeconds(25), runs::get, count -> count > 0 && me.instance().acceptingRequests());
       need(!me.instance().ready(), "ready without a quorum");
     });
   }
@@ -117,8 +117,9 @@ final class OutageChecks {
         }
         int runsBefore = runs.size();
         int holdsBefore = holds.get();
-        need(until(20_000, () -> runs.size() > runsBefore + 12 && holds.get() > holdsBefore + 25),
-            "jobs or locks do not continue after the leader's " + how);
+        eventually(ofSeconds(20),
+            () -> List.of(runs.size() - runsBefore, holds.get() - holdsBefore),
+            added -> added.get(0) > 12 && added.get(1) > 25);
       }
     } finally {
       stop.set(true);
@@ -153,10 +154,10 @@ final class OutageChecks {
     other.instance().register();
     var local = new AtomicInteger();
     var heard = new CountDownLatch(1);
-    need(until(3000, me.instance()::ready), "not ready");
+    eventually(me.instance()::ready);
     b().admin().passivateInstance("default", "n0");
-    need(until(1000, () -> !me.instance().ready()) && until(4000, () -> !me.instance().active()),
-        "passivation is not visible");
+    eventually(ofSeconds(1), me.instance()::ready, ready -> !ready);
+    eventually(ofSeconds(4), me.instance()::active, active -> !active);
     me.instance().activate();
     var loads = new AtomicInteger();
     var cache = me.caches().getCache("minority", key -> {
@@ -173,8 +174,8 @@ final class OutageChecks {
     local.set(0);
     also(!me.instance().ready(), "ready without a quorum");
     me.messaging().publish("m", "");
-    need(cache.get("k").equals("k") && heard.await(1, TimeUnit.SECONDS)
-        && until(1000, () -> local.get() > 2), "cache, message or local job failed");
+    need(cache.get("k").equals("k") && heard.await(1, TimeUnit.SECONDS), "cache or message failed");
+    eventually(ofSeconds(1), local::get, count -> count > 2);
     cache.get("k");
     limitation(loads.get() == 1, "without a quorum, a cache calls its loader for every read,"
         + " because it may miss invalidations");
@@ -202,7 +203,7 @@ final class OutageChecks {
     a().scheduler().scheduleJob("kept", job("kept").every(ofMinutes(60))
         .withParameters(Map.of("map", Map.of("list", List.of(1)))));
     a().scheduler().runNow("kept");
-    until(5000, () -> outcomes("kept").contains("success") && local.get() > 0);
+    eventually(() -> outcomes("kept"), all -> all.contains("success") && local.get() > 0);
     var before = a().scheduler().getJobDetails("kept").get();
     long id = a().journals().enqueue("durable", "", "");
     try (AutoCloseable revival = () -> together(3, Cluster::revive)) {
@@ -211,7 +212,7 @@ final class OutageChecks {
       also(code.isEmpty(), "the homes are '" + code + "' while the first node is down");
       together(2, i -> crash(i + 1));
       local.set(0);
-      also(until(20_000, () -> local.get() > 120), "a local job stops without a node");
+      eventually(ofSeconds(20), local::get, count -> count > 120);
     }
     awaitReady();
     var after = b().scheduler().getJobDetails("kept").get();

@@ -10,9 +10,9 @@ import static contract.Cluster.impatient;
 import static contract.Cluster.metrics;
 import static contract.Tools.fails;
 import static contract.Tools.now;
-import static contract.Tools.until;
 import static java.time.Duration.ofMillis;
 import static java.time.Duration.ofSeconds;
+import static support.Waiting.eventually;
 
 import coterie.QueueItem;
 import coterie.QueueOptions;
@@ -41,11 +41,13 @@ final class QueueChecks {
       times.add(now());
       return times.size() > 3 ? Result.done() : Result.retry("refused");
     }));
-    need(until(6000, () -> queue.info().get().aside() == 1) && times.get(0) - began >= 500
+    eventually(() -> queue.info().get(), info -> info.aside() == 1);
+    need(times.get(0) - began >= 500
         && times.get(2) - times.get(1) > times.get(1) - times.get(0), "times " + times);
-    need(queue.deadLetters().findFirst().get().error().get().equals("refused")
-        && until(3000, () -> metrics(0).contains("queue=\"mail\"")) && queue.retry(id)
-        && until(3000, () -> times.size() == 4), "dead letter or metrics");
+    need(queue.deadLetters().findFirst().get().error().get().equals("refused"), "no dead letter");
+    eventually(() -> metrics(0), text -> text.contains("queue=\"mail\""));
+    need(queue.retry(id), "the dead letter cannot be retried");
+    eventually(() -> times, all -> all.size() == 4);
   }
 
   private static void groups() throws Exception {
@@ -58,7 +60,7 @@ final class QueueChecks {
           work -> work.message().equals("a1") && work.entry().attempt() == 1
               ? Result.retry("", ofMillis(500)) : Result.done("" + done.add(work.message()))));
     }
-    need(until(5000, () -> done.equals(List.of("b1", "a1", "a2", "a3"))), "order " + done);
+    eventually(() -> done, List.of("b1", "a1", "a2", "a3")::equals);
     var full = impatient().queue("full");
     full.configure(new QueueOptions().maxEntries(1));
     full.add("1");

@@ -18,10 +18,10 @@ import static contract.Tools.everyTenthOfASecond;
 import static contract.Tools.fails;
 import static contract.Tools.job;
 import static contract.Tools.together;
-import static contract.Tools.until;
 import static java.time.Duration.ofMillis;
 import static java.time.Duration.ofMinutes;
 import static java.time.Duration.ofSeconds;
+import static support.Waiting.eventually;
 
 import coterie.Coterie;
 import coterie.Handler;
@@ -72,11 +72,9 @@ final class SchedulerChecks {
 
   static void checkOrphan() {
     check("a job waits for its missing runner", () -> {
-      need(until(75_000, () -> outcomes("orphan").contains("unavailable")),
-          "no outcome 'unavailable'");
+      eventually(ofSeconds(75), () -> outcomes("orphan"), all -> all.contains("unavailable"));
       use(c().scheduler().registerJobRunner("late", run -> Result.done()));
-      need(until(3000, () -> outcomes("orphan").contains("success")),
-          "does not run after registration");
+      eventually(ofSeconds(3), () -> outcomes("orphan"), all -> all.contains("success"));
     });
   }
 
@@ -135,7 +133,7 @@ final class SchedulerChecks {
             .scheduleJob("m" + thread + "." + i, job("many").at(Instant.now()).keep(ofSeconds(1)));
       }
     });
-    need(until(60_000, () -> done.size() == JOBS), done.size() + " of " + JOBS + " jobs ran");
+    eventually(done::size, count -> count == JOBS);
   }
 
   private static void placement() throws Exception {
@@ -150,7 +148,7 @@ final class SchedulerChecks {
     for (int i = 0; i < 20; i++) {
       schedule("tick" + i, job("tick").every(ofMillis(100)).onOverlap(JobConfig.Overlap.ALLOW));
     }
-    need(until(20_000, () -> runs.size() >= 1000), "only " + runs.size() + " runs");
+    eventually(runs::size, count -> count >= 1000);
     need(runs.values().stream().allMatch(by -> by.size() == 1)
         && runs.values().stream().flatMap(List::stream).distinct().count() == 3,
         "a run twice, or not on all instances");
@@ -204,9 +202,8 @@ final class SchedulerChecks {
     for (var id : List.of("good", "bad")) {
       schedule(id, job("says").at(Instant.now()));
     }
-    need(until(5000, () -> outcomes("good").equals(List.of("success"))
-        && outcomes("bad").equals(List.of("failed"))),
-        "outcomes " + outcomes("good") + outcomes("bad"));
+    eventually(() -> outcomes("good"), List.of("success")::equals);
+    eventually(() -> outcomes("bad"), List.of("failed")::equals);
     var good = c().scheduler().history("good", 1).get(0);
     need(good.message().length() == 255
         && c().scheduler().history("bad", 1).get(0).message().contains("disk gone"),
@@ -267,7 +264,7 @@ final class SchedulerChecks {
     try (var client = neighbour()) {
       client.scheduler().scheduleLocal("sweep", everyTenthOfASecond(), counting(first));
       use(b().scheduler().scheduleLocal("sweep", everyTenthOfASecond(), counting(second)));
-      need(until(3000, () -> first.get() > 2 && second.get() > 2), "did not run on both");
+      eventually(() -> Math.min(first.get(), second.get()), count -> count > 2);
       for (var one : List.of(client, b())) {
         var own = Optional.of("default/" + one.instance().name());
         var runs = one.scheduler().localHistory("sweep", 100);

@@ -9,7 +9,7 @@ import static contract.Tools.fails;
 import static contract.Tools.failsToRun;
 import static contract.Tools.job;
 import static contract.Tools.tryOnce;
-import static contract.Tools.until;
+import static support.Waiting.eventually;
 
 import coterie.Coterie;
 import java.io.File;
@@ -52,10 +52,10 @@ final class SingleNodeChecks {
       dev.destroy();
       dev.waitFor();
     });
-    need(until(30_000, () -> failsToRun(() -> {
+    eventually(() -> failsToRun(() -> {
       try (var client = Coterie.connect()) {
         need(client.members().size() == 3 && tryOnce(client, "dev"), "");
       }
-    }).isEmpty()), "connect() does not find coterie dev");
+    }), String::isEmpty);
   }
 }

@@ -27,7 +27,7 @@ import java.util.concurrent.locks.Lock;
 import java.util.stream.IntStream;
 import javax.tools.ToolProvider;
 
-/** The waits, threads and small operations that the checks share. */
+/** The threads and small operations that the checks share. */
 final class Tools {
   static final ExecutorService POOL = Executors.newCachedThreadPool();
   private static final int BATCH = 64;
@@ -67,16 +67,6 @@ final class Tools {
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
-  }
-
-  /** Returns whether the condition is met within this time. */
-  static boolean until(long millis, Callable<Boolean> condition) throws Exception {
-    for (long end = now() + millis; !condition.call(); Thread.sleep(20)) {
-      if (now() > end) {
-        return false;
-      }
-    }
-    return true;
   }
 
   /** Runs the step on this many threads at once. */

@@ -1,6 +1,5 @@
 package contract;
 
-import static contract.Checks.also;
 import static contract.Checks.check;
 import static contract.Checks.need;
 import static contract.Checks.use;
@@ -16,7 +15,9 @@ import static contract.Tools.fails;
 import static contract.Tools.job;
 import static contract.Tools.together;
 import static contract.Tools.tryOnce;
-import static contract.Tools.until;
+import static java.time.Duration.ofSeconds;
+import static support.Waiting.eventually;
+import static support.Waiting.never;
 
 import coterie.Plugins;
 import java.util.List;
@@ -47,9 +48,9 @@ final class TopologyChecks {
         appended.incrementAndGet();
       }
     }));
-    need(until(10_000, () -> appended.get() > 10), "there is no load");
+    eventually(appended::get, count -> count > 10);
     var joined = use(guest("joins").start());
-    need(until(20_000, joined.instance()::ready), "the new instance does not become ready");
+    eventually(joined.instance()::ready);
     stop.set(true);
     load.get();
     need(drain(joined, "joining").size() == appended.get(), "the new instance missed entries");
@@ -60,31 +61,29 @@ final class TopologyChecks {
     removeGuests();
     var old = Map.of("search", "2.1");
     var same = new Plugins.PluginSet(Optional.of(old), List.of("n0", "n1", "n2"));
-    need(until(2000, () -> host(0).plugins().sets().equals(List.of(same))),
-        "the manifest was not read: " + host(0).plugins());
+    eventually(() -> host(0).plugins().sets(), List.of(same)::equals);
     writeManifest("2.2");
     use(() -> writeManifest("2.1"));
     var upgraded = use(guest("upgraded").set("plugin", Map.of("mail", "1")).start());
     var declared = Map.of("search", "2.2", "mail", "1");
     need(upgraded.plugins().plugins().equals(declared) && host(0).plugins().plugins().equals(old),
         "manifests are not read at the start, and only then");
-    need(until(20_000, () -> a().members().stream().anyMatch(one -> one.name().equals("upgraded"))),
-        "the instance does not join");
+    eventually(a()::members, all -> all.stream().anyMatch(one -> one.name().equals("upgraded")));
     var other = new Plugins.PluginSet(Optional.of(declared), List.of("upgraded"));
-    also(until(2000, () -> host(0).plugins().sets().equals(List.of(same, other))
-        && metrics(0).matches("(?s).*\ncoterie_nodes_with_other_plugins\\S* 1\n.*")
-        && host(0).admin().events(0).stream().anyMatch(event ->
+    eventually(ofSeconds(2), () -> List.of(host(0).plugins().sets(),
+        metrics(0).matches("(?s).*\ncoterie_nodes_with_other_plugins\\S* 1\n.*"),
+        host(0).admin().events(0).stream().anyMatch(event ->
             event.kind().equals("components.differ") && event.fields().containsValue("upgraded"))),
-        "the difference is not reported within 2 s");
-    need(until(20_000, upgraded.instance()::ready), "by default, a difference is not allowed");
+        List.of(List.of(same, other), true, true)::equals);
+    eventually(upgraded.instance()::ready);
   }
 
   private static void refusal() throws Exception {
     var refused = use(guest("refused").set("plugin", Map.of("search", "3"))
         .set("refuse-on-plugin-mismatch", true).start());
-    need(until(20_000, () -> refused.status().state().equals("passive")), "the node is active");
+    eventually(() -> refused.status().state(), "passive"::equals);
     var me = refused.instance();
-    need(!until(3000, () -> me.ready() || me.acceptingRequests()), "the instance serves requests");
+    never(ofSeconds(3), () -> me.ready() || me.acceptingRequests());
     need(!me.active() && fails(() -> tryOnce(refused, "any")).equals("passive"),
         "the instance is active");
   }

@@ -11,12 +11,12 @@ import pathlib
 import shutil
 import subprocess
 import sys
-import tempfile
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parent / "integration"))
 
+from nodes import workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 CLIENT = HERE.parents[1] / "src/clients/java"
@@ -32,18 +32,18 @@ def require(what: str, *words: object) -> str:
     return done.stdout.strip()
 
 
-def main() -> int:
+def main() -> None:
     missing = [tool for tool in ("java", "javac", "jar", "checkstyle") if not shutil.which(tool)]
     if missing:
         print("not installed: " + ", ".join(missing))
-        return 77
+        sys.exit(77)
     selection = sys.argv[1:]
-    with tempfile.TemporaryDirectory(prefix="coterie-contract-") as name:
+    with workspace("coterie-contract-") as name:
         folder = pathlib.Path(name)
         (folder / "run").mkdir(mode=0o700)
         jar = require("building the client", CLIENT / "build.sh", folder)
         require("compiling the check", "javac", *("-J" + word for word in QUICK), "-encoding", "UTF-8", "-proc:none", "-Xlint:all,-try", "-Werror",
-                "-cp", jar, "-d", folder / "classes", *HERE.glob("*.java"))
+                "-cp", jar, "-d", folder / "classes", *HERE.glob("*.java"), HERE.parent / "clients/java/Waiting.java")
         if not selection:
             require("Checkstyle", "checkstyle", "-c", CLIENT / "checkstyle.xml", *HERE.glob("*.java"))
         environment = {key: value for key, value in os.environ.items() if not key.startswith("COTERIE_") and key != "NOTIFY_SOCKET"}
@@ -53,8 +53,8 @@ def main() -> int:
                                 cwd=folder, env=environment, timeout=1100).returncode
         if status != 0:
             print("the end of the clients' log:", (folder / "client.log").read_text(errors="replace")[-3000:], file=sys.stderr)
-        return status
+        sys.exit(status)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

@@ -20,7 +20,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tests/integration"))
 
-from nodes import COTERIE, check, eventually, finish, same, skip  # noqa: E402
+from nodes import COTERIE, check, eventually, finish, same, skip, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
 from program_packages import wrap  # noqa: E402
 
@@ -85,8 +85,16 @@ def compile_cases(folder: pathlib.Path) -> str:
     path = os.pathsep.join(map(str, [folder / "classes", *jars, *LIBRARIES]))
     require("the cases and examples compile", *run(
         "javac", *("-J" + option for option in QUICK), "-encoding", "UTF-8", "-proc:none", "-Xlint:all,-try,-path,-classfile", "-Werror",
-        "-cp", path, "-d", folder / "classes", *sources, *folder.glob("*.java"), *CASES.glob("*.java")))
+        "-cp", path, "-d", folder / "classes", *sources, *folder.glob("*.java"), *CASES.glob("*.java"), ROOT / "tests/clients/java/Waiting.java"))
     return path
+
+
+def program_that_keeps_logs(folder: pathlib.Path) -> str:
+    """LocalCluster deletes its directory even after a failure, so this script links each node's log into the folder."""
+    script = folder / "coterie"
+    script.write_text(f'#!/bin/sh\n[ "$1" != run ] || ln -L /proc/$$/fd/1 "{folder}/node-$$.log"\nexec "{os.path.abspath(COTERIE)}" "$@"\n')
+    script.chmod(0o755)
+    return str(script)
 
 
 def run_cases(folder: pathlib.Path, path: str) -> None:
@@ -97,8 +105,9 @@ def run_cases(folder: pathlib.Path, path: str) -> None:
     temporary.mkdir()
     classes = sorted(file.stem for directory in (CASES, folder) for file in directory.glob("*Test.java"))
     good, output = run("java", *QUICK, f"-Djava.io.tmpdir={temporary}", f"-Dlong={LONG}",
-                       "-cp", path, "Runner", *classes, COTERIE_BIN=os.path.abspath(COTERIE), TMPDIR=str(temporary),
+                       "-cp", path, "Runner", *classes, COTERIE_BIN=program_that_keeps_logs(folder), TMPDIR=str(temporary),
                        API_PORT=str(free_ports(1)[0]), RELEASED_API=str(ROOT / "tests/clients/java-released-api.txt"), **settings)
+    (folder / "junit.log").write_text(output)
     for status, name, details in re.findall(r"^(SUCCESSFUL|FAILED|ABORTED)\t(.*?)\t(.*)", output, re.M):
         check(name, status == "SUCCESSFUL", details)
     check("every class runs, and the JVM exits", good and all(f"\t{name}" in output for name in classes), output[-3000:])
@@ -126,18 +135,17 @@ def check_worker(what: str, project: pathlib.Path, worker: str, add: str) -> Non
     log = home / "log"
     with log.open("w") as output, subprocess.Popen(f"exec {worker}", shell=True, cwd=project, env=environment, stdout=output, stderr=output) as process:
         def prints(text: str) -> bool:
-            eventually(lambda: text in log.read_text() or process.poll() is not None, 120)
-            return text in log.read_text()
+            return text in eventually(log.read_text, lambda logged: text in logged or process.poll() is not None)
 
         try:
             if prints("this is a development node"):
-                subprocess.run(add, shell=True, cwd=project, env=environment, stdout=output, stderr=output, timeout=120)
+                subprocess.run(add, shell=True, cwd=project, env=environment, stdout=output, stderr=output, timeout=120, check=True)
             check(what, prints("sent to ann@example.com"), log.read_text()[-3000:])
         finally:
             process.send_signal(signal.SIGTERM)
     # The node holds this lock until it has exited.
     for lock in home.glob(".local/state/coterie/*/run/node.lock"):
-        run("flock", lock, "true")
+        subprocess.run(["flock", lock, "true"], timeout=120, check=True)
 
 
 def guide_commands() -> list[str]:
@@ -149,7 +157,7 @@ def shade(project: pathlib.Path, jars: list[pathlib.Path]) -> pathlib.Path:
     """Merges the jars with Maven Shade, and relocates the package coterie."""
     folder = pathlib.Path(tempfile.mkdtemp(dir=project))
     repository = folder / "repository"
-    run("cp", "-rs", MAVEN_REPOSITORY, repository)
+    subprocess.run(["cp", "-rs", MAVEN_REPOSITORY, repository], check=True)
     dependencies = ""
     for index, jar in enumerate(jars):
         (repository / f"test/j{index}/1").mkdir(parents=True)
@@ -190,7 +198,7 @@ def main() -> None:
         "checkstyle", "-c", SOURCE / "checkstyle.xml", *(SOURCE / name / "src" for name in MODULES if name != "client"), CASES,
         ROOT / "tools/packaging/bin/java",
         JAVA_ARGS=" ".join(QUICK)))
-    with tempfile.TemporaryDirectory(prefix="coterie-java-") as name:
+    with workspace("coterie-java-") as name:
         folder = pathlib.Path(name)
         run_cases(folder, compile_cases(folder))
         project = install_jars(folder)

@@ -5,11 +5,13 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import java.io.IOException;
 import java.lang.ref.WeakReference;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -41,10 +43,10 @@ final class CachesTest extends Fixture {
           () -> assertTrue(cache.get("1") < cache.get("2")))) {
         int before = cache.get(ODD);
         forget.execute();
-        eventually(() -> cache.get(ODD) != before);
+        eventually(() -> cache.get(ODD), value -> value != before);
       }
-      eventually(() -> next(told).text().equals(ODD));
-      eventually(() -> next(told).kind() == Invalidation.Kind.MARK);
+      eventually(() -> next(told).text(), ODD::equals);
+      eventually(() -> next(told).kind(), Invalidation.Kind.MARK::equals);
     }
   }
 
@@ -59,7 +61,7 @@ final class CachesTest extends Fixture {
     version.set(1);
     typed.apply(b).remove(7L);
     b.caches().getCachedReference("reference", version::get).reset();
-    eventually(() -> cache.get(7L) == 8 && reference.get() == 1);
+    eventually(() -> List.of(cache.get(7L), reference.get()), List.of(8L, 1)::equals);
     assertThrows(IllegalArgumentException.class, () -> a.caches().getCache("typed", key -> key));
   }
 
@@ -86,11 +88,11 @@ final class CachesTest extends Fixture {
     mock.next().stream("'type':'verified','is':false");
     var cache = done(made);
     var first = beside(() -> cache.get("k"));
-    eventually(() -> loads.get() == 1);
+    eventually(loads::get, count -> count == 1);
     var results = new LinkedBlockingQueue<Integer>();
     var second = new Thread(() -> results.add(cache.get("k")));
     second.start();
-    eventually(() -> second.getState() == Thread.State.WAITING);
+    eventually(second::getState, Thread.State.WAITING::equals);
     int concurrentLoads = loads.get();
     mayEnd.release(2);
     assertEquals(List.of(1, 1, 2), List.of(concurrentLoads, done(first), next(results)));
@@ -150,7 +152,7 @@ final class CachesTest extends Fixture {
     var second = new FutureTask<>(() -> assertThrows(IOException.class, () -> cache.get("k")));
     var waiter = new Thread(second);
     waiter.start();
-    eventually(() -> waiter.getState() == Thread.State.WAITING);
+    eventually(waiter::getState, Thread.State.WAITING::equals);
     mayEnd.release(2);
     done(first);
     done(second);
@@ -159,7 +161,7 @@ final class CachesTest extends Fixture {
   @Test
   void blockedStoreDelaysNoInvalidationAndServesNothingOutdated() throws Exception {
     var stored = new ConcurrentHashMap<String, Object>();
-    var mayRemove = new Semaphore(0);
+    var mayRemove = new Semaphore(Integer.MAX_VALUE);
     var store = new CacheStore<Object>() {
       @Override
       public Object get(String key) {
@@ -186,10 +188,11 @@ final class CachesTest extends Fixture {
     assertThrows(IllegalArgumentException.class,
         () -> a.caches().attach("attached", store, new CacheSettings()));
     eventually(() -> cache.get("k", key -> "old") == cache.get("k"));
+    mayRemove.drainPermits();
     b.caches().invalidateAndWait("attached", "k");
     assertNull(cache.get("k"));
     mayRemove.release(10);
-    eventually(stored::isEmpty);
+    eventually(() -> stored, Map::isEmpty);
   }
 
   @Test
@@ -202,11 +205,11 @@ final class CachesTest extends Fixture {
           case 3 -> late.join();
           default -> throw new IllegalStateException("the database is down");
         }, new CacheSettings().local().refreshAfterWrite(Duration.ZERO));
-    eventually(() -> cache.get("k").equals("first") && loads.get() == 3);
+    eventually(() -> List.of(cache.get("k"), loads.get()), List.of("first", 3)::equals);
     assertEquals(1L, cache.stats().loadFailures());
     cache.put("k", "put");
     late.complete("outdated");
-    eventually(() -> cache.stats().staleLoadsDropped() == 1);
+    eventually(cache::stats, stats -> stats.staleLoadsDropped() == 1);
     assertEquals("put", cache.get("k"));
   }
 

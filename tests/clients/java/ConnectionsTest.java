@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import java.io.IOException;
 import java.net.InetAddress;
@@ -56,7 +57,8 @@ final class ConnectionsTest extends Fixture {
   void tlsCarriesLargeValuesAndHoldsUntilTheTokenIsRemoved() throws Exception {
     try (var client = with(Map.of("COTERIE_API", TLS + ", " + System.getenv("PLAIN"),
         "COTERIE_TOKEN", order("token brief"), "COTERIE_CA", PEM.toString()))) {
-      assertEquals("b", client.status().node());
+      // After a slow handshake, the client uses the second address for a while.
+      eventually(() -> client.status().node(), "b"::equals);
       var large = new byte[1 << 20];
       new Random(1).nextBytes(large);
       client.values().put("tls", large);
@@ -157,10 +159,12 @@ final class ConnectionsTest extends Fixture {
     for (var call : calls) {
       assertEquals(List.of(), done(call));
     }
-    eventually(() -> requests.stream().filter(asked -> asked.channel().isOpen()).count() == 16);
+    eventually(() -> requests.stream().filter(asked -> asked.channel().isOpen()).count(),
+        open -> open == 16);
   }
 
+  /** The client keeps the default TTL, because one test waits for its session to expire. */
   private static Coterie with(Map<String, String> environment) {
-    return Coterie.builder().connect(environment, FOLDER.resolve("root"));
+    return Coterie.builder().timeout(LONG).connect(environment, FOLDER.resolve("root"));
   }
 }

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import coterie.internal.Context;
 import coterie.internal.Promise;
@@ -132,14 +133,14 @@ final class EmbeddingTest extends Fixture {
         var watch = a.values().watchKey("context").listen(event -> note.accept("listener"));
         watch.ended().onSet(() -> note.accept("signal"));
         a.instance().onState(state -> note.accept("state"));
-        eventually(() -> seen.containsKey("listener"));
+        eventually(seen::keySet, names -> names.contains("listener"));
         watch.close();
         return together(a, () -> a.values().getAsync("k").thenRun(() -> note.accept("stage")));
       }));
       a.queue("context").add("m");
-      eventually(() -> seen.containsKey("handler"));
+      eventually(seen::keySet, names -> names.contains("handler"));
       a.instance().passivate();
-      eventually(() -> seen.size() == 5);
+      eventually(seen::keySet, names -> names.size() == 5);
       assertEquals(Set.of(plugin), Set.copyOf(seen.values()));
     }
   }
@@ -166,7 +167,7 @@ final class EmbeddingTest extends Fixture {
       eventually(held.lost()::isSet);
       c.values().put("error", "value");
       b.queue("error").add("entry");
-      eventually(() -> seen.containsAll(List.of("value", "entry")));
+      eventually(() -> seen, all -> all.containsAll(List.of("value", "entry")));
       eventually(() -> cache.get("k") > 1 && cache.get("k").equals(cache.get("k")));
       b.lock("error").close();
     }
@@ -180,7 +181,7 @@ final class EmbeddingTest extends Fixture {
     var seen = ConcurrentHashMap.<String>newKeySet();
     Function<String, Result> note = what -> Result.done("" + seen.add(what));
     try (var c = Coterie.builder().addresses(link.toString())
-        .sessions(sessions).startInBackground(true).timeout(LONG).connect()) {
+        .sessions(sessions).startInBackground(true).timeout(LONG).sessionTtl(LONG).connect()) {
       var loads = new AtomicInteger();
       var cache = c.caches().getCache(name, key -> loads.incrementAndGet());
       c.messaging().registerListener(name, message -> seen.add("message"));
@@ -197,8 +198,8 @@ final class EmbeddingTest extends Fixture {
       b.scheduler().scheduleJob(name, JobConfig.forJobRunnerKey(name).every(Duration.ofSeconds(1)));
       eventually(() -> {
         b.messaging().publish(name, "m");
-        return seen.size() == 4 && cache.get("k").equals(cache.get("k"));
-      });
+        return seen;
+      }, all -> all.size() == 4 && cache.get("k").equals(cache.get("k")));
       b.scheduler().unscheduleJob(name);
       assertTrue(invalid.ended().await(LONG) && invalid.failure().isPresent());
     }

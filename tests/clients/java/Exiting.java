@@ -1,6 +1,9 @@
 package coterie;
 
+import static support.Waiting.eventually;
+
 import java.time.Duration;
+import java.util.Optional;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
 
@@ -28,7 +31,7 @@ public final class Exiting {
     Runtime.getRuntime().addShutdownHook(new Thread(new FutureTask<>(() -> {
       worker.ended().await();
       if (mode.equals("late")) {
-        Kit.eventually(() -> cluster.values().get("exiting/late").isEmpty());
+        eventually(() -> cluster.values().get("exiting/late"), Optional::isEmpty);
       }
       int again = cluster.journals().processEntries(mode, "c", 9, Duration.ofMillis(500),
           entries -> Result.done());

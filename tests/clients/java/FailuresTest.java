@@ -4,22 +4,22 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
-import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The node a is frozen, killed, stopped and passivated, so no other test may use it meanwhile. */
 final class FailuresTest extends Kit {
-  @BeforeEach
-  void restoreNode() throws Exception {
-    order("restore a");
+  private static void restoreNode(String sessionTtl) throws Exception {
+    order("restore a " + sessionTtl);
     try (var client = withoutSessions("a")) {
-      eventually(() -> client.status().ready());
+      eventually(client::status, Status::ready);
       client.lock("back again").close();
     }
   }
@@ -27,6 +27,8 @@ final class FailuresTest extends Kit {
   @ParameterizedTest
   @ValueSource(strings = {"freeze", "kill"})
   void holdAndWorkWithoutASessionEndBeforeOthersGetThem(String fault) throws Exception {
+    // The others wait for the session of a to expire. An earlier expiry has the same outcome.
+    restoreNode("3s");
     try (var victim = withoutSessions("a"); var survivor = withoutSessions("bc")) {
       var taken = new LinkedBlockingQueue<WorkQueue.Work>();
       survivor.queue(fault).add("entry");
@@ -52,24 +54,21 @@ final class FailuresTest extends Kit {
       order(fault + " a");
       done(told);
       assertTrue(done(second) && next(wasStopped));
-      order("restore a");
+      order("restore a 3s");
       assertFalse(held.isValid());
       assertThrows(LockLostException.class, held::close);
     }
   }
 
   @Test
+  @Tag("timing")
   void stoppingNodeNotifiesAHoldAndTheNextComesFromElsewhere() throws Exception {
+    restoreNode("60s");
     try (var client = withoutSessions("abc")) {
       var held = client.lock("stopped");
       order("stop a");
       assertTrue(held.ending().await(LONG));
-      try {
-        held.close();
-      } catch (LockLostException e) {
-        // A loaded machine may need longer than the node waits.
-        assertTrue(held.lost().isSet());
-      }
+      held.close();
       client.lock("stopped").close();
       assertNotEquals("a", client.status().node());
     }
@@ -77,7 +76,9 @@ final class FailuresTest extends Kit {
   }
 
   @Test
+  @Tag("timing")
   void passiveNodePausesNewClientsUntilItIsActivated() throws Exception {
+    restoreNode("60s");
     try (var operator = at("a"); var follower = builder("ab").followNode(true).connect()) {
       operator.admin().passivateNode(Duration.ofSeconds(1));
       try {

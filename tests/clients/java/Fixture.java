@@ -9,8 +9,8 @@ abstract class Fixture extends Kit {
   final Coterie a = at("a");
   final Coterie b = at("b");
   final Mock mock = new Mock();
-  /** A client of the mock without sessions. Its TTL only sets the timeout of an attempt. */
-  final Coterie plain = mock.builder().sessions(false).sessionTtl(LONG).connect();
+  /** A client of the mock without sessions. */
+  final Coterie plain = mock.builder().sessions(false).connect();
   /** A named instance with a session at the mock. */
   final Coterie named = mock.builder().instance("i").drain(Duration.ofMillis(200)).connect();
 

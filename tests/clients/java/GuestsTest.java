@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import coterie.internal.Promise;
 import coterie.internal.transport.Request;
@@ -18,6 +19,7 @@ import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Blocking calls whose thread is the loop's guest, and so sends and receives by itself. */
@@ -46,14 +48,14 @@ final class GuestsTest extends Fixture {
   }
 
   @Test
+  @Tag("timing")
   void callToAFrozenNodeTimesOutAndClosesItsConnection() throws Exception {
-    // After a third of the TTL, the client opens another connection to ask for the node's status.
-    try (var c = mock.builder().sessions(false).sessionTtl(LONG).timeout(SHORT).connect()) {
+    try (var c = mock.builder().sessions(false).timeout(SHORT).connect()) {
       var put = guest(() -> c.values().put("k", "v"));
       long descriptors = descriptors();
       failsLater("indeterminate", put.result);
       // Both ends of the connection are in this process.
-      eventually(() -> descriptors() <= descriptors - 2);
+      eventually(Kit::descriptors, count -> count <= descriptors - 2);
     }
   }
 
@@ -80,6 +82,7 @@ final class GuestsTest extends Fixture {
   }
 
   @Test
+  @Tag("timing")
   void responseThatArrivesDuringAPauseIsNotATimeout() throws Exception {
     try (var c = mock.builder().sessions(false).timeout(SHORT).connect()) {
       var put = guest(() -> c.values().put("k", "v"));
@@ -115,7 +118,7 @@ final class GuestsTest extends Fixture {
     var put = guest(() -> plain.values().put("k", "v"));
     plain.close();
     failsLater("indeterminate", put.result);
-    try (var c = mock.builder().sessionTtl(LONG).connect()) {
+    try (var c = mock.builder().connect()) {
       var numbered = guest(() -> c.values().put("k", "v"));
       c.close();
       failsLater("indeterminate", numbered.result);
@@ -247,7 +250,7 @@ final class GuestsTest extends Fixture {
 
   /** Repeats the call until its thread waits on the socket, which needs an idle connection. */
   private <T> Guest<T> guest(Callable<T> call) throws Exception {
-    for (int tries = 0; tries < 100; tries++) {
+    return eventually(() -> {
       var result = new FutureTask<>(call);
       var thread = new Thread(result);
       thread.setDaemon(true);
@@ -258,8 +261,8 @@ final class GuestsTest extends Fixture {
         return new Guest<>(thread, result, request);
       }
       succeed(request, result);
-    }
-    throw new AssertionError("the caller never waited on the socket");
+      return null;
+    }, guest -> guest != null);
   }
 
   /** Also responds to the call's retries, because an attempt in a session times out after 2 s. */

@@ -3,6 +3,7 @@ package coterie;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import coterie.internal.Json;
 import coterie.internal.transport.Request;
@@ -19,6 +20,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.function.Function;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The failures of queue handlers, middleware, and the tracing example. */
@@ -54,11 +56,12 @@ final class HandlersTest extends Fixture {
     a.queue("error.handler").work(1, work -> {
       throw new StackOverflowError("test");
     });
-    eventually(() -> a.queue("error.handler").entry(id).get().entry().error().isPresent());
+    eventually(() -> a.queue("error.handler").entry(id).get().entry().error(), Optional::isPresent);
     assertTrue(a.queue("error.handler").entry(id).get().entry().error().get().contains("Overflow"));
   }
 
   @Test
+  @Tag("timing")
   void timedOutEntryShowsWhereItsHandlerWas() throws Exception {
     var queue = a.queue("overdue");
     queue.work(1, work -> {
@@ -68,7 +71,7 @@ final class HandlersTest extends Fixture {
       throw new IllegalStateException("stopped");
     });
     long id = queue.add(new QueueItem("").attempts(1));
-    eventually(() -> queue.entry(id).orElseThrow().state() == EntryStatus.State.DEAD);
+    eventually(() -> queue.entry(id).orElseThrow().state(), EntryStatus.State.DEAD::equals);
     var attempt = queue.entry(id).orElseThrow().history().get(0);
     assertEquals(List.of("timed_out", "stopped"),
         List.of(attempt.outcome(), attempt.failure().orElseThrow().message()));

@@ -3,6 +3,7 @@ package coterie;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import coterie.internal.Json;
 import java.io.IOException;
@@ -59,7 +60,7 @@ final class JobsTest extends Fixture {
     assertEquals(parameters, next(runs).parameters());
     assertTrue(jobs.getJobsByJobRunnerKey("r").findAny().orElseThrow().owner().isPresent());
     assertEquals(1, jobs.cancelRuns(ODD));
-    eventually(() -> jobs.history(ODD, 1).get(0).message().endsWith("stopped"));
+    eventually(() -> jobs.history(ODD, 1).get(0), run -> run.message().endsWith("stopped"));
     b.scheduler().unregisterJobRunner("r");
     assertTrue(running.ended().isSet());
     jobs.unscheduleJob(ODD);
@@ -89,6 +90,7 @@ final class JobsTest extends Fixture {
         runs.acquire(3);
       }
       assertEquals(List.of("put", "scheduled", generated, "local"), logged.stream()
+          .filter(line -> line.contains("job "))
           .map(line -> line.replaceFirst("^WARNING the .*?job (\\S+): .+", "$1")).toList());
     } finally {
       logger.setFilter(null);
@@ -203,7 +205,7 @@ final class JobsTest extends Fixture {
       var jobs = client.scheduler();
       try (var job = jobs.scheduleLocal("sweep", config, run -> calls.incrementAndGet() == 1
           ? null : Result.done("\u00e4".repeat(200)))) {
-        eventually(() -> calls.get() > 2);
+        eventually(calls::get, count -> count > 2);
       }
       var runs = jobs.localHistory("sweep", 100).stream()
           .filter(run -> run.started().isPresent()).toList();
@@ -272,13 +274,13 @@ final class JobsTest extends Fixture {
     try (var c = mock.builder().onError(errors::add).connect()) {
       var config = JobConfig.local().cron("* * * * * ?");
       beside(() -> c.scheduler().scheduleLocal("j", config, run -> Result.done()));
-      var pages = new AtomicInteger();
-      mock.expect("POST", "schedule").reply(asked -> {
-        if (pages.incrementAndGet() == 1) {
+      var pages = mock.expect("POST", "schedule");
+      pages.reply(asked -> {
+        if (asked.body().equals(pages.first().body())) {
           answerTimes(asked, Duration.ofMillis(1));
         }
       });
-      eventually(() -> next(errors).getMessage().contains("job j has run out of times"));
+      eventually(() -> next(errors), e -> e.getMessage().contains("job j has run out of times"));
     }
   }
 
@@ -290,7 +292,7 @@ final class JobsTest extends Fixture {
     beside(() -> named.scheduler().scheduleLocal("j", config, run -> Result.done()));
     mock.expect("POST", "schedule")
         .reply(asked -> latest.set(answerTimes(asked, Duration.ofMinutes(1))));
-    eventually(() -> latest.get().isAfter(dayAhead));
+    eventually(latest::get, dayAhead::isBefore);
   }
 
   /** Responds with a full page of times, and returns the last of them. */

@@ -3,6 +3,7 @@ package coterie;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import java.time.Duration;
 import java.util.ArrayList;
@@ -22,7 +23,7 @@ final class JournalsTest extends Fixture {
     var items = IntStream.range(0, 5).mapToObj(i -> new Journal.Item("t", ODD + i)).toList();
     var ids = a.journal("j").append(items, "key", null);
     assertEquals(ids, b.journal("j").append(items, "key", null));
-    eventually(() -> b.journal("j").read(0, 9).entries().size() == 5);
+    eventually(() -> b.journal("j").read(0, 9).entries(), all -> all.size() == 5);
     var page = b.journal("j").read(0, 2);
     assertTrue(page.more() && !page.gap() && page.after() == ids.get(1));
     assertEquals(ODD + 1, page.entries().get(1).message());
@@ -68,7 +69,7 @@ final class JournalsTest extends Fixture {
         });
         ids.add(b.journal("cursors").append("t", "m"));
       }
-      eventually(() -> seen.size() >= ids.size());
+      eventually(() -> seen, all -> all.size() >= ids.size());
       fails("bad_name", () -> client.journal("No Name").process("c", 1, all -> Result.done()));
     }
     assertEquals(ids, seen);

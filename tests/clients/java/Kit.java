@@ -3,6 +3,7 @@ package coterie;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -48,7 +49,7 @@ abstract class Kit {
   @AfterAll
   static void leavesNoThreadOrSocket() throws Exception {
     assertTrue(threads().size() <= threadsBefore, () -> "threads are left: " + threads());
-    eventually(() -> descriptors() <= descriptorsBefore);
+    eventually(Kit::descriptors, count -> count <= descriptorsBefore);
   }
 
   static CoterieException fails(String code, Executable call) {
@@ -61,14 +62,6 @@ abstract class Kit {
     return fails(code, () -> {
       throw assertThrows(ExecutionException.class, () -> done(future)).getCause();
     });
-  }
-
-  static void eventually(Callable<Boolean> condition) throws Exception {
-    long end = System.nanoTime() + LONG.toNanos();
-    while (!condition.call()) {
-      assertTrue(end - System.nanoTime() > 0, "the condition did not become true");
-      Thread.sleep(20);
-    }
   }
 
   static <T> T next(BlockingQueue<T> queue) throws InterruptedException {

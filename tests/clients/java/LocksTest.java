@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import java.time.Duration;
 import java.util.ArrayList;
@@ -49,7 +50,7 @@ final class LocksTest extends Fixture {
       assertEquals("me", election.leader().orElseThrow().label());
       assertEquals(Optional.empty(), election.tryCampaign("other", Duration.ZERO));
       a.caches().invalidateTagged("names", "red");
-      eventually(() -> seen.stream()
+      eventually(() -> seen, all -> all.stream()
           .anyMatch(one -> one.kind() == Invalidation.Kind.MARK && one.text().equals("red")));
     }
   }
@@ -83,7 +84,7 @@ final class LocksTest extends Fixture {
     var waiter = new Thread(() -> thrown.add(assertThrows(InterruptedException.class,
         b.lockService().getLockForName("t")::lockInterruptibly)));
     waiter.start();
-    eventually(() -> a.lockInfo("t").waiters() == 1);
+    eventually(() -> a.lockInfo("t"), info -> info.waiters() == 1);
     waiter.interrupt();
     next(thrown);
     lock.unlock();

@@ -1,7 +1,10 @@
 package coterie;
 
+import static support.Waiting.eventually;
+
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
@@ -38,7 +41,7 @@ public final class ManagedExit {
     } else if (mode.equals("closing")) {
       // The shutdown begins while close() is waiting for the node.
       new Thread(new FutureTask<>(() -> {
-        Kit.eventually(() -> !Kit.threads().contains("coterie-io"));
+        eventually(Kit::threads, names -> !names.contains("coterie-io"));
         System.exit(0);
         return null;
       })).start();
@@ -50,9 +53,11 @@ public final class ManagedExit {
 
   /** Returns the settings of a single node that stops with its last process. */
   static NodeBuilder single(String name) {
+    var minute = Duration.ofMinutes(1);
     return Coterie.node().set("name", name).set("data", Path.of(System.getenv("FOLDER"), name))
         .set("bootstrap", "single").set("bind", "127.0.0.1:0").set("wait_for_stop", true)
-        .set("no-busy-wait", true);
+        .set("no-busy-wait", true).set("session-ttl", minute).set("call-timeout", minute)
+        .client(Coterie.builder().timeout(minute).sessionTtl(minute));
   }
 
   private static void leaveWhileWorking(Coterie cluster, String mode) throws Exception {
@@ -98,7 +103,7 @@ public final class ManagedExit {
   private static void useAfterTheSession(Coterie cluster) {
     cluster.values().put("ephemeral", "", new WriteOptions().ephemeral());
     Runtime.getRuntime().addShutdownHook(new Thread(new FutureTask<>(() -> {
-      Kit.eventually(() -> cluster.values().get("ephemeral").isEmpty());
+      eventually(() -> cluster.values().get("ephemeral"), Optional::isEmpty);
       try (cluster; var held = cluster.lock("late")) {
         return cluster.values().put("by hook", "", new WriteOptions().guard(held.guard()));
       }

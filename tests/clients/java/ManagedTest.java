@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -21,6 +22,7 @@ import java.util.concurrent.Semaphore;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -106,7 +108,7 @@ final class ManagedTest extends Kit {
           hasEnded.release();
         }
       });
-      eventually(() -> holder.lockInfo("contended").waiters() == 1);
+      eventually(() -> holder.lockInfo("contended"), info -> info.waiters() == 1);
       closing.close();
       failsLater("client_closed", waiter);
     }
@@ -133,8 +135,8 @@ final class ManagedTest extends Kit {
         () -> Coterie.node().start(with("COTERIE_BIN", FOLDER.resolve("absent").toString())));
     failsWith("no_node", "0.5.0 or later", () -> Coterie.node().start(script(
         "echo \"coterie: coterie has no command 'attach': see coterie --help\" >&2; exit 2")));
-    failsWith("no_node", "status 3: attach --timeout 1500ms", () -> Coterie.node()
-        .startTimeout(Duration.ofMillis(1500)).start(script("printf %s \"$*\" >&2; exit 3")));
+    failsWith("no_node", "status 3: attach --timeout 61500ms", () -> Coterie.node()
+        .startTimeout(Duration.ofMillis(61_500)).start(script("printf %s \"$*\" >&2; exit 3")));
     var silent = script("cat >/dev/null");
     failsWith("timeout", "not ready",
         () -> Coterie.node().startTimeout(Duration.ofMillis(1)).start(silent));
@@ -168,7 +170,7 @@ final class ManagedTest extends Kit {
       var node = nodeIn("own").orElseThrow();
       command.destroyForcibly();
       node.destroyForcibly();
-      eventually(() -> !commands().isEmpty() && !commands().contains(command));
+      eventually(ManagedTest::commands, all -> !all.isEmpty() && !all.contains(command));
       cluster.values().put("kept", "", new WriteOptions().guard(held.guard()));
     }
   }
@@ -183,7 +185,7 @@ final class ManagedTest extends Kit {
     var error = "echo '{\"type\":\"error\",\"code\":\"unavailable\",\"message\":\"deleted\"}'";
     try (var cluster = node.start(script(READY + error))) {
       assertEquals("unavailable", next(errors).code());
-      eventually(() -> !threads().contains("coterie-node"));
+      eventually(Kit::threads, names -> !names.contains("coterie-node"));
     }
   }
 
@@ -207,7 +209,7 @@ final class ManagedTest extends Kit {
   }
 
   @ParameterizedTest
-  @CsvSource({"terminated, 143", "daemon, 0", "closed, 0", "overdue, 143"})
+  @CsvSource({"terminated, 143", "daemon, 0", "closed, 0"})
   void lockHolderAndSessionEndBeforeTheNodeStops(String mode, int status) throws Exception {
     var output = exit(mode, status);
     assertEquals(List.of("finished", "stopped", "last"),
@@ -217,13 +219,19 @@ final class ManagedTest extends Kit {
     }
   }
 
+  @Test
+  @Tag("timing")
+  void overdueLockHolderFinishesInItsGracePeriod() throws Exception {
+    lockHolderAndSessionEndBeforeTheNodeStops("overdue", 143);
+  }
+
   @ParameterizedTest
   @ValueSource(strings = {"server", "stuck"})
   void jvmWithAThreadThatNeverEndsWaitsForTheHandoverAndDoesNotDetach(String mode)
       throws Exception {
     assertEquals(List.of("handed over"), exit(mode, 143).stream()
         .filter(List.of("handed over", "stopped", "last")::contains).toList());
-    eventually(() -> nodeIn(mode).isEmpty());
+    eventually(() -> nodeIn(mode), Optional::isEmpty);
   }
 
   @Test

@@ -169,7 +169,7 @@ final class Mock implements AutoCloseable {
   }
 
   Coterie.Builder builder() {
-    return Coterie.builder().addresses(path.toString()).timeout(Kit.LONG);
+    return Coterie.builder().addresses(path.toString()).timeout(Kit.LONG).sessionTtl(Kit.LONG);
   }
 
   /** Returns how many connections the node has ever accepted. */

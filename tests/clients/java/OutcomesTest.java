@@ -1,6 +1,7 @@
 package coterie;
 
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import coterie.internal.Problem;
 import coterie.internal.Promise;
@@ -11,6 +12,7 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Semaphore;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -28,12 +30,14 @@ final class OutcomesTest extends Fixture {
 
   @ParameterizedTest
   @ValueSource(booleans = {false, true})
+  @Tag("timing")
   void interruptedWriteInAPartlySentBatchIsIndeterminate(boolean isNumbered) throws Exception {
     leavesBatch(isNumbered ? put().exactlyOnce() : put(),
         (client, write) -> client.calls().abort(write, Problem.interrupted()));
   }
 
   @Test
+  @Tag("timing")
   void writeInAPartlySentBatchIsIndeterminateIfItsSessionEnds() throws Exception {
     leavesBatch(put().exactlyOnce().within(SHORT), (client, write) -> {
       var session = client.awaitSession();
@@ -70,7 +74,7 @@ final class OutcomesTest extends Fixture {
   /** Ends the write while its batch is partly sent, and then lets the node read the rest. */
   private void leavesBatch(Request request, Ending ending) throws Exception {
     var gate = new Semaphore(0);
-    try (var cluster = mock.builder().sessionTtl(LONG).connect()) {
+    try (var cluster = mock.builder().connect()) {
       mock.batchGate = gate;
       var client = client(cluster);
       client.awaitSession();
@@ -88,10 +92,7 @@ final class OutcomesTest extends Fixture {
       ending.apply(client, write);
       fails("indeterminate", () -> Calls.join(write));
       gate.release();
-      var asked = next(mock.calls).first();
-      while (!asked.isBatch()) {
-        asked = next(mock.calls).first();
-      }
+      var asked = eventually(() -> next(mock.calls).first(), Mock.Asked::isBatch);
       assertTrue(asked.body().contains("name=tested"));
     } finally {
       gate.release();

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import java.time.Duration;
 import java.time.Instant;
@@ -41,7 +42,8 @@ final class QueuesTest extends Fixture {
       attempts.add(work.entry().attempt());
       return results.get(attempts.size() - 1);
     });
-    eventually(() -> queue.deadLetters().anyMatch(entry -> entry.id() == id));
+    eventually(() -> queue.deadLetters().map(WorkQueue.Entry::id).toList(),
+        all -> all.contains(id));
     assertEquals(List.of(1, 2, 3, 3), List.copyOf(attempts));
   }
 
@@ -51,7 +53,7 @@ final class QueuesTest extends Fixture {
     queue.configure(new QueueOptions().maxEntries(2).maxBytes(1000).dedupWindow(SOON));
     isFullFor("limited", "x".repeat(2000));
     long first = queue.add(new QueueItem("entry").idempotencyKey("k"));
-    eventually(() -> queue.add(new QueueItem("entry").key("k")) != first);
+    eventually(() -> queue.add(new QueueItem("entry").key("k")), id -> id != first);
     isFullFor("limited", "third");
   }
 
@@ -93,7 +95,8 @@ final class QueuesTest extends Fixture {
       }
       return work.message().equals("good") ? Result.done() : Result.failed("no");
     })) {
-      eventually(() -> queue.aside().count() == 2 && queue.info().get().taken() == 0);
+      eventually(() -> queue.aside().count(), count -> count == 2);
+      eventually(() -> queue.info().get(), info -> info.taken() == 0);
     }
     assertEquals(4, calls.get());
     var info = new WorkQueue.Info("q", 1, 2, 3, 4, Duration.ZERO, Optional.empty());
@@ -111,8 +114,7 @@ final class QueuesTest extends Fixture {
     var queue = a.queue("closing");
     queue.add("one");
     var began = new LinkedBlockingQueue<WorkQueue.Work>();
-    try (var hasty = Coterie.builder().addresses(FOLDER.resolve("b").toString())
-        .drain(Duration.ofMillis(500)).connect()) {
+    try (var hasty = builder("b").drain(Duration.ofMillis(500)).connect()) {
       hasty.queue("closing").work(1, work -> {
         began.add(work);
         Thread.sleep(LONG.toMillis());
@@ -194,7 +196,7 @@ final class QueuesTest extends Fixture {
   private static void isFullFor(String queue, String message) throws Exception {
     try (var hasty = builder("a").timeout(Duration.ofSeconds(1)).connect()) {
       eventually(() -> assertThrows(CoterieException.class, () -> hasty.queue(queue).add(message))
-          .code().equals("limit"));
+          .code(), "limit"::equals);
     }
   }
 

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import java.lang.management.BufferPoolMXBean;
 import java.lang.management.ManagementFactory;
@@ -97,7 +98,7 @@ final class ServicesTest extends Fixture {
     assertEquals(List.of(1L, -4L, -2L),
         List.of(values.add("kept"), values.add("kept", -5), values.add("kept", 2, ttl)));
     assertEquals(7L, values.add("expiring", 7, ttl));
-    eventually(() -> values.get("expiring").isEmpty());
+    eventually(() -> values.get("expiring"), Optional::isEmpty);
     assertEquals("-2", values.get("kept").get().text());
   }
 
@@ -129,7 +130,7 @@ final class ServicesTest extends Fixture {
       c.values().put("limit", "many");
       assertTrue(next(errors).getCause() instanceof NumberFormatException && limit.get() == 2);
       c.values().put("limit", "3");
-      eventually(() -> limit.get() == 3);
+      eventually(limit::get, value -> value == 3);
       fails("bad_argument", () -> c.caches().getCache("plain", key -> key).put("k", "v"));
     }
   }
@@ -144,7 +145,7 @@ final class ServicesTest extends Fixture {
       for (int i = 0; i < 20; i++) {
         a.values().put("slow/" + i, "x".repeat(200_000));
       }
-      eventually(() -> next(quick).key().equals("slow/19"));
+      eventually(() -> next(quick).key(), "slow/19"::equals);
       assertTrue(seen.isEmpty());
       for (int i = 0; i < 20; i++) {
         subscription.request(1);
@@ -228,11 +229,11 @@ final class ServicesTest extends Fixture {
     try (var watch = a.watchMembers().listen(changes::add)) {
       assertEquals(Member.State.ALIVE, next(changes).members().get(0).typedState());
       admin.changeNodeTags(Map.of("rack", "7"), List.of());
-      eventually(() -> next(changes).kind() == MemberEvent.Kind.TAGS_CHANGED);
+      eventually(() -> next(changes).kind(), MemberEvent.Kind.TAGS_CHANGED::equals);
     }
-    eventually(() -> a.members().stream().anyMatch(one -> "7".equals(one.tags().get("rack"))));
+    eventually(a::members, all -> all.stream().anyMatch(one -> "7".equals(one.tags().get("rack"))));
     admin.changeNodeTags(Map.of(), List.of("rack"));
-    eventually(() -> a.members().stream().noneMatch(one -> one.tags().containsKey("rack")));
+    eventually(a::members, all -> all.stream().noneMatch(one -> one.tags().containsKey("rack")));
     admin.holdFeatureLevel(false);
     a.instance().register();
     assertTrue(b.instances().stream().anyMatch(one -> one.instance().equals(a.instance().name())));

@@ -3,6 +3,7 @@ package coterie;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import java.time.Duration;
 import java.util.Collections;
@@ -54,7 +55,7 @@ final class ShutdownTest extends Fixture {
     try {
       assertEquals(Set.of("listener", "task", "other task"),
           Set.of(next(interrupted), next(interrupted), next(interrupted)));
-      var warning = next(warnings);
+      var warning = eventually(() -> next(warnings), line -> line.contains("queue hanging"));
       assertTrue(warning.matches(".*(entry \\d+ of queue hanging,? ){10}and 2 more.*"), warning);
       assertFalse(closed.isDone());
     } finally {

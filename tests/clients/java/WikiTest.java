@@ -3,10 +3,10 @@ package coterie;
 import static coterie.Kit.FOLDER;
 import static coterie.Kit.LONG;
 import static coterie.Kit.done;
-import static coterie.Kit.eventually;
 import static coterie.Kit.next;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static support.Waiting.eventually;
 
 import example.Wiki;
 import java.io.File;
@@ -41,15 +41,17 @@ final class WikiTest {
         other.save("Home", "apple");
         assertEquals("apple", other.read("Home"));
         assertEquals("Home", next(edits));
-        eventually(() -> wiki.read("Home").equals("apple") && finds(wiki, "Home")
-            && finds(other, "Home"));
+        eventually(() -> wiki.read("Home"), "apple"::equals);
+        finds(wiki, "Home");
+        finds(other, "Home");
 
         // A passive instance commits without appending, as if it had crashed between the two.
         second.instance().passivate();
         assertFalse(other.healthy());
         other.save("Late", "apple");
         first.scheduler().runNow("wiki.relay");
-        eventually(() -> finds(wiki, "Home", "Late") && finds(other, "Home", "Late"));
+        finds(wiki, "Home", "Late");
+        finds(other, "Home", "Late");
         second.instance().activate();
 
         // This is what a crash between the append and the delete leaves behind.
@@ -64,13 +66,14 @@ final class WikiTest {
 
       // The second machine misses an entry that expires, and then loses its disk.
       wiki.save("Missed", "apple");
-      eventually(() -> finds(wiki, "Home", "Late", "Missed"));
+      finds(wiki, "Home", "Late", "Missed");
       journal.setRetention(Duration.ofSeconds(1));
-      eventually(() -> journal.read(0, 9).entries().isEmpty());
+      eventually(() -> journal.read(0, 9).entries(), List::isEmpty);
       journal.setRetention(LONG);
       for (int round = 0; round < 2; round++) {
         try (var second = secondMachine(); var other = new Wiki(second, DATABASE, title -> { })) {
-          eventually(() -> other.healthy() && finds(other, "Home", "Late", "Missed"));
+          eventually(other::healthy);
+          finds(other, "Home", "Late", "Missed");
         }
         Files.move(FOLDER.resolve("wiki1"), FOLDER.resolve("lost" + round));
       }
@@ -85,10 +88,10 @@ final class WikiTest {
     Files.createDirectory(program.directory().toPath());
     var process = program.redirectError(ProcessBuilder.Redirect.INHERIT).start();
     try {
-      eventually(() -> http("health", null).equals("\n"));
+      eventually(() -> http("health", null), "\n"::equals);
       assertEquals("saved\n", http("Home", "Welcome"));
       assertEquals("Welcome\n", http("Home", null));
-      eventually(() -> http("?Welcome", null).equals("[Home]\n"));
+      eventually(() -> http("?Welcome", null), "[Home]\n"::equals);
       process.toHandle().destroy();
       done(process.onExit());
       assertEquals("edited Home", process.inputReader().readLine());
@@ -100,15 +103,16 @@ final class WikiTest {
   private static NodeBuilder machine(int index) {
     return Coterie.node().set("name", "wiki" + index).set("data", FOLDER.resolve("wiki" + index))
         .set("bind", "127.0.0.1:" + PORTS[index]).set("wait-for-stop", true)
-        .client(Coterie.builder().timeout(LONG).drainDelay(Duration.ZERO));
+        .set("session-ttl", LONG).set("call-timeout", LONG)
+        .client(Coterie.builder().timeout(LONG).sessionTtl(LONG).drainDelay(Duration.ZERO));
   }
 
   private static Coterie secondMachine() {
     return machine(1).set("seeds", List.of("127.0.0.1:" + PORTS[0])).set("non-voter", true).start();
   }
 
-  private static boolean finds(Wiki wiki, String... titles) {
-    return wiki.search("apple").equals(List.of(titles));
+  private static void finds(Wiki wiki, String... titles) throws Exception {
+    eventually(() -> wiki.search("apple"), List.of(titles)::equals);
   }
 
   private static int execute(String sql) throws SQLException {

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import coterie.Coterie;
 import coterie.CoterieException;
@@ -124,7 +125,7 @@ class CacheTest {
   }
 
   @Test
-  void entriesExpireByTheirCachesTtl() throws InterruptedException {
+  void entriesExpireByTheirCachesTtl() throws Exception {
     var timed = builder().ttl(Duration.ofMillis(1)).ttl("forever", Duration.ZERO)
         .ttl("longest", Duration.ofDays(3650)).build();
     timed.getCache("forever").put(1, "kept");
@@ -132,7 +133,7 @@ class CacheTest {
     var brief = timed.getCache("brief");
     brief.put(1, "put");
     assertEquals("loaded", brief.get(2, () -> "loaded"));
-    Support.eventually(() -> brief.get(1) == null && brief.get(2) == null);
+    eventually(() -> brief.get(1) == null && brief.get(2) == null);
     assertEquals("kept", timed.getCache("forever").get(1, String.class));
     assertEquals("kept", timed.getCache("longest").get(1, String.class));
     assertEquals(Set.of("forever", "longest", "brief"), timed.getCacheNames());

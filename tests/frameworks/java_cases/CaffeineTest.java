@@ -1,6 +1,7 @@
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertNull;
+import static support.Waiting.eventually;
 
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
@@ -8,6 +9,7 @@ import coterie.CacheSettings;
 import coterie.Coterie;
 import coterie.caffeine.CoherentCache;
 import coterie.testing.CoterieTest;
+import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -25,13 +27,13 @@ class CaffeineTest {
   }
 
   private static <K> Object awaitHit(CoherentCache<K, Object> cache, Cache<K, Object> caffeine,
-      K key) throws InterruptedException {
-    Support.eventually(() -> cache.get(key, absent -> new Object()) == caffeine.getIfPresent(key));
+      K key) throws Exception {
+    eventually(() -> cache.get(key, absent -> new Object()) == caffeine.getIfPresent(key));
     return cache.get(key, absent -> new Object());
   }
 
   @Test
-  void invalidationsReachCaffeine() throws InterruptedException {
+  void invalidationsReachCaffeine() throws Exception {
     Cache<Long, Object> caffeine = Caffeine.newBuilder().maximumSize(10).build();
     caffeine.put(1L, "from before");
     try (var cache = CoherentCache.attach(cluster, "users", caffeine, String::valueOf,
@@ -42,17 +44,17 @@ class CaffeineTest {
       assertNotSame(old, cache.get(17L, id -> new Object()));
       awaitHit(cache, caffeine, 17L);
       other.caches().invalidate("users", "not a number");
-      Support.eventually(() -> cache.get(17L, id -> null) == null);
+      eventually(() -> cache.get(17L, id -> null), value -> value == null);
       awaitHit(cache, caffeine, 17L);
     }
-    Support.eventually(() -> caffeine.asMap().isEmpty());
+    eventually(caffeine::asMap, Map::isEmpty);
   }
 
   @Test
-  void weakKeysServeNoInvalidatedValue() throws InterruptedException {
+  void weakKeysServeNoInvalidatedValue() throws Exception {
     Cache<String, Object> caffeine = Caffeine.newBuilder().weakKeys().build();
     try (var cache = CoherentCache.attach(cluster, "weak", caffeine)) {
-      Support.eventually(() -> cache.get("k", key -> "old") != null && !caffeine.asMap().isEmpty());
+      eventually(() -> cache.get("k", key -> "old") != null && !caffeine.asMap().isEmpty());
       other.caches().invalidateAndWait("weak", "k");
       // Storing a value first applies the pending evictions.
       cache.get("other", key -> "stored");
@@ -61,7 +63,7 @@ class CaffeineTest {
   }
 
   @Test
-  void valueThatIsInvalidatedWhileLoadingIsNotKept() throws InterruptedException {
+  void valueThatIsInvalidatedWhileLoadingIsNotKept() throws Exception {
     Cache<String, Object> caffeine = Caffeine.newBuilder().build();
     var cache = CoherentCache.attach(cluster, "pages", caffeine);
     awaitHit(cache, caffeine, "other");

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static support.Waiting.eventually;
 
 import coterie.Coterie;
 import coterie.CoterieException;
@@ -54,7 +55,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void restartKeepsDataAndCloseRemovesEverything() throws InterruptedException {
+  void restartKeepsDataAndCloseRemovesEverything() throws Exception {
     var local = LocalCluster.start();
     var node = local.leader();
     var directory = Path.of(node.address()).getParent();
@@ -75,7 +76,7 @@ class LocalClusterTest {
     }
     assertTrue(Thread.interrupted());
     assertFalse(Files.exists(directory));
-    Support.eventually(() -> !hasProcesses(directory));
+    eventually(() -> !hasProcesses(directory));
     assertEquals("client_closed", assertThrows(CoterieException.class, client::status).code());
     Support.assertFails(IllegalStateException.class, "closed", node::restart);
     local.close();
@@ -90,7 +91,7 @@ class LocalClusterTest {
     var directory = Path.of(jvm.inputReader().readLine());
     assertTrue(Files.exists(directory));
     jvm.destroyForcibly().waitFor();
-    Support.eventually(() -> !Files.exists(directory) && !hasProcesses(directory));
+    eventually(() -> !Files.exists(directory) && !hasProcesses(directory));
   }
 
   @Test
@@ -119,21 +120,16 @@ class LocalClusterTest {
     var worker = command.directory(state.getParent().toFile()).start();
     try {
       var lines = worker.inputReader().lines().iterator();
-      var warning = lines.next();
-      while (!warning.contains("development node")) {
-        warning = lines.next();
-      }
+      var warning = eventually(lines::next, line -> line.contains("development node"));
       try (var producer = Coterie.builder().token("").application("").instance("")
           .addresses(warning.replaceAll(".* its data in |; in production.*", "")).connect()) {
         producer.queue("mail").add("ann@example.com");
       }
-      while (!lines.next().equals("sent to ann@example.com")) {
-        continue;
-      }
+      eventually(lines::next, "sent to ann@example.com"::equals);
     } finally {
       worker.destroy();
       worker.waitFor();
-      Support.eventually(() -> !hasProcesses(state));
+      eventually(() -> !hasProcesses(state));
     }
   }
 

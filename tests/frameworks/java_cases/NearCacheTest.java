@@ -2,6 +2,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static support.Waiting.eventually;
+import static support.Waiting.never;
 
 import coterie.Coterie;
 import coterie.CoterieException;
@@ -15,6 +17,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -22,6 +25,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** The Spring cache manager's near cache, size limit and behaviour in an outage. */
 @CoterieTest
 class NearCacheTest {
+  private static final Duration MINUTE = Duration.ofMinutes(1);
   private static Coterie first;
   private static Coterie second;
 
@@ -42,9 +46,9 @@ class NearCacheTest {
   }
 
   /** Stores "old", and waits until the near cache serves it. */
-  private void fill(Coterie cluster, CoterieCache cache) throws InterruptedException {
+  private void fill(Coterie cluster, CoterieCache cache) throws Exception {
     var near = cluster.caches().getCache(prefix + "a%0020b/", key -> null);
-    Support.eventually(() -> {
+    eventually(() -> {
       cache.put("k", "old");
       cache.get("k");
       long hits = near.stats().hits();
@@ -53,7 +57,7 @@ class NearCacheTest {
   }
 
   @Test
-  void writesInvalidateOtherInstancesBeforeTheyReturn() throws InterruptedException {
+  void writesInvalidateOtherInstancesBeforeTheyReturn() throws Exception {
     var reader = near(first, Duration.ofHours(1));
     var writer = near(second, Duration.ofHours(1));
     fill(first, reader);
@@ -70,42 +74,45 @@ class NearCacheTest {
   }
 
   @Test
-  void plainWritesInvalidate() throws InterruptedException {
+  void plainWritesInvalidate() throws Exception {
     var reader = near(first, Duration.ofHours(1));
     reader.put("source", "new");
     fill(first, reader);
     var values = second.values();
     values.put(prefix + "a%0020b/k", values.get(prefix + "a%0020b/source").orElseThrow().bytes());
-    Support.eventually(() -> "new".equals(reader.get("k", String.class)));
+    eventually(() -> reader.get("k", String.class), "new"::equals);
   }
 
   @Test
-  void expiryInvalidates() throws InterruptedException {
+  void expiryInvalidates() throws Exception {
     var reader = near(first, Duration.ofHours(1));
     fill(first, reader);
     builder(second).ttl(Duration.ofSeconds(1)).build().getCache("a b").put("expiring", "v");
-    Support.eventually(() -> reader.get("expiring") == null);
+    eventually(() -> reader.get("expiring") == null);
   }
 
   @Test
-  void nearCacheIsBypassedWithoutQuorum() throws InterruptedException {
+  void nearCacheIsBypassedWithoutQuorum() throws Exception {
     try (var local = LocalCluster.builder().nodes(3).start()) {
-      var client = local.connect(options -> options.timeout(Duration.ofSeconds(3)));
+      var client = local.connect(options -> options.timeout(MINUTE).sessionTtl(MINUTE));
       var reader = near(client, Duration.ofHours(1));
       fill(client, reader);
       local.nodes().stream().skip(1).forEach(LocalNode::kill);
       Thread.sleep(2000);
-      assertThrows(CoterieException.class, () -> reader.get("k"));
+      var read = CompletableFuture.supplyAsync(() -> reader.get("k", String.class));
+      never(Duration.ofSeconds(1), read::isDone);
+      local.nodes().get(1).restart();
+      assertEquals("old", read.get());
     }
   }
 
   @Test
-  void maximumAgeBoundsOtherWritersWithoutLeases(LocalCluster local) throws InterruptedException {
+  void maximumAgeBoundsOtherWritersWithoutLeases(LocalCluster local) throws Exception {
     try (var client = local.connect(options -> options.sessions(false))) {
       var reader = near(client, Duration.ofSeconds(1));
       fill(client, reader);
       builder(second).build().getCache("a b").put("k", "new");
-      Support.eventually(() -> "new".equals(reader.get("k", String.class)));
+      eventually(() -> reader.get("k", String.class), "new"::equals);
     }
   }
 

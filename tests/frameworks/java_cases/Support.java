@@ -3,7 +3,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.BooleanSupplier;
 import java.util.function.IntFunction;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.function.Executable;
@@ -11,13 +10,6 @@ import org.junit.jupiter.api.function.Executable;
 /** Helpers that several test classes use. */
 final class Support {
   private Support() { }
-
-  /** Polls the condition until it holds or the test's timeout interrupts this thread. */
-  static void eventually(BooleanSupplier condition) throws InterruptedException {
-    while (!condition.getAsBoolean()) {
-      Thread.sleep(20);
-    }
-  }
 
   /** Calls the function on this many threads at once, and returns the results in order. */
   static <T> List<T> concurrently(int count, IntFunction<T> function) {
