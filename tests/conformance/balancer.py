@@ -4,10 +4,11 @@ import contextlib
 import http.client
 import subprocess
 
-from expect import becomes
+from expect import equals
 from ports import free_ports
 from proxies import find_balancers
 from testbed import Testbed
+from waiting import eventually
 
 CONFIGURATION = """global
     maxconn 400
@@ -48,7 +49,7 @@ class Balancer:
                 except OSError as error:
                     return error
 
-        becomes(status, 200)
+        eventually(status, equals(200))
 
     def close(self) -> None:
         self.process.kill()

@@ -15,12 +15,13 @@ class Scenario:
     area: str
     feature: str
     unsupported: tuple[str, ...]
+    timing: bool
     body: Body
 
 
-def scenario(area: str, feature: str, unsupported: tuple[str, ...] = ()) -> Callable[[Body], Scenario]:
-    """Declares a scenario. Every language must pass it, except those in `unsupported`."""
-    return lambda body: Scenario(area, feature, unsupported, body)
+def scenario(area: str, feature: str, unsupported: tuple[str, ...] = (), *, timing: bool = False) -> Callable[[Body], Scenario]:
+    """Declares a scenario. Every language must pass it, except those in `unsupported`. Set `timing` if a pause of the machine can fail it."""
+    return lambda body: Scenario(area, feature, unsupported, timing, body)
 
 
 def load_scenarios() -> dict[str, Scenario]:

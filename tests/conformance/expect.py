@@ -3,10 +3,9 @@
 import contextlib
 from collections.abc import Callable, Iterator
 
-from nodes import eventually
+import waiting
 
-TIMEOUT = 90  # Only a failing scenario waits this many seconds.
-ATTEMPT_TIME = 2  # A client gives up an attempt after this many seconds of silence.
+TIMEOUT = int(waiting.TIMEOUT)  # The drivers take whole seconds.
 # The libraries have different codes for a call that reached no node in time, and for a call of a closed client.
 NO_EFFECT = ("unavailable", "unreachable", "no_quorum", "timeout", "bad_answer")
 CLOSED = ("closed", "client_closed")
@@ -24,10 +23,9 @@ def equal(actual: object, expected: object) -> None:
     assert actual == expected, f"expected {expected!r}, but got {actual!r}"
 
 
-def becomes(read: Callable[[], object], expected: object = True) -> None:
-    """Waits until `read` returns the expected value."""
-    if not eventually(lambda: read() == expected, TIMEOUT):
-        equal(read(), expected)
+def equals(expected: object) -> Callable[[object], bool]:
+    """Returns a condition for `eventually`."""
+    return lambda actual: actual == expected
 
 
 @contextlib.contextmanager

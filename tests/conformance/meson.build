@@ -2,7 +2,7 @@
 if is_variable('coterie_command')
   conformance_environment = {'COTERIE': coterie_command.full_path()}
   foreach language : ['java', 'python', 'typescript']
-    test('conformance_' + language, files('run.py'), args: language, suite: ['integration', 'slow'], env: conformance_environment,
+    test('conformance_' + language, files('run.py'), args: language, suite: 'integration', env: conformance_environment,
       depends: coterie_command, timeout: 900, priority: 1)
   endforeach
   test('conformance_managed_cluster', files('managed_cluster.py'), suite: 'integration', env: conformance_environment,

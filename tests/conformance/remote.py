@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 import json
+import os
 import pathlib
 import queue
 import subprocess
@@ -14,6 +15,16 @@ from collections.abc import Iterable
 from typing import Any
 
 from expect import TIMEOUT, CallError
+from nodes import LONG_TIMERS
+
+# The session outlasts every wait, so neither load nor expiry can decide a result unless a scenario sets `session_ttl`.
+CLIENT_TIMERS = {"timeout": TIMEOUT - 10, "session_ttl": 600}
+
+
+def environment(**variables: str) -> dict[str, str]:
+    """Returns the environment of a driver, in which managed nodes get long timers."""
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith("COTERIE_")}
+    return inherited | {f"COTERIE_NODE_{name.upper().replace('-', '_')}": value for name, value in LONG_TIMERS.items()} | variables
 
 
 class Inbox:

@@ -14,10 +14,11 @@ sys.path += [str(TESTS / "integration"), str(TESTS / "clients")]
 
 import nodes  # noqa: E402
 from api import door  # noqa: E402
-from expect import becomes  # noqa: E402
+from expect import equals  # noqa: E402
 from languages import LANGUAGES  # noqa: E402
 from released import released, version_of  # noqa: E402
 from testbed import NODES, open_testbed  # noqa: E402
+from waiting import eventually  # noqa: E402
 from workload import Application, survive  # noqa: E402
 
 INCREMENTS_PER_NODE = 200
@@ -32,8 +33,8 @@ def upgrade(name: str, old: str, new: str) -> None:
             survive(bed, applications, "restart", node, INCREMENTS_PER_NODE)
         door.described = None  # Responses now follow this version's OpenAPI document.
         supported = bed.http("a", "GET", "status")["level_supported"]
-        becomes(lambda: [bed.http(node, "GET", "status")["level"] for node in NODES], [supported] * len(NODES))
-        survive(bed, applications, "kill", bed.nodes.leader(), INCREMENTS_PER_NODE)
+        eventually(lambda: [bed.http(node, "GET", "status")["level"] for node in NODES], equals([supported] * len(NODES)))
+        survive(bed, applications, "kill", eventually(bed.nodes.leader), INCREMENTS_PER_NODE)
         for application in applications:
             application.complete(bed, (len(NODES) + 1) * INCREMENTS_PER_NODE)
 

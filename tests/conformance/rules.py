@@ -7,18 +7,19 @@ import pathlib
 import re
 import time
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from nodes import check
+from nodes import TIMING, check
+from remote import Driver, environment
 from scripted_node import ScriptedNode
 from testbed import INTERNAL_ERRORS, Testbed
 
 HERE = pathlib.Path(__file__).resolve().parent
 SPECIFICATION = HERE.parents[1] / "docs/reference/session-protocol.md"
 SECTIONS = re.findall(r"^#{2,3} (.+)$", SPECIFICATION.read_text(), re.M)
-CONCURRENCY = 12  # This many scenarios run at once, in addition to the slow ones.
+CONCURRENCY = 4 if TIMING else 12  # This many scenarios run at once, in addition to the slow ones.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -28,13 +29,18 @@ class Rule:
     body: Callable[..., None]
     cases: dict[str, Any] | None
     slow: bool
+    timing: bool
     unsupported: tuple[str, ...]
 
 
-def rule(section: str, title: str, cases: dict[str, Any] | None = None, *, slow: bool = False, unsupported: tuple[str, ...] = ()) -> Callable[..., Rule]:
-    """Declares a scenario, whose body gets a new node and, if there are `cases`, runs once for each. A `slow` one waits for a client's timer."""
+def rule(section: str, title: str, cases: dict[str, Any] | None = None, *, slow: bool = False, timing: bool = False,
+         unsupported: tuple[str, ...] = ()) -> Callable[..., Rule]:
+    """Declares a scenario, whose body gets a new node and, if there are `cases`, runs once for each.
+
+    A `slow` one waits for a client's timer. Set `timing` if a pause of the machine can fail it.
+    """
     assert section in SECTIONS, f"{SPECIFICATION.name} has no section {section!r}"
-    return lambda body: Rule(section, title, body, cases, slow, unsupported)
+    return lambda body: Rule(section, title, body, cases, slow, timing, unsupported)
 
 
 def load_rules() -> dict[str, Rule]:
@@ -50,8 +56,9 @@ def load_rules() -> dict[str, Rule]:
     return found
 
 
-def run_rules(bed: Testbed, rules: dict[str, Rule]) -> None:
-    """Runs the scenarios concurrently in one driver, and reports each as a check."""
+@contextlib.contextmanager
+def running_rules(bed: Testbed, rules: dict[str, Rule]) -> Iterator[None]:
+    """Runs the scenarios concurrently in one driver, and reports each as a check. The slow ones continue while the block runs."""
     def run(name: str) -> tuple[str, bool, str]:
         began, title = time.monotonic(), f"{name}: {rules[name].section}: {rules[name].title}"
         try:
@@ -61,12 +68,17 @@ def run_rules(bed: Testbed, rules: dict[str, Rule]) -> None:
         except Exception:
             return title, False, traceback.format_exc()
 
-    driver = bed.spawn(COTERIE_BIN=str(HERE / "scripted_attach.py"))
+    log = bed.folder / "protocol.log"
+    driver = Driver(bed.language, bed.commands[bed.language], log, environment(COTERIE_BIN=str(HERE / "scripted_attach.py")))
     with ThreadPoolExecutor(len(rules)) as waiting, ThreadPoolExecutor(CONCURRENCY) as working:
-        for report in [(waiting if rules[name].slow else working).submit(run, name) for name in rules]:
-            check(*report.result())
-    logged = (bed.folder / "drivers.log").read_text(errors="replace")
+        slow = [waiting.submit(run, name) for name in rules if rules[name].slow]
+        for report in working.map(run, [name for name in rules if not rules[name].slow]):
+            check(*report)
+        yield
+        for future in slow:
+            check(*future.result())
+    logged = log.read_text(errors="replace")
     start = max(map(logged.find, INTERNAL_ERRORS))
-    check("the client survives the scripted nodes without an internal error", driver.process.poll() is None and start < 0,
+    check(f"the {bed.language} client survives the scripted nodes without an internal error", driver.process.poll() is None and start < 0,
           logged[start:][:2000] if start >= 0 else logged[-2000:])
     driver.kill()

@@ -1,23 +1,22 @@
 """Three real nodes and the driver processes that use them."""
 
 import contextlib
-import os
 import pathlib
 import secrets
 import signal
 import subprocess
-import tempfile
 import time
 import traceback
 from collections.abc import Iterator
 from typing import Any
 
 from api import door
-from expect import TIMEOUT, becomes, equal
+from expect import TIMEOUT, equal
 from languages import LANGUAGES
-from nodes import COTERIE, check, cluster
+from nodes import COTERIE, LONG_TIMERS, check, cluster, workspace
 from ports import free_ports
-from remote import Driver, Remote
+from remote import CLIENT_TIMERS, Driver, Remote, environment
+from waiting import eventually
 
 NODES = "abc"
 FAULTS = {"restart": signal.SIGTERM, "kill": signal.SIGKILL, "freeze": signal.SIGSTOP}
@@ -26,11 +25,11 @@ INTERNAL_ERRORS = ("unexpected error on the client's I/O thread", "a background 
 
 
 class Testbed:
-    def __init__(self, folder: pathlib.Path, languages: list[str]) -> None:
+    def __init__(self, folder: pathlib.Path, languages: list[str], timers: dict[str, str]) -> None:
         self.folder, self.language = folder, languages[0]
         self.commands = {language: LANGUAGES[language](folder / language) for language in languages}
         (folder / "shared").mkdir()
-        self.nodes = cluster(folder, NODES)
+        self.nodes = cluster(folder, NODES, timers=timers)
         self.ports = dict(zip(NODES, free_ports(len(NODES))))
         self.health_ports = dict(zip(NODES, free_ports(len(NODES))))
         self.token = ""
@@ -45,33 +44,28 @@ class Testbed:
 
     def http(self, node: str, method: str, path: str, body: object = None, **query: str) -> Any:
         """Sends an idempotent request without a client library until it succeeds, and returns the response's body."""
-        bodies = []
-
-        def attempt() -> object:
+        def attempt() -> tuple[object, Any]:
             try:
                 response = door(self.folder / node / "api.sock")(method, path, body, **query)
             except OSError as error:
-                return error
-            bodies.append(response.body)
-            return response.code
+                return error, None
+            return response.code, response.body
 
-        becomes(attempt, None)
-        return bodies[-1]
+        return eventually(attempt, lambda outcome: outcome[0] is None)[1]
 
     def await_nodes(self) -> None:
         """Waits until the cluster can tolerate the failure of any node."""
         for node in NODES:
             self.http(node, "PUT", "values/testbed", "")  # The status of a node that was frozen is outdated until it has caught up.
-            becomes(lambda: self.http(node, "GET", "status")["ready"])
-        becomes(lambda: 1 in [self.http(node, "GET", "status")["may_fail"] for node in NODES])
+            eventually(lambda: self.http(node, "GET", "status")["ready"])
+        eventually(lambda: 1 in [self.http(node, "GET", "status")["may_fail"] for node in NODES])
 
     def add_token(self, name: str, *options: str, token: str = "") -> str:
         """Creates a token, or changes the permissions of `token`."""
         token, file = token or f"cot_{name}_{secrets.token_hex(32)}", self.folder / "token"
         file.touch(0o600)
         file.write_text(token + "\n")
-        status, _, errors = self.nodes.run("a", "token", "add", name, "--role", "write", "--from", str(file), "--timeout", "50s", *options)
-        assert status == 0, errors
+        self.nodes.must("a", "token", "add", name, "--role", "write", "--from", str(file), *options)
         self.await_nodes()
         return token
 
@@ -84,7 +78,7 @@ class Testbed:
         key = self.folder / "isolating.key"
         if not key.exists():
             subprocess.run([COTERIE, "key", "generate", key], check=True, capture_output=True)
-        self.nodes.stop(node, TIMEOUT)
+        self.nodes.stop(node)
         self.faults[node] = "isolate"
         self.start_node(node, "--key", str(key))
         self.http(node, "GET", "status")
@@ -106,21 +100,17 @@ class Testbed:
     def spawn(self, language: str | None = None, **variables: str) -> Driver:
         """Starts a separate application process with these environment variables."""
         language = language or self.language
-        inherited = {name: value for name, value in os.environ.items() if not name.startswith("COTERIE_")}
-        driver = Driver(language, self.commands[language], self.folder / "drivers.log", inherited | variables)
+        driver = Driver(language, self.commands[language], self.folder / "drivers.log", environment(**variables))
         self.drivers.append(driver)
         return driver
 
     def connect(self, nodes: str = "a", *, tcp: bool = False, driver: Driver | None = None, language: str | None = None, **options: Any) -> Remote:
-        """Creates a client, by default in a process that all scenarios share. An option of None selects the library's default.
-
-        The session outlasts every wait of a scenario, so neither load nor expiry can decide a result unless the scenario sets `session_ttl`.
-        """
+        """Creates a client, by default in a process that all scenarios share. An option of None selects the library's default."""
         language = language or self.language
         if not driver and language not in self.shared:
             self.shared[language] = self.spawn(language)
         addresses = [f"http://127.0.0.1:{self.ports[node]}" if tcp else str(self.folder / node) for node in nodes]
-        defaults = {"addresses": addresses, "token": self.token if tcp else None, "timeout": TIMEOUT - 10, "session_ttl": 600}
+        defaults = {"addresses": addresses, "token": self.token if tcp else None, **CLIENT_TIMERS}
         client: Remote = (driver or self.shared[language]).begin("connect", **defaults | options).take()
         self.clients.append(client)
         return client
@@ -128,19 +118,24 @@ class Testbed:
     @contextlib.contextmanager
     def case(self, title: str) -> Iterator[None]:
         """Reports the block as one check. Afterwards, closes its clients, ends its processes and repairs the nodes."""
-        began, log = time.monotonic(), self.folder / "drivers.log"
-        log.write_text("")
+        def read_log() -> str:
+            return log.read_bytes()[start:].decode(errors="replace")
+
+        log = self.folder / "drivers.log"
+        with open(log, "a") as file:
+            print(f"==== {title}", file=file)
+        began, start = time.monotonic(), log.stat().st_size
         try:
             yield
             for closing in [client.begin("close") for client in self.clients if client.driver.process.poll() is None]:
                 closing.take()
             equal(set(NODES) - set(self.nodes.running()) - set(self.faults), set())
-            logged = log.read_text(errors="replace")
+            logged = read_log()
             for message in INTERNAL_ERRORS:
                 assert message not in logged, logged[logged.find(message):][:2000]
             check(f"{title} ({time.monotonic() - began:.1f} s)", True)
         except Exception:
-            check(title, False, f"{traceback.format_exc()} The drivers logged: {log.read_text(errors='replace')[-2000:]}")
+            check(title, False, f"{traceback.format_exc()} The drivers logged: {read_log()[-2000:]}")
             self.shared.clear()
         for driver in set(self.drivers) - set(self.shared.values()):
             driver.kill()
@@ -154,9 +149,9 @@ class Testbed:
 
 
 @contextlib.contextmanager
-def open_testbed(languages: list[str], with_nodes: bool = True) -> Iterator[Testbed]:
-    with tempfile.TemporaryDirectory(prefix="coterie-conformance-") as folder:
-        bed = Testbed(pathlib.Path(folder), languages)
+def open_testbed(languages: list[str], with_nodes: bool = True, timers: dict[str, str] = LONG_TIMERS) -> Iterator[Testbed]:
+    with workspace("coterie-conformance-") as folder:
+        bed = Testbed(pathlib.Path(folder), languages, timers)
         try:
             if with_nodes:
                 for node in NODES:

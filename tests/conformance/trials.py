@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs applications in all languages on one cluster while every node fails in turn, and then freezes applications.
 
-The clients use their default TTL and timeout. COTERIE must name the built CLI.
+The nodes and clients use their default TTL and timeout. COTERIE must name the built CLI.
 """
 
 import argparse
@@ -60,7 +60,7 @@ def main() -> None:
     if arguments.size < 0.01:
         parser.error("--size must be at least 0.01")
     increments = round(INCREMENTS * arguments.size)
-    with open_testbed(list(LANGUAGES)) as bed, contextlib.ExitStack() as stack:
+    with open_testbed(list(LANGUAGES), timers={}) as bed, contextlib.ExitStack() as stack:
         balancer = None
         if arguments.route == "haproxy":
             balancer = stack.enter_context(contextlib.closing(Balancer(bed)))

@@ -5,9 +5,10 @@ import signal
 import time
 from typing import Any
 
-from expect import becomes, equal, fails
+from expect import equal, equals, fails
 from remote import Inbox, Remote
 from testbed import Testbed
+from waiting import eventually
 
 CALLS_IN_FLIGHT = 8  # per application
 
@@ -49,8 +50,8 @@ class Application:
         equal(self.client.get(key=f"{self.name}/counter"), str(increments))
         equal(set(self.sums) ^ set(range(1, increments + 1)), set())
         self.end_handlers()
-        becomes(lambda: bed.http("a", "GET", f"queues/{self.name}")["totals"], {"added": 1, "done": 1, "failed": 0, "expired": 0})
-        becomes(lambda: self.client.history(name=self.name), ["success"])
+        eventually(lambda: bed.http("a", "GET", f"queues/{self.name}")["totals"], equals({"added": 1, "done": 1, "failed": 0, "expired": 0}))
+        eventually(lambda: self.client.history(name=self.name), equals(["success"]))
         assert self.worker.events.empty() and self.runner.events.empty(), "work was delivered twice"
         self.lock.release()
         self.term.release()
@@ -104,7 +105,7 @@ class Successor:
         self.worker, self.runner = client.work(name=name, concurrency=1), client.runner(name=name)
         self.inboxes = {"lock": client.begin("lock", name=name), "leadership": client.begin("campaign", name=f"{name}.leader", label="second"),
                         "queue entry": self.worker.events, "job run": self.runner.events, "ephemeral key": self.watch.events}
-        becomes(lambda: client.waiters(name=name), 1)
+        eventually(lambda: client.waiters(name=name), equals(1))
         assert all(inbox.empty() for inbox in self.inboxes.values()), "the application lost something while it was healthy"
 
     def take_over(self) -> None:
@@ -131,7 +132,7 @@ def expect_recovery(application: Application) -> None:
     with fails("lock_lost"):
         application.lock.release()
     client.add(name=name, message="next")
-    becomes(lambda: any(name in one["runners"] for one in client.instances(application="default")))
+    eventually(lambda: any(name in one["runners"] for one in client.instances(application="default")))
     trigger_job(client, f"{name}.next", name)
     application.task, application.run = application.worker.take(), application.runner.take()
     equal((application.task.message, application.run.job, client.get(key=f"{name}/alive")), ("next", f"{name}.next", None))

@@ -677,6 +677,8 @@ public final class Driver {
         .startInBackground(r.flag("start_offline"));
     r.optionalText("application").ifPresent(builder::application);
     r.optionalText("instance").ifPresent(builder::instance);
+    seconds("timeout").ifPresent(builder::timeout);
+    seconds("session_ttl").ifPresent(builder::sessionTtl);
     return builder;
   }
 

@@ -219,7 +219,7 @@ const OPERATIONS = {
     plugin: r.plugin,
     client: {
       application: r.application, instance: r.instance, addresses: r.addresses,
-      lazyConnect: r.start_offline,
+      lazyConnect: r.start_offline, timeoutMs: ms(r.timeout), sessionTtlMs: ms(r.session_ttl),
     },
   })),
   close: (closable, r) => (r.drain === undefined

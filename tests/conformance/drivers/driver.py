@@ -259,7 +259,7 @@ class AsyncIndex(Index):
 
 
 def start(_, r):
-    client = {**pick(r, "application", "instance", "start_offline"), "nodes": r.addresses}
+    client = {**pick(r, "application", "instance", "start_offline", "timeout", "session_ttl"), "nodes": r.addresses}
     return keep(r, coterie.start(name=r.name, data=r.data, bind=r.bind, seeds=r.seeds, plugin=r.plugin, linger=1, wait_for_stop=False, client=client))
 
 

@@ -1,6 +1,6 @@
 """Concurrent adds share requests, but each keeps its place and its own outcome. An entry's id is the number in its message."""
 
-from expect import CLOSED, NO_EFFECT, becomes, equal
+from expect import CLOSED, NO_EFFECT, equal
 from rules import rule
 from scripted_node import ADD, accept_entries, entries_of
 from wire import drop, hold, ok, refuse, when
@@ -86,7 +86,7 @@ def bounds(node):
 
 
 @rule("Combine adds", "A refused request is split, so that only the add at fault fails or waits", {
-    "invalid entry": (refuse("bad_argument"), "bad_argument"), "full queue": (refuse("limit", 5, retry_after=1), 2)})
+    "invalid entry": (refuse("bad_argument"), "bad_argument"), "full queue": (refuse("limit", 5, retry_after=1), 2)}, timing=True)
 def split(node, case):
     def is_at_fault(add):
         return 2 in messages(add) and (case[1] != 2 or len(node.distinct(ADD, "number", body=add.body)) < 2 or len(messages(add)) > 1)
@@ -163,9 +163,9 @@ def closing(node):
     equal((outcomes(sent), set(outcomes(unsent)) <= set(CLOSED)), (["indeterminate"] * 2, True))
 
 
-@rule("Combine adds", "Adds that reach no node have had no effect")
+@rule("Combine adds", "Adds that reach no node have had no effect", timing=True)
 def unreachable(node):
-    client = node.connect(asynchronous=True, timeout=1, start_offline=True)
-    becomes(lambda: client.begin("put", key="k", value="").outcome(), 1)
+    client = node.connect(asynchronous=True, timeout=3, start_offline=True)
+    client.put(key="k", value="")
     node.stop()
     equal(set(outcomes(start(client, 1, 2, 3))) - set(NO_EFFECT), set())

@@ -3,12 +3,13 @@
 import datetime
 import time
 
-from expect import CLOSED, becomes, equal, fails
+from expect import CLOSED, equal, equals, fails
 from protocol.sessionless import LOCK, held_line, run_line, work_line
 from protocol.streams import READY
 from protocol.workers import CURSOR, READ, journal_entry, serve_journal
 from rules import rule
 from scripted_node import ACQUIRE, ADD, CLOSE, GET, OPEN, POLL, PUBLISH, PUT, REGISTER, delivery, entries_of
+from waiting import eventually
 from wire import drop, hold, lacking, ok, refuse, stream, when
 
 START = datetime.datetime(2100, 1, 1, tzinfo=datetime.timezone.utc)
@@ -47,7 +48,7 @@ def plain_writes(node):
             call()
     equal((node.distinct(PUT, "sequence"), node.distinct(PUT, "handle")), ([None], [None]))
     node.on(OPEN, node.open)
-    becomes(lambda: client.put(key="k", value="") and node.seen(PUT)[-1].handle, "h1")
+    eventually(lambda: client.put(key="k", value="") and node.seen(PUT)[-1].handle, equals("h1"))
     assert len(node.seen(OPEN)) < 6
 
 
@@ -58,7 +59,7 @@ def forming_cluster(node, code):
     equal(node.distinct(PUT, "handle"), ["h1"])
 
 
-@rule("End a fallback", "A client that has had a session never falls back")
+@rule("End a fallback", "A client that has had a session never falls back", timing=True)
 def no_return(node):
     node.on(PUT, refuse("session_ended"))
     client = node.connect(instance="one")
@@ -143,7 +144,7 @@ def consumer(node):
 @rule("End a fallback", "A lock waiter moves to a session, and a drain covers a lock from before it", slow=True)
 def locks(node):
     node.on(OPEN, refuse("not_found"))
-    node.on(LOCK, stream(held_line()), stream({"type": "waiting"}))
+    node.on(LOCK, when(lambda request: request.name == "x", stream(held_line()), stream({"type": "waiting"})))
     client = node.connect()
     held, waiting = client.lock(name="x"), client.begin("lock", name="y")
     request = node.wait(LOCK, name="y")
@@ -167,11 +168,11 @@ def instance(node):
     node.wait(OPEN)
     node.on(OPEN, node.open)
     node.wait(POLL)
-    becomes(client.active, False)
+    eventually(client.active, equals(False))
 
 
 @rule("Identify the client without a session", "A parameter that a node refuses is omitted until the next check", {
-    "client": ("client", {"client", "instance"}), "instance": ("instance", {"instance"})}, slow=True)
+    "client": ("client", {"client", "instance"}), "instance": ("instance", {"instance"})}, slow=True, timing=True)
 def senders(node, case):
     def omitted():
         client.publish(name="c", message="m")
@@ -183,7 +184,7 @@ def senders(node, case):
     attempts = len(node.seen(PUBLISH))
     equal((omitted(), len(node.seen(PUBLISH))), (case[1], attempts + 1))
     node.on(PUBLISH, ok())
-    becomes(omitted, set())
+    eventually(omitted, equals(set()))
 
 
 @rule("Identify the client without a session", "A stream that reconnects offers the client's id again")
@@ -192,14 +193,14 @@ def listener(node):
     node.connect().listen(name="c", remote=True)
     node.on(LISTEN, stream({"type": "beat"}))
     attempts = len(node.seen(LISTEN))
-    drop(node.wait(LISTEN, client=None))
+    drop(node.wait(LISTEN, client=None, is_connected=True))
     assert node.wait(LISTEN, count=attempts + 1).client
 
 
 @rule("End a fallback", "A start time becomes a delay only while the cluster refuses it", {
     "add": (ADD, "add", {"name": "q", "message": "1"}, lacking("not_before", COMMITTED)),
     "add_all": (ADD, "add_all", {"name": "q", "messages": ["1"]}, when(lambda add: b"not_before" in add.body, TOO_LOW, COMMITTED)),
-    "transaction": (COMMIT, "commit", {"puts": {}, "enqueue": [["q", "1"]]}, lacking("not_before", COMMITTED))}, slow=True)
+    "transaction": (COMMIT, "commit", {"puts": {}, "enqueue": [["q", "1"]]}, lacking("not_before", COMMITTED))}, slow=True, timing=True)
 def start_time(node, case):
     def accepted_entry():
         client.begin(operation, not_before="2100-01-01T00:00:00Z", **arguments).take()
@@ -211,7 +212,7 @@ def start_time(node, case):
     entry = accepted_entry()
     assert "not_before" not in entry and began - 1 < START.timestamp() - int(entry["delay_ms"]) / 1000 < time.time() + 1, entry
     node.on(route, COMMITTED)
-    becomes(lambda: accepted_entry().get("not_before", "").startswith("2100-01-01T00:00:00") and "delay_ms" not in accepted_entry())
+    eventually(lambda: accepted_entry().get("not_before", "").startswith("2100-01-01T00:00:00") and "delay_ms" not in accepted_entry())
 
 
 @rule("End a fallback", "A feature without a fallback fails at once with unavailable, and names its version", {
@@ -225,7 +226,7 @@ def start_time(node, case):
     "wait": ("GET entry", "wait", {"name": "q", "entry": 1, "timeout": 600}, refuse("not_found", detail="there is no such route"), "0.4.0"),
     "pause": ("PATCH queues", "pause", {"name": "q"}, refuse("other_method"), "0.4.0"),
     "binary message": (ADD, "add", {"name": "q", "hex": "ff"}, refuse("bad_argument", detail="'binary' is not known here; these are: type"), "0.4.0"),
-    "snapshot": (GET, "snapshot", {"prefix": ""}, lacking("view", ok()), "0.5.0")})
+    "snapshot": (GET, "snapshot", {"prefix": ""}, lacking("view", ok()), "0.5.0")}, timing=True)
 def missing_feature(node, case):
     route, operation, arguments, refusal, version = case
     node.on(route, refusal)
@@ -251,7 +252,7 @@ def failure_of_a_run(node, case):
     equal((node.seen(route)[0].json["failure"]["causes"][0]["message"], plain.json["what"] in ("retry", "again")), ("worn", True))
 
 
-@rule("End a fallback", "An add that must report a duplicate fails at a node that cannot")
+@rule("End a fallback", "An add that must report a duplicate fails at a node that cannot", timing=True)
 def unreported_duplicate(node):
     node.on("POST queue-batches", refuse("not_found", detail="there is no such route"))
     with fails("unavailable", naming="0.6.0"):

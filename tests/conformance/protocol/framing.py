@@ -3,9 +3,10 @@
 import gzip
 import pathlib
 
-from expect import NO_EFFECT, becomes, equal, fails
+from expect import NO_EFFECT, equal, equals, fails
 from rules import rule
 from scripted_node import BATCH, GET, OPEN, PUBLISH, PUT, STATUS, echo
+from waiting import eventually
 from wire import drop, hold, ok, proxy, raw, stall, stream, when
 
 OK, BODY = b"HTTP/1.1 200 OK\r\n", b'{"revision":7}'
@@ -88,7 +89,7 @@ def reset_body(node):
 
 @rule("Read HTTP responses", "A connection is reused only if its response allows that", {
     "persistent": (OK + SIZED, 1), "chunked": (OK + CHUNKED + CHUNKS, 1), "close": (OK + b"Connection: TE, Close\r\nConnection: x\r\n" + SIZED, 2),
-    "HTTP 1.0": (b"HTTP/1.0 200 OK\r\n" + SIZED, 2), "surplus": (OK + SIZED + OK + SIZED.replace(b"7", b"8"), 2)})
+    "HTTP 1.0": (b"HTTP/1.0 200 OK\r\n" + SIZED, 2), "surplus": (OK + SIZED + OK + SIZED.replace(b"7", b"8"), 2)}, timing=True)
 def reuse(node, case):
     node.on(PUT, raw(case[0]))
     client = node.connect(sessions=False)
@@ -109,7 +110,7 @@ def stale_connection(node, asynchronous):
 def prefix(node):
     node = node.another(tcp=True)
     client = node.connect(addresses=[node.address + "/a/b%20c/"], token="secret", sessions=False, asynchronous=True)
-    becomes(lambda: [call.take() for call in client.together("get", [{"key": "k"}] * 20)] and bool(node.seen(GET, lambda read: read.batch)))
+    eventually(lambda: [call.take() for call in client.together("get", [{"key": "k"}] * 20)] and bool(node.seen(GET, lambda read: read.batch)))
     for request in (node.seen(GET, batch=None)[0], node.seen(BATCH)[-1]):
         equal(request.path.partition("/v1/")[0], "/a/b%20c")
         equal((request.headers["accept-encoding"], request.headers["authorization"]), ("identity", "Bearer secret"))
@@ -152,7 +153,7 @@ def foreign(node, response):
     equal(put_in_both_apis(node), "indeterminate")
 
 
-@rule("Read HTTP responses", "The final error names the foreign status", {str(status): status for status in (200, 302, 404, 429)})
+@rule("Read HTTP responses", "The final error names the foreign status", {str(status): status for status in (200, 302, 404, 429)}, timing=True)
 def foreign_status(node, status):
     for route in (GET, PUT, PUBLISH):
         node.on(route, proxy(status))
@@ -160,14 +161,8 @@ def foreign_status(node, status):
     for operation, arguments in (("put", {"key": "k", "value": ""}), ("publish", {"name": "c", "message": "m"})):
         with fails("indeterminate", naming=f"status {status}"):
             client.begin(operation, **arguments).take()
-    hasty = node.connect(timeout=1, start_offline=True)
-
-    def names_status():
-        with fails(*NO_EFFECT) as errors:
-            hasty.get(key="k")
-        return f"status {status}" in str(errors[0])
-
-    becomes(names_status)  # Under load, the timeout can pass before any response.
+    with fails(*NO_EFFECT, naming=f"status {status}"):
+        node.connect(timeout=3, start_offline=True).get(key="k")
 
 
 @rule("Read HTTP responses", "A proxy's refusals do not end a stream")
@@ -197,7 +192,7 @@ def silent_node(node):
     equal((reader.node(), node.seen(OPEN) + other.seen(OPEN)), ("other", []))
     equal((writer.put(key="k", value=""), other.distinct(PUT, "sequence")), (1, ["1 0 0"]))
     node.on(STATUS, healthy)
-    becomes(reader.node, "n")
+    eventually(reader.node, equals("n"))
 
 
 @rule("Choose a node", "A worker and a watch can start before the cluster")

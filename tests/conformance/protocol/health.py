@@ -3,11 +3,12 @@
 import time
 from typing import Any
 
-from expect import ATTEMPT_TIME, becomes, equal
+from expect import equal, equals
 from remote import Remote
 from rules import rule
-from scenarios.readiness import health, previewed
+from scenarios.readiness import health
 from scripted_node import GET, OPEN, POLL, RENEW, STATE, STATUS, ScriptedNode
+from waiting import eventually
 from wire import Reply, hold, ok, refuse
 
 SECTION = "Report health"
@@ -25,19 +26,16 @@ STATUSES = {label: (ok(node="n", cluster="c", ready=is_ready, state=state, quoru
     ("active", "active", True, True), ("passive node", "passive", True, False), ("no quorum", "active", False, False)]}
 
 
-def reader(node: ScriptedNode, *others: ScriptedNode, limit: float = ATTEMPT_TIME, **options: Any) -> Remote:
+def reader(node: ScriptedNode, *others: ScriptedNode, **options: Any) -> Remote:
     """Returns a new client after its first read."""
-    def create() -> Remote:
-        client = node.connect(*others, **options)
-        client.get(key="k")
-        return client
-
-    return previewed(create, limit)
+    client = node.connect(*others, **options)
+    client.get(key="k")
+    return client
 
 
 def await_preview(node: ScriptedNode, route: str, earlier: int = 0) -> None:
-    """Returns once the client has processed a reply, which its next attempt shows. An attempt that has timed out has no connection."""
-    node.until(lambda: [one.is_connected for one in node.seen(route)[earlier:][-2:]] == [True, True], "two attempts of the preview")
+    """Returns once the client has processed a reply, which its next attempt shows."""
+    node.wait(route, count=earlier + 2)
 
 
 def change_preview(node: ScriptedNode, reply: Reply) -> None:
@@ -46,11 +44,11 @@ def change_preview(node: ScriptedNode, reply: Reply) -> None:
         await_preview(node, STATE, len(node.seen(STATE)))
 
 
-@rule(SECTION, "The first check is right once `start` has returned", PREVIEWS)
+@rule(SECTION, "The first check is right once `start` has returned", PREVIEWS, timing=True)
 def after_start(node: ScriptedNode, case: tuple[Reply, tuple[bool, bool]]) -> None:
     node.on(OPEN, refuse("unavailable"))
     node.on(STATE, case[0])
-    client = previewed(lambda: node.start(application="shop"))
+    client = node.start(application="shop")
     asked = node.wait(STATE)
     equal((asked.name, asked.needs_quorum, node.seen(OPEN)), ("shop/n", True, []))
     equal(health(client), case[1])
@@ -59,23 +57,23 @@ def after_start(node: ScriptedNode, case: tuple[Reply, tuple[bool, bool]]) -> No
 @rule(SECTION, "The first check reflects changes since `start`", {
     "quorum gained": (refuse("no_quorum"), ACTIVE, HEALTHY),
     "quorum lost": (ACTIVE, refuse("no_quorum"), (False, True)),
-    "passivated": (ACTIVE, ok(passive=True, node_active=True), OUT_OF_SERVICE)}, slow=True)
+    "passivated": (ACTIVE, ok(passive=True, node_active=True), OUT_OF_SERVICE)}, slow=True, timing=True)
 def later(node: ScriptedNode, case: tuple[Reply, Reply, tuple[bool, bool]]) -> None:
     node.on(OPEN, refuse("unavailable"))
     node.on(STATE, case[0])
-    client = previewed(node.start)
+    client = node.start()
     change_preview(node, case[1])
     equal(health(client), case[2])
 
 
-@rule(SECTION, "The polls of the registered instance replace the preview")
+@rule(SECTION, "The polls of the registered instance replace the preview", timing=True)
 def replaced(node: ScriptedNode) -> None:
-    client = previewed(node.start)
+    client = node.start()
     equal(health(client), HEALTHY)
     node.wait(POLL)
     node.publish(2)
     node.on(POLL, refuse("no_quorum"))
-    becomes(lambda: health(client), (False, True))
+    eventually(lambda: health(client), equals((False, True)))
 
 
 @rule(SECTION, "The first check is right once a write has returned", {
@@ -90,7 +88,7 @@ def after_write(node: ScriptedNode, case: tuple[dict[str, bool], bool]) -> None:
     assert client.accepting_requests() or not case[1]
 
 
-@rule(SECTION, "The first check of a named instance is right once a read has returned", PREVIEWS)
+@rule(SECTION, "The first check of a named instance is right once a read has returned", PREVIEWS, timing=True)
 def after_read(node: ScriptedNode, case: tuple[Reply, tuple[bool, bool]]) -> None:
     node.on(OPEN, refuse("unavailable"))
     node.on(STATE, case[0])
@@ -100,7 +98,7 @@ def after_read(node: ScriptedNode, case: tuple[Reply, tuple[bool, bool]]) -> Non
 
 
 @rule(SECTION, "The node's status stands in for an instance that cannot be passive", {
-    f"{kind}, {label}": (options, *status) for kind, options in WITHOUT_STATE.items() for label, status in STATUSES.items()})
+    f"{kind}, {label}": (options, *status) for kind, options in WITHOUT_STATE.items() for label, status in STATUSES.items()}, timing=True)
 def by_status(node: ScriptedNode, case: tuple[dict[str, Any], Reply, bool]) -> None:
     node.on(OPEN, refuse("unavailable"))
     node.on(STATE, refuse("not_allowed"))
@@ -110,7 +108,7 @@ def by_status(node: ScriptedNode, case: tuple[dict[str, Any], Reply, bool]) -> N
     equal((node.seen(OPEN), client.ready()), ([], case[2]))
 
 
-@rule(SECTION, "The preview asks the node that answered, and moves on without the calls", slow=True)
+@rule(SECTION, "The preview asks the node that answered, and moves on without the calls", slow=True, timing=True)
 def other_nodes(node: ScriptedNode) -> None:
     second, third = node.another(), node.another()
     node.stop()
@@ -122,19 +120,18 @@ def other_nodes(node: ScriptedNode) -> None:
     equal((client.ready(), third.seen(GET)), (True, []))
 
 
-@rule(SECTION, "A reader learns of changes before its first check", slow=True)
+@rule(SECTION, "A reader learns of changes before its first check", slow=True, timing=True)
 def idle_reader(node: ScriptedNode) -> None:
     node.on(OPEN, refuse("unavailable"))
-    client = reader(node, instance="one", session_ttl=4, limit=1)  # An attempt gets a quarter of the TTL.
+    client = reader(node, instance="one", session_ttl=4)
     change_preview(node, refuse("no_quorum"))
     equal(health(client), (False, True))
 
 
-@rule(SECTION, "A preview without a response does not fail the call", slow=True)
+@rule(SECTION, "A preview without a response does not fail the call", timing=True)
 def silent_preview(node: ScriptedNode) -> None:
     node.on(STATE, hold)
-    # On a stalled machine, the read itself can time out. Each new client waits for a preview again.
-    becomes(lambda: node.connect(instance="one", start_offline=True, timeout=3).begin("get", key="k").outcome(), "k")
+    equal(node.connect(instance="one", start_offline=True, timeout=3).get(key="k"), "k")
     node.wait(STATE)
 
 
@@ -143,14 +140,14 @@ def activated_in_delay(node: ScriptedNode) -> None:
     client = node.connect(drain_delay=600)
     states = client.on_state()
     node.publish(10)
-    becomes(client.ready)
+    eventually(client.ready)
     node.publish(11, active=False)
     bound = client.begin("run_bound")
     equal(health(client), (False, True))
     client.take().finish(outcome="done")
     bound.take()
     node.publish(12)
-    becomes(client.ready)
+    eventually(client.ready)
     assert states.events.empty()
 
 
@@ -188,17 +185,17 @@ def passivated_by_operator(node: ScriptedNode) -> None:
     client = node.connect(drain_delay=1)
     states = client.on_state()
     node.publish(10)
-    becomes(client.ready)
+    eventually(client.ready)
     began = time.monotonic()
     node.publish(12, active=False)
     equal(client.ready(), False)
-    becomes(states.take, "passivating")
+    eventually(states.take, equals("passivating"))
     equal((states.events.arrived - began >= 1, health(client)), (True, OUT_OF_SERVICE))
 
 
 @rule(SECTION, "Without a session, readiness follows the node", slow=True)
 def sessionless(node: ScriptedNode) -> None:
     client = node.connect(sessions=False, drain_delay=0)
-    becomes(client.ready)
+    eventually(client.ready)
     node.on(STATUS, STATUSES["no quorum"][0])
-    becomes(lambda: health(client), (False, True))
+    eventually(lambda: health(client), equals((False, True)))

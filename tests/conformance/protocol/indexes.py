@@ -1,8 +1,9 @@
 """Index feeds and rewinds at nodes that lack them."""
 
-from expect import becomes, equal, fails
+from expect import equal, equals, fails
 from rules import rule
 from scripted_node import EPOCH, ScriptedNode
+from waiting import eventually
 from wire import hold, lacking, ok, refuse, when
 
 STEP = "GET index-feeds"
@@ -13,11 +14,11 @@ def older_node(node: ScriptedNode) -> None:
     node.on(STEP, refuse("not_found", detail="there is no such route"))
     node.on("GET cursors", ok(count=0, retained=0, cursor=0))
     feed = node.connect(on_error=True).index_feed(name="j", limit=10, position=5)
-    becomes(lambda: "0.6.0" in (feed.index_progress()["error"] or ""))
+    eventually(lambda: "0.6.0" in (feed.index_progress()["error"] or ""))
     with fails("unavailable", naming="0.6.0"):
         feed.wait_current(timeout=600)
     node.on(STEP, when(lambda request: request.wait_ms, hold, ok(items=[], after=5, behind=0)))
-    becomes(feed.index_progress, {"state": "current", "position": 5, "behind": 0, "error": None})
+    eventually(feed.index_progress, equals({"state": "current", "position": 5, "behind": 0, "error": None}))
     equal(node.distinct(STEP, "after"), ["5"])
 
 
@@ -50,7 +51,7 @@ def error_in_replay(node: ScriptedNode) -> None:
 
 
 @rule("Rewind the cursors of a new data directory", "A request that an older fallback node refuses returns to the managed node",
-      {"read": "count", "write": "process"})
+      {"read": "count", "write": "process"}, timing=True)
 def older_fallback(node: ScriptedNode, operation: str) -> None:
     older, cursor = node.another(), ok(position=7, trimmed=0, rewinding=False)
     for route in ("GET session/cursors", "POST session/cursors"):
@@ -60,4 +61,4 @@ def older_fallback(node: ScriptedNode, operation: str) -> None:
         one.on("GET journals", when(lambda request: request.watch, hold, ok(items=[], after=7, behind=0, next=None, gap=False)))
         one.on("PUT session/cursors", cursor)
     getattr(node.start(older), operation)(name="j", consumer="c", limit=1)
-    becomes(lambda: "7" in node.distinct("GET journals", "after") + older.distinct("GET journals", "after"))
+    eventually(lambda: "7" in node.distinct("GET journals", "after") + older.distinct("GET journals", "after"))

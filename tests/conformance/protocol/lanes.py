@@ -3,10 +3,11 @@
 import itertools
 import time
 
-from expect import ATTEMPT_TIME, CLOSED, NO_EFFECT, becomes, equal, fails
+from expect import CLOSED, NO_EFFECT, equal, equals, fails
 from protocol.writes import puts
 from rules import rule
 from scripted_node import BATCH, GET, INVALIDATE, PUT, STATUS, echo
+from waiting import eventually
 from wire import FRAMES, drop, hold, ok, proxy, refuse, stall, when
 
 ACCEPT = {"get": (GET, echo), "put": (PUT, ok(revision=1))}
@@ -32,7 +33,7 @@ def form_batch(node, client, operation):
     node.on(route, reply)
     for prefix in range(20):
         calls = burst(client, operation, 30, f"{prefix}/")
-        becomes(lambda: bool(chosen) or not any(call.empty() for call in calls.values()))
+        eventually(lambda: bool(chosen) or not any(call.empty() for call in calls.values()))
         if chosen:
             return chosen[0].items, [calls[item.name] for item in chosen[0].items]
     raise AssertionError("the client formed no batch")
@@ -47,7 +48,7 @@ def fill_write_lane(node, client):
     return calls
 
 
-@rule("Schedule calls", "A lone call travels alone, and a burst in bounded batches on few connections")
+@rule("Schedule calls", "A lone call travels alone, and a burst in bounded batches on few connections", timing=True)
 def bounded_batches(node):
     client = node.connect(asynchronous=True, sessions=False)
     equal((client.get(key="k"), node.seen(BATCH)), ("k", []))
@@ -60,7 +61,16 @@ def bounded_batches(node):
     assert len(node.connections) <= 17, len(node.connections)
 
 
-@rule("Schedule calls", "Each frame settles its own call, and a read without a frame is retried")
+# This scenario keeps the driver busy, so it runs well before those that measure a timeout.
+@rule("Schedule calls", "put_many stops at the first error", timing=True)
+def put_many_stops(node):
+    node.on(PUT, refuse("not_allowed"))
+    with fails("not_allowed"):
+        node.connect().put_many(puts={str(number): "" for number in range(5000)})
+    assert len(node.distinct(PUT, "name")) < 2500
+
+
+@rule("Schedule calls", "Each frame settles its own call, and a read without a frame is retried", timing=True)
 def read_frames(node):
     items, calls = form_batch(node, node.connect(asynchronous=True), "get")
     replies = {items[0].name: refuse("not_found"), items[1].name: refuse("not_allowed"), items[2].name: echo}
@@ -70,7 +80,7 @@ def read_frames(node):
     equal(calls[3].take(), items[3].name)
 
 
-@rule("Schedule calls", "A write without a frame keeps its number, and is indeterminate without a session", {"session": True, "no session": False})
+@rule("Schedule calls", "A write without a frame keeps its number, and is indeterminate without a session", {"session": True, "no session": False}, timing=True)
 def write_frames(node, sessions):
     items, calls = form_batch(node, node.connect(asynchronous=True, sessions=sessions), "put")
     if not sessions:
@@ -90,7 +100,7 @@ def refused_batch(node):
 
     node.on(BATCH, when(lambda batch: batch.body, refuse("not_allowed"), node.unpack))
     client, rounds = node.connect(asynchronous=True, sessions=False), itertools.count()
-    becomes(outcomes, {"not_allowed"})
+    eventually(outcomes, equals({"not_allowed"}))
 
 
 @rule("End a fallback", "An address without batches gets single requests, until a check finds them", {
@@ -103,10 +113,10 @@ def no_batches(node, refusal):
         equal({call.outcome() for call in burst(client, "put", 50).values()}, {1})
     equal((len(node.seen(PUT)), len(node.seen(BATCH)) < 20), (150, True))
     node.on(BATCH, node.unpack)
-    becomes(lambda: [call.take() for call in burst(client, "get", 12).values()] and bool(node.seen(GET, lambda read: read.batch)))
+    eventually(lambda: [call.take() for call in burst(client, "get", 12).values()] and bool(node.seen(GET, lambda read: read.batch)))
 
 
-@rule("Schedule calls", "A full lane delays no call of another lane", {lane: lane for lane in LANES})
+@rule("Schedule calls", "A full lane delays no call of another lane", {lane: lane for lane in LANES}, timing=True)
 def full_lane(node, lane):
     node.grant["ttl_ms"] = 600
     node.on(BATCH, refuse("not_found"))
@@ -125,25 +135,23 @@ def full_lane(node, lane):
         client.invalidate_key(name="c", key="k")
     held.release()
     node.wait("POST session/renew", count=len(node.seen("POST session/renew")) + 1)
-    becomes(lambda: len(node.seen(ACCEPT[operation][0], lambda request: request.name.startswith("slow"), is_connected=True)), in_flight)
+    eventually(lambda: len(node.seen(ACCEPT[operation][0], lambda request: request.name.startswith("slow"), is_connected=True)), equals(in_flight))
     assert all(call.empty() for call in slow)
 
 
-@rule("Schedule calls", "A node's no_quorum moves no call out of the local lane")
+@rule("Schedule calls", "A node's no_quorum moves no call out of the local lane", timing=True)
 def local_calls(node):
     other = node.another()
     node.on(BATCH, refuse("not_found"))
     node.on(GET, when(lambda request: request.stale, stall, refuse("no_quorum")))
     client = node.connect(other, asynchronous=True)
-    began, waiting = time.monotonic(), client.together("get", [{"key": "local", "stale": True}] * 10)
+    waiting = client.together("get", [{"key": "local", "stale": True}] * 10)
     node.wait(GET, count=2)
     equal([client.get(key="k") for _ in range(3)], ["k"] * 3)
-    seen = other.seen(GET, name="local"), all(call.empty() for call in waiting)
-    if time.monotonic() - began < ATTEMPT_TIME:  # After a longer stall of the machine, the calls rightly leave their silent node.
-        equal(seen, ([], True))
+    equal((other.seen(GET, name="local"), all(call.empty() for call in waiting)), ([], True))
 
 
-@rule("Schedule calls", "A call that is cancelled in its lane is never sent")
+@rule("Schedule calls", "A call that is cancelled in its lane is never sent", timing=True)
 def cancelled_in_lane(node):
     client = node.connect(asynchronous=True, sessions=False)
     fill_write_lane(node, client)
@@ -154,7 +162,7 @@ def cancelled_in_lane(node):
     equal((patient.take(), node.seen(PUT, name="0")), (1, []))
 
 
-@rule("Schedule calls", "Closing the client fails sent and unsent calls differently")
+@rule("Schedule calls", "Closing the client fails sent and unsent calls differently", timing=True)
 def closed_in_lane(node):
     client = node.connect(asynchronous=True, sessions=False)
     sent, unsent = fill_write_lane(node, client), burst(client, "put", 1)["0"]
@@ -164,7 +172,7 @@ def closed_in_lane(node):
         client.node()
 
 
-@rule("Schedule calls", "The calls in a lane move to the next address when theirs fails")
+@rule("Schedule calls", "The calls in a lane move to the next address when theirs fails", timing=True)
 def failed_address(node):
     other = node.another()
     client = node.connect(other, asynchronous=True, sessions=False)
@@ -178,7 +186,7 @@ def failed_address(node):
 def partly_sent(node, sessions):
     node.on(PUT, hold)
     client = node.connect(asynchronous=True, sessions=sessions, timeout=2, start_offline=True)
-    becomes(lambda: [call.outcome() for call in burst(client, "get", 12).values()] and bool(node.seen(GET, lambda read: read.batch)))
+    eventually(lambda: [call.outcome() for call in burst(client, "get", 12).values()] and bool(node.seen(GET, lambda read: read.batch)))
     node.reads_batches, calls = False, {}
     for number in range(16):  # The first calls fill the lane. The others have different deadlines, and form batches that exceed a socket's buffer.
         calls[str(number)], = client.together("put", [{"key": str(number), "value": "x" * 64_000}])
@@ -195,18 +203,16 @@ def partly_sent(node, sessions):
 @rule("Schedule calls", "A call ends at its timeout although its node is frozen, and leaves the node time to respond", {
     "read": (GET, "get", {"key": "k"}, True), "write": (PUT, "put", {"key": "k", "value": ""}, True),
     "write without a session": (PUT, "put", {"key": "k", "value": ""}, False), "status": (STATUS, "node", {}, False),
-    "waiting invalidation": (INVALIDATE, "invalidate_and_wait", {"name": "c", "key": "k"}, True)}, slow=True)
+    "waiting invalidation": (INVALIDATE, "invalidate_and_wait", {"name": "c", "key": "k"}, True)}, timing=True)
 def timeouts(node, case):
-    def is_punctual():
-        began = time.monotonic()
-        with fails("indeterminate", *NO_EFFECT):
-            client.begin(operation, **arguments).take()
-        return time.monotonic() - began < 1.3 and bool(node.seen(route))
-
     route, operation, arguments, sessions = case
     client = node.connect(timeout=1, sessions=sessions, start_offline=True)
     node.on(route, hold)
-    becomes(is_punctual)  # Load can delay any call, but one that always exceeds its timeout never passes.
+    began = time.monotonic()
+    with fails("indeterminate", *NO_EFFECT):
+        client.begin(operation, **arguments).take()
+    took = time.monotonic() - began
+    assert took < 1.3 and node.seen(route), (took, node.requests)
     assert max(int(request.timeout_ms or 0) for request in node.seen(route)) <= 810, node.distinct(route, "timeout_ms")
 
 
@@ -224,22 +230,9 @@ def put_many(node, case):
 
 
 @rule("Schedule calls", "put_many that times out has had no effect only if no key was written", {
-    "none": (refuse("no_quorum", retry_after=9), NO_EFFECT), "one": (ok(revision=1), ["indeterminate"])})
+    "none": (refuse("no_quorum", retry_after=9), NO_EFFECT), "one": (ok(revision=1), ["indeterminate"])}, timing=True)
 def put_many_timeout(node, case):
     node.on(PUT, when(lambda request: request.name == "a", case[0], refuse("no_quorum", retry_after=9)))
     client = node.connect(sessions=False, timeout=2, start_offline=True)
-    becomes(lambda: client.begin("put_many", puts={"a": "", "b": ""}).outcome() in case[1])
-
-
-@rule("Schedule calls", "put_many stops at the first error")
-def put_many_stops(node):
-    def outcome():
-        call = next(calls)
-        code = client.begin("put_many", puts={f"{call}/{number}": "" for number in range(5000)}).outcome()
-        assert sum(name.startswith(f"{call}/") for name in node.distinct(PUT, "name")) < 2500
-        assert code in ("not_allowed", "indeterminate"), code
-        return code
-
-    node.on(PUT, refuse("not_allowed"))
-    client, calls = node.connect(), itertools.count()
-    becomes(outcome, "not_allowed")  # Under load, an attempt can time out, and its outcome then stays unknown.
+    with fails(*case[1]):
+        client.put_many(puts={"a": "", "b": ""})

@@ -1,9 +1,10 @@
 """Self-loading caches and their leases. A driver's loader returns KEY:N for its Nth load."""
 
-from expect import becomes, equal
+from expect import equal, equals
 from rules import rule
 from scenarios.caches import cached
 from scripted_node import INVALIDATE, LEASES
+from waiting import eventually
 from wire import FOREVER_MS, drop, hold, lacking, ok, problem, refuse, stream, when
 
 STREAM = "GET caches"
@@ -51,7 +52,7 @@ def open_cache(node, **options):
     return leases, node.connect().cache(name="a", max_entries=10, **options)
 
 
-@rule("Cache leases", "One poll serves all caches, each with its own outcome, and closing releases their leases")
+@rule("Cache leases", "One poll serves all caches, each with its own outcome, and closing releases their leases", timing=True)
 def shared_poll(node):
     leases = Leases(node)
     node.on(LEASES, leases)
@@ -62,10 +63,10 @@ def shared_poll(node):
     leases.change(b={"reset": True}, c={"error": problem("not_allowed")})
     equal([cache.load(key="k") == old for cache, old in zip((a, b), before)], [True, False])
     client.close()
-    becomes(lambda: {one["name"] for poll in node.seen(LEASES) for one in caches_in(poll) if one.get("release")} >= {"a", "b"})
+    eventually(lambda: {one["name"] for poll in node.seen(LEASES) for one in caches_in(poll) if one.get("release")} >= {"a", "b"})
 
 
-@rule("Cache leases", "A cache is bypassed when its lease ends, and cleared by a late extension", slow=True)
+@rule("Cache leases", "A cache is bypassed when its lease ends, and cleared by a late extension", slow=True, timing=True)
 def expired_lease(node):
     leases = Leases(node)
     leases.grant["valid_ms"] = 2000
@@ -73,7 +74,7 @@ def expired_lease(node):
     cache = node.connect().cache(name="a", max_entries=10)
     before = cached(cache, "k")
     node.on(LEASES, hold)
-    becomes(lambda: keeps(cache, "other"), False)
+    eventually(lambda: keeps(cache, "other"), equals(False))
     leases.grant["valid_ms"] = FOREVER_MS
     node.on(LEASES, leases)
     assert cached(cache, "k") != before
@@ -115,7 +116,7 @@ def no_copies(node):
     equal((node.wait(INVALIDATE).key, node.seen(INVALIDATE)[-1].schema), ("k", None))
 
 
-@rule("Cache leases", "Without leases, a cache follows a stream, and is bypassed while that is unverified or cut")
+@rule("Cache leases", "Without leases, a cache follows a stream, and is bypassed while that is unverified or cut", timing=True)
 def no_leases(node):
     node.on(LEASES, refuse("not_found"))
     node.on(STREAM, stream({"type": "reset"}), hold)
@@ -123,15 +124,15 @@ def no_leases(node):
     before, request = cached(cache, "k"), node.wait(STREAM)
     equal(request.needs_quorum, False)
     request.say({"type": "invalidated", "key": "k"})
-    becomes(lambda: cache.load(key="k") != before)
+    eventually(lambda: cache.load(key="k") != before)
     for is_verified in (False, True):
         request.say({"type": "verified", "is": is_verified})
-        becomes(lambda: {keeps(cache, "k") for _ in range(3)}, {is_verified})
+        eventually(lambda: {keeps(cache, "k") for _ in range(3)}, equals({is_verified}))
     drop(request)
     node.wait(STREAM, count=2)
     assert not keeps(cache, "k")
     node.on(STREAM, stream({"type": "reset"}))
-    becomes(lambda: keeps(cache, "k"))
+    eventually(lambda: keeps(cache, "k"))
 
 
 @rule("End a fallback", "A cache moves from the stream to a lease", slow=True)

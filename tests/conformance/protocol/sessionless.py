@@ -2,7 +2,7 @@
 
 import threading
 
-from expect import CLOSED, becomes, equal, fails
+from expect import CLOSED, equal, fails
 from protocol.streams import READY
 from rules import rule
 from scripted_node import ADD, APPEND, EPOCH, GET, INVALIDATE, PUT, delivery, echo
@@ -33,7 +33,8 @@ def run_line(ticket):
     "413": (PUT, [refuse("limit", status=413, repeat="no", retry_after=1)], "limit"),
     "431": (PUT, [refuse("limit", status=431, repeat="no", retry_after=1)], "limit"),
     "read": (GET, [drop, echo], "k"), "invalidation": (INVALIDATE, [drop, ok()], None),
-    "add": (ADD, [drop, refuse("indeterminate"), ok(ids=[7])], 7), "append refused after a loss": (APPEND, [drop, refuse("lock_lost")], "indeterminate")})
+    "add": (ADD, [drop, refuse("indeterminate"), ok(ids=[7])], 7),
+    "append refused after a loss": (APPEND, [drop, refuse("lock_lost")], "indeterminate")}, timing=True)
 def retries(node, case):
     route, replies, expected = case
     node.on(route, *replies)
@@ -48,11 +49,11 @@ def limited_wait(node):
         node.connect(sessions=False).lock(name="x")
 
 
-@rule("Work without a session", "A lock that does not wait is not retried until the timeout", slow=True)
+@rule("Work without a session", "A lock that does not wait is not retried until the timeout", slow=True, timing=True)
 def no_wait(node):
     node.on(LOCK, refuse("no_quorum", retry_after=3))
-    client = node.connect(sessions=False)
-    becomes(lambda: client.begin("lock", name="x", wait=0).outcome(), "no_quorum")  # On a stalled machine, no refusal may arrive in time.
+    with fails("no_quorum"):
+        node.connect(sessions=False).lock(name="x", wait=0)
 
 
 @rule("Work without a session", "Closing the client ends a wait for a lock")
@@ -73,7 +74,7 @@ def late_grant(node, delay):
 
 
 @rule("Work without a session", "A lock is lost for good when its validity ends or its stream is silent", {
-    "expired": stream(held_line(valid_ms=2000), valid_ms=2000), "silent": stream(held_line(), then=hold)}, slow=True)
+    "expired": stream(held_line(valid_ms=2000), valid_ms=2000), "silent": stream(held_line(), then=hold)}, slow=True, timing=True)
 def lost_lock(node, grant):
     node.on(LOCK, grant)
     client = node.connect(sessions=False)
@@ -85,7 +86,7 @@ def lost_lock(node, grant):
     node.wait_closed(node.seen(LOCK)[-1])
 
 
-@rule("Work without a session", "Work stops when its validity ends, and does not start after that", slow=True)
+@rule("Work without a session", "Work stops when its validity ends, and does not start after that", slow=True, timing=True)
 def expired_work(node):
     valid = work_line(10_000, **delivery("w.2"))
     node.on("POST work/queues", stream(READY, work_line(0, **delivery("w.1")), valid, valid_ms=10_000), stream(READY, valid, valid_ms=10_000))

@@ -4,10 +4,11 @@ import signal
 import threading
 import time
 
-from expect import becomes, equal, fails
+from expect import equal, equals, fails
 from remote import Driver
 from rules import rule
 from scripted_node import ACQUIRE, CLOSE, OPEN, POLL, PUT, RELEASE, RENEW
+from waiting import eventually
 from wire import FOREVER_MS, drop, hold, ok, proxy, refuse, when
 
 HELD = {1: "7"}  # The first request holds its lock, with the fencing token that a scripted node grants.
@@ -29,34 +30,34 @@ def first_attempt(node):
     equal(node.distinct(PUT, "handle"), ["h2"])
 
 
-@rule("Renew the session", "Validity counts from the sending of a renewal")
+@rule("Renew the session", "Validity counts from the sending of a renewal", timing=True)
 def slow_renewals(node):
     node.grant.update(ttl_ms=600, valid_ms=3000)
     held = node.connect().lock(name="x")
     # If these renewals counted from their arrival, they would keep the lock forever.
     node.on(RENEW, lambda request: threading.Timer(1, node.renew, [request], {"valid_ms": 1500}).start())
     held.await_lost()
-    equal(node.wait(CLOSE, handle=node.seen(ACQUIRE)[-1].handle).json, {"started": []})
+    equal(node.wait(CLOSE, handle="h1").json, {"started": []})
     with fails("lock_lost"):
         held.release(strict=True)
     equal(node.seen(RELEASE), [])
 
 
-@rule("Renew the session", "A response that arrives after the lapse does not revive the session", slow=True)
+@rule("Renew the session", "A response that arrives after the lapse does not revive the session", slow=True, timing=True)
 def late_renewal(node):
     node.driver = Driver(*node.driver.arguments)
     node.cleanup.callback(node.driver.kill)
     node.grant.update(ttl_ms=600, valid_ms=3000)
     held = node.connect().lock(name="x")
     node.on(RENEW, hold)
-    node.until(lambda: node.seen(RENEW, is_held=True) or node.seen(CLOSE), "a renewal")
+    node.wait(RENEW, is_held=True)
     node.driver.process.send_signal(signal.SIGSTOP)
     time.sleep(3)  # The validity ends while the application is frozen.
     node.on(RENEW, lambda request: node.renew(request, valid_ms=FOREVER_MS))
     asking = held.begin("held")
     node.driver.process.send_signal(signal.SIGCONT)
     equal(asking.take(), False)
-    node.wait(CLOSE, handle=node.seen(ACQUIRE)[-1].handle)
+    node.wait(CLOSE, handle="h1")
     equal(held.held(), False)
 
 
@@ -193,7 +194,7 @@ def stays_passive(node):
     equal((last["instance"], last["named"], last["paused"]), (first["instance"], False, True))
 
 
-@rule("Local jobs of an instance", "A named instance runs no local job before it knows that it is active", {"active": True, "passive": False})
+@rule("Local jobs of an instance", "A named instance runs no local job before it knows that it is active", {"active": True, "passive": False}, timing=True)
 def local_job(node, is_active):
     def times(request):
         ok(times=[time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + seconds)) for seconds in range(1, 100)])(request)
@@ -211,5 +212,5 @@ def local_job(node, is_active):
         equal(job.take(), "job")
     else:
         node.wait(POLL, count=3)
-        becomes(client.active, False)
+        eventually(client.active, equals(False))
         assert job.events.empty()

@@ -2,10 +2,11 @@
 
 import time
 
-from expect import NO_EFFECT, becomes, equal, fails
+from expect import NO_EFFECT, equal, equals, fails
 from remote import Remote
 from rules import rule
 from scripted_node import OPEN, STATE, ScriptedNode
+from waiting import eventually
 from wire import Reply, Request, ok, refuse, when
 
 SCHEDULE, TRIGGER, CONTROL = "PUT jobs", "POST runs", "PATCH queues"
@@ -28,7 +29,8 @@ def schedule(client: Remote, name: str) -> bool:
     return client.schedule(name=name, runner="runner", cron="0 0 0 * * ?")
 
 
-@rule(SECTION, "An instance that was active starts alone after ten seconds, and then follows the quorum", {"active": True, "passive": False}, slow=True)
+@rule(SECTION, "An instance that was active starts alone after ten seconds, and then follows the quorum", {
+    "active": True, "passive": False}, slow=True, timing=True)
 def alone(node: ScriptedNode, stays_active: bool) -> None:
     began = time.monotonic()
     client = without_quorum(node, ACTIVE)
@@ -41,7 +43,7 @@ def alone(node: ScriptedNode, stays_active: bool) -> None:
     node.on(OPEN, node.open)
     if not stays_active:
         equal(states.take(2), ["passivating", "passive"])
-    becomes(lambda: health(client), (stays_active, stays_active))
+    eventually(lambda: health(client), equals((stays_active, stays_active)))
 
 
 @rule(SECTION, "An instance that is not known as active waits for a quorum", {
@@ -67,10 +69,10 @@ def own_node(node: ScriptedNode) -> None:
         one.has_quorum = False
     client = node.start(fallback, start_offline=True)
     health(client)
-    becomes(lambda: bool(fallback.seen(STATE) or node.seen(STATE, needs_quorum=False)[3:]))
+    eventually(lambda: bool(fallback.seen(STATE) or node.seen(STATE, needs_quorum=False)[3:]))
     equal((fallback.seen(STATE), health(client)), ([], (False, False)))
     node.on(STATE, ACTIVE)
-    becomes(lambda: health(client), (True, False))
+    eventually(lambda: health(client), equals((True, False)))
 
 
 @rule(SECTION, "Without the option, an instance neither starts alone nor defers a write", slow=True)
@@ -82,7 +84,7 @@ def not_asked(node: ScriptedNode) -> None:
     equal((node.seen(STATE, needs_quorum=False), health(client)), ([], (False, False)))
 
 
-@rule(SECTION, "Declarations are deferred until there is a quorum, and other calls fail")
+@rule(SECTION, "Declarations are deferred until there is a quorum, and other calls fail", timing=True)
 def deferred(node: ScriptedNode) -> None:
     def accept(request: Request) -> None:
         ok(id=request.name, version=1, changed=True, next=None)(request)
@@ -98,8 +100,7 @@ def deferred(node: ScriptedNode) -> None:
     node.on(OPEN, node.open)
     last = node.wait(CONTROL)
     equal((node.distinct(SCHEDULE, "name"), node.seen(SCHEDULE)[0].arrived < last.arrived), (["invalid", "job"], True))
-    while "deferred" not in client.take():
-        pass
+    eventually(client.take, lambda error: "deferred" in error)
     equal(schedule(client, "later"), True)
 
 
@@ -109,7 +110,7 @@ def discarded(node: ScriptedNode) -> None:
     schedule(client, names[0])
     client.set_controls(name=names[1], result_ttl=60)
     client.close()
-    becomes(lambda: [sum("discard" in line for line in client.logged(containing=name)) for name in names], [1, 1])
+    eventually(lambda: [sum("discard" in line for line in client.logged(containing=name)) for name in names], equals([1, 1]))
 
 
 @rule(SECTION, "A later call does not overtake a deferred write", slow=True)

@@ -4,10 +4,11 @@ import itertools
 import re
 import time
 
-from expect import becomes, equal
+from expect import equal, equals
 from remote import Inbox, Remote
 from rules import rule
 from scripted_node import CLOSE, POLL, REGISTER, RELEASE, RENEW, RUN_RESULT, ScriptedNode, delivery, run_delivery
+from waiting import eventually
 from wire import Request, ok, refuse, when
 
 NUMBERS = itertools.count(7001)  # All scenarios share one log, so their names and session ids must differ.
@@ -38,14 +39,14 @@ def await_polls(node: ScriptedNode, count: int) -> None:
     node.wait(POLL, count=len(node.seen(POLL)) + count)
 
 
-@rule("Stop work by one deadline", "Handlers, runs, local jobs, locks and leaderships all get the caller's time", DEADLINES, slow=True)
+@rule("Stop work by one deadline", "Handlers, runs, local jobs, locks and leaderships all get the caller's time", DEADLINES, slow=True, timing=True)
 def one_deadline(node: ScriptedNode, case: tuple[str, int, int]) -> None:
     def times(request: Request) -> None:
         ok(times=[time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + seconds)) for seconds in range(1, 100)])(request)
 
     end, grace, drain = case
     node.on("POST schedule", times)
-    # Only Python takes its default from the call timeout, which a loaded machine can exceed if it is short.
+    # Only Python takes its default from the call timeout.
     client = node.connect(grace=grace, **({"timeout": grace} if node.driver.language == "Python" else {}))
     holds = acquire(node, client)
     sources = {"handler": client.work(name="q", concurrency=1, ignore_stop=True), "run": client.runner(name="r", ignore_stop=True),
@@ -100,7 +101,7 @@ def outlasting(node: ScriptedNode, end: str) -> None:
     worker, runner = client.work(name=name, concurrency=1, ignore_stop=True), client.runner(name="r", ignore_stop=True)
     node.deliver(delivery("17.1", name, 17), run_delivery("0.1", name, "r"))
     items, ending = [worker.take(), runner.take()], begin_end(node, client, end, 0)
-    becomes(lambda: bool(client.logged(containing=name)))
+    eventually(lambda: bool(client.logged(containing=name)))
     node.wait(RENEW, count=len(node.seen(RENEW)) + 1)
     await_polls(node, 4)
     [warning] = client.logged(containing=name)
@@ -109,11 +110,11 @@ def outlasting(node: ScriptedNode, end: str) -> None:
     if end == "close":
         equal(([hold.held() for hold in holds], node.seen(RELEASE), ending.empty()), ([True, True], [], True))
     else:
-        becomes(lambda: sorted(node.distinct(RELEASE, "request")), ["1", "2"])
+        eventually(lambda: sorted(node.distinct(RELEASE, "request")), equals(["1", "2"]))
     for item in items:
         item.finish(outcome="done")
     ending.take()
-    becomes(node.results, {"17.1": "done", "0.1": "done"})
+    eventually(node.results, equals({"17.1": "done", "0.1": "done"}))
     if end == "close":
         equal(node.wait(CLOSE).json["started"], [])
 
@@ -138,7 +139,7 @@ def many_outlasting(node: ScriptedNode) -> None:
     worker = client.work(name=name, concurrency=count, ignore_stop=True)
     node.deliver(*(delivery(f"{entry}.1", name, entry) for entry in range(101, 101 + count)))
     tasks, closing = worker.take(count), client.begin("close", drain=0)
-    becomes(lambda: bool(client.logged(containing=name)))
+    eventually(lambda: bool(client.logged(containing=name)))
     warning = client.logged(containing=name)[0]
     named = warning.count(f" of queue {name}")
     assert 1 <= named <= 12 and re.search(rf"\b{count - named}\b", warning), warning
@@ -159,7 +160,7 @@ def timeout_logged(node: ScriptedNode) -> None:
         task.await_stop()
         task.finish(outcome="done")
     worker.close()
-    becomes(lambda: [f"entry 17 of queue {name}" in line and "timed out" in line for line in client.logged(containing=name)], [True])
+    eventually(lambda: [f"entry 17 of queue {name}" in line and "timed out" in line for line in client.logged(containing=name)], equals([True]))
 
 
 @rule("Handler timeouts", "A poll confirms the stop request, even after the worker has unregistered", {"worker": False, "client": True})

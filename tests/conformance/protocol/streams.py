@@ -2,10 +2,11 @@
 
 import itertools
 
-from expect import becomes, equal, fails
+from expect import equal, equals, fails
 from protocol.workers import READ, journal_entry
 from rules import rule
 from scripted_node import EPOCH, GET, INVALIDATE
+from waiting import eventually
 from wire import drop, hold, ok, problem, refuse, stream, when
 
 READY = {"type": "ready", "ticket": "w.0"}
@@ -40,7 +41,7 @@ REPLICATED = {
     "instances": ("GET instances", "watch_instances", {"application": "a"}, instances_line, lambda event: event[0]["session"], False)}
 
 
-@rule("Choose a node", "A stream leaves a node without a quorum, without an error or a repeated event", REPLICATED)
+@rule("Choose a node", "A stream leaves a node without a quorum, without an error or a repeated event", REPLICATED, timing=True)
 def moved_stream(node, case):
     route, operation, arguments, line, number_in, has_position = case
     other = node.another()
@@ -53,7 +54,7 @@ def moved_stream(node, case):
     equal((node.wait(route).needs_quorum, other.wait(route).needs_quorum, other.wait(route).after), (True, True, "1" if has_position else None))
 
 
-@rule("End a fallback", "A stream continues without a quorum, until an address has one again", slow=True)
+@rule("End a fallback", "A stream continues without a quorum, until an address has one again", slow=True, timing=True)
 def local_stream(node):
     other = node.another()
     for one in (node, other):
@@ -67,7 +68,7 @@ def local_stream(node):
     recovered = node if local in other.requests else other
     recovered.has_quorum = True
     equal((entries.take(), recovered.seen(READ)[-1].needs_quorum, recovered.seen(READ)[-1].after), ("3", True, "2"))
-    becomes(lambda: local.is_connected, False)
+    eventually(lambda: local.is_connected, equals(False))
 
 
 @rule("Choose a node", "Messages, a node's cursors and invalidations that do not wait require no quorum", {
@@ -78,7 +79,7 @@ def local_requests(node, case):
     equal(node.wait(case[0]).needs_quorum, False)
 
 
-@rule("Choose a node", "A worker without a session leaves a node without a quorum")
+@rule("Choose a node", "A worker without a session leaves a node without a quorum", timing=True)
 def moved_worker(node):
     other = node.another()
     node.on("POST work/queues", stream(READY))
@@ -87,7 +88,7 @@ def moved_worker(node):
     equal((other.wait("POST work/queues").needs_quorum, worker.events.empty()), (True, True))
 
 
-@rule("Choose a node", "A wait for an entry prefers a node with a quorum, and polls again after a lost response")
+@rule("Choose a node", "A wait for an entry prefers a node with a quorum, and polls again after a lost response", timing=True)
 def entry_wait(node):
     def status(state):
         return ok(id=1, state=state, message="", created=EPOCH, attempt=1, worker=None, progress=None, error=None, stopping=False)
@@ -104,27 +105,25 @@ def local_entry_wait(node):
     equal(node.connect(sessions=False).wait(name="q", entry=1, timeout=600)["state"], "completed")
 
 
-@rule("Choose a node", "Only a node with a quorum confirms a waiting invalidation")
+@rule("Choose a node", "Only a node with a quorum confirms a waiting invalidation", timing=True)
 def waiting_invalidation(node):
     other, node.has_quorum = node.another(), False
     node.connect(other).invalidate_and_wait(name="c", key="k")
     other.on(INVALIDATE, drop)
-    hasty = node.connect(other, timeout=2, start_offline=True)
-    becomes(lambda: hasty.begin("invalidate_and_wait", name="c", key="k").outcome(), "no_quorum")
+    with fails("no_quorum"):
+        node.connect(other, timeout=2, start_offline=True).invalidate_and_wait(name="c", key="k")
     equal(node.distinct(INVALIDATE, "needs_quorum") + other.distinct(INVALIDATE, "needs_quorum"), [True, True])
 
 
-@rule("Choose a node", "A retry that the call's timeout cuts short does not hide no_quorum", slow=True)
+@rule("Choose a node", "A retry that the call's timeout cuts short does not hide no_quorum", timing=True)
 def cut_retry(node):
-    def read():
-        fresh = node.another()
-        fresh.on(GET, refuse("no_quorum"), hold)
-        return fresh.connect(timeout=1.5, start_offline=True).begin("get", key="k").outcome(), len(fresh.seen(GET))
-
-    becomes(read, ("no_quorum", 2))  # A stalled machine may leave no time for both attempts.
+    node.on(GET, refuse("no_quorum"), hold)
+    with fails("no_quorum"):
+        node.connect(timeout=1.5, start_offline=True).get(key="k")
+    equal(len(node.seen(GET)), 2)
 
 
-@rule("Resume a stream", "A watch holds back a revision that is cut in two, and forgets its position at a reset")
+@rule("Resume a stream", "A watch holds back a revision that is cut in two, and forgets its position at a reset", timing=True)
 def cut_revision(node):
     reset, half = {"type": "reset"}, put_line("a", 6)
     node.on(GET, stream(reset, {"type": "listed", "after": 5}, {"type": "unknown"}, half, then=drop),
@@ -135,22 +134,22 @@ def cut_revision(node):
 
 @rule("Resume a stream", "A stream that is silent for 15 seconds resumes from its position", slow=True)
 def silent_stream(node):
-    node.on(READ, stream({"type": "gap", "first": 2, "last": 6}, entry_line(7), then=hold), stream(entry_line(8)))
+    node.on(READ, when(lambda request: request.after == "1", stream({"type": "gap", "first": 2, "last": 6}, entry_line(7), then=hold), stream(entry_line(8))))
     equal((node.connect().follow(name="j", after=1).take(3), node.seen(READ)[-1].after), ([[2, 6], "7", "8"], "7"))
 
 
 @rule("Resume a stream", "A line without an end is given up before it reaches 300 MiB")
 def endless_line(node):
-    node.on(READ, stream(entry_line(1), then=hold), hold)
+    node.on(READ, when(lambda request: request.after == "1", hold, stream(entry_line(1), then=hold)))
     node.connect().follow(name="j", after=0).take()
-    request = node.wait(READ)
+    request = node.seen(READ)[-1]
     for _ in range(300):
         if request.is_connected:
             request.connection.write_chunk(b"x" * (1 << 20))
     assert not request.is_connected
 
 
-@rule("Resume a stream", "A stream is opened again after a temporary limit, but not if its request is too large", {"413": 413, "431": 431})
+@rule("Resume a stream", "A stream is opened again after a temporary limit, but not if its request is too large", {"413": 413, "431": 431}, timing=True)
 def refused_stream(node, status):
     node.on(READ, stream(entry_line(1), then=drop), refuse("limit", retry_after=1), refuse("limit", status=status, repeat="no", retry_after=1))
     entries = node.connect().follow(name="j", after=0)

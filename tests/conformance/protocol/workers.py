@@ -1,8 +1,9 @@
 """Queue workers and journal consumers in a session."""
 
-from expect import becomes, equal
+from expect import equal, equals
 from rules import rule
 from scripted_node import CLOSE, EPOCH, POLL, REGISTER, RESULTS, STATUS
+from waiting import eventually
 from wire import drop, hold, lacking, ok, proxy, refuse, stream, when
 
 CURSOR, READ = "POST session/cursors", "GET journals"
@@ -41,7 +42,7 @@ def shared_registration(node):
     first, _ = (client.work(name="q", concurrency=concurrency) for concurrency in (2, 3))
     node.set_state(10)
     first.close()
-    becomes(lambda: node.distinct(REGISTER, "concurrency"), ["2", "5", "3"])
+    eventually(lambda: node.distinct(REGISTER, "concurrency"), equals(["2", "5", "3"]))
 
 
 @rule("Receive grants and work", "A poll names the known deliveries, and each gets one result")
@@ -51,7 +52,7 @@ def deliveries(node):
     expected = {"a": "done", "b": "retry", "c": "reject"}
     for task in worker.take(3):
         task.finish(outcome=expected[task.message], reason="why")
-    becomes(node.results, expected)
+    eventually(node.results, equals(expected))
     node.publish(12)
     equal(sum(len(results) for results in {one.number: one.json["results"] for one in node.seen(RESULTS)}.values()), 3)
     assert worker.events.empty()
@@ -120,7 +121,7 @@ def refused_result(node):
     equal(node.wait(CLOSE).json, {"started": ["a"]})
 
 
-@rule("Workers", "A result is retried behind a failing proxy, and the recurring error is reported", slow=True)
+@rule("Workers", "A result is retried behind a failing proxy, and the recurring error is reported", slow=True, timing=True)
 def intercepted_result(node):
     node.on(RESULTS, proxy(429), proxy(404))
     client = node.connect(on_error=True)
@@ -145,7 +146,7 @@ def large_results(node):
         task.finish(outcome="done", result="\0" * 65_536)
     node.publish(12)
     node.on(RESULTS, ok())
-    becomes(node.results, dict.fromkeys(tickets, "done"))
+    eventually(node.results, equals(dict.fromkeys(tickets, "done")))
     assert max(len(request.body) for request in node.seen(RESULTS)) < 4 << 20
 
 
@@ -159,11 +160,11 @@ def unencodable_results(node):
         task.finish(outcome="done", result="\ud800")
     node.publish(12)
     node.on(RESULTS, ok())
-    becomes(node.results, dict.fromkeys(tickets, "done"))
+    eventually(node.results, equals(dict.fromkeys(tickets, "done")))
     assert node.seen(RESULTS, lambda request: len(request.json["results"]) > 1)
 
 
-@rule("Write exactly once", "After a proxy's 413 for combined results, they are sent separately")
+@rule("Write exactly once", "After a proxy's 413 for combined results, they are sent separately", timing=True)
 def too_large_results(node):
     tickets = [str(number) for number in range(20)]
     node.on(RESULTS, hold)
@@ -235,7 +236,7 @@ def taken_cursor(node):
     equal((batch.messages, node.wait("PUT session/cursors").position, node.distinct(CURSOR, "number")[:2]), (["4"], "4", [1, 2]))
 
 
-@rule("Wait until entries are visible", "Later reads name the last entry that was visible", {"0.6.0": True, "older node": False})
+@rule("Wait until entries are visible", "Later reads name the last entry that was visible", {"0.6.0": True, "older node": False}, timing=True)
 def visible(node, is_new):
     page = ok(items=[journal_entry(9)], gap=False, after=9, next=None)
     node.on("GET cursors", ok(count=0, cursor=0, last=9), ok(count=0, cursor=0, last=5))
@@ -247,7 +248,7 @@ def visible(node, is_new):
     equal(node.distinct(READ, "visible", name="other"), [None])
 
 
-@rule("Journal cursors", "A cursor from a node's own state is never below one that the client has seen")
+@rule("Journal cursors", "A cursor from a node's own state is never below one that the client has seen", timing=True)
 def stale_cursor(node):
     node.on("GET session/cursors", ok(position=7, trimmed=0))
     node.on("GET instance-cursors", ok(position=3, trimmed=0))

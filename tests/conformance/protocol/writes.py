@@ -1,8 +1,9 @@
 """The numbered writes of a session."""
 
-from expect import becomes, equal, fails
+from expect import equal, fails
 from rules import rule
 from scripted_node import ADD, APPEND, BATCH, CLOSE, PUT, RELEASE, accept_entries
+from waiting import eventually
 from wire import drop, hold, ok, proxy, refuse, stall, when
 
 # Each of these writes has an idempotency key that the library generates.
@@ -28,7 +29,7 @@ def ambiguous_write(node):
     equal((node.distinct(PUT, "sequence"), node.distinct(ADD, "sequence")), (["1 0 0"], ["2 1 0 automatic"]))
 
 
-@rule("Write exactly once", "A permanent error without an index is indeterminate only after an ambiguous attempt")
+@rule("Write exactly once", "A permanent error without an index is indeterminate only after an ambiguous attempt", timing=True)
 def abandoned_write(node):
     node.on(PUT, drop, refuse("not_allowed"))
     client = node.connect()
@@ -122,16 +123,16 @@ def resend_after_close(node, case):
     equal((writing.outcome(), node.distinct(route, "handle")), (1, ["h1", "h2"]))
 
 
-@rule("Resend a write in a later session", "A write whose session cannot be closed is indeterminate")
+@rule("Resend a write in a later session", "A write whose session cannot be closed is indeterminate", timing=True)
 def refused_close(node):
     node.on(ADD, refuse("session_ended"))
     node.on(CLOSE, refuse("bad_argument"), refuse("not_allowed"))
-    client = node.connect(timeout=3, start_offline=True)
-    becomes(lambda: client.begin("add", name="q", message="1").outcome(), "indeterminate")
+    with fails("indeterminate"):
+        node.connect(timeout=3, start_offline=True).add(name="q", message="1")
     equal(node.distinct(ADD, "resent_after"), [None])
 
 
-@rule("Write exactly once", "The last eighth of the window is kept for releases")
+@rule("Write exactly once", "The last eighth of the window is kept for releases", timing=True)
 def window_reserve(node):
     node.grant["window"] = 32
     node.on(PUT, when(lambda request: request.name == "slow", stall, ok(revision=1)))
@@ -165,7 +166,7 @@ def failing_release(node):
     releasing = client.lock(name="x").begin("release")
     node.wait(RELEASE)
     calls = client.together("put", puts(40))
-    becomes(lambda: sum(not call.empty() for call in calls) >= 13)
+    eventually(lambda: sum(not call.empty() for call in calls) >= 13)
     node.wait(RELEASE, count=len(node.seen(RELEASE)) + 4)
     node.on(RELEASE, ok(released=True))
     equal((releasing.take(), [call.take() for call in calls]), (None, [1] * 40))
@@ -174,7 +175,7 @@ def failing_release(node):
 
 @rule("Write exactly once", "After a proxy's 413, a write tries each address once", {
     "all refuse": ([proxy(413)], [proxy(413)], "limit"), "one accepts": ([proxy(413)], [ok(revision=1)], 1),
-    "an attempt was lost": ([drop, proxy(413)], [proxy(413)], "indeterminate")})
+    "an attempt was lost": ([drop, proxy(413)], [proxy(413)], "indeterminate")}, timing=True)
 def too_large(node, case):
     other = node.another()
     node.on(PUT, *case[0])
@@ -186,7 +187,7 @@ def too_large(node, case):
     equal((node.seen(APPEND) + other.seen(APPEND))[0].sequence.split()[:3], ["2", "1", "1" if case[2] == "indeterminate" else "0"])
 
 
-@rule("Write exactly once", "After a proxy's 413 for a batch, its calls are sent separately", {"session": True, "no session": False})
+@rule("Write exactly once", "After a proxy's 413 for a batch, its calls are sent separately", {"session": True, "no session": False}, timing=True)
 def too_large_batch(node, sessions):
     node.on(BATCH, when(lambda batch: len(batch.body) > 1500, proxy(413), node.unpack))
     client = node.connect(asynchronous=True, sessions=sessions)
@@ -197,7 +198,7 @@ def too_large_batch(node, sessions):
     raise AssertionError("the client formed no batch")
 
 
-@rule("Write exactly once", "After a proxy's 413 for combined adds, only the add that is too large fails")
+@rule("Write exactly once", "After a proxy's 413 for combined adds, only the add that is too large fails", timing=True)
 def too_large_add(node):
     node.on(ADD, when(lambda add: len(add.body) > 1500, proxy(413), accept_entries))
     calls = node.connect(asynchronous=True).together("add", [{"name": "q", "message": text} for text in ("1", "2", " " * 2000 + "3", "4")])

@@ -1,8 +1,9 @@
 """The basic behaviour of each service."""
 
 from catalog import scenario
-from expect import becomes, equal, fails
+from expect import equal, equals, fails
 from testbed import Testbed
+from waiting import eventually
 from workload import trigger_job
 
 
@@ -64,7 +65,7 @@ def watches(bed: Testbed) -> None:
     equal(watch.take(3), [["removed", "watched/old"], ["put", "watched/brief", "2"], ["removed", "watched/brief"]])
 
 
-@scenario("Locks", "Exclusive locks, timed waits and fenced writes")
+@scenario("Locks", "Exclusive locks, timed waits and fenced writes", timing=True)
 def locks(bed: Testbed) -> None:
     client, other = bed.connect(), bed.connect("b")
     first = client.lock(name="exclusive", delay=60)
@@ -73,7 +74,7 @@ def locks(bed: Testbed) -> None:
         with fails("held"):
             contender.lock(name="exclusive", wait=0)
     waiting = other.begin("lock", name="exclusive")
-    becomes(lambda: client.waiters(name="exclusive"), 1)
+    eventually(lambda: client.waiters(name="exclusive"), equals(1))
     assert first.held() and waiting.empty()
     first.release()
     equal(client.waiters(name="exclusive"), 0)  # The lock delay does not apply to a release.
@@ -84,10 +85,10 @@ def locks(bed: Testbed) -> None:
     equal(other.get(key="fenced"), "first")
     with fails("held"):
         client.lock(name="exclusive", wait=1)
-    becomes(lambda: client.waiters(name="exclusive"), 0)
+    eventually(lambda: client.waiters(name="exclusive"), equals(0))
 
 
-@scenario("Locks", "Shared locks and semaphores")
+@scenario("Locks", "Shared locks and semaphores", timing=True)
 def shared_locks(bed: Testbed) -> None:
     client, other = bed.connect(), bed.connect("b")
     for reader in [one.lock(name="shared", shared=True) for one in (client, other)]:
@@ -123,7 +124,7 @@ def queues(bed: Testbed) -> None:
         task = worker.take()
         equal((task.message, task.attempt), ("hello", attempt))
         task.finish(outcome=outcome, reason=f"attempt {attempt}")
-    becomes(lambda: client.dead_letters(name="send-mail"), [["hello", "attempt 2"]])
+    eventually(lambda: client.dead_letters(name="send-mail"), equals([["hello", "attempt 2"]]))
     assert worker.events.empty()
 
 
@@ -140,12 +141,12 @@ def workers(bed: Testbed) -> None:
     tasks = worker.take(2)
     equal((sorted(task.message for task in tasks), counts()), (["1", "2"], (1, 2, 0)))
     closing = worker.begin("close")
-    becomes(lambda: bed.http("a", "GET", "queues/parallel")["places"], 0)
+    eventually(lambda: bed.http("a", "GET", "queues/parallel")["places"], equals(0))
     assert closing.empty()
     for task in tasks:
         task.finish(outcome="done")
     closing.take()
-    becomes(counts, (1, 0, 2))
+    eventually(counts, equals((1, 0, 2)))
 
 
 @scenario("Journals", "Append, read and follow")
@@ -168,7 +169,7 @@ def consumers(bed: Testbed) -> None:
             batch = worker.take()
             equal(batch.messages, messages)
             batch.finish(outcome=outcome, last=ids[0])
-        becomes(lambda: client.count(**cursor), 0)
+        eventually(lambda: client.count(**cursor), equals(0))
         worker.close()
         for message in "45":
             client.append(name=name, message=message)
@@ -186,7 +187,7 @@ def jobs(bed: Testbed) -> None:
     run = runner.take()
     equal((run.job, run.params, run.stopped()), ("report", params, False))
     run.finish(outcome="done")
-    becomes(lambda: client.history(name="report"), ["success"])
+    eventually(lambda: client.history(name="report"), equals(["success"]))
     client.run_job(name="report")
     run = runner.take()
     client.cancel_job(name="report")

@@ -1,9 +1,10 @@
 """The settings of self-loading caches. ../README.md describes a driver's loader and codec."""
 
 from catalog import scenario
-from expect import becomes, equal
+from expect import equal
 from scenarios.caches import cached
 from testbed import Testbed
+from waiting import eventually
 
 
 @scenario("Caches", "Local caches, flushing, statistics and closing")
@@ -34,11 +35,11 @@ def local(bed: Testbed) -> None:
 def refresh(bed: Testbed) -> None:
     cache = bed.connect().cache(name="refreshed", max_entries=10, local=True, refresh_after_write=1)
     equal(cache.load(key="a"), "a:1")
-    becomes(lambda: cache.load(key="a") != "a:1")
+    eventually(lambda: cache.load(key="a") != "a:1")
     equal(cache.stats()["misses"], 1)
 
 
-@scenario("Caches", "Synchronous copies reach the caches with the same schema")
+@scenario("Caches", "Synchronous copies reach the caches with the same schema", timing=True)
 def copies(bed: Testbed) -> None:
     settings = {"name": "copied", "max_entries": 10, "by_copy": True, "synchronous": True}
     sender, neighbour, remote, newer = (bed.connect(node).cache(schema=schema, **settings) for node, schema in zip("aabb", (1, 1, 1, 2)))
@@ -52,7 +53,7 @@ def copies(bed: Testbed) -> None:
         assert all(new == value or new != old for old, new in zip(before, after))
         return [new == value for new in after]
 
-    becomes(lambda: put("cöpy"), [True, True, True, False])  # A stall of the machine may clear a cache.
+    equal(put("cöpy"), [True, True, True, False])
     sender.invalidate(key="a")
     assert all(cache.load(key="a").startswith("a:") for cache in receivers)
     for value in ("!undecodable", "x" * (65 << 10)):
@@ -67,4 +68,4 @@ def mismatch(bed: Testbed) -> None:
 
     for size in (10, 20):
         cached(bed.connect().cache(name="disputed", max_entries=size), "a")
-    becomes(is_reported)
+    eventually(is_reported)

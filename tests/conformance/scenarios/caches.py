@@ -3,14 +3,15 @@
 import signal
 
 from catalog import scenario
-from expect import becomes, equal
+from expect import equal
 from remote import Remote
 from testbed import Testbed
+from waiting import eventually
 
 
 def cached(cache: Remote, key: str) -> str:
     """Returns the key's value once the cache keeps it, which it does only while it is sure to receive invalidations."""
-    becomes(lambda: cache.load(key=key) == cache.load(key=key))
+    eventually(lambda: cache.load(key=key) == cache.load(key=key))
     return str(cache.load(key=key))
 
 
@@ -22,7 +23,7 @@ def invalidation(bed: Testbed) -> None:
     caches[0].invalidate(key="home")
     assert caches[0].load(key="home") != before[0]
     for cache, old in zip(caches, before):
-        becomes(lambda: cache.load(key="home") != old)
+        eventually(lambda: cache.load(key="home") != old)
 
 
 @scenario("Caches", "No stale hit after an invalidation that waits")
@@ -46,17 +47,13 @@ def eviction(bed: Testbed) -> None:
     assert sum(cache.load(key=key) == before[key] for key in "edcba") <= 2
 
 
-@scenario("Caches", "Tags on the entries of a self-loading cache", unsupported=("Java",))
+@scenario("Caches", "Tags on the entries of a self-loading cache", unsupported=("Java",), timing=True)
 def tags(bed: Testbed) -> None:
     cache, other = (bed.connect(node).cache(name="tagged", max_entries=10) for node in "ab")
-
-    def evicts_only_tagged() -> bool:
-        tagged, untagged = cached(cache, "a"), cached(cache, "b")
-        other.invalidate_tag(tag="tag-a")
-        becomes(lambda: cache.load(key="a") != tagged)
-        return bool(cache.load(key="b") == untagged)
-
-    becomes(evicts_only_tagged)  # A stall of the machine may clear the whole cache.
+    tagged, untagged = cached(cache, "a"), cached(cache, "b")
+    other.invalidate_tag(tag="tag-a")
+    eventually(lambda: cache.load(key="a") != tagged)
+    equal(cache.load(key="b"), untagged)
 
 
 @scenario("Caches", "Activation of the instance clears its caches")

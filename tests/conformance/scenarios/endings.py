@@ -12,16 +12,15 @@ from functools import partial
 from typing import Any
 
 from catalog import scenario
-from expect import TIMEOUT, becomes, equal
-from nodes import eventually
+from expect import TIMEOUT, equal, equals
 from remote import Remote
 from scenarios.queues import HOUR, pick
 from testbed import Testbed
+from waiting import eventually, never
 
 ATTEMPTS = 2
 MAX_LOSSES = 5
 SHORT_TTL = 10
-GRACE_PERIOD = 5
 REASON = "the disk is on fire"
 
 
@@ -63,7 +62,7 @@ class Trial:
         return any(not worker.events.empty() for worker in self.workers)
 
     def next_run(self) -> Run:
-        becomes(self.has_new_run)
+        eventually(self.has_new_run)
         worker = next(worker for worker in self.workers if not worker.events.empty())
         self.runs.append(Run(worker.take(), worker.events.arrived))
         return self.runs[-1]
@@ -119,10 +118,8 @@ def reports(trial: Trial, outcomes: list[str]) -> None:
 def timeout_obeyed(trial: Trial) -> None:
     _, run = trial.start()
     for attempt in range(1, ATTEMPTS + 1):
-        earliest_retry = time.monotonic() + GRACE_PERIOD
         trial.time_out(run)
         trial.finish(run)
-        run.ended = min(run.ended, earliest_retry)  # If a slow machine keeps the handler beyond its grace period, the retry may overlap.
         run = trial.next_run() if attempt < ATTEMPTS else run
 
 
@@ -143,7 +140,7 @@ def cancel(trial: Trial) -> None:
 
 def expiry(trial: Trial) -> None:
     trial.add(expires=1)
-    becomes(lambda: trial.bed.http("a", "GET", f"queues/{trial.name}")["oldest_ms"] > 2000)
+    eventually(lambda: trial.bed.http("a", "GET", f"queues/{trial.name}")["oldest_ms"] > 2000)
     trial.add_worker()
 
 
@@ -171,7 +168,7 @@ def stop_ignored(trial: Trial, end: str) -> None:
     client, run = trial.start(session_ttl=SHORT_TTL)
     ending = client.begin(end, drain=0)
     run.task.await_stop()
-    eventually(trial.has_new_run, SHORT_TTL + 3)  # A session that is no longer renewed would expire in this time.
+    never(trial.has_new_run, SHORT_TTL + 3)  # A session that is no longer renewed would expire in this time.
     trial.finish(run)
     ending.take()
 
@@ -179,9 +176,9 @@ def stop_ignored(trial: Trial, end: str) -> None:
 def revoked(trial: Trial, end: str) -> None:
     client, run = trial.start()
     ending = client.begin(end, drain=0)
-    becomes(lambda: "waiting" in trial.log())
+    eventually(lambda: "waiting" in trial.log())
     [session] = re.findall(r"coterie instance revoke (\d+)", trial.operator.logged(containing=trial.name)[0])
-    equal(trial.bed.nodes.run("a", "instance", "revoke", session, "--timeout", "50s")[0], 0)
+    trial.bed.nodes.must("a", "instance", "revoke", session)
     redelivery = trial.next_run()
     trial.finish(run, "reject")
     trial.finish(redelivery)
@@ -207,7 +204,7 @@ def killed_with_timeout(trial: Trial, has_started: bool) -> None:
     if not has_started:
         trial.add()
     trial.set_timeout(1)
-    becomes(lambda: [one["outcome"] for one in trial.operator.entry(name=trial.name, entry=trial.entry)["history"]], ["lost"])
+    eventually(lambda: [one["outcome"] for one in trial.operator.entry(name=trial.name, entry=trial.entry)["history"]], equals(["lost"]))
     trial.set_timeout(HOUR)
     trial.add_worker()
     trial.finish(trial.next_run())
@@ -230,45 +227,57 @@ ENDINGS = {
     "exception in every attempt": Ending(partial(reports, outcomes=["throw", "throw"]), [1, 2], False, "dead", "failed", "exception"),
     "reject": Ending(partial(reports, outcomes=["reject"]), [1], False, "dead", "rejected", None),
     "postpone": Ending(partial(reports, outcomes=["postpone", "done"]), [1, 1], False, "completed", None, None),
-    "timeout in every attempt": Ending(timeout_obeyed, [1, 2], False, "dead", "timed_out", "timeout"),
-    "timeout, ignored": Ending(timeout_ignored, [1, 2], True, "completed", None, "timeout"),
     "cancel": Ending(cancel, [1], False, "cancelled", None, None),
     "expiry": Ending(expiry, [], False, "expired", "expired", None),
     **{f"{label}, {case}": ending for label, end in (("drain", "passivate"), ("close", "close")) for case, ending in {
         "finished in time": Ending(partial(finished_in_time, end=end), [1], False, "completed", None, None),
         "stopped at the deadline": Ending(partial(stop_obeyed, end=end), [1, 1], False, "completed", None, None, "waiting"),
-        "ignored": Ending(partial(stop_ignored, end=end), [1], False, "completed", None, "waiting"),
         "ignored and revoked": Ending(partial(revoked, end=end), [1, 1], True, "completed", None, "waiting", "ended session")}.items()},
     "kill": Ending(partial(killed, times=1), [1, 1], False, "completed", None, None),
+    "kill in every run": Ending(partial(killed, times=MAX_LOSSES), [1] * MAX_LOSSES, False, "dead", "lost", None),
+}
+TIMED_ENDINGS = {
+    "timeout in every attempt": Ending(timeout_obeyed, [1, 2], False, "dead", "timed_out", "timeout"),
+    "timeout, ignored": Ending(timeout_ignored, [1, 2], True, "completed", None, "timeout"),
     "kill, with a short timeout": Ending(partial(killed_with_timeout, has_started=True), [1, 1], False, "completed", None, None),
     "kill before the start, with a short timeout": Ending(partial(killed_with_timeout, has_started=False), [1], False, "completed", None, None),
-    "kill in every run": Ending(partial(killed, times=MAX_LOSSES), [1] * MAX_LOSSES, False, "dead", "lost", None),
+    "drain, ignored": Ending(partial(stop_ignored, end="passivate"), [1], False, "completed", None, "waiting"),
+    "close, ignored": Ending(partial(stop_ignored, end="close"), [1], False, "completed", None, "waiting"),
 }
 
 
 def verify(trial: Trial, expected: Ending) -> None:
     expected.act(trial)
     waiting = trial.operator.begin("wait", name=trial.name, entry=trial.entry, timeout=TIMEOUT - 10)
-    while eventually(lambda: trial.has_new_run() or not waiting.empty(), TIMEOUT) and trial.has_new_run():
-        trial.finish(trial.next_run())  # The comparison below reports this surplus run.
+    eventually(lambda: trial.has_new_run() or not waiting.empty())
+    assert not trial.has_new_run(), f"the entry ran again after the attempts {[run.task.attempt for run in trial.runs]}"
     status = waiting.take()
     overlap = any(later.began < earlier.ended for earlier, later in zip(trial.runs, trial.runs[1:]))
     equal(([run.task.attempt for run in trial.runs], overlap, status["state"], trial.notice(status)),
           (expected.attempts, expected.overlap, expected.state, expected.notice))
-    becomes(lambda: not expected.log or expected.log in trial.log())
+    eventually(lambda: not expected.log or expected.log in trial.log())
     equal(trial.log() - {expected.log, expected.optional_log}, set())
 
 
-@scenario("Queues", "Every ending has the documented runs, overlap, final state, failure notice and log")
-def every_ending(bed: Testbed) -> None:
+def verify_all(bed: Testbed, endings: dict[str, Ending]) -> None:
     def run(number: int, label: str) -> str:
         try:
-            verify(Trial(bed, operator, f"ending.{number:02}"), ENDINGS[label])
+            verify(Trial(bed, operator, f"ending.{number:02}"), endings[label])
         except Exception:
             return f"\n{label}: {traceback.format_exc(-3)}"
         return ""
 
     operator = bed.connect("c")
-    with ThreadPoolExecutor(len(ENDINGS)) as pool:
-        failures = "".join(pool.map(run, range(len(ENDINGS)), ENDINGS))
+    with ThreadPoolExecutor(len(endings)) as pool:
+        failures = "".join(pool.map(run, range(len(endings)), endings))
     assert not failures, failures
+
+
+@scenario("Queues", "Every ending has the documented runs, overlap, final state, failure notice and log")
+def every_ending(bed: Testbed) -> None:
+    verify_all(bed, ENDINGS)
+
+
+@scenario("Queues", "The endings that depend on a grace period or a short TTL are as documented", timing=True)
+def timed_endings(bed: Testbed) -> None:
+    verify_all(bed, TIMED_ENDINGS)

@@ -1,13 +1,14 @@
 """Attempts, postponements, duplicates, failures of queue entries and runs, the condition that a key exists, and middleware."""
 
 from catalog import scenario
-from expect import TIMEOUT, becomes, equal, fails
+from expect import TIMEOUT, equal, equals, fails
 from scenarios.basics import trigger_job
 from scenarios.queues import HOUR, both_modes, pick
 from testbed import Testbed
+from waiting import eventually
 
 
-@scenario("Queues", "A dead letter has its failure and the history of its attempts")
+@scenario("Queues", "A dead letter has its failure and the history of its attempts", timing=True)
 def history(bed: Testbed) -> None:
     for client, name in both_modes(bed, "explained"):
         entry = client.add(name=name, message="doomed", attempts=2)
@@ -30,13 +31,13 @@ def history(bed: Testbed) -> None:
         equal((status["state"], status["failure"]["message"][:3], len(status["history"])), ("dead", "😀" * 3, 1))
 
 
-@scenario("Jobs", "A failed run has its stack and causes as its output")
+@scenario("Jobs", "A failed run has its stack and causes as its output", timing=True)
 def failed_run(bed: Testbed) -> None:
     for client, name in both_modes(bed, "crashing"):
         runner = client.runner(name=name)
         trigger_job(client, name, name)
         runner.take().finish(outcome="throw", reason="fetch fäiled", cause="connection refused")
-        becomes(lambda: client.history(name=name), ["failed"])
+        eventually(lambda: client.history(name=name), equals(["failed"]))
         raised, cause = bed.http("a", "GET", f"output/{name}")["output"].split("\ncaused by ")
         assert "fetch fäiled" in raised and "connection refused" in cause and all("driver." in part.lower() for part in (raised, cause))
 
@@ -51,13 +52,13 @@ def duplicates(bed: Testbed) -> None:
         equal((is_duplicate, client.entries(name=name)), (False, [first, third]))
 
 
-@scenario("Queues", "A postponed entry keeps its attempt and its place in its group")
+@scenario("Queues", "A postponed entry keeps its attempt and its place in its group", timing=True)
 def postponement(bed: Testbed) -> None:
     for client, name in both_modes(bed, "postponed"):
         first, second = (client.add(name=name, message=message, group="g", attempts=1) for message in "12")
         worker = client.work(name=name, concurrency=2)
         worker.take().finish(outcome="postpone", delay=HOUR, reason="rate limit")
-        becomes(lambda: pick(client.entry(name=name, entry=first), "state", "error", "failure", "history"), ["delayed", "rate limit", None, []])
+        eventually(lambda: pick(client.entry(name=name, entry=first), "state", "error", "failure", "history"), equals(["delayed", "rate limit", None, []]))
         equal(client.entry(name=name, entry=second)["state"], "blocked")
         assert client.retry_now(name=name, entry=first)
         for message in "12":

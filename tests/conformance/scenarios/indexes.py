@@ -7,11 +7,12 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 from catalog import scenario
-from expect import CLOSED, TIMEOUT, becomes, equal, fails
+from expect import CLOSED, TIMEOUT, equal, equals, fails
 from nodes import COTERIE
 from ports import free_ports
-from remote import Remote
+from remote import CLIENT_TIMERS, Remote
 from testbed import Testbed
+from waiting import eventually
 
 
 def finish_step(feed: Remote, *step: object, **ending: object) -> None:
@@ -28,7 +29,7 @@ def history_start(bed: Testbed) -> int:
 
 def expire_all(bed: Testbed, journal: str) -> None:
     bed.http("a", "PATCH", f"journals/{journal}", {"retention_ms": 1000})
-    becomes(lambda: bed.http("a", "GET", f"cursors/{journal}")["retained"], 0)
+    eventually(lambda: bed.http("a", "GET", f"cursors/{journal}")["retained"], equals(0))
     bed.http("a", "PATCH", f"journals/{journal}", {"retention_ms": 3_600_000})
 
 
@@ -122,7 +123,7 @@ def has_stopped(data: pathlib.Path) -> bool:
 @scenario("Journals", "A new data directory rewinds the cursors of its default instance once")
 def lost_disk(bed: Testbed) -> None:
     def start(node: str, **options: object) -> Remote:
-        return drivers[node].begin("start", name=node, data=str(folder / node), bind=binds[node], seeds=[binds["hub"]], **options).take()
+        return drivers[node].begin("start", name=node, data=str(folder / node), bind=binds[node], seeds=[binds["hub"]], **CLIENT_TIMERS, **options).take()
 
     def consume(client: Remote, *messages: str) -> None:
         consumer = client.process(name="pages", consumer="search", limit=1)
@@ -130,7 +131,7 @@ def lost_disk(bed: Testbed) -> None:
             batch = consumer.take()
             equal(batch.messages, [message])
             batch.finish(outcome="done")
-        becomes(lambda: client.count(name="pages", consumer="search"), 0)
+        eventually(lambda: client.count(name="pages", consumer="search"), equals(0))
         client.close()
 
     folder, binds = bed.folder / "lost-disk", {node: f"127.0.0.1:{port}" for node, port in zip(("hub", "web"), free_ports(2))}
@@ -141,7 +142,7 @@ def lost_disk(bed: Testbed) -> None:
     for client in [start("web"), start("web", application="named", instance="web")]:
         consume(client, "1")
     hub.close()
-    becomes(lambda: has_stopped(folder / "web") and has_stopped(folder / "hub"))
+    eventually(lambda: has_stopped(folder / "web") and has_stopped(folder / "hub"))
     shutil.rmtree(folder / "web")
 
     # The only voter is still down, and its address serves as a fallback.
@@ -149,10 +150,10 @@ def lost_disk(bed: Testbed) -> None:
     hub = start("hub")
     named = start("web", application="named", instance="web")
     hub.append(name="pages", message="2")
-    becomes(lambda: default.peek(name="pages", consumer="search"), ["1", "2"])
+    eventually(lambda: default.peek(name="pages", consumer="search"), equals(["1", "2"]))
     consume(default, "1", "2")
     hub.append(name="pages", message="3")
     consume(start("web"), "3")
     consume(named, "2", "3")
     hub.close()
-    becomes(lambda: has_stopped(folder / "web") and has_stopped(folder / "hub"))
+    eventually(lambda: has_stopped(folder / "web") and has_stopped(folder / "hub"))

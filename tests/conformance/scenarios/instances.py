@@ -3,9 +3,9 @@
 import time
 
 from catalog import scenario
-from expect import becomes, equal, fails
-from nodes import eventually
+from expect import equal, equals, fails
 from testbed import Testbed
+from waiting import eventually
 from workload import trigger_job
 
 CYCLE = ["passivating", "passive", "activating", "active"]
@@ -28,7 +28,7 @@ def discovery(bed: Testbed) -> None:
     equal(observer.instances(application="shop"), [listed | {"locks": ["shop.lock"], "queues": ["shop.queue"], "runners": ["shop.runner"]}])
     web.close()
     equal(observer.instances(application="shop"), [])
-    becomes(watch.take, [])
+    eventually(watch.take, equals([]))
 
 
 @scenario("Instances", "Each named instance has its own journal cursors")
@@ -91,11 +91,12 @@ def replaced_local_job(bed: Testbed) -> None:
     def replace() -> bool:
         nonlocal job
         job = client.schedule_local(name="replaced", every=2, replaces=job)
-        return bool(eventually(lambda: not job.events.empty(), 0.5))
+        time.sleep(0.5)
+        return not job.events.empty()
 
     client = bed.connect()
     job = client.schedule_local(name="replaced", every=3600)
-    becomes(replace)  # If each replacement restarted the interval, or the first time were kept, the job would never run.
+    eventually(replace)  # If each replacement restarted the interval, or the first time were kept, the job would never run.
 
 
 @scenario("Instances", "The first node's data and shared directories")
@@ -110,7 +111,7 @@ def passivation(bed: Testbed) -> None:
     client, other = bed.connect(), bed.connect("b")
     states, hold = client.on_state(), client.lock(name="drained")
     waiting = client.begin("lock", name="drained")
-    becomes(lambda: other.waiters(name="drained"), 1)
+    eventually(lambda: other.waiters(name="drained"), equals(1))
     for message in "12":
         other.add(name="drained", message=message)
     worker = client.work(name="drained", concurrency=1)
@@ -125,8 +126,9 @@ def passivation(bed: Testbed) -> None:
     for refused in (waiting, client.begin("lock", name="drained.other")):
         with fails("passive"):
             refused.take()
-    other.lock(name="drained", wait=0)
-    becomes(lambda: bed.http("a", "GET", "queues/drained")["taken"], 0)
+    equal(other.holder_instances(name="drained"), [])
+    other.lock(name="drained")
+    eventually(lambda: bed.http("a", "GET", "queues/drained")["taken"], equals(0))
     assert worker.events.empty()
     client.activate()
     task = worker.take()
@@ -157,11 +159,11 @@ def passive_restart(bed: Testbed) -> None:
     second.register()
     equal((second.active(), [one["state"] for one in operator.instances(application="standby")]), (False, ["passive"]))
     operator.activate_instance(**identity)
-    becomes(second.active)
+    eventually(second.active)
     second.lock(name="standby")
 
 
-@scenario("Instances", "An instance can follow the state of its node")
+@scenario("Instances", "An instance can follow the state of its node", timing=True)
 def follow_node(bed: Testbed) -> None:
     follower, single, mobile = bed.connect("ab", follow_node=True), bed.connect("a"), bed.connect("ab")
     states = [client.on_state() for client in (follower, single)]

@@ -1,10 +1,9 @@
 """Unusual results of jobs, and requests during the drain delay."""
 
-import time
-
 from catalog import scenario
-from expect import becomes
+from expect import equals
 from testbed import Testbed
+from waiting import eventually
 from workload import trigger_job
 
 
@@ -28,15 +27,15 @@ def long_messages(bed: Testbed) -> None:
     trigger_job(client, name, name)
     for item in (worker.take(), runner.take()):
         item.finish(outcome="reject", reason="😀" * 2000)
-    becomes(lambda: ["😀" in reason for _, reason in client.dead_letters(name=name)], [True])
-    becomes(lambda: client.history(name=name), ["failed"])
+    eventually(lambda: ["😀" in reason for _, reason in client.dead_letters(name=name)], equals([True]))
+    eventually(lambda: client.history(name=name), equals(["failed"]))
 
 
-@scenario("Instances", "Requests can acquire locks during the drain delay")
+@scenario("Instances", "Requests can acquire locks during the drain delay", timing=True)
 def late_request(bed: Testbed) -> None:
     client = bed.connect(drain_delay=1)
-    becomes(client.ready)
-    began, passivating = time.monotonic(), client.begin("passivate", drain=0)
-    becomes(client.ready, False)
-    assert client.begin("lock", name="late.request").outcome() != "passive" or time.monotonic() - began >= 1
+    eventually(client.ready)
+    passivating = client.begin("passivate", drain=0)
+    eventually(client.ready, equals(False))
+    client.lock(name="late.request")
     passivating.take()

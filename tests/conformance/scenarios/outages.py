@@ -1,10 +1,11 @@
 """What clients guarantee when their session ends in the middle of a write, or their node has no quorum."""
 
 from catalog import scenario
-from expect import becomes, equal, fails
+from expect import equal, equals, fails
 from relay import Relay
 from scenarios.caches import cached
 from testbed import Testbed
+from waiting import eventually
 
 
 @scenario("Outages", "A write outlives its session only while its key is known")
@@ -16,16 +17,16 @@ def resent_write(bed: Testbed) -> None:
     operator, relay = bed.connect(), Relay(bed.folder / "relay.sock", bed.folder / "a/api.sock")
     relay.inject("lose", b"POST /v1/journals")
     appending = bed.connect(addresses=[relay.address], application="known").begin("append", name="known", message="once")
-    becomes(lambda: operator.read(name="known", after=0), ["once"])
+    eventually(lambda: operator.read(name="known", after=0), equals(["once"]))
     end_session("known")
     equal([appending.take()], [entry["id"] for entry in bed.http("a", "GET", "journals/known")["items"]])
 
     bed.http("a", "PUT", "queues/forgotten", {"key_window_ms": 1000})
     relay.inject("lose", b"POST /v1/queues")
     adding = bed.connect(addresses=[relay.address], application="forgotten").begin("add", name="forgotten", message="once", type="once")
-    becomes(lambda: len(operator.entries(name="forgotten", type="once")), 1)
+    eventually(lambda: len(operator.entries(name="forgotten", type="once")), equals(1))
     later = operator.add(name="forgotten", message="later", key="later")
-    becomes(lambda: operator.add(name="forgotten", message="later", key="later") != later)
+    eventually(lambda: operator.add(name="forgotten", message="later", key="later") != later)
     end_session("forgotten")
     with fails("indeterminate"):
         adding.take()
@@ -48,7 +49,7 @@ def isolated_node(bed: Testbed) -> None:
     assert cache.load(key="a") != before
 
 
-@scenario("Outages", "Without any quorum, watches continue and invalidations fail")
+@scenario("Outages", "Without any quorum, watches continue and invalidations fail", timing=True)
 def no_quorum(bed: Testbed) -> None:
     client = bed.connect("ab")
     client.append(name="minority", message="before")
@@ -56,7 +57,7 @@ def no_quorum(bed: Testbed) -> None:
     equal(earlier.take(), "before")
     for node in "bc":
         bed.inject("kill", node)
-    becomes(lambda: bed.http("a", "GET", "status")["quorum"], False)
+    eventually(lambda: bed.http("a", "GET", "status")["quorum"], equals(False))
     with fails("no_quorum"):
         bed.connect("ab", timeout=5).invalidate_and_wait(name="minority", key="a")
     later = bed.connect("ab").follow(name="minority", after=0)

@@ -7,10 +7,11 @@ import random
 import time
 
 from catalog import scenario
-from expect import TIMEOUT, CallError, becomes, equal
+from expect import TIMEOUT, CallError, equal, equals
 from relay import Relay
 from remote import Inbox, Remote
 from testbed import Testbed
+from waiting import eventually
 
 NAME = "outcomes"
 CALL_TIMEOUT, CALL_INTERVAL = 1, 0.004
@@ -49,10 +50,25 @@ def executions(bed: Testbed) -> collections.Counter:
 
 @scenario("Write exactly once", "A success is stored once, and a write without effect is absent")
 def true_outcomes(bed: Testbed) -> None:
-    def write_for(seconds: float) -> None:
+    def write_for(client: Remote, seconds: float) -> None:
         for label in itertools.islice(labels, round(seconds / CALL_INTERVAL)):
             calls[label] = begin_write(client, label, choose)
             time.sleep(CALL_INTERVAL)
+
+    def run_round(client: Remote, fault: str) -> None:
+        calls.clear()
+        write_for(client, 0.2)
+        for relay in choose.choice([relays, relays, relays, relays[:1]]):
+            relay.inject(fault)
+        write_for(client, choose.uniform(1, 1.5) * CALL_TIMEOUT)  # So it ends when some calls have timed out, and others have not.
+        for relay in relays:
+            relay.inject()
+        outcomes.update({label: outcome_of(call) for label, call in calls.items()})
+
+    def provoke_missing_outcomes() -> set[str]:
+        if set(outcomes.values()) != set(ALLOWED_COUNTS):
+            run_round(choose.choice(clients), choose.choice(FAULTS))
+        return set(outcomes.values())
 
     seed = int(os.environ.get("OUTCOME_SEED", 2))
     choose, labels = random.Random(seed), map(str, itertools.count())
@@ -60,23 +76,15 @@ def true_outcomes(bed: Testbed) -> None:
     clients = [bed.connect(addresses=[relay.address for relay in relays], timeout=CALL_TIMEOUT, start_offline=True, **options)
                for options in ({}, {"session_ttl": 2}, {"sessions": False})]
     bed.connect("c").add(name=NAME, message="first")
+    calls: dict[str, Inbox] = {}
     outcomes: dict[str, str] = {}
     rounds = [(choose.choice(clients), fault) for fault in FAULTS[1:]] + [(client, "stall") for client in clients]
-    deadline = time.monotonic() + TIMEOUT
-    while rounds or set(outcomes.values()) != set(ALLOWED_COUNTS):
-        assert rounds or time.monotonic() < deadline, f"the faults caused only {set(outcomes.values())}"
-        client, fault = rounds.pop(choose.randrange(len(rounds))) if rounds else (choose.choice(clients), choose.choice(FAULTS))
-        calls: dict[str, Inbox] = {}
-        write_for(0.2)
-        for relay in choose.choice([relays, relays, relays, relays[:1]]):
-            relay.inject(fault)
-        write_for(choose.uniform(1, 1.5) * CALL_TIMEOUT)  # So it ends when some calls have timed out, and others have not.
-        for relay in relays:
-            relay.inject()
-        outcomes |= {label: outcome_of(call) for label, call in calls.items()}
+    while rounds:
+        run_round(*rounds.pop(choose.randrange(len(rounds))))
+    eventually(provoke_missing_outcomes, equals(set(ALLOWED_COUNTS)))
     for client in clients:
         client.close()
-    becomes(lambda: all(relay.is_idle() for relay in relays))
+    eventually(lambda: all(relay.is_idle() for relay in relays))
     bed.await_nodes()  # Its writes follow all others in the log.
     counts = executions(bed)
     wrong = {label: (outcome, counts[label]) for label, outcome in outcomes.items() if counts[label] not in ALLOWED_COUNTS[outcome]}

@@ -1,8 +1,9 @@
 """Runs that ignore their stop request, and handlers that block. endings.py covers the stop requests of queue entries."""
 
 from catalog import scenario
-from expect import becomes, equal
+from expect import equal, equals
 from testbed import Testbed
+from waiting import eventually
 from workload import trigger_job
 
 
@@ -15,12 +16,12 @@ def stuck_handlers(bed: Testbed) -> None:
     run, task = runner.take(), worker.take()
     next_runner, next_worker = other.runner(name=name), other.work(name=name, concurrency=1)
     stuck.passivate(drain=0)
-    becomes(lambda: other.history(name=name), ["aborted"])
+    eventually(lambda: other.history(name=name), equals(["aborted"]))
     other.run_job(name=name)
     next_runner.take().finish(outcome="done")
     for late in (run, task):
         late.finish(outcome="done")
-    becomes(lambda: (other.history(name=name), other.entries(name=name)), (["success", "aborted"], []))
+    eventually(lambda: (other.history(name=name), other.entries(name=name)), equals((["success", "aborted"], [])))
     assert next_worker.events.empty()
 
 
@@ -42,7 +43,7 @@ def ignored_cancellation(bed: Testbed) -> None:
 
     # This run is asked to stop last, so its abort proves that the grace period of the others has passed too.
     client.cancel_job(name=plain)
-    becomes(lambda: client.history(name=plain), ["aborted"])
+    eventually(lambda: client.history(name=plain), equals(["aborted"]))
     client.run_job(name=plain)
     runners[plain].take().finish(outcome="done")
     hung[plain].finish(outcome="done")
@@ -53,10 +54,10 @@ def ignored_cancellation(bed: Testbed) -> None:
         equal((name, client.history(name=name), runners[name].events.empty()), (name, [], True))
         hung[name].finish(outcome="done")
         runners[name].take().finish(outcome="done")
-        becomes(lambda: client.history(name=name), ["success", "success"])
+        eventually(lambda: client.history(name=name), equals(["success", "success"]))
 
 
-@scenario("Sessions", "A backlog of short blocking handlers does not cost the session")
+@scenario("Sessions", "A backlog of short blocking handlers does not cost the session", timing=True)
 def blocking_backlog(bed: Testbed) -> None:
     # The handlers together block for longer than the TTL.
     client, other, name = bed.connect(session_ttl=6), bed.connect("b"), "backlog"
@@ -64,5 +65,5 @@ def blocking_backlog(bed: Testbed) -> None:
     other.add_all(name=name, messages=messages)
     hold, worker = client.lock(name=name), client.work(name=name, concurrency=len(messages), block_ms=100)
     equal(sorted(worker.take(len(messages)), key=int), messages)
-    becomes(lambda: other.entries(name=name), [])
+    eventually(lambda: other.entries(name=name), equals([]))
     equal((hold.held(), worker.events.empty()), (True, True))

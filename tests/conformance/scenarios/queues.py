@@ -4,16 +4,20 @@ from collections.abc import Iterator
 from datetime import datetime, timedelta, timezone
 
 from catalog import scenario
-from expect import TIMEOUT, becomes, equal, fails
+from expect import TIMEOUT, equal, equals, fails
 from remote import Remote
 from testbed import Testbed
+from waiting import eventually
 
 HOUR = 3600
 TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
 
 def both_modes(bed: Testbed, prefix: str) -> Iterator[tuple[Remote, str]]:
-    """Yields a client with a session and one without, each with the name of a queue that keeps results."""
+    """Yields a client with a session and one without, each with the name of a queue that keeps results.
+
+    A pause of the machine can end the deliveries of the latter, so a scenario that has a worker needs `timing`.
+    """
     for mode, client in (("session", bed.connect()), ("stream", bed.connect("b", sessions=False, session_ttl=None))):
         client.set_controls(name=f"{prefix}.{mode}", result_ttl=HOUR)
         yield client, f"{prefix}.{mode}"
@@ -66,7 +70,7 @@ def retries(bed: Testbed) -> None:
     entry = client.add(name=name, message="second")
     broken.take().finish(outcome="retry", reason="broken")
     # The retry waits for the busy worker, although the worker that failed is idle.
-    becomes(lambda: pick(client.entry(name=name, entry=entry), "state", "error"), ["ready", "broken"])
+    eventually(lambda: pick(client.entry(name=name, entry=entry), "state", "error"), equals(["ready", "broken"]))
     busy.finish(outcome="done")
     task = healthy.take()
     equal((task.message, task.attempt, broken.events.empty()), ("second", 2, True))
@@ -80,7 +84,7 @@ def entries(bed: Testbed) -> None:
     worker = client.work(name=name, concurrency=1)
     worker.take().finish(outcome="reject", reason="Disk & fan")
     worker.close()
-    becomes(lambda: pick(client.entry(name=name, entry=dead), "state", "error"), ["dead", "Disk & fan"])
+    eventually(lambda: pick(client.entry(name=name, entry=dead), "state", "error"), equals(["dead", "Disk & fan"]))
     worker_name = bed.http("a", "GET", f"entry/{name}", id=str(dead))["worker"]
     assert worker_name
     equal(client.entry(name=name, entry=dead)["worker"], worker_name)
@@ -123,7 +127,7 @@ def later_traces(bed: Testbed) -> None:
         task.finish(outcome="done")
 
 
-@scenario("Queues", "Progress, results, trace context and binary messages")
+@scenario("Queues", "Progress, results, trace context and binary messages", timing=True)
 def results(bed: Testbed) -> None:
     for client, name in both_modes(bed, "results"):
         entry = client.add(name=name, hex="ff0080", traceparent=TRACE)
@@ -133,7 +137,7 @@ def results(bed: Testbed) -> None:
         equal((task.hex, task.traceparent), ("ff0080", TRACE))
         for text in ("1 of 3", "2 of 3", "3 öf 3"):
             task.progress(text=text)
-        becomes(lambda: pick(client.entry(name=name, entry=entry), "state", "progress"), ["active", "3 öf 3"])
+        eventually(lambda: pick(client.entry(name=name, entry=entry), "state", "progress"), equals(["active", "3 öf 3"]))
         with fails("timeout"):
             client.wait(name=name, entry=entry, timeout=0)
         with fails("not_found"):
@@ -166,7 +170,7 @@ def purge_while_active(client: Remote, name: str, worker: Remote) -> None:
     equal([client.wait(name=name, entry=entry, timeout=TIMEOUT)["state"] for entry in (active, successor)], ["cancelled", "completed"])
 
 
-@scenario("Queues", "Cancellation and timeouts stop only their own handler")
+@scenario("Queues", "Cancellation and timeouts stop only their own handler", timing=True)
 def stops(bed: Testbed) -> None:
     for client, name in both_modes(bed, "stops"):
         bed.http("a", "PUT", f"queues/{name}", {"attempts": 1})
@@ -184,20 +188,17 @@ def stops(bed: Testbed) -> None:
         task.finish(outcome="done", result="late")
         equal(pick(client.wait(name=name, entry=cancelled, timeout=TIMEOUT), "state", "result"), ["cancelled", ""])
 
-        # On a loaded machine, the entry can time out before its handler starts.
-        becomes(lambda: not worker.events.empty() or client.entry(name=name, entry=slow)["state"] == "dead")
-        if not worker.events.empty():
-            task = worker.take()
-            task.await_stop()
-            task.finish(outcome="done", result="late")
+        task = worker.take()
+        task.await_stop()
+        task.finish(outcome="done", result="late")
         equal(pick(client.wait(name=name, entry=slow, timeout=TIMEOUT), "state", "error"), ["dead", "the handler timed out after 2000 ms"])
-        becomes(lambda: client.workers(name=name), [[3, 1, 0]])
+        eventually(lambda: client.workers(name=name), equals([[3, 1, 0]]))
         equal((bystander.stopped(), client.get(key=name)), (False, None))
         bystander.finish(outcome="done")
         purge_while_active(client, name, worker)
 
 
-@scenario("Queues", "One transaction across keys, queues and journals")
+@scenario("Queues", "One transaction across keys, queues and journals", timing=True)
 def transactions(bed: Testbed) -> None:
     for client, name in both_modes(bed, "atomic"):
         first, _ = (client.add(name=name, message=message) for message in "12")

@@ -2,43 +2,28 @@
 
 import hashlib
 import time
-from collections.abc import Callable
 from typing import Any
 
 from catalog import scenario
-from expect import ATTEMPT_TIME, becomes, equal, fails
+from expect import equal, equals, fails
 from remote import Remote
 from scenarios.instances import CYCLE
 from testbed import Testbed
+from waiting import eventually
 from workload import trigger_job
 
 KEYS = ["", "ä\0😀", *(f"session-{number}" for number in range(40))]
-LISTENER_TIME = 4  # A client may stop waiting for a state listener some time after this many seconds.
-ELECTION_TIMEOUT = 0.3  # A node may report no quorum once its leader has been silent for this many seconds.
 
 
 def health(client: Remote) -> tuple[bool, bool]:
     return client.ready(), client.accepting_requests()
 
 
-def previewed(create: Callable[[], Remote], limit: float = ATTEMPT_TIME) -> Remote:
-    """Returns a client from `create`, which waits for the first attempt of the client's preview.
-
-    A stall of `limit` seconds can make that attempt fail, so a client that took this long is replaced, at most twice.
-    """
-    for _ in range(2):
-        began, client = time.monotonic(), create()
-        if time.monotonic() - began < limit:
-            return client
-        client.close()
-    return create()
-
-
 def owners_among(*names: str) -> list[str | None]:
     return [max(names, key=lambda name: hashlib.sha256(f"{name}\0{key}".encode()).digest(), default=None) for key in KEYS]
 
 
-@scenario("Instances", "The first health check is right after the first write or the registration")
+@scenario("Instances", "The first health check is right after the first write or the registration", timing=True)
 def first_check(bed: Testbed) -> None:
     writer, registered = bed.connect(drain_delay=0), bed.connect(application="checked", instance="one", drain_delay=0)
     writer.put(key="checked", value="")
@@ -51,15 +36,12 @@ def first_check(bed: Testbed) -> None:
     equal(health(restarted), (False, False))
 
 
-@scenario("Instances", "The first health check is right after a read, which opens no session")
+@scenario("Instances", "The first health check is right after a read, which opens no session", timing=True)
 def first_read(bed: Testbed) -> None:
     def reader(**options: Any) -> Remote:
-        def create() -> Remote:
-            client = bed.connect(application="reading", drain_delay=0, start_offline=True, **options)
-            client.get(key="limited.absent")
-            return client
-
-        return previewed(create, ELECTION_TIMEOUT)
+        client = bed.connect(application="reading", drain_delay=0, start_offline=True, **options)
+        client.get(key="limited.absent")
+        return client
 
     retired = bed.connect(application="reading", instance="passive", drain_delay=0)
     retired.passivate()
@@ -72,34 +54,34 @@ def first_read(bed: Testbed) -> None:
     equal(health(passive), (False, False))
 
 
-@scenario("Instances", "Readiness falls a drain delay before requests are refused")
+@scenario("Instances", "Readiness falls a drain delay before requests are refused", timing=True)
 def drain_delay(bed: Testbed) -> None:
     script = bed.connect(drain_delay=600)  # It never asks for its health, so it must not wait.
     script.passivate()
     script.close()
 
     client = bed.connect(application="balanced", drain_delay=1)
-    becomes(lambda: health(client), (True, True))
+    eventually(lambda: health(client), equals((True, True)))
     observer = bed.connect("b")
-    becomes(lambda: len(observer.instances(application="balanced")), 1)  # A preview can report the health before the registration ends.
+    eventually(lambda: len(observer.instances(application="balanced")), equals(1))  # A preview can report the health before the registration ends.
     states, began = client.on_state(), time.monotonic()
     passivating = client.begin("passivate")
-    becomes(client.ready, False)
-    assert client.accepting_requests() or time.monotonic() - began >= 1
+    eventually(client.ready, equals(False))
+    assert client.accepting_requests()
     equal((states.take(), health(client)), (CYCLE[0], (False, False)))
     assert states.events.arrived - began >= 1
     passivating.take()
     client.activate()
-    becomes(lambda: health(client), (True, True))
+    eventually(lambda: health(client), equals((True, True)))
 
     began, closing = time.monotonic(), client.begin("close")
-    becomes(client.ready, False)
-    assert client.accepting_requests() or time.monotonic() - began >= 1
+    eventually(client.ready, equals(False))
+    assert client.accepting_requests()
     closing.take()
     equal((closing.arrived - began >= 1, health(client)), (True, (False, False)))
 
 
-@scenario("Instances", "Bound functions and work run only while the instance is active")
+@scenario("Instances", "Bound functions and work run only while the instance is active", timing=True)
 def bound_work(bed: Testbed) -> None:
     client, other, name = bed.connect(drain_delay=0), bed.connect("b"), "bound"
     states, worker = client.on_state(block="activating"), client.work(name=name, concurrency=1)
@@ -115,11 +97,11 @@ def bound_work(bed: Testbed) -> None:
     function.finish(outcome="done")
     equal((running.take(), passivating.take(), states.take()), (None, None, CYCLE[1]))
 
-    began, activating = time.monotonic(), client.begin("activate")
+    activating = client.begin("activate")
     listener = states.take()
     with fails("timeout"):
         other.wait(name=name, entry=entry, timeout=1)
-    assert (worker.events.empty() and health(client) == (False, False)) or time.monotonic() - began > LISTENER_TIME
+    equal((worker.events.empty(), health(client)), (True, (False, False)))
     listener.finish(outcome="done")
     activating.take()
     worker.take().finish(outcome="done")
@@ -138,13 +120,13 @@ def owners(bed: Testbed) -> None:
     for client in (twin, *clients):
         client.register()
     for client in clients:
-        becomes(lambda: client.owners(keys=KEYS), owners_among(*names))
+        eventually(lambda: client.owners(keys=KEYS), equals(owners_among(*names)))
     twin.close()
     clients[2].passivate()
-    becomes(lambda: clients[2].owners(keys=KEYS), owners_among(*names[:2]))
+    eventually(lambda: clients[2].owners(keys=KEYS), equals(owners_among(*names[:2])))
     clients[1].close()
     clients[0].passivate()
-    becomes(lambda: clients[0].owners(keys=KEYS), owners_among())
+    eventually(lambda: clients[0].owners(keys=KEYS), equals(owners_among()))
 
 
 @scenario("Instances", "Reports name the instance that sends, holds, leads or runs")
@@ -162,9 +144,9 @@ def identities(bed: Testbed) -> None:
     run = runner.take()
     equal(observer.job_instance(name=name), instance)
     run.finish(outcome="done")
-    becomes(lambda: observer.history(name=name), ["success"])
+    eventually(lambda: observer.history(name=name), equals(["success"]))
     equal((observer.run_instances(name=name), observer.job_instance(name=name)), ([instance], None))
-    becomes(lambda: observer.plugins() == bed.http("b", "GET", "plugins"))
+    eventually(lambda: observer.plugins() == bed.http("b", "GET", "plugins"))
 
 
 @scenario("Outages", "An instance keeps what it knows without a quorum or any node")
@@ -179,12 +161,12 @@ def outage(bed: Testbed) -> None:
     def known() -> list[object]:
         return [client.owners(keys=KEYS), setting.value(), client.data_directory(folder="tmp"), client.shared_directory(folder="export")]
 
-    becomes(setting.value, "stored")
-    becomes(client.ready)
+    eventually(setting.value, equals("stored"))
+    eventually(client.ready)
     before = known()
     for node in "bc":
         bed.inject("kill", node)
-    becomes(lambda: health(client), (False, True))
+    eventually(lambda: health(client), equals((False, True)))
     began = time.monotonic()
     equal((client.peek(**cursor), client.count(**cursor), client.wait_visible(name="alone", timeout=1)), (["pending"], 1, False))
     assert time.monotonic() - began < 60, "the calls waited for the client's timeout"
@@ -195,8 +177,8 @@ def outage(bed: Testbed) -> None:
     cache = client.cache(name="alone", max_entries=10, local=True)
     equal([cache.load(key="a"), cache.load(key="a")], ["a:1"] * 2)
     finished = job.outcomes().count("success")
-    becomes(lambda: job.outcomes().count("success") > finished)
+    eventually(lambda: job.outcomes().count("success") > finished)
     equal(set(job.outcomes()) - {"skipped"}, {"success"})  # Java records a time that passes during a late run.
     for node in "abc":
         bed.repair(node)
-    becomes(client.ready)
+    eventually(client.ready)

@@ -1,23 +1,23 @@
 """What a session keeps when a node fails, and what it loses when its application fails or an operator intervenes."""
 
 from catalog import scenario
-from expect import TIMEOUT, becomes, equal, fails
-from nodes import eventually
+from expect import equal, equals, fails
 from scenarios.caches import cached
 from testbed import NODES, Testbed
+from waiting import eventually
 from workload import Application, Successor, freeze_applications, survive
 
 
 def survive_leader_fault(bed: Testbed, fault: str) -> None:
     """One application uses the failing leader over its Unix socket, one uses it over TCP, and one uses a follower."""
-    leader = eventually(bed.nodes.leader, TIMEOUT)
+    leader = eventually(bed.nodes.leader)
     order = leader + NODES.replace(leader, "")
     clients = [bed.connect(order), bed.connect(order, tcp=True), bed.connect(order[::-1], tcp=True)]
     applications = [Application(client, f"{fault}.app{number}") for number, client in enumerate(clients)]
     waiting = clients[1].begin("lock", name=applications[0].name)
-    becomes(lambda: clients[1].waiters(name=applications[0].name), 1)
+    eventually(lambda: clients[1].waiters(name=applications[0].name), equals(1))
     survive(bed, applications, fault, leader, increments=60)
-    becomes(lambda: [client.node() for client in clients[:2]], [leader] * 2)
+    eventually(lambda: [client.node() for client in clients[:2]], equals([leader] * 2))
     assert waiting.empty()
     for application in applications:
         application.complete(bed, increments=60)
@@ -52,7 +52,7 @@ def only_node(bed: Testbed) -> None:
     assert states.events.empty(), states.take()
 
 
-@scenario("Sessions", "Calls time out with an error that names the dead node")
+@scenario("Sessions", "Calls time out with an error that names the dead node", timing=True)
 def dead_node(bed: Testbed) -> None:
     clients = [bed.connect("c", tcp=True, timeout=5), bed.connect("c", tcp=True, timeout=5, sessions=False, session_ttl=None)]
     clients[0].register()
@@ -77,8 +77,7 @@ def killed_application(bed: Testbed) -> None:
     bed.connect(driver=driver, tcp=True).lock(name="killed.remote")
     driver.kill()
     successor.take_over()
-    with fails("held"):  # A closed TCP connection does not prove that the process has exited.
-        successor.client.lock(name="killed.remote", wait=0)
+    equal(len(successor.client.holder_instances(name="killed.remote")), 1)  # A closed TCP connection does not prove that the process has exited.
 
 
 @scenario("Sessions", "Ephemeral keys and locks end when the client closes")
@@ -91,7 +90,8 @@ def ephemeral_keys(bed: Testbed) -> None:
     equal(other.keys(prefix="online/"), ["online/client", "online/durable", "online/other"])
     client.close()
     equal((other.keys(prefix="online/"), hold.held()), (["online/durable", "online/other"], False))
-    other.lock(name="online", wait=0)
+    equal(other.holder_instances(name="online"), [])
+    other.lock(name="online")
 
 
 @scenario("Sessions", "A normal exit closes the session")
@@ -103,7 +103,7 @@ def normal_exit(bed: Testbed) -> None:
     client.put(key="script", value="", ephemeral=True)
     equal([one["instance"] for one in other.instances(application="script")], ["one"])
     equal(driver.exit(), 0)
-    becomes(lambda: (other.instances(application="script"), other.get(key="script")), ([], None))
+    eventually(lambda: (other.instances(application="script"), other.get(key="script")), equals(([], None)))
 
 
 @scenario("Sessions", "Breaking a lock notifies and fences its holder")
@@ -135,8 +135,8 @@ def revoked_session(bed: Testbed) -> None:
         operator.lock(name="revoked").release()
         assert not hold.held()
         hold.await_lost()
-        becomes(lambda: [(one["instance"], one["state"], one["session"] == old["session"]) for one in operator.instances(application="revoked")],
-                [(old["instance"], "active", False)])
+        eventually(lambda: [(one["instance"], one["state"], one["session"] == old["session"]) for one in operator.instances(application="revoked")],
+                   equals([(old["instance"], "active", False)]))
 
     revoke()
     equal(operator.get(key="revoked"), None)
@@ -155,7 +155,7 @@ def revoked_session(bed: Testbed) -> None:
 def revoked_token(bed: Testbed) -> None:
     client = bed.connect(tcp=True, token=bed.add_token("removed"), session_ttl=None)
     hold = client.lock(name="token")
-    equal(bed.nodes.run("a", "token", "remove", "removed", "--timeout", "50s")[0], 0)
+    bed.nodes.must("a", "token", "remove", "removed")
     bed.connect("b").lock(name="token")
     assert not hold.held()
     with fails("no_token"):
@@ -170,7 +170,7 @@ def narrowed_token(bed: Testbed) -> None:
     worker, consumer = client.work(name=name, concurrency=1), client.process(name=name, consumer="index", limit=10)
     before, hold = cached(cache, "a"), client.lock(name=name)
     bed.add_token("narrowed", "--prefixes", "narrowed.", token=token)
-    becomes(hold.held, False)
+    eventually(hold.held, equals(False))
     client.commit(puts={}, enqueue=[[name, "after"]], append=[[name, "after"]])
     task, batch = worker.take(), consumer.take()
     equal((task.message, batch.messages, following.take()), ("after", ["after"], "after"))

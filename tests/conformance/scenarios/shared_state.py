@@ -3,8 +3,9 @@
 import hashlib
 
 from catalog import scenario
-from expect import TIMEOUT, becomes, equal, fails
+from expect import TIMEOUT, equal, equals, fails
 from testbed import Testbed
+from waiting import eventually
 
 VIEWS_PER_NODE = 32
 
@@ -41,10 +42,10 @@ def settings(bed: Testbed) -> None:
     own.set_value(value="därk")
     equal((own.value(), client.get(key="settings/theme")), ("därk", "därk"))
     equal(bed.connect("c").config(name="settings/theme", initial="plain").value(), "därk")
-    becomes(other.value, "därk")
+    eventually(other.value, equals("därk"))
     own.close()
     client.remove(key="settings/theme")
-    becomes(other.value, "plain")
+    eventually(other.value, equals("plain"))
 
 
 def framed(content: bytes) -> bytes:

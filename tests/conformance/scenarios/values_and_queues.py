@@ -1,12 +1,13 @@
 """The names and sizes of values, counters, empty batches, and locks and elections without a session."""
 
 from catalog import scenario
-from expect import becomes, equal, fails
+from expect import equal, equals, fails
 from relay import Relay
 from testbed import Testbed
+from waiting import eventually
 
 
-@scenario("Key-value", "Names with any characters, and the limits of names and values")
+@scenario("Key-value", "Names with any characters, and the limits of names and values", timing=True)
 def names(bed: Testbed) -> None:
     client = bed.connect()
     for name in ("..", "a/../b", "//", "/a/", "?x=1&name=y#", "%2F%", " a+b ", "größe 🔒"):
@@ -30,7 +31,7 @@ def counters(bed: Testbed) -> None:
     equal([client.counter_add(key="counter/kept", amount=amount) for amount in (1, 41, -50, 0)], [1, 42, -8, -8])
     equal(client.counter_add(key="counter/kept", amount=1, ttl_ms=1000), -7)
     equal(client.counter_add(key="counter/brief", amount=5, ttl_ms=1000), 5)
-    becomes(lambda: client.get(key="counter/brief"), None)
+    eventually(lambda: client.get(key="counter/brief"), equals(None))
     equal(client.get(key="counter/kept"), "-7")  # The TTL applies only to a key that the call creates.
 
     client.put(key="counter/text", value="many")
@@ -40,7 +41,7 @@ def counters(bed: Testbed) -> None:
     relay = Relay(bed.folder / "counter.sock", bed.folder / "a/api.sock")
     relay.inject("lose", b"POST /v1/transactions")
     adding = bed.connect(addresses=[relay.address]).begin("counter_add", key="counter/retried", amount=3)
-    becomes(lambda: client.get(key="counter/retried") is not None)
+    eventually(lambda: client.get(key="counter/retried") is not None)
     relay.inject()
     equal((adding.take(), client.get(key="counter/retried")), (3, "3"))
 
@@ -51,7 +52,7 @@ def empty_batches(bed: Testbed) -> None:
     equal((client.add_all(name="empty.batch", messages=[]), client.get_many(keys=[]), client.put_many(puts={})), ([], {}, {}))
 
 
-@scenario("Locks", "Locks, semaphores and elections without a session")
+@scenario("Locks", "Locks, semaphores and elections without a session", timing=True)
 def sessionless_locks(bed: Testbed) -> None:
     client = bed.connect(tcp=True, sessions=False, session_ttl=None)
     for _ in range(5):  # The lock delay does not apply to a release.
@@ -74,4 +75,4 @@ def sessionless_locks(bed: Testbed) -> None:
     candidate = client.begin("campaign", name="stream.election", label="second")
     term.release()
     assert int(candidate.take().fence) > int(term.fence)
-    becomes(leaders.take, "second")
+    eventually(leaders.take, equals("second"))
