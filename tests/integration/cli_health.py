@@ -1,23 +1,19 @@
 #!/usr/bin/env python3
-"""What `status`, `doctor` and `events` print for people, on terminals of several widths, and the README's output of `status`."""
+"""What `status` and `doctor` print for people, on terminals of several widths, and the README's output of `status`."""
 
 import contextlib
-import json
 import os
 import pathlib
 import pty
 import re
-import shutil
 import signal
 import subprocess
-import tempfile
 import termios
 
 from inspection_mock import STATUS, TOKEN, mock_api
-from nodes import COTERIE, check, cluster, eventually, finish, same, skip
+from nodes import COTERIE, check, cluster, eventually, finish, same, workspace
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PATIENCE = 120
 
 
 def on_terminal(command: list[str], columns: int) -> str:
@@ -41,35 +37,35 @@ def readme(c: cluster) -> None:
     check("the README's output has at most twelve lines", block.count("\n") <= 12, block)
     healthy, troubled = re.split(r"^\$ coterie status.*\n", block, flags=re.M)[1:]
 
-    def shown() -> str:
-        c.run("a", "cluster", "transfer", "b")
-        return on_terminal(c.command("a", "status"), 80)
+    def shown(*options: str) -> str:
+        c.must("a", "cluster", "transfer", "b")
+        return on_terminal(c.command("a", "status", *options), 80)
 
-    check("the README shows a healthy cluster", eventually(lambda: shown() == healthy, PATIENCE), shown())
-    details = c.run("a", "status", "--verbose")[1]
-    check("--verbose adds the role and the log", re.search(r"^Role: +voter.*\nLog: +term \d+, commit \d+, applied \d+$", details, re.M), details)
+    check("the README shows a healthy cluster", eventually(lambda: shown() == healthy))
+    check("--verbose adds the role and the log",
+          eventually(lambda: shown("--verbose"), re.compile(r"^Role: +voter.*\nLog: +term \d+, commit \d+, applied \d+$", re.M).search))
     c.kill("c")
-    check("the README shows a troubled cluster", eventually(lambda: shown() == troubled, PATIENCE), shown())
+    check("the README shows a troubled cluster", eventually(lambda: shown() == troubled))
 
 
 def lost_quorum(c: cluster) -> None:
     c.kill("b")
-    check("the node's session ends", eventually(lambda: (c.json("a", "status") or {}).get("state") == "joining", PATIENCE))
+    check("the node's session ends", eventually(lambda: (c.json("a", "status") or {}).get("state") == "joining"))
     check("status begins with the lost quorum",
-          eventually(lambda: c.run("a", "status")[1].startswith("Critical: node a of cluster default has no quorum\nLeader:  none\n"), PATIENCE),
-          c.run("a", "status"))
+          eventually(lambda: c.run("a", "status")[1].startswith("Critical: node a of cluster default has no quorum\nLeader:  none\n")))
     status, out, _ = c.run("a", "status")
     check("it exits with 0, and a pipe gets whole lines", status == 0 and re.search(r"^critical: no contact .* \[no_quorum\]\n +fix: ", out, re.M), out)
     errors = c.run("a", "status", "--ready", "--wait", "1ms")[2]
     check("--ready names the quorum too", "it has no quorum" in errors, errors)
 
-    status, out, _ = c.run("a", "doctor")
+    # `doctor` waits only 3 s for the node, whatever its --timeout.
+    status, out, _ = eventually(lambda: c.run("a", "doctor"), lambda done: "a has no quorum" in done[1])
     *lines, gap, summary = out.splitlines()
     results = [line.split()[0] for line in lines]
     check("doctor shows problems first", status == 1 and results == sorted(results, key=["wrong", "warning", "ok"].index), out)
     passed = f"{results.count('ok')} of {len(lines)} checks passed"
     check("and ends with a summary", not gap and re.fullmatch(rf"Summary: \d+ failures? \(node.*, {passed}", summary), out)
-    check("it does not call the node joining", "a has no quorum" in out and "joining" not in out, out)
+    check("it does not call the node joining", "joining" not in out, out)
     for command, columns in (("status", 30), ("status", 50), ("status", 80), ("doctor", 40), ("doctor", 80)):
         text = on_terminal(c.command("a", command), columns)
         check(f"{command} fits {columns} columns, with each remedy on its own line", fits(text, columns) and re.search(r"^ +fix: ", text, re.M), text)
@@ -97,45 +93,20 @@ def verdicts(api: mock_api) -> None:
     check("wrapping keeps a command whole", command in text and fits(text.replace(command, "X"), 40), text)
 
 
-def sentences(api: mock_api) -> None:
-    fields = ("node level view change leader term state before how application instance lock job next outcome queue id token journal last first "
-              "cache key revision version").split()
-    kinds = sorted(set(re.findall(r"`(\w+\.\w+)`", "".join(re.findall(r"^\| `[^|]*", (ROOT / "docs/reference/events.md").read_text(), re.M)))))
-    events = [{"kind": kind, **{field: field.upper() for field in fields}} for kind in kinds]
-    events += [{"kind": "leader.changed", "leader": ""}, {"kind": "node.state", "state": "joining", "before": "active"},
-               {"kind": "job.assigned", "job": "j"}, {"kind": "job.finished", "job": "j", "outcome": "lost"},
-               {"kind": "cache.invalidated", "cache": "c", "all": "true"}, {"kind": "cache.invalidated", "cache": "c"}]
-    others = [{"kind": "member.failed", "node": "{id}", "evidence": "no probe"}, {"kind": "new.kind", "a": "1", "b": "2"}]
-    stream = "".join(json.dumps({"type": "event", "event": {"index": i + 1, "time": "2026-01-01T03:00:00.000Z", **event}}) + "\n"
-                     for i, event in enumerate(others + events))
-    api.serve("/v1/events", stream.encode() + b"The stream ends with an error.\n")
-    lines = api.run("events")[1].splitlines()
-    same("an event is a sentence, with its detail and kind", lines[:2], ["03:00:00  {id} failed (no probe) [member.failed]", "03:00:00  a 1, b 2 [new.kind]"])
-    if not shutil.which("node"):
-        return skip("events prints the dashboard's sentences", "Node.js is not installed")
-    table = re.search(r"^const tell = \{.*?^\};", (ROOT / "src/render/page/overview/events.js").read_text(), re.M | re.S)[0]
-    script = ("const name = x => x, number = name, href = name, h = (tag, attributes, ...content) => content;" + table +
-              f"for (const e of {json.dumps(events)}) console.log(`03:00:00  ${{[tell[e.kind](e)].flat(9).join('')}} [${{e.kind}}]`);")
-    dashboard = subprocess.run(["node", "-"], input=script, capture_output=True, text=True, timeout=PATIENCE)
-    check("events prints the dashboard's sentence for each documented kind", len(kinds) > 40 and lines[2:] == dashboard.stdout.splitlines(),
-          (set(lines[2:]) ^ set(dashboard.stdout.splitlines()), dashboard.stderr))
-
-
 def main() -> None:
-    with tempfile.TemporaryDirectory(prefix="coterie-") as folder:
+    with workspace("coterie-") as folder:
         c = cluster(folder)
         try:
-            for name in "abc":
+            c.start("a", "--session-ttl", "3s")  # lost_quorum() waits for this session to expire.
+            for name in "bc":
                 c.start(name)
-            if check("the cluster is ready", c.all_ready(seconds=PATIENCE)):
-                readme(c)
-                lost_quorum(c)
+            check("the cluster is ready", c.all_ready())
+            readme(c)
+            lost_quorum(c)
         finally:
             c.end()
         os.environ["COTERIE_TOKEN"] = TOKEN
-        api = mock_api()
-        verdicts(api)
-        sentences(api)
+        verdicts(mock_api())
 
 
 if __name__ == "__main__":

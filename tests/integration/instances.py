@@ -4,11 +4,9 @@
 import json
 import secrets
 import subprocess
-import tempfile
-import urllib.request
 
-from api import door
-from nodes import check, cluster, eventually, finish, same
+from api import door, monitoring
+from nodes import check, cluster, eventually, finish, same, workspace
 from ports import free_ports
 
 
@@ -22,7 +20,7 @@ def listing(nodes: cluster, api: door) -> None:
     same("a new cluster has no instances", nodes.json("b", "instances"), [])
     session, handle = open_session(api, "shop", "web-1")
     open_session(api, "mail", "sender")
-    api("POST", "session/locks/import", headers={"Coterie-Session": handle, "Coterie-Sequence": "1 0 0"})
+    api.must("POST", "session/locks/import", headers={"Coterie-Session": handle, "Coterie-Sequence": "1 0 0"})
     same("the CLI and the HTTP API list the same", nodes.json("b", "instances"), api("GET", "instances").body["items"])
     same("the table has the application's sessions", [line.split() for line in nodes.run("b", "instances", "shop")[1].splitlines()[1:]],
          [["shop/web-1", str(session), "active", "web:80", "0", "0", "import", "zone=east"]])
@@ -41,42 +39,39 @@ def watching(nodes: cluster, api: door) -> None:
 
     with output.open("w") as file, subprocess.Popen(nodes.command("b", "instances", "search", "--watch", "--json"), stdout=file) as watch:
         try:
-            check("a watch starts with the current list", eventually(shows, 60))
+            check("a watch starts with the current list", eventually(shows))
             session, handle = open_session(api, "search", "rack/1")
             for command, subject, state in [("passivate", "search/rack/1", "passive"), ("activate", "search/rack/1", "active"),
                                             ("revoke", str(session), "revoked")]:
                 same(f"instance {command} succeeds", nodes.run("c", "instance", command, subject)[0], 0)
-                check(f"the watch shows the session as {state}", eventually(lambda: shows(state), 60), output.read_text())
+                check(f"the watch shows the session as {state}", eventually(lambda: shows(state)))
             nodes.stop("b")
             nodes.start("b")
-            eventually(lambda: api("POST", "session/close", {"started": []}, {"Coterie-Session": handle}).status < 500, 60)
-            check("the watch continues after its node restarts", eventually(shows, 60), output.read_text())
+            api.must("POST", "session/close", {"started": []}, {"Coterie-Session": handle})
+            check("the watch continues after its node restarts", eventually(shows))
         finally:
             watch.kill()
 
 
 def many_sessions(nodes: cluster, api: door, port: int) -> None:
-    def page(path: str) -> str:
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}/{path}", timeout=60) as response:
-            return response.read().decode()
-
     sessions = [open_session(api, "batch", str(i))[0] for i in range(1001)]
     same("the CLI reads all pages", [i["session"] for i in nodes.json("a", "instances", "batch")], sessions)
     oldest = nodes.json("a", "instances")[:200]
     for name in "bc":
         nodes.kill(name)
-    same("the dashboard has the oldest sessions, without a quorum", json.loads(page("cluster"))["instances"], {"total": 1003, "shown": oldest})
-    check("the gauge counts all sessions", "coterie_client_sessions 1003" in page("metrics").splitlines())
+    same("the dashboard has the oldest sessions, without a quorum", json.loads(monitoring(port, "/cluster")[1])["instances"],
+         {"total": 1003, "shown": oldest})
+    check("the gauge counts all sessions", "coterie_client_sessions 1003" in monitoring(port, "/metrics")[1].splitlines())
 
 
 def main() -> None:
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         nodes, port = cluster(folder), free_ports(1)[0]
         try:
             for name in "abc":
                 nodes.start(name, *(["--http", f"127.0.0.1:{port}"] if name == "a" else []))
-            nodes.wait(3, seconds="60s")
-            check("the cluster is ready", nodes.all_ready() and eventually(lambda: all(nodes.json(n, "status")["level"] >= 5 for n in "abc"), 30))
+            nodes.wait(3)
+            check("the cluster is ready", nodes.all_ready() and eventually(lambda: all(nodes.json(n, "status")["level"] >= 5 for n in "abc")))
             api = door(nodes.folder / "a" / "api.sock")
             listing(nodes, api)
             watching(nodes, api)

@@ -5,19 +5,18 @@ usage: COTERIE=path/to/coterie job_orders.py
 """
 
 import pathlib
-import tempfile
-import urllib.request
 
-from nodes import check, cluster, eventually, finish
+from api import monitoring
+from nodes import check, cluster, eventually, finish, workspace
 from ports import free_ports
 
-HTTP = f"127.0.0.1:{free_ports(1)[0]}"
+HTTP_PORT = free_ports(1)[0]
 
 SETTINGS = """
 [runner.say]
 command = ["sh", "-c", "echo first; echo this is $COTERIE_JOB"]
 [runner.wait]
-command = ["sh", "-c", "echo waiting; sleep 60"]
+command = ["sh", "-c", "echo waiting; sleep 600"]
 [runner.fail]
 command = ["sh", "-c", "echo no route; exit 3"]
 [runner.alarm]
@@ -31,10 +30,11 @@ def outcomes(c, name, job):
 
 def orders(c):
     for job, runner in (("say", "say"), ("wait", "wait")):
-        c.run("a", "job", "add", job, "--every", "1d", "--runner", runner)
+        c.must("a", "job", "add", job, "--every", "1d", "--runner", runner)
+        eventually(lambda: c.json("b", "job", "show", job)["owner"])
     ran = c.run("b", "job", "run", "say")
     check("a run is asked for", ran[0] == 0 and "runs now" in ran[1], ran)
-    check("and succeeds", eventually(lambda: outcomes(c, "c", "say") == ["success"]), outcomes(c, "c", "say"))
+    check("and succeeds", eventually(lambda: outcomes(c, "c", "say") == ["success"]))
     for name in "abc":
         log = c.run(name, "job", "log", "say")
         check(f"{name} has its output", log[1] == "first\nthis is say\n", log)
@@ -42,25 +42,26 @@ def orders(c):
     check("also by its time", c.json("a", "job", "log", "say", "--run", time)["output"].startswith("first"), time)
     check("another time has none", c.run("a", "job", "log", "say", "--run", "2020-01-01T00:00:00Z")[0] == 1)
 
-    c.run("a", "job", "run", "wait")
-    check("a long one runs", eventually(lambda: outcomes(c, "b", "wait") == [None]), outcomes(c, "b", "wait"))
+    c.must("a", "job", "run", "wait")
+    check("a long one runs", eventually(lambda: outcomes(c, "b", "wait") == [None]))
     again = c.run("c", "job", "run", "wait")
     check("the next one is skipped", "is skipped" in again[1], again)
     stopped = c.run("c", "job", "cancel", "wait")
     check("it is cancelled from another node", "asked to stop its run" in stopped[1], stopped)
-    check("and says so", eventually(lambda: sorted(map(str, outcomes(c, "a", "wait"))) == ["aborted", "skipped"]), c.json("a", "job", "history", "wait"))
+    check("and says so", eventually(lambda: sorted(map(str, outcomes(c, "a", "wait"))) == ["aborted", "skipped"]))
 
     check("it pauses", "is paused" in c.run("b", "job", "pause", "say")[1] and c.json("a", "job", "show", "say")["paused"])
     check("which is shown", "paused" in c.run("c", "job", "list")[1])
     check("and goes on", "is resumed" in c.run("c", "job", "resume", "say")[1] and not c.json("a", "job", "show", "say")["paused"])
     check("there must be such a job", c.run("a", "job", "pause", "none")[0] == 1)
-    check("and a runner", "no active node has runner" in (c.run("a", "job", "add", "x", "--every", "1d", "--runner", "nobody") and c.run("a", "job", "run", "x")[2]))
+    c.must("a", "job", "add", "x", "--every", "1d", "--runner", "nobody")
+    check("and a runner", "no active node has runner" in c.run("a", "job", "run", "x")[2])
 
 
 def schedules(c):
-    c.run("a", "job", "add", "fail", "--every", "1d", "--runner", "fail", "--retries", "2", "--retry-pause", "200ms")
-    c.run("a", "job", "run", "fail")
-    check("a failed run is repeated", eventually(lambda: outcomes(c, "b", "fail") == ["failed"] * 3), c.json("b", "job", "history", "fail"))
+    c.must("a", "job", "add", "fail", "--every", "1d", "--runner", "fail", "--retries", "2", "--retry-pause", "200ms")
+    c.must("a", "job", "run", "fail")
+    check("a failed run is repeated", eventually(lambda: outcomes(c, "b", "fail") == ["failed"] * 3))
     warned = lambda: " ".join(c.json("b", "status")["warnings"])
     check("and the status says it", "fail (failed)" in warned(), warned())
     added = c.json("a", "job", "add", "yearly", "--cron", "0 0 8 24-26 12 ?", "--runner", "say", "--begin", "2030-01-01", "--except", "2030-12-24,12-25")
@@ -74,16 +75,15 @@ def schedules(c):
 def chains(c: cluster) -> None:
     added = c.run("a", "job", "add", "upload", "--after", "say", "--runner", "fail", "--retries", "1", "--retry-pause", "0s", "--on-failure", "alarm")
     check("a job may follow another", "runs after each success of say" in added[1] and "after say" in c.run("b", "job", "list")[1], added)
-    c.run("b", "job", "run", "say")
+    c.must("b", "job", "run", "say")
 
     def reports() -> list[str]:
         return [c.run("c", "job", "log", j["id"])[1] for j in c.json("c", "job", "list") if j["runner"] == "alarm"]
 
-    check("its failure is told after the retry", eventually(lambda: reports() == ["upload failed 2\n"]), reports())
+    check("its failure is told after the retry", eventually(lambda: reports() == ["upload failed 2\n"]))
     check("nobody had asked for its runs", [r["by_hand"] for r in c.json("a", "job", "history", "upload")] == [False, False])
     check("the last success is known", c.json("b", "job", "show", "say")["last_success"] and not c.json("b", "job", "show", "upload")["last_success"])
-    with urllib.request.urlopen(f"http://{HTTP}/metrics", timeout=30) as answer:
-        metrics = dict(line.rsplit(" ", 1) for line in answer.read().decode().splitlines() if line.startswith("coterie_job_last_success"))
+    metrics = dict(line.rsplit(" ", 1) for line in monitoring(HTTP_PORT, "/metrics")[1].splitlines() if line.startswith("coterie_job_last_success"))
     when, age = ('coterie_job_last_success_' + name + '_seconds{{job_id="{}"}}' for name in ("timestamp", "age"))
     check("and a metric", float(metrics[when.format("say")]) > 1.7e9 and float(metrics[age.format("say")]) < 300, metrics)
     check("also of a job without one", float(metrics[when.format("upload")]) == 0 and not any(".failure." in m for m in metrics), metrics)
@@ -94,21 +94,20 @@ def chains(c: cluster) -> None:
 def local(c):
     made = c.run("b", "job", "add", "here", "--every", "1s", "--runner", "say", "--local")
     check("a local job", made[0] == 0, made)
-    check("runs on its node", eventually(lambda: "success" in outcomes(c, "b", "here")), outcomes(c, "b", "here"))
+    check("runs on its node", eventually(lambda: "success" in outcomes(c, "b", "here")))
     check("which alone knows it", c.json("b", "job", "show", "here")["mode"] == "local" and c.run("a", "job", "show", "here")[0] == 1)
     check("and removes it", c.run("b", "job", "remove", "here")[0] == 0 and c.run("b", "job", "show", "here")[0] == 1)
 
 
-with tempfile.TemporaryDirectory(prefix="coterie-orders-") as folder:
+with workspace("coterie-orders-") as folder:
     config = pathlib.Path(folder) / "nodes.toml"
     config.write_text(SETTINGS)
     nodes = cluster(folder, config=config)
     try:
         for n in "abc":
-            nodes.start(n, *(["--http", HTTP] if n == "a" else []))
-        check("a cluster", nodes.wait(3) == [0, 0, 0])
-        ready = eventually(lambda: nodes.json("a", "status")["level"] > 1 and all(nodes.run(n, "status", "--ready")[0] == 0 for n in "abc"), 30)
-        check("that is ready", ready, nodes.json("a", "status"))
+            nodes.start(n, *(["--http", f"127.0.0.1:{HTTP_PORT}"] if n == "a" else []))
+        check("a cluster", nodes.wait(3))
+        check("that is ready", nodes.all_ready() and eventually(lambda: nodes.json("a", "status")["level"] > 1))
         orders(nodes)
         schedules(nodes)
         chains(nodes)

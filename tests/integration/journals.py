@@ -2,12 +2,12 @@
 """Journals from the shell, on three real nodes: entries shown as they come while their node stops, crashes and returns,
 consumers with cursors of their own, and messages of up to 1 MiB."""
 
+import atexit
 import json
 import subprocess
-import tempfile
 import threading
 
-from nodes import check, cluster, eventually, finish
+from nodes import TIMEOUT, check, cluster, eventually, finish, workspace
 
 LONG = 1 << 20
 
@@ -18,7 +18,9 @@ class follower:
     def __init__(self, c, name, *words):
         self.lines, self.errors = [], []
         self.process = subprocess.Popen(c.command(name, "journal", "follow", *words), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-        self.readers = [threading.Thread(target=self.read, args=x) for x in ((self.process.stdout, self.lines), (self.process.stderr, self.errors))]
+        atexit.register(self.process.kill)  # After a failure, it would wait for its node forever.
+        self.readers = [threading.Thread(target=self.read, args=x, daemon=True)
+                        for x in ((self.process.stdout, self.lines), (self.process.stderr, self.errors))]
         for r in self.readers:
             r.start()
 
@@ -38,24 +40,28 @@ class follower:
 
 
 def append(c, name, *texts):
-    status, out, errors = c.run(name, "journal", "append", "orders", "t", "-", text="".join(t + "\n" for t in texts))
-    return [int(x) for x in out.split()] if status == 0 else errors
+    return [int(x) for x in c.must(name, "journal", "append", "orders", "t", "-", text="".join(t + "\n" for t in texts)).split()]
+
+
+def refusal(c, name, text):
+    status, _, errors = c.run(name, "journal", "append", "orders", "t", "-", text=text + "\n")
+    return errors if status else ""
 
 
 def follow(c):
     ids = append(c, "a", "0", "1", "2")
     eventually(lambda: c.run("b", "journal", "count", "orders")[1] == "3\n")
     every, some, plain = follower(c, "b", "orders", "--all", "--json"), follower(c, "b", "orders", "--after", str(ids[0]), "--json"), follower(c, "b", "orders")
-    check("follow --all begins with the oldest entry", eventually(lambda: every.messages() == ["0", "1", "2"]), every.lines + every.errors)
-    check("follow --after ID with the next one", eventually(lambda: some.messages() == ["1", "2"]), some.lines)
+    check("follow --all begins with the oldest entry", eventually(lambda: every.messages() == ["0", "1", "2"]))
+    check("follow --after ID with the next one", eventually(lambda: some.messages() == ["1", "2"]))
     # Where "now" is, it asks its node first: it follows when an entry has come through.
     said = ["0", "1", "2"]
 
     def heard():
         said.append(str(len(said)))
         append(c, "a", said[-1])
-        return eventually(lambda: plain.lines, 0.5)
-    check("follow shows what comes", eventually(heard, 20), plain.errors)
+        return plain.lines
+    check("follow shows what comes", eventually(heard))
     check("in words, and nothing that was there", plain.lines and plain.lines[0].split()[-2:] == ["t", plain.lines[0].split()[-1]]
           and int(plain.lines[0].split()[0]) > ids[-1], plain.lines)
     check("the keys of a line", set(json.loads(every.lines[0])) == {"id", "journal", "created", "type", "message"}, every.lines[0])
@@ -64,15 +70,15 @@ def follow(c):
         said.append(str(len(said)))
         append(c, "a", said[-1])
         c.start("b")
-        check("it goes on when its node is back", eventually(lambda: every.messages() == said, 60), (every.messages(), every.errors))
-    check("and says what happened", sum("the connection to the node was lost" in x for x in every.errors) == 2
-          and sum("is back" in x for x in every.errors) == 2, every.errors)
-    check("all of them do", eventually(lambda: some.messages() == said[1:] and plain.lines and plain.lines[-1].endswith(said[-1]), 20), some.messages())
+        check("it goes on when its node is back", eventually(lambda: every.messages() == said))
+    check("all of them do", eventually(lambda: some.messages() == said[1:] and plain.lines and plain.lines[-1].endswith(said[-1])))
     for f in (every, some, plain):
         f.end()
-    check("all are ready", c.all_ready(seconds=60))
+    check("and says what happened", sum("the connection to the node was lost" in x for x in every.errors) == 2
+          and sum("is back" in x for x in every.errors) == 2, every.errors)
+    check("all are ready", c.all_ready())
     check("no cursor has moved", c.json("b", "journal", "count", "orders")["cursor"] == 0)
-    bad = subprocess.run(c.command("b", "journal", "follow", "Bad"), capture_output=True, text=True, timeout=20)
+    bad = subprocess.run(c.command("b", "journal", "follow", "Bad"), capture_output=True, text=True, timeout=TIMEOUT)
     check("a bad name ends it", bad.returncode == 1 and "forbidden character" in bad.stderr, bad.stderr)
 
 
@@ -82,11 +88,11 @@ def consumers(c):
     check("process --consumer", status == 0 and len(out.splitlines()) == 2, out + errors)
     count = lambda *more: c.json("b", "journal", "count", "orders", *more)["count"]
     check("moves that cursor alone", (count("--consumer", "mail"), count("--consumer", "index"), count()) == (total - 2, total, total))
-    check("peek --consumer", len(c.json("b", "journal", "peek", "orders", "--max", "100", "--consumer", "mail")) == total - 2)
+    check("peek --consumer", len(c.json("b", "journal", "peek", "orders", "--max", "10000", "--consumer", "mail")) == total - 2)
     check("reset --consumer", c.run("b", "journal", "reset", "orders", "--consumer", "index")[0] == 0 and count("--consumer", "index") == 0 and count() == total)
     c.stop("b")
     c.start("b")
-    check("ready again", c.all_ready(seconds=60))
+    check("ready again", c.all_ready())
     l = c.json("b", "journal", "consumers", "orders")
     check("consumers lists them, also after a restart", [(x["name"], x["count"]) for x in l] == [("index", 0), ("mail", total - 2)], l)
     check("another node has its own", c.json("a", "journal", "consumers", "orders") == [])
@@ -99,7 +105,7 @@ def consumers(c):
 
 def long_messages(c):
     check("2047 characters", len(append(c, "a", 2047 * "x")) == 1)
-    refused = append(c, "a", 2048 * "x")
+    refused = refusal(c, "a", 2048 * "x")
     check("2048 are too many", "2047" in str(refused), refused)
     check("allow has bounds", c.run("a", "journal", "allow", "orders", "2046")[0] == 1 and c.run("a", "journal", "allow", "orders", str(LONG + 1))[0] == 1)
     status, out, errors = c.run("a", "journal", "allow", "orders", str(LONG), "--json")
@@ -107,10 +113,12 @@ def long_messages(c):
     text = "0123456789abcdef" * (LONG // 16)
     ids = append(c, "c", *[text] * 12)
     check("1 MiB each, from a node that has just heard of it", len(ids) == 12, ids)
-    check("no more than that", "1048576" in str(append(c, "c", text + "x")))
-    c.run("b", "journal", "reset", "orders")
+    check("no more than that", "1048576" in refusal(c, "c", text + "x"))
+    retained = c.json("c", "journal", "count", "orders")["retained"]
+    eventually(lambda: all(c.json(n, "journal", "count", "orders")["retained"] == retained for n in "ab"))
+    c.must("b", "journal", "reset", "orders")
     shown = follower(c, "b", "orders", "--after", str(ids[0] - 1), "--json")
-    check("follow shows them", eventually(lambda: len(shown.lines) == 12, 30) and shown.messages() == [text] * 12, len(shown.lines))
+    check("follow shows them", eventually(lambda: len(shown.lines) == 12) and shown.messages() == [text] * 12, len(shown.lines))
     shown.end()
     seen = c.json("a", "journal", "peek", "orders", "--max", "10000")
     check("a batch has 8 MiB", seen[-1]["message"] != text or sum(len(x["message"]) for x in seen) <= 9 << 20, len(seen))
@@ -119,14 +127,14 @@ def long_messages(c):
 
 
 def main():
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         c = cluster(folder)
         try:
             for n in "abc":
                 c.start(n)
-            check("a cluster of three", c.wait(3) == [0] * 3)
-            check("which is ready", c.all_ready(seconds=60))
-            check("and has its level", eventually(lambda: (c.json("a", "cluster", "level") or {}).get("level", 0) >= 3, 30), c.json("a", "cluster", "level"))
+            check("a cluster of three", c.wait(3))
+            check("which is ready", c.all_ready())
+            check("and has its level", eventually(lambda: (c.json("a", "cluster", "level") or {}).get("level", 0) >= 3))
             follow(c)
             consumers(c)
             long_messages(c)

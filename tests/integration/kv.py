@@ -7,9 +7,8 @@ usage: COTERIE=path/to/coterie kv.py
 import json
 import pathlib
 import subprocess
-import tempfile
 
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, workspace
 
 
 def values(c):
@@ -22,7 +21,7 @@ def values(c):
     check("another revision is refused, and which it has is said", wrong[0] == 6 and f"has revision {first[1].strip()}, not 999" in wrong[2], wrong)
     check("the right one is not", c.run("c", "kv", "put", "shop/open", "no", "--if-revision", first[1].strip())[0] == 0)
     check("0 is for what is not there", c.run("a", "kv", "put", "shop/open", "x", "--if-revision", "0")[0] == 6)
-    c.run("a", "kv", "put", "shop/text", "-", text="two\nlines\n")
+    c.must("a", "kv", "put", "shop/text", "-", text="two\nlines\n")
     check("standard input is taken as it is", c.run("c", "kv", "get", "shop/text")[1] == "two\nlines\n")
     none = c.run("a", "kv", "get", "nothing")
     check("a key that is not there is named", none[0] == 1 and "no key 'nothing'" in none[2], none)
@@ -43,16 +42,16 @@ def lists(c):
 
 def watches(c):
     since = c.json("a", "kv", "list")["revision"]
-    c.run("b", "kv", "put", "shop/new", "1")
+    c.must("b", "kv", "put", "shop/new", "1")
     out = open(c.folder / "watch", "wb")
     watch = subprocess.Popen(c.command("a", "kv", "watch", "shop/", "--after", str(since), "--json"), stdout=out)
-    c.run("c", "kv", "put", "elsewhere", "1")
-    c.run("c", "kv", "remove", "shop/new")
+    c.must("c", "kv", "put", "elsewhere", "1")
+    c.must("c", "kv", "remove", "shop/new")
 
     def seen():
-        return [(e["what"], e["key"]) for e in map(json.loads, (c.folder / "watch").read_text().splitlines())]
+        return [(e["what"], e["key"]) for e in map(json.loads, (c.folder / "watch").read_text().split("\n")[:-1])]
 
-    check("a watch tells what came since, and what comes", eventually(lambda: seen() == [("put", "shop/new"), ("removed", "shop/new")]), seen())
+    check("a watch tells what came since, and what comes", eventually(lambda: seen() == [("put", "shop/new"), ("removed", "shop/new")]))
     watch.terminate()
     watch.wait()
     early = c.run("a", "kv", "watch", "--after", "999999")
@@ -62,7 +61,7 @@ def watches(c):
 def guards(c):
     done = c.run("a", "lock", "exec", "desk", "--", "sh", "-c", f"{' '.join(c.command('b', 'kv', 'put', 'till', '7'))} --lock desk --fence $COTERIE_FENCE")
     check("the owner of a lock writes", done[0] == 0 and c.run("c", "kv", "get", "till")[1] == "7", done)
-    before = c.run("a", "lock", "exec", "desk", "--", "sh", "-c", "echo $COTERIE_FENCE")[1].strip()
+    before = c.must("a", "lock", "exec", "desk", "--", "sh", "-c", "echo $COTERIE_FENCE").strip()
     put = " ".join(c.command("b", "kv", "put", "till", "9", "--lock", "desk", "--fence", before))
     during = c.run("a", "lock", "exec", "desk", "--", "sh", "-c", put)
     check("the owner before is refused while the next one has it", during[0] != 0 and "not held by fence " + before in during[2], during)
@@ -71,17 +70,16 @@ def guards(c):
 
 
 def steps(c: cluster) -> None:
-    def kv(*words: str, text: str | None = None) -> tuple[int, str, str]:
-        status, out, errors = c.run("b", "kv", *words, text=text)
-        return status, out, errors
+    def kv(*words: str) -> tuple[int, str, str]:
+        return c.run("b", "kv", *words)
 
     large = "".join(f"{n:08}" for n in range(131_072))
-    kv("put", "large", "-", text=large)
+    c.must("b", "kv", "put", "large", "-", text=large)
     check("a value of 1 MiB comes back whole", c.run("c", "kv", "get", "large")[1] == large)
-    kv("put", "invitation", "yes", "--ttl", "1h")
+    c.must("b", "kv", "put", "invitation", "yes", "--ttl", "1h")
     check("it is said when a value ends", 3_500_000 < c.json("a", "kv", "get", "invitation")["ends_in_ms"] <= 3_601_000 and "ENDS IN" in kv("list")[1])
     check("touch takes the end away", kv("touch", "invitation", "--ttl", "never")[0] == 0 and "ends_in_ms" not in c.json("b", "kv", "get", "invitation"))
-    kv("touch", "invitation", "--ttl", "50ms")
+    c.must("b", "kv", "touch", "invitation", "--ttl", "50ms")
     check("or moves it", eventually(lambda: c.run("c", "kv", "get", "invitation")[0] == 1))
     check("what has ended can't be touched", "no key 'invitation'" in kv("touch", "invitation", "--ttl", "1h")[2])
     for ttl in ("soon", "0s"):
@@ -103,8 +101,11 @@ def steps(c: cluster) -> None:
 
 
 def ends(c):
-    c.run("c", "kv", "put", "here/c", "1", "--ends-with-node")
-    check("it is shown with whom a value ends", c.json("a", "kv", "get", "here/c")["node"] == "c")
+    # A node that stops during an election cannot close its session, which then has to expire.
+    c.stop("c")
+    c.start("c", "--session-ttl", "3s")
+    entry = eventually(lambda: c.run("c", "kv", "put", "here/c", "1", "--ends-with-node")[0] == 0 and c.json("a", "kv", "get", "here/c"))
+    check("it is shown with whom a value ends", entry["node"] == "c", entry)
     c.stop("c")
     check("and is gone with that node", eventually(lambda: c.run("a", "kv", "get", "here/c")[0] == 1))
     c.start("c")
@@ -113,12 +114,12 @@ def ends(c):
 
 
 def main():
-    with tempfile.TemporaryDirectory() as d:
+    with workspace() as d:
         c = cluster(pathlib.Path(d))
         try:
             for n in "abc":
                 c.start(n)
-            c.wait(3)
+            c.all_ready()
             for part in (values, lists, watches, guards, steps, ends):
                 part(c)
         finally:
