@@ -15,12 +15,10 @@ import socket
 import struct
 import subprocess
 import sys
-import tempfile
 
-from nodes import COTERIE, check, cluster, eventually, finish, same, skip
+from nodes import CLI_TIMEOUT, COTERIE, TIMEOUT, check, cluster, eventually, finish, same, skip, workspace
 from ports import free_ports
 
-PATIENCE = 60
 NAMESPACES = ["unshare", "--net", "--mount", "--propagation", "private"]
 
 
@@ -30,7 +28,7 @@ def status(c: cluster, name: str) -> dict:
 
 def doctor(*words: str) -> dict[str, dict]:
     """Returns the findings by the name of their check."""
-    done = subprocess.run([COTERIE, *words, "--json"], capture_output=True, text=True, timeout=PATIENCE)
+    done = subprocess.run([COTERIE, "--timeout", CLI_TIMEOUT, *words, "--json"], capture_output=True, text=True, timeout=TIMEOUT)
     return {finding["check"]: finding for finding in json.loads(done.stdout)}
 
 
@@ -48,20 +46,20 @@ def seed_names(folder: pathlib.Path) -> None:
     cause = f"{c.seeds} resolves to several addresses (127.0.0.1, 127.0.0.2)"
     try:
         c.start("a", "--bootstrap", "single")
-        check("status names the seed and its addresses", eventually(lambda: cause in str(status(c, "a").get("warnings")), PATIENCE), status(c, "a"))
+        check("status names the seed and its addresses", eventually(lambda: cause in str(status(c, "a").get("warnings"))))
         found = doctor("--node", str(folder / "a"), "doctor")["seed list"]
         check("doctor reports the same", cause in found["value"] and "--seeds" in found["remedy"], found)
         same("no cluster has formed", status(c, "a")["state"], "forming")
 
         resolve_to("127.0.0.1", "127.0.1.1")
-        check("the cluster forms when the name is corrected", c.all_ready("a", PATIENCE), status(c, "a"))
+        check("the cluster forms when the name is corrected", c.all_ready("a"))
 
         resolve_to("127.0.0.1", "127.0.0.2")
         c.start("b")
-        check("a node joins through a name with several addresses", c.all_ready("ab", PATIENCE), status(c, "b"))
+        check("a node joins through a name with several addresses", c.all_ready("ab"))
         c.kill("a")
         c.start("a", "--bootstrap", "single")
-        check("the founder restarts with that name", c.all_ready("ab", PATIENCE), status(c, "a"))
+        check("the founder restarts with that name", c.all_ready("ab"))
     finally:
         c.end()
         subprocess.run(["umount", "/etc/hosts"], check=True)
@@ -89,10 +87,10 @@ def expected_founders(folder: pathlib.Path) -> None:
             c.start(name, "--key", str(folder / "key"), *more)
 
     def warns(name: str, text: str) -> None:
-        check(f"{name} warns: {text}", eventually(lambda: text in str(status(c, name).get("warnings")), PATIENCE), status(c, name))
+        check(f"{name} warns: {text}", eventually(lambda: text in str(status(c, name).get("warnings"))))
 
     def one_cluster(what: str, names: str) -> None:
-        check(what, c.all_ready(names, PATIENCE) and len({status(c, n)["cluster_id"] for n in names}) == 1, [status(c, n) for n in names])
+        check(what, c.all_ready(names) and len({status(c, n)["cluster_id"] for n in names}) == 1, [status(c, n) for n in names])
 
     try:
         place(2)
@@ -114,7 +112,7 @@ def expected_founders(folder: pathlib.Path) -> None:
         start("ab")
         start("c", "--bootstrap", "single")
         one_cluster("they find each other at new addresses without the count", "abc")
-        check("the warning is gone", "--bootstrap-expect" not in str(status(c, "a")["warnings"]), status(c, "a"))
+        check("the warning is gone", eventually(lambda: "--bootstrap-expect" not in str(status(c, "a")["warnings"])))
         warns("c", "still has --bootstrap single")
 
         resolve("d", "abcd")
@@ -136,7 +134,7 @@ def own_names(folder: pathlib.Path) -> None:
         c.start("b", "--advertise", "self.test", "--insecure")
         for name, kind in (("a", "bind"), ("b", "advertised")):
             cause = f"the {kind} address self.test:{c.ports[name]} resolves to the loopback address 127.0.1.1"
-            check(f"status names the {kind} address", eventually(lambda: cause in str(status(c, name).get("warnings")), PATIENCE), status(c, name))
+            check(f"status names the {kind} address", eventually(lambda: cause in str(status(c, name).get("warnings"))))
             found = doctor("--node", str(folder / name), "doctor")["advertised address"]
             check("and so does doctor", cause in found["value"], found)
         found = doctor("doctor", "--data", str(folder / "c"), "--seeds", "all.test", "--bootstrap-expect", "2")["seed list"]
@@ -176,9 +174,9 @@ def without_ipv6(folder: pathlib.Path) -> None:
     try:
         c.start("a", "--bootstrap", "single", "--advertise", c.seeds, "--key", str(folder / "key"), "--insecure",
                 *(f"{option}=[::]:{port}" for option, port in ports.items()))
-        eventually(lambda: status(c, "a") or not c.running(), PATIENCE)
+        eventually(lambda: status(c, "a") or not c.running())
         for option, port in {"--bind": c.ports["a"], **ports}.items():
-            check(f"{option} [::] listens on IPv4", accepts(port), (folder / "a.log").read_text())
+            check(f"{option} [::] listens on IPv4", eventually(lambda: accepts(port)))
         found = doctor("--node", str(folder / "a"), "doctor")
         same("doctor accepts these addresses", [found[name]["result"] for name in ("port", "http port")], ["ok", "ok"])
     finally:
@@ -193,7 +191,7 @@ def main() -> None:
         os.execvp("unshare", [*NAMESPACES, sys.executable, __file__, "inside"])
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     for part in (own_names, seed_names, expected_founders, without_ipv6):
-        with tempfile.TemporaryDirectory(prefix="coterie-addresses-") as folder:
+        with workspace("coterie-addresses-") as folder:
             part(pathlib.Path(folder))
     finish()
 

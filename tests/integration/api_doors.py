@@ -9,13 +9,12 @@ import ssl
 import stat
 import subprocess
 import sys
-import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "page"))
 
 import browser  # noqa: E402
 from api import door  # noqa: E402
-from nodes import COTERIE, check, cluster, eventually, finish, same, skip  # noqa: E402
+from nodes import COTERIE, TIMING, check, cluster, eventually, finish, same, skip, workspace  # noqa: E402
 from operator_ui import operator_ui  # noqa: E402
 from ports import free_ports  # noqa: E402
 
@@ -28,7 +27,7 @@ def certify(folder):
 
 
 def token(nodes, name, *more):
-    return nodes.run("a", "token", "add", name, *more)[1].strip()
+    return nodes.must("a", "token", "add", name, *more).strip()
 
 
 def starts(folder):
@@ -68,11 +67,7 @@ def tokens(nodes, tls, plain, trust):
     same("its lists have no other name", [[x["name"] for x in page["items"]], page["next"]], [["shop.own"], "shop.own"])
     same("it frees no lock of another", shop("DELETE", "locks/shop.own", fence=fence).code, "not_owner")
 
-    held, waits = shop("POST", "locks/shop.deploy"), own("POST", "locks/shop.deploy", beats=True)
-    held.line()
-    nodes.run("a", "token", "remove", "shop")
-    same("removing it ends its streams and its locks", [held.line()["error"]["code"], shop("GET", "status").code, waits.line()["type"]],
-         ["no_token", "no_token", "held"])
+    nodes.must("a", "token", "remove", "shop")
     brief = door(plain, token(nodes, "brief", "--lasts", "1ms"))
     check("a token ends", eventually(lambda: brief("GET", "status").code == "no_token"))
     given = "cot_given_" + "Ab3" * 11
@@ -85,6 +80,19 @@ def tokens(nodes, tls, plain, trust):
           "token shop at 127.0.0.1" in log and "PUT /v1/values/shop.x: 200" in log and f"fence {fence}" in log
           and "the value" not in log and secret not in log, log)
     return given
+
+
+def removed_token(nodes, port):
+    """The holder may rely on its lock until its lease ends, so the waiter needs a short TTL."""
+    nodes.start("a")
+    nodes.start("b", "--api", f"127.0.0.1:{port}", "--session-ttl", "2s")
+    nodes.all_ready("ab")
+    shop, own = door(port, token(nodes, "shop")), door(nodes.folder / "b/api.sock")
+    held, waits = shop("POST", "locks/shop.deploy"), own("POST", "locks/shop.deploy", beats=True)
+    held.line()
+    nodes.must("a", "token", "remove", "shop")
+    same("removing it ends its streams and its locks", [held.line()["error"]["code"], shop("GET", "status").code, waits.line()["type"]],
+         ["no_token", "no_token", "held"])
 
 
 def other_sites(plain, secret):
@@ -129,21 +137,21 @@ def too_many(nodes, plain, secret):
 
 def page(nodes, plain):
     at = door(nodes.folder / "a/api.sock")
-    at("PUT", "jobs/night & <day>", {"runner": "r", "cron": "0 0 3 29 2 ?"})
-    at("POST", "queues/mail", "x")
+    at.must("PUT", "jobs/night & <day>", {"runner": "r", "cron": "0 0 3 29 2 ?"})
+    at.must("POST", "queues/mail", "x")
     runner, worker = at("POST", "work/jobs/r"), at("POST", "work/queues/mail")
     runner.line(), worker.line()
-    at("POST", "results", {"ticket": worker.line()["ticket"], "what": "failed"})
+    at.must("POST", "results", {"ticket": worker.line()["ticket"], "what": "failed"})
     with browser.browser() as b:
         def shows(words):
-            return eventually(lambda: words in b.run("document.body?.innerText ?? ''"), 30)
+            return eventually(lambda: words in b.run("document.body?.innerText ?? ''"))
 
         def enter(secret):
             b.run(f"document.getElementById('token').value = {json.dumps(secret)}; document.querySelector('#door button').click()")
 
         def press(words):
             find = f"document.querySelector('[data-act={json.dumps(words)}]')"
-            eventually(lambda: b.run(f"{find} !== null"), 30)
+            eventually(lambda: b.run(f"{find} !== null"))
             b.run(f"window.confirm = () => true; {find}.click()")
         b.look(1400)
         b.open(f"http://127.0.0.1:{plain}/")
@@ -153,11 +161,11 @@ def page(nodes, plain):
         enter(token(nodes, "watcher", "--role", "read"))
         offered = "[...document.querySelectorAll('[data-act]')].map(b => b.dataset.act)"
         check("a read token sees no actions", shows("night & <day>") and b.run(offered) == [], b.run(offered))
-        nodes.run("a", "token", "remove", "watcher")
+        nodes.must("a", "token", "remove", "watcher")
         check("a token that is removed closes the page", shows("requires an API token") and "mail" not in b.run("document.body.innerText"))
         enter(token(nodes, "editor", "--role", "write"))
         check("a write token sees only its actions", shows("Pause") and b.run(offered) == ["Run now", "Pause", "Retry dead letters"], b.run(offered))
-        nodes.run("a", "token", "remove", "editor")
+        nodes.must("a", "token", "remove", "editor")
         shows("requires an API token")
         enter(token(nodes, "admin", "--role", "operate"))
         press("Run now")
@@ -172,7 +180,7 @@ def page(nodes, plain):
         same("retries what was put aside", worker.line()["entry"]["message"], "x")
         worker.close()
         press("Passivate")
-        check("passivates the node", eventually(lambda: at("GET", "status").body["state"] == "passive", 30))
+        check("passivates the node", eventually(lambda: at("GET", "status").body["state"] == "passive"))
         press("Activate")
         check("and activates it", shows("is active again"))
         same("the token is kept nowhere", b.run("document.cookie + localStorage.length + sessionStorage.length + location.search + location.hash"), "00")
@@ -182,18 +190,20 @@ def page(nodes, plain):
 
 def main():
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    with tempfile.TemporaryDirectory() as name:
+    with workspace() as name:
         nodes, folder = cluster(name, "ab"), pathlib.Path(name)
         plain, tls = free_ports(2)
         trust = certify(folder)
         a = ["--api", f"127.0.0.1:{plain}", "--api-names", "coterie.example", "--api-socket", str(folder / "group.sock"), "--api-socket-role", "read"]
         b = ["--api", f"127.0.0.1:{tls}", "--api-certificate", str(folder / "api.pem"), "--api-certificate-key", str(folder / "api.key"), "--api-audit"]
         try:
+            if TIMING:
+                return removed_token(nodes, plain)
             starts(folder)
             nodes.start("b", *b)
             nodes.inside = ["prlimit", "--nofile=512"]
             nodes.start("a", *a)
-            nodes.wait(2, seconds="60s")
+            nodes.all_ready("ab")
             sockets(nodes)
             secret = tokens(nodes, tls, plain, trust)
             trust = certify(folder)
@@ -210,16 +220,16 @@ def main():
                     return door(tls, secret, trust)("GET", "status").status == 200
                 except OSError:
                     return False
-            check("a renewed certificate counts without a restart", eventually(gets_in, 40))
+            check("a renewed certificate counts without a restart", eventually(gets_in))
             for n in "ab":
                 nodes.kill(n)
             nodes.start("a", *a)
             nodes.start("b", *b)
-            check("tokens outlast a crash of all", eventually(gets_in, 40))
+            check("tokens outlast a crash of all", eventually(gets_in))
         finally:
             nodes.end()
-    finish()
 
 
 if __name__ == "__main__":
     main()
+    finish()

@@ -1,20 +1,21 @@
 #!/usr/bin/env python3
 """A thousand clients hold locks over HTTP while nodes are killed, frozen and stopped: never two owners, and no lock is
-left. Beside them a watch is cut again and again, and sees each change once."""
+left. Beside them a watch is cut again and again, and sees each change once.
+
+The faults need a short TTL, so they run only with --timing. Without it, the TTL is long, and only a closed connection frees a lock."""
 
 import asyncio
 import json
 import random
 import resource
 import signal
-import tempfile
 import time
 
 from api import door
-from nodes import check, cluster, eventually, finish
+from nodes import TIMING, check, cluster, eventually, finish, workspace
 
 CLIENTS, LOCKS = 1000, 500
-TTL = ("--session-ttl", "3s")
+TTL = ("--session-ttl", "3s") if TIMING else ()
 
 
 class crowd:
@@ -49,7 +50,7 @@ class crowd:
                         self.wrong.append((lock, line))
                     self.believed[lock], self.fences[lock], self.holders[client] = until, int(line["fence"]), node
                     self.grants += 1
-                    leave = now + self.chance.uniform(1, 8)
+                    leave = now + self.chance.uniform(1, 4)
                 if "valid_ms" in line:
                     until[0] = sent + (line["at_ms"] + line["valid_ms"]) / 1000
                 self.endings += line["type"] == "ending"
@@ -94,7 +95,7 @@ class crowd:
             await lines.aclose()
 
     async def until(self, what, condition):
-        check(what, await asyncio.to_thread(eventually, condition, 90), f"{len(self.holders)} hold")
+        check(what, await asyncio.to_thread(eventually, condition))
 
     async def all_serve(self, what):
         grants = self.grants
@@ -104,11 +105,9 @@ class crowd:
         before = {f"l{c % LOCKS}": self.fences[f"l{c % LOCKS}"] for c, n in self.holders.items() if n == node}
         await self.until(what, lambda: sum(self.fences[lock] > fence for lock, fence in before.items()) > len(before) / 4)
 
-    async def run(self):
+    async def faults(self):
         nodes = self.nodes
-        tasks = [asyncio.create_task(t) for t in (self.count(), self.watch(), *map(self.client, range(CLIENTS)))]
-        await self.all_serve("the locks go round")
-        leader = await asyncio.to_thread(eventually, nodes.leader, 60)
+        leader = await asyncio.to_thread(eventually, nodes.leader)
         nodes.kill(leader)
         await self.taken_over("others get those of a leader that is killed", leader)
         nodes.start(leader, *TTL)
@@ -118,7 +117,15 @@ class crowd:
         await self.taken_over("others get those of a node that is frozen", frozen)
         nodes.signal(frozen, signal.SIGCONT)
         await self.all_serve("it serves again")
-        check("a node that stops tells its holders", await asyncio.to_thread(nodes.stop, "c", 60) == 0 and self.endings > 0, self.endings)
+        check("a node that stops tells its holders", await asyncio.to_thread(nodes.stop, "c") == 0 and self.endings > 0, self.endings)
+
+    async def run(self):
+        tasks = [asyncio.create_task(t) for t in (self.count(), self.watch(), *map(self.client, range(CLIENTS)))]
+        await self.all_serve("the locks go round")
+        if TIMING:
+            await self.faults()
+        else:
+            await self.until("the waiters get their turn", lambda: self.grants > CLIENTS and len(self.changes) > 50)
         ended = [t.exception() for t in tasks if t.done()]
         for t in tasks:
             t.cancel()
@@ -128,12 +135,12 @@ class crowd:
 
 def main():
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         nodes = cluster(folder)
         try:
             for name in "abc":
                 nodes.start(name, *TTL)
-            nodes.wait(3, seconds="60s")
+            nodes.wait(3)
             c = crowd(nodes)
             asyncio.run(c.run())
             check(f"never two owners, and fences rise, in {c.grants} grants", c.wrong == [], c.wrong[:5])
@@ -144,7 +151,7 @@ def main():
 
             def left():
                 return [x for x in a("GET", "locks", limit=1000).body.get("items", [{"idle": False}]) if not x["idle"]]
-            check("no lock is left", eventually(lambda: not left(), 60), left()[:3])
+            check("no lock is left", eventually(lambda: not left()))
         finally:
             nodes.end()
     finish()

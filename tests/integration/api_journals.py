@@ -2,10 +2,9 @@
 """The HTTP routes for journal cursors and options, job output and excluded dates: values, refusals and permissions."""
 
 import pathlib
-import tempfile
 
 from api import door
-from nodes import check, cluster, eventually, finish, same
+from nodes import check, cluster, eventually, finish, same, workspace
 from ports import free_ports
 
 SETTINGS = r"""
@@ -26,7 +25,7 @@ def cursors(a: door, b: door) -> None:
     same("another node sees the entries at once, and peeking consumes none", [pending(limit=2), pending()], [["1", "2"], ["1", "2", "3"]])
     work = b("POST", "work/journals/orders", consumer="index", limit=1)
     work.line()
-    b("POST", "results", {"ticket": work.line()["ticket"], "what": "done"})
+    b.must("POST", "results", {"ticket": work.line()["ticket"], "what": "done"})
     same("peek and count start at the consumer's cursor", [pending(consumer="index"), b("GET", "cursors/orders", consumer="index").body],
          [["2", "3"], {"count": 2, "retained": 3, "cursor": ids[0], "last": ids[2], "history": history}])
     same("only its node lists the consumer", [n("GET", "consumers/orders").body["items"] for n in (a, b)],
@@ -55,7 +54,7 @@ def journal_options(a: door, b: door) -> None:
     check("another node accepts that length", eventually(lambda: b("POST", "journals/long", "x" * 3000).status == 201))
     same("but no more", b("POST", "journals/long", "x" * 3001).code, "limit")
     same("the retention is shortened", a("PATCH", "journals/long", {"retention_ms": 1000}).status, 204)
-    check("the entry expires", eventually(lambda: b("GET", "cursors/long").body["retained"] == 0, 30))
+    check("the entry expires", eventually(lambda: b("GET", "cursors/long").body["retained"] == 0))
 
 
 def output(a: door, b: door) -> None:
@@ -65,13 +64,13 @@ def output(a: door, b: door) -> None:
     def run() -> dict:
         before = latest()  # A run appears in the history only when a node has claimed it.
         eventually(lambda: a("POST", "runs/say").status == 202)
-        return eventually(lambda: next((r for r in latest() if r["outcome"] and r not in before), None), 30)
+        return eventually(lambda: next((r for r in latest() if r["outcome"] and r not in before), None))
 
     same("an unknown job has no output", b("GET", "output/say").code, "not_found")
-    a("PUT", "jobs/say", {**DAILY, "params": {"word": "first"}})
+    a.must("PUT", "jobs/say", {**DAILY, "params": {"word": "first"}})
     same("nor has a job that never ran", b("GET", "output/say").code, "not_found")
     first = run()
-    a("PUT", "jobs/say", {**DAILY, "params": {"word": "second"}})
+    a.must("PUT", "jobs/say", {**DAILY, "params": {"word": "second"}})
     second = run()
     same("the default is the latest run", b("GET", "output/say").body, {"run": second, "output": "second\n"})
     same("a fencing token selects a run", b("GET", "output/say", fence=first["fence"]).body, {"run": first, "output": "first\n"})
@@ -111,7 +110,7 @@ def permissions(a: door, port: int, log: pathlib.Path) -> None:
 
 def without_quorum(b: door) -> None:
     for route in ("pending", "cursors", "consumers"):
-        check(f"{route} needs a quorum", eventually(lambda: b("GET", f"{route}/orders", timeout_ms=200).code in ("no_quorum", "timeout"), 30))
+        check(f"{route} needs a quorum", eventually(lambda: b("GET", f"{route}/orders", timeout_ms=200).code in ("no_quorum", "timeout")))
         same(f"{route} allows a stale read", b("GET", f"{route}/orders", stale=True).status, 200)
     for route in ("pending", "cursors"):
         same(f"{route} reports and limits the age of a stale read",
@@ -119,15 +118,15 @@ def without_quorum(b: door) -> None:
 
 
 def main() -> None:
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         config = pathlib.Path(folder) / "nodes.toml"
         config.write_text(SETTINGS)
         nodes, port = cluster(folder, config=config), free_ports(1)[0]
         try:
             for name in "abc":
                 nodes.start(name, *(["--api", f"127.0.0.1:{port}", "--api-audit"] if name == "a" else []))
-            nodes.wait(3, seconds="60s")
-            check("the cluster is ready", nodes.all_ready() and eventually(lambda: all(nodes.json(n, "status")["level"] >= 4 for n in "abc"), 30))
+            nodes.wait(3)
+            check("the cluster is ready", nodes.all_ready() and eventually(lambda: all(nodes.json(n, "status")["level"] >= 4 for n in "abc")))
             a, b = (door(nodes.folder / n / "api.sock") for n in "ab")
             for part in (cursors, journal_options, output, excluded_dates):
                 part(a, b)

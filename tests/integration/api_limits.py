@@ -5,11 +5,10 @@ import ctypes
 import json
 import socket
 import struct
-import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 from api import door
-from nodes import check, cluster, eventually, finish, same, skip
+from nodes import TIMING, check, cluster, eventually, finish, same, skip, workspace
 from ports import free_ports
 
 SO_ATTACH_FILTER, BPF_RET = 26, 6
@@ -26,12 +25,13 @@ def make_unreachable(sock):
 
 
 def slow_readers(own, port):
-    own("POST", "journals/j", {"entries": [{"message": "x" * 2000}] * 500}, batch=True)
+    """The node needs a short TTL, because the unreachable holder keeps its lock until its lease ends."""
+    own.must("POST", "journals/j", {"entries": [{"message": "x" * 2000}] * 500}, batch=True)
     follower = port("GET", "journals/j", watch=True)
     closing = own.connect()
     closing.request("GET", "/v1/journals/j?limit=500", headers={"Connection": "close"})
     page = closing.getresponse()
-    holder = port("POST", "locks/a")
+    holder = eventually(lambda: port("POST", "locks/a"), lambda got: got.status == 200)
     holder.line()
     try:
         make_unreachable(holder.connection.sock)
@@ -40,7 +40,7 @@ def slow_readers(own, port):
             connection.close()
         return skip("slow readers and an unreachable holder", "this kernel lets only root filter a TCP socket")
     # That takes more than 10 s, and neither reader reads meanwhile.
-    same("an unreachable holder loses its lock", own("POST", "locks/a", wait_ms=55_000).status, 200)
+    check("an unreachable holder loses its lock", eventually(lambda: own("POST", "locks/a", wait_ms=30_000).status == 200))
     same("a slow follower gets every entry", [follower.line()["type"] for _ in range(500)], ["entry"] * 500)
     same("a slow reader gets all of its connection's last response", len(json.load(page)["items"]), 500)
     follower.close()
@@ -50,8 +50,8 @@ def stalled_worker(own):
     worker = own("POST", "work/queues/q", at_a_time=40)
     worker.line()
     for i in range(40):
-        own("POST", "queues/q", f"{i:<200000}")
-    eventually(lambda: own("GET", "queues/q").body["taken"] == 40, 30)
+        own.must("POST", "queues/q", f"{i:<200000}")
+    eventually(lambda: own("GET", "queues/q").body["taken"] == 40)
     check("a stalled worker's 8 MB of entries are not buffered", budget(own, "used_bytes") < 3 << 20, budget(own, "used_bytes"))
     entries = [worker.line()["entry"] for _ in range(40)]
     same("it gets all of them in order when it reads", [(int(e["message"]), e["attempt"]) for e in entries], [(i, 1) for i in range(40)])
@@ -59,8 +59,9 @@ def stalled_worker(own):
 
 
 def many_readers(nodes, own):
+    """A request waits for memory for at most 5 s, so this case depends on real time."""
     for i in range(3):
-        own("PUT", f"values/big{i}", "x" * 100_000)
+        own.must("PUT", f"values/big{i}", "x" * 100_000)
     # An upload that has not begun reserves three times its announced size, which is the whole budget.
     upload = own.connect()
     upload.request("POST", "/v1/queues/q", headers={"Content-Length": str(6 << 20), "Expect": "100-continue"})
@@ -74,20 +75,20 @@ def many_readers(nodes, own):
         check("reads wait, also at the control socket", eventually(lambda: budget(own, "waiting") == 4, closely=True))
         upload.close()
         same("they are served afterwards", [len(r.result().body["items"]) for r in readers] + [listing.result()[0]], [3, 3, 3, 0])
-    check("all memory is returned", eventually(lambda: budget(own, "used_bytes") == 0, 30), budget(own, "used_bytes"))
+    check("all memory is returned", eventually(lambda: budget(own, "used_bytes") == 0))
 
 
 def statuses(at):
     def advice(got):
         return [got.status, got.code, got.body["repeat"], got.headers["Retry-After"]]
-    at("PUT", "queues/full", {"most_entries": 1})
-    at("POST", "queues/full", "x")
+    at.must("PUT", "queues/full", {"most_entries": 1})
+    at.must("POST", "queues/full", "x")
     same("a full queue may be retried", advice(at("POST", "queues/full", "x")), [429, "limit", "safe", "1"])
     same("an oversized body, entry or message may not",
          [advice(x) for x in (at("PUT", "values/x", None, {"Content-Length": str(1 << 30)}), at("POST", "journals/j", "x" * 3000),
                               at("POST", "messages/" + "c" * 1000, "x"))], [[413, "limit", "no", None]] * 3)
     same("nor may an oversized head", advice(at("GET", "status", None, {"X": "x" * 17_000})), [431, "limit", "no", None])
-    at("PUT", "values/n", str(2**63 - 1))
+    at.must("PUT", "values/n", str(2**63 - 1))
     same("waiting does not help a counter that overflows",
          advice(at("POST", "transactions", {"then": [{"op": "add", "key": "n"}]})), [429, "limit", "safe", None])
     detail = at("POST", "transactions", '{"then":' + "\n" * 1_000_000 + "x}").body["detail"]
@@ -102,9 +103,10 @@ def details(at, shop):
     check("the range of priorities is stated", at("POST", "queues/o", "x", priority=-1).body["detail"].endswith("0 to 9"))
     job = at("PUT", "jobs/shop.x", '{"runner": "bank", "at": "2100-01-01T12:00:00+0130"}')
     same("a time offset needs no colon", job.body["next"][:16], "2100-01-01T10:30")
-    at("PUT", "jobs/shop.y", {"runner": "shop.r", "every_ms": 3_600_000})
+    at.must("PUT", "jobs/shop.y", {"runner": "shop.r", "every_ms": 3_600_000})
     same("a token starts only jobs whose runner it reaches",
          [shop("POST", "runs/shop.x").code] + [shop("PATCH", f"jobs/shop.{j}", {"paused": False}).code for j in "xy"], ["not_allowed", "not_allowed", None])
+    at.must("PUT", "values/small", "1")
     exists = {"If-Match": "*"}
     same("If-Match: * needs the key", [at(method, "values/small", None, exists).status for method in ("PUT", "DELETE", "PUT", "DELETE")], [200, 200, 412, 412])
     tag = at("PUT", "values/v", "whole").headers["ETag"]
@@ -115,22 +117,28 @@ def details(at, shop):
 
 
 def main():
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         nodes, (port,) = cluster(folder, "a"), free_ports(1)
-        try:
-            nodes.start("a", "--bootstrap", "single", "--api", f"127.0.0.1:{port}", "--memory-budget", "16")
+
+        def start(*more):
+            nodes.start("a", "--bootstrap", "single", "--api", f"127.0.0.1:{port}", "--memory-budget", "16", *more)
             nodes.all_ready("a")
+        try:
+            start()
             own = door(nodes.folder / "a/api.sock")
             same("the budget is as configured", budget(own, "limit_bytes"), 16 << 20)
-            many_readers(nodes, own)
+            if TIMING:
+                return many_readers(nodes, own)
             stalled_worker(own)
             statuses(own)
             details(own, door(port, own("POST", "tokens/shop", {"role": "write", "names": ["shop."]}).body["token"]))
+            nodes.stop("a")
+            start("--session-ttl", "5s")
             slow_readers(own, door(port, own("POST", "tokens/web", {"role": "write"}).body["token"]))
         finally:
             nodes.end()
-    finish()
 
 
 if __name__ == "__main__":
     main()
+    finish()

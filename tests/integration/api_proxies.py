@@ -2,16 +2,14 @@
 """A hold through nginx, with its usual settings, and through HAProxy."""
 
 import subprocess
-import tempfile
 
 from api import door
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, same, workspace
 from ports import free_ports
 from proxies import find_balancers
 
 
-def behind_proxies(nodes, port, programs, environment):
-    token = nodes.run("a", "token", "add", "far")[1].strip()
+def behind_proxies(nodes, port, token, programs, environment):
     for program, at in zip(("nginx", "haproxy"), free_ports(2)):
         path, file = programs[program], nodes.folder / f"{program}.conf"
         if program == "nginx":
@@ -28,23 +26,32 @@ def behind_proxies(nodes, port, programs, environment):
                     return door(at, token)("POST", f"locks/{program}")
                 except ConnectionRefusedError:
                     return None
-            held = eventually(hold, 30)
-            check(f"lines pass {program} as they come", held.line()["type"] == "held" and held.line(beats=True)["type"] == "beat")
+            held = eventually(hold, lambda got: got and got.status == 200)
+            watch = door(at, token)("GET", f"values/{program}", watch=True)
+            lines = [held.line(), watch.line(), watch.line()]
+            eventually(lambda: nodes.run("a", "kv", "put", program, "1")[0] == 0)
+            same(f"lines pass {program} as they come", [x["type"] for x in (*lines, watch.line())], ["held", "reset", "listed", "put"])
+            watch.close()
             held.close()
-            check(f"and closing does, by {program}", door(port, token)("POST", f"locks/{program}", wait_ms=30_000).status == 200)
+            check(f"and closing does, by {program}", eventually(lambda: door(port, token)("POST", f"locks/{program}", wait_ms=30_000).status == 200))
         finally:
             proxy.kill()
             proxy.wait()
 
 
 def main():
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         programs, environment = find_balancers(folder)
         nodes, port = cluster(folder, "a"), free_ports(1)[0]
         try:
-            nodes.start("a", "--bootstrap", "single", "--api", f"127.0.0.1:{port}")
-            nodes.wait(1, seconds="60s")
-            behind_proxies(nodes, port, programs, environment)
+            nodes.start("a", "--bootstrap", "single")
+            nodes.wait(1)
+            token = nodes.must("a", "token", "add", "far").strip()
+            # HAProxy resets the connection instead of closing it, so the lock lasts until its lease ends.
+            nodes.stop("a")
+            nodes.start("a", "--api", f"127.0.0.1:{port}", "--session-ttl", "2s")
+            nodes.wait(1)
+            behind_proxies(nodes, port, token, programs, environment)
         finally:
             nodes.end()
     finish()

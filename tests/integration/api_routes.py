@@ -5,14 +5,13 @@ import json
 import pathlib
 import subprocess
 import sys
-import tempfile
 import threading
 
 import history_routes
 import instance_routes
 import session_routes
 from api import door
-from nodes import COTERIE, check, cluster, eventually, finish, same
+from nodes import LONG_TIMERS, TIMING, check, cluster, eventually, finish, same, workspace
 from ports import free_ports
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -23,32 +22,40 @@ def some(line, *keys):
     return [line.get(k) for k in keys]
 
 
+def renewal(a):
+    """The node has the default TTL of 5 s."""
+    held = a("POST", "locks/renewed")
+    first, second = held.line(), held.line(beats=True)
+    check("a lock is valid for a second less than the TTL", 0 < first["valid_ms"] <= 4000, first)
+    check("it is renewed", second["at_ms"] + second["valid_ms"] > first["at_ms"] + first["valid_ms"], (first, second))
+
+
 def locks(a, b):
     held = a("POST", "locks/shop/deploy", label="blue")
     first = held.line()
-    check("a lock is owned with the first line", first["type"] == "held" and 0 < first["valid_ms"] <= 4000, first)
-    same("another node shows its owner", b("GET", "locks/shop/deploy").body["holders"], [{"node": "a", "fence": first["fence"], "label": "blue"}])
-    same("trying it fails", b("POST", "locks/shop/deploy", wait_ms=0).code, "held")
-    late = b("POST", "locks/shop/deploy", wait_ms=50, beats=True)
-    same("with beats that is the last line", [late.status, late.line()["error"]["code"]], [200, "held"])
+    check("a lock is owned with the first line", first["type"] == "held" and 0 < first["valid_ms"] <= 59_000, first)
+    check("another node shows its owner",
+          eventually(lambda: b("GET", "locks/shop/deploy").body["holders"] == [{"node": "a", "fence": first["fence"], "label": "blue"}]))
+    same("trying it fails", b.with_quorum("POST", "locks/shop/deploy", wait_ms=0).code, "held")
+    last = eventually(lambda: b.must("POST", "locks/shop/deploy", wait_ms=50, beats=True).line(), lambda line: line["error"]["code"] != "no_quorum")
+    same("with beats that is the last line", last["error"]["code"], "held")
     guard = {"lock": "shop/deploy", "fence": first["fence"]}
     same("its fence guards a change", b("PUT", "values/guarded", "1", **guard).status, 200)
-    check("it is renewed", held.line(beats=True)["valid_ms"] > 0)
     waits = b("POST", "locks/shop/deploy", beats=True, label="green")
     check("a lock shows its waiters",
-          eventually(lambda: a("GET", "locks/shop/deploy").body.get("waiting") == [{"node": "b", "label": "green", "shared": False}], 30))
+          eventually(lambda: a("GET", "locks/shop/deploy").body.get("waiting") == [{"node": "b", "label": "green", "shared": False}]))
     held.close()
     second = waits.line()
     check("closing gives it to the next", int(second["fence"]) > int(first["fence"]), second)
     same("the old fence guards nothing", b("PUT", "values/guarded", "2", **guard).code, "lock_lost")
     same("DELETE frees it, and ends its stream", [b("DELETE", "locks/shop/deploy", fence=second["fence"]).status, waits.line(), waits.line()],
          [204, {"type": "end", "error": None}, None])
-    held = a("POST", "locks/shop/deploy", wait_ms=0)
-    b("DELETE", "locks/shop/deploy", fence=held.line()["fence"])
+    held = a.must("POST", "locks/shop/deploy", wait_ms=30_000)
+    b.must("DELETE", "locks/shop/deploy", fence=held.line()["fence"])
     same("an operator takes it away from another node", held.line()["error"]["code"], "lock_lost")
 
     permits = [n("POST", "locks/slots", permits=2) for n in (a, b)]
-    same("a semaphore has its permits", [p.line()["type"] for p in permits] + [a("POST", "locks/slots", permits=2, wait_ms=0).code],
+    same("a semaphore has its permits", [p.line()["type"] for p in permits] + [a.with_quorum("POST", "locks/slots", permits=2, wait_ms=0).code],
          ["held", "held", "held"])
     odd = a("POST", "locks/", name="../a//b?c%", shared=True)
     page = a("GET", "locks", limit=1).body
@@ -61,7 +68,7 @@ def locks(a, b):
     delayed = a("POST", "locks/slow", delay_ms=60_000)
     delayed.line()
     delayed.close()
-    same("a lock with a delay outlasts its request", b("POST", "locks/slow", wait_ms=300).code, "held")
+    same("a lock with a delay outlasts its request", b.with_quorum("POST", "locks/slow", wait_ms=300).code, "held")
 
 
 def elections(a, b):
@@ -105,7 +112,7 @@ def values(a, b):
     check("bytes after a NUL do no harm", a("POST", "transactions", f"{{{unmet}, {put}}}\0}}}}:").code in ("other_revision", "bad_argument"))
     page = a("GET", "values", prefix="v/", limit=1).body
     same("lists have pages", [page["items"][0]["value"], a("GET", "values", prefix="v/", after=page["next"]).body["items"][0]["value"]], ["-3", "€"])
-    a("PUT", "values/v/brief", "", ttl_ms=1)
+    a.must("PUT", "values/v/brief", "", ttl_ms=1)
     same("a value ends", [some(watch.line(), "type", "ended") for _ in range(2)], [["put", None], ["removed", True]])
     one = a("GET", "values/v/x", watch=True, after=revision)
     same("a watch goes on from a position, at another node", some(one.line(), "type", "revision"), ["removed", done["revision"]])
@@ -113,10 +120,10 @@ def values(a, b):
     same("DELETE removes", [a("DELETE", "values/v/n").status, a("GET", "values/v/n").code], [200, "not_found"])
 
     for first in range(0, 2500, 500):
-        a("POST", "transactions", {"then": [{"op": "put", "key": f"many/{i:04}", "value": "x" * 2000} for i in range(first, first + 500)]})
+        a.must("POST", "transactions", {"then": [{"op": "put", "key": f"many/{i:04}", "value": "x" * 2000} for i in range(first, first + 500)]})
     slow = b("GET", "values", prefix="many/", watch=True)
     for i in range(8):
-        a("PUT", "values/many/big", str(i) * 1_000_000)
+        a.must("PUT", "values/many/big", str(i) * 1_000_000)
     seen, line = {}, {}
     while line.get("value", "")[:1] != "7":
         line = slow.line()
@@ -126,7 +133,7 @@ def values(a, b):
 
 
 def queues(a, b):
-    a("PUT", "queues/mail", {"attempts": 2, "pause_ms": 1})
+    a.must("PUT", "queues/mail", {"attempts": 2, "pause_ms": 1})
     ids = [n("POST", "queues/mail", "one", {"Idempotency-Key": "k"}, type="letter", priority=9).body["ids"] for n in (a, b)]
     same("an entry with a key is added once", ids[0], ids[1])
     entries = [{"message": "two", "key": "2"}, {"message": "one", "key": "k"}, {"message": "two", "key": "2"}, {"message": "three", "priority": 0}]
@@ -138,13 +145,13 @@ def queues(a, b):
     check("a worker gets the first, with a validity", some(job["entry"], "type", "message") == ["letter", "one"] and job["valid_ms"] > 0, job)
     same("another node takes no result", a("POST", "results", {"ticket": job["ticket"], "what": "done"}).code, "lock_lost")
     same("its own does, once", [b("POST", "results", {"ticket": job["ticket"], "what": "done"}).status for _ in range(2)], [204, 409])
-    b("POST", "results", {"ticket": work.line()["ticket"], "what": "failed", "message": "no such street"})
+    b.must("POST", "results", {"ticket": work.line()["ticket"], "what": "failed", "message": "no such street"})
     job = work.line()
-    b("POST", "results", {"ticket": job["ticket"], "what": "again", "pause_ms": 0})
+    b.must("POST", "results", {"ticket": job["ticket"], "what": "again", "pause_ms": 0})
     job = work.line()
     same("again is another attempt", some(job["entry"], "message", "attempt"), ["three", 2])
-    b("POST", "results", {"ticket": ready["ticket"], "what": "done"})
-    b("POST", "results", {"ticket": job["ticket"], "what": "done"})
+    b.must("POST", "results", {"ticket": ready["ticket"], "what": "done"})
+    b.must("POST", "results", {"ticket": job["ticket"], "what": "done"})
     same("who wants no more ends with the last result", work.line(), {"type": "end", "error": None})
     aside = a("GET", "aside/mail").body["items"]
     same("what failed is aside", [some(e, "message", "error") for e in aside], [["two", "no such street"]])
@@ -173,7 +180,7 @@ def journals(a, b):
     ids = [n("POST", route, batch, {"Idempotency-Key": "k"}, **query).body["ids"]
            for n, route, query in ((a, "journal-batches/orders", {}), (b, "journals/orders", {"batch": True}))]
     same("a batch with a key is appended once", ids[0], ids[1])
-    a("POST", "journals/orders", "3", type="paid")
+    a.must("POST", "journals/orders", "3", type="paid")
     same("its entries come", [some(lines.line()["entry"], "type", "message") for _ in range(3)], [["made", "1"], ["", "2"], ["paid", "3"]])
     page = b("GET", "journals/orders", limit=2).body
     same("pages", [page["next"], [e["message"] for e in b("GET", "journals/orders", after=page["next"]).body["items"]]], [ids[0][1], ["3"]])
@@ -184,16 +191,16 @@ def journals(a, b):
     for result in ({"what": "again", "pause_ms": 1}, {"what": "done", "upto": ids[0][0]}, {"what": "done"}):
         job = work.line()
         seen.append("".join(e["message"] for e in job["entries"]))
-        b("POST", "results", {"ticket": job["ticket"], **result})
+        b.must("POST", "results", {"ticket": job["ticket"], **result})
     work.close()
-    a("POST", "journals/orders", "4")
+    a.must("POST", "journals/orders", "4")
     work = b("POST", "work/journals/orders", consumer="index")
     work.line()
     same("a consumer goes on where it was", seen + [work.line()["entries"][0]["message"]], ["12", "12", "23", "4"])
     work.close()
     same("its pending entry is shown and counted",
          [b("GET", "pending/orders", consumer="index").body["items"][0]["message"], b("GET", "cursors/orders", consumer="index").body["count"]], ["4", 1])
-    b("POST", "cursors/orders", consumer="index")
+    b.must("POST", "cursors/orders", consumer="index")
     same("a reset skips it", [some(c, "name", "count") for c in b("GET", "consumers/orders").body["items"]], [["index", 0]])
     check("the consumer is removed", eventually(lambda: b("DELETE", "consumers/orders", consumer="index").status == 204))
     end = b("GET", "index-feeds/orders").body["rebuild"]["position"]
@@ -204,8 +211,8 @@ def journals(a, b):
 
 def queue_entries(a, b):
     trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
-    a("PATCH", "queues/pay", {"paused": True, "result_ttl_ms": 3_600_000})
-    a("PUT", "queues/pay", {"attempts": 2})
+    a.must("PATCH", "queues/pay", {"paused": True, "result_ttl_ms": 3_600_000})
+    a.must("PUT", "queues/pay", {"attempts": 2})
     same("options leave the controls alone", some(b("GET", "queues/pay").body["controls"], "paused", "result_ttl_ms"), [True, 3_600_000])
     first, = a("POST", "queues/pay", b"\xff\x00", {"Traceparent": trace, "Tracestate": "a=1"}, binary=True, handler_timeout_ms=600_000).body["ids"]
     second, = a("POST", "queues/pay", "two", {"Idempotency-Key": "k", "Traceparent": "invalid", "Tracestate": "b=2"}).body["ids"]
@@ -218,13 +225,13 @@ def queue_entries(a, b):
     same("its key is released once", [n("DELETE", "queue-keys/pay", key="k").body["count"] for n in (a, b)], [1, 0])
     work = b("POST", "work/queues/pay")
     work.line()
-    a("PATCH", "queues/pay", {"paused": False})
+    a.must("PATCH", "queues/pay", {"paused": False})
     job = work.line()
     same("a delivery has the entry's options", some(job["entry"], "message", "binary", "traceparent", "handler_timeout_ms"), ["ff00", True, trace, 600_000])
     same("the queue shows its worker", a("GET", "queues/pay").body["workers"], [{"name": "b", "concurrency": 1, "active": 1, "stopping": 0}])
     delivery = {"id": first, "fence": job["entry"]["fence"]}
-    a("PUT", "progress/pay", "40%", **delivery)
-    a("PUT", "deliveries/pay", handler_timeout_ms=900_000, attempts=7, **delivery)
+    a.must("PUT", "progress/pay", "40%", **delivery)
+    a.must("PUT", "deliveries/pay", handler_timeout_ms=900_000, attempts=7, **delivery)
     same("a worker replaces its entry's options", some(b("GET", "entry/pay", id=first).body, "handler_timeout_ms", "attempts"), [900_000, 7])
     same("a wait that expires returns the current state", some(b("GET", "entry/pay", id=first, wait_ms=1).body, "state", "worker", "progress"),
          ["active", "b", "40%"])
@@ -234,7 +241,7 @@ def queue_entries(a, b):
     same("a completed delivery is fenced", [a("POST", "transactions", step).code, a("PUT", "progress/pay", "late", **delivery).code], ["lock_lost"] * 2)
     same("a transaction returns the IDs of its entries", [[e["id"] for e in b("GET", path).body["items"]] for path in ("entries/receipts", "journals/ledger")],
          some(done, "enqueued", "appended"))
-    b("POST", "results", {"ticket": job["ticket"], "what": "reject"})
+    b.must("POST", "results", {"ticket": job["ticket"], "what": "reject"})
     same("the transaction decides the result", some(b("GET", "entry/pay", id=first, wait_ms=30_000).body, "state", "result_hex"), ["completed", "fe"])
     work.close()
 
@@ -243,9 +250,9 @@ def talk(a, b):
     here, there, others = a("GET", "messages/hints"), b("GET", "messages/hints"), a("GET", "messages/hints", remote=True)
     for x in (here, there, others):
         x.line(beats=True)
-    a("POST", "messages/hints", b"\xfe")
+    a.must("POST", "messages/hints", b"\xfe")
     same("a message reaches listeners of all nodes", [some(x.line(), "sender", "body_hex") for x in (here, there)], [["a", "fe"]] * 2)
-    b("POST", "messages/hints", "far")
+    b.must("POST", "messages/hints", "far")
     same("or only those of the others", others.line()["body"], "far")
 
     work = b("POST", "work/questions/ping")
@@ -253,7 +260,7 @@ def talk(a, b):
 
     def reply():
         asked = work.line()
-        b("POST", "results", {"ticket": asked["ticket"], "what": "done", "message": asked["question"]["body"].upper()})
+        b.must("POST", "results", {"ticket": asked["ticket"], "what": "done", "message": asked["question"]["body"].upper()})
     threading.Thread(target=reply).start()
     same("a question is answered", [some(x, "node", "result") + [x["body"] == "HEY"] for x in a("POST", "questions/ping", "hey").body["items"]],
          [["a", "nobody", False], ["b", "answered", True], ["c", "nobody", False]])
@@ -261,7 +268,7 @@ def talk(a, b):
     cache = b("GET", "caches/pages")
     seen = [cache.line()]
     for options in ({"key": b"\xff"}, {"mark": "space"}, {}):
-        a("DELETE", "caches/pages", wait=True, **options)
+        a.must("DELETE", "caches/pages", wait=True, **options)
         seen.append(next(x for x in iter(cache.line, None) if x["type"] != "verified"))
     same("a cache is told what to forget", seen,
          [{"type": "reset"}, {"type": "invalidated", "key_hex": "ff"}, {"type": "invalidated", "mark": "space"}, {"type": "reset"}])
@@ -287,7 +294,7 @@ def jobs(a, b):
         job = work.line()
         if before:
             before()
-        b("POST", "results", {"ticket": job["ticket"], **result}) if result else work.close()
+        b.must("POST", "results", {"ticket": job["ticket"], **result}) if result else work.close()
         eventually(lambda: some(a("GET", "runs/leap", limit=1).body["items"][0], "fence")[0] == job["run"]["fence"] and last()[0])
         return job["run"]["params"]
 
@@ -304,9 +311,9 @@ def jobs(a, b):
 
 
 def the_cluster(nodes, a, b):
-    same("the check for rolling restarts has the command's keys", set(a("GET", "replaceable").body), {"replaceable", "may_fail", "why"})
-    same("status and members are the command's", [set(a("GET", "status").body), [m["name"] for m in a("GET", "members").body["items"]]],
-         [set(nodes.json("a", "status")), [m["name"] for m in nodes.json("a", "members")]])
+    same("the check for rolling restarts has the command's keys", set(a.with_quorum("GET", "replaceable").body), {"replaceable", "may_fail", "why"})
+    check("the status has the command's keys", eventually(lambda: set(a("GET", "status").body) == set(nodes.json("a", "status"))))
+    same("the members are the command's", [m["name"] for m in a("GET", "members").body["items"]], [m["name"] for m in nodes.json("a", "members")])
     same("the page's document", a("GET", "cluster").body["node"], "a")
     events = a("GET", "events", watch=True, after=a("GET", "events").body["items"][-1]["index"])
     made = b("POST", "tokens/web", {"role": "read", "names": ["shop."], "ends": "2199-01-01T00:00:00Z"}).body
@@ -322,9 +329,9 @@ def the_cluster(nodes, a, b):
     same("it takes no locks, which is safe to repeat", some(b("POST", "locks/busy").body, "code", "repeat"), ["passive", "safe"])
     same("its workers are sent elsewhere", [worker.line()["error"]["code"], b("POST", "work/jobs/r").code], ["passive"] * 2)
     same("and is activated", b("PATCH", "node", {"active": True}).body["state"], "active")
-    check("the lead is moved", eventually(lambda: a("PATCH", "cluster", {"leader": "b"}).status == 200, 30) and eventually(lambda: nodes.leader() == "b"))
+    check("the lead is moved", eventually(lambda: a("PATCH", "cluster", {"leader": "b"}).status == 200 and nodes.leader() == "b"))
     nodes.stop("c")
-    check("a member that is gone is removed", eventually(lambda: a("DELETE", "members/c").status == 204, 30))
+    check("a member that is gone is removed", eventually(lambda: a("DELETE", "members/c").status == 204))
     for change, name in (("tags_changed", "b"), ("left", "c")):
         check(f"the watch reports {change}", any([x["change"], x["member"]["name"]] == [change, name] for x in iter(members.line, None)))
     members.close()
@@ -367,28 +374,31 @@ def described(a):
 
 
 def main():
-    with tempfile.TemporaryDirectory() as folder:
-        nodes = cluster(folder)
+    with workspace() as folder:
+        nodes = cluster(folder, timers={} if TIMING else LONG_TIMERS)
         try:
             port, = free_ports(1)
             nodes.start("a", "--api", f"127.0.0.1:{port}")
             for name in "bc":
                 nodes.start(name)
-            nodes.wait(3, seconds="60s")
-            check("the cluster has its level", eventually(lambda: all(nodes.json(n, "status")["level"] >= 6 for n in "abc"), 30))
+            nodes.wait(3)
+            nodes.all_ready()
+            check("the cluster has its level", eventually(lambda: all(nodes.json(n, "status")["level"] >= 6 for n in "abc")))
             a, b = (door(nodes.folder / n / "api.sock") for n in "ab")
+            if TIMING:
+                return renewal(a)
             for part in (locks, elections, values, queues, journals, queue_entries, talk, jobs, batches,
                          history_routes.existence, history_routes.views, instance_routes.caches):
                 part(a, b)
             session_routes.check_all(a, b, port)
             for part in (history_routes.attempts, instance_routes.reports):
-                part(a, b, lambda *words: subprocess.run([COTERIE, "--node", nodes.folder / "b", *words], capture_output=True, text=True).stdout)
+                part(a, b, lambda *words: nodes.must("b", *words))
             the_cluster(nodes, a, b)
             described(a)
         finally:
             nodes.end()
-    finish()
 
 
 if __name__ == "__main__":
     main()
+    finish()

@@ -6,16 +6,15 @@ import pathlib
 import shutil
 import signal
 import subprocess
-import tempfile
 
 from api import door
 from background import background
-from nodes import COTERIE, check, cluster, eventually, finish, same
+from nodes import COTERIE, check, cluster, eventually, finish, same, workspace
 from session_routes import session
 
 
 def fence_of(c, name):
-    return int(c.run(name, "lock", "exec", "deploy", "--", "sh", "-c", "echo $COTERIE_FENCE")[1] or 0)
+    return int(eventually(lambda: c.run(name, "lock", "exec", "deploy", "--", "sh", "-c", "echo $COTERIE_FENCE")[1]))
 
 
 def messages(c, name):
@@ -31,7 +30,7 @@ def found(c, name, *how):
         return
     c.seeds = at
     c.start(name)
-    check("its node is a cluster by itself", c.wait(1, name) == [0], c.run(name, "status"))
+    check("its node is a cluster by itself", c.wait(1, name))
 
 
 def restore(c: cluster, home: str, snapshot: bytes) -> int:
@@ -45,8 +44,8 @@ def overlapping(c: cluster) -> None:
     folder.mkdir()
     file = folder / "nightly"
     c.signal("c", signal.SIGSTOP)
-    backups = [background(c, "c", "--timeout", "60s", "cluster", "snapshot", str(file)) for _ in range(3)]
-    check("each backup has its own temporary file", eventually(lambda: len(list(folder.iterdir())) == 3, 30), list(folder.iterdir()))
+    backups = [background(c, "c", "cluster", "snapshot", str(file)) for _ in range(3)]
+    check("each backup has its own temporary file", eventually(lambda: len(list(folder.iterdir())) == 3))
     same("an interrupted backup removes its file", (backups.pop().end(), len(list(folder.iterdir()))), (143, 2))
     c.signal("c", signal.SIGCONT)
     same("one of two overlapping backups succeeds", sorted(b.process.wait(90) for b in backups), [0, 1])
@@ -56,7 +55,7 @@ def overlapping(c: cluster) -> None:
 
 
 def piped(c: cluster) -> None:
-    command = c.command("a", "--timeout", "60s", "cluster", "snapshot", "-")
+    command = c.command("a", "cluster", "snapshot", "-")
     done = subprocess.run(command, capture_output=True, cwd=c.folder, timeout=90)
     same("- writes to standard output", (done.returncode, (c.folder / "-").exists(), restore(c, "from-pipe", done.stdout)), (0, False, 0))
     reader, writer = os.pipe()
@@ -70,18 +69,19 @@ def piped(c: cluster) -> None:
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="coterie-backup-") as folder:
+    with workspace("coterie-backup-") as folder:
         home = pathlib.Path(folder) / "old"
         home.mkdir()
         old = cluster(home)
-        for n in "abc":
+        for n in "ab":
             old.start(n)
+        old.start("c", "--session-ttl", "2s")  # It takes the lock, and a new cluster waits for the old holder's session to expire.
         try:
             old.wait(3)
             said = [f"m{i}" for i in range(20)]
             for m in said:
-                old.run("a", "journal", "append", "orders", "t", m)
-            old.run("b", "job", "add", "nightly", "--every", "10m", "--runner", "nobody")
+                old.must("a", "journal", "append", "orders", "t", m)
+            old.must("b", "job", "add", "nightly", "--every", "10m", "--runner", "nobody")
             fence = fence_of(old, "c")
             old_id = old.json("a", "status")["cluster_id"]
             client = session(door(home / "a" / "api.sock"))
@@ -91,7 +91,7 @@ def main():
             check("for its user alone", file.stat().st_mode & 0o777 == 0o600, oct(file.stat().st_mode))
             status, _, err = old.run("b", "cluster", "snapshot", str(file))
             check("a file that is there stays as it is", status == 1 and "already exists" in err, (status, err))
-            old.run("a", "journal", "append", "orders", "t", "after the snapshot")
+            old.must("a", "journal", "append", "orders", "t", "after the snapshot")
             overlapping(old)
             piped(old)
 
@@ -116,8 +116,8 @@ def main():
                 check("client sessions are revoked", client.renew(door(new_home / "x" / "api.sock")).code == "session_ended")
                 check("it has an id of its own", new.json("x", "status")["cluster_id"] != old_id)
                 new.start("y")
-                check("others join", new.wait(2) == [0, 0], new.run("y", "status"))
-                check("and have the journal", eventually(lambda: messages(new, "y") == said), messages(new, "y"))
+                check("others join", new.wait(2))
+                check("and have the journal", eventually(lambda: messages(new, "y") == said))
             finally:
                 new.end()
             check("the old cluster went on", messages(old, "a") == said + ["after the snapshot"], messages(old, "a"))
@@ -125,7 +125,8 @@ def main():
             # Two of three are lost for good.
             status, _, err = old.run("c", "cluster", "recover", "--from", str(home / "c"), "--data", folder + "/z", "--name", "z", "--bind", at)
             check("a running node's directory is not taken", status == 1 and "another" in err, (status, err))
-            last = fence_of(old, "b")
+            last = fence_of(old, "c")
+            eventually(lambda: len(messages(old, "c")) > len(said))
             for n in "ab":
                 old.kill(n)
                 shutil.rmtree(home / n)

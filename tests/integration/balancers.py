@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Three web hosts behind HAProxy and nginx, as docs/how-to/load-balancers.md has it: users see no error while hosts go and come back.
 
-usage: COTERIE=path/to/coterie WEB_HOST=path/to/example_web_host balancers.py [FOLDER TO KEEP THE LOGS IN]
+usage: COTERIE=path/to/coterie WEB_HOST=path/to/example_web_host balancers.py
 The balancers run with the configurations beside the example; for failover, only their addresses are filled in. Those that
 are not installed are unpacked into the test's own folder.
 """
@@ -13,17 +13,15 @@ import os
 import pathlib
 import random
 import re
-import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import threading
 import time
 
 from balancer_rules import check_retries, check_routing, mock_instances
-from nodes import COTERIE, check, eventually, finish, same
+from nodes import COTERIE, check, eventually, finish, same, workspace
 from proxies import find_balancers
 
 EXAMPLES = pathlib.Path(__file__).resolve().parents[2] / "docs/examples"
@@ -94,9 +92,6 @@ class site:
     def command(self, name, *words):
         done = subprocess.run([COTERIE, "--node", str(self.folder / name / "control.sock"), *words], capture_output=True, text=True, timeout=60)
         return check(f"{name}: {words[0]}", done.returncode == 0, done.stderr)
-
-    def last_words(self):
-        return {name: (self.folder / f"{name}.log").read_text(errors="replace")[-300:] for name in self.processes}
 
     def end(self):
         for p in self.processes.values():
@@ -178,13 +173,12 @@ def told(what, requests):
     return failed
 
 
-def stay_on_hosts(s, users):
+def stay_on_hosts(users):
     """Waits until the last 50 requests of every session have all reached its own host.
 
     A fixed period would not do: after one slow response on a busy machine, a balancer rightly avoids that host for a second.
     """
-    sticky = eventually(lambda: all(u.streak >= 50 for u in users), 30)
-    check("sessions stay on their hosts", sticky, ([(u.balancer, u.host, u.streak) for u in users], s.last_words()))
+    check("sessions stay on their hosts", eventually(lambda: [u.streak for u in users], lambda streaks: min(streaks) >= 50))
 
 
 def passivate_each(s):
@@ -193,14 +187,14 @@ def passivate_each(s):
         status = s.haproxy_has(name)[0]
         check(f"{name}: haproxy has it as down", status.startswith("DOWN"), status)
         s.command(name, "activate")
-        check(f"{name}: is back", eventually(lambda: s.is_back(name)), s.haproxy_has(name))
+        check(f"{name}: is back", eventually(lambda: s.is_back(name)))
 
 
 def restart(s):
     s.processes["b"].terminate()
     check("b ends in order", s.processes["b"].wait(30) == 0, s.processes["b"].returncode)
     s.start("b")
-    check("b is back after its restart", eventually(lambda: s.is_back("b"), 20), s.haproxy_has("b"))
+    check("b is back after its restart", eventually(lambda: s.is_back("b")))
 
 
 def lose(s, name, what):
@@ -220,13 +214,13 @@ def kill(s):
     lose(s, "c", signal.SIGKILL)
     s.processes["c"].wait()
     s.start("c")
-    check("c is back after its death", eventually(lambda: s.is_back("c"), 20), s.haproxy_has("c"))
+    check("c is back after its death", eventually(lambda: s.is_back("c")))
 
 
 def freeze(s):
     lose(s, "a", signal.SIGSTOP)
     s.processes["a"].send_signal(signal.SIGCONT)
-    check("a is back after its pause", eventually(lambda: s.is_back("a"), 20), s.haproxy_has("a"))
+    check("a is back after its pause", eventually(lambda: s.is_back("a")))
 
 
 def judge(what, balancer, requests):
@@ -259,22 +253,22 @@ def stale_reads(s):
         return ask(HOSTS["a"], 8080, method=method, headers={"Cookie": f"session={'0' * 32}; count={seen}"}, timeout=PATIENCE)
 
     same("a new session counts from 1", visit(0, "POST"), (200, "1\n"))
-    check("a host that is up to date corrects a wrong cookie", eventually(lambda: visit(2) == (200, "1\n"), 20), visit(2))
+    check("a host that is up to date corrects a wrong cookie", eventually(lambda: visit(2) == (200, "1\n")))
     for name in "bc":
         s.processes[name].kill()
         s.processes[name].wait()
     refusal = 503, "this host is out of date\n"
-    check("a host that cannot catch up refuses a stale read", eventually(lambda: visit(2) == refusal, 20), visit(2))
+    check("a host that cannot catch up refuses a stale read", eventually(lambda: visit(2) == refusal))
     same("it still serves a user who has seen nothing newer", visit(1), (200, "1\n"))
 
 
 def rules(installed):
     """Long timeouts keep a busy machine from causing a failover, so these checks can be exact."""
-    with tempfile.TemporaryDirectory() as folder, mock_instances((host, 8080) for host in HOSTS.values()) as attempts:
+    with workspace() as folder, mock_instances((host, 8080) for host in HOSTS.values()) as attempts:
         s = site(folder)
         try:
             s.start_balancers(*installed, long_timeouts=True)
-            check("the balancers start", eventually(lambda: all(ask(b, PORT)[0] == 200 for b in BALANCERS.values()), 30), s.last_words())
+            check("the balancers start", eventually(lambda: all(ask(b, PORT)[0] == 200 for b in BALANCERS.values())))
             for balancer, address in BALANCERS.items():
                 check_routing(balancer, (address, PORT), HOSTS)
                 check_retries(balancer, (address, PORT), attempts)
@@ -283,19 +277,18 @@ def rules(installed):
 
 
 def failover(installed):
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         s, stop, done, phases = site(folder), threading.Event(), [], []
         users = [user(balancer, host, done, stop) for balancer in BALANCERS for host in 2 * list(HOSTS)]
         try:
             s.start_balancers(*installed)
             for name in HOSTS:
                 s.start(name)
-            if not check("all hosts are ready", eventually(lambda: all(s.is_back(n) for n in HOSTS), 30), s.last_words()):
-                finish()
+            check("all hosts are ready", eventually(lambda: all(s.is_back(n) for n in HOSTS)))
             for u in users:
                 u.start()
             phases.append((time.monotonic(), "usual"))
-            stay_on_hosts(s, users)
+            stay_on_hosts(users)
             for what, act in {"maintenance": passivate_each, "restart": restart, "killed": kill, "frozen": freeze}.items():
                 phases.append((time.monotonic(), what))
                 act(s)
@@ -314,8 +307,6 @@ def failover(installed):
         finally:
             stop.set()
             s.end()
-            for kept in sys.argv[1:]:
-                shutil.copytree(folder, kept, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.sock"))
 
 
 def main():

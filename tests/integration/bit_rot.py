@@ -7,10 +7,9 @@ import os
 import pathlib
 import random
 import shutil
-import tempfile
 import time
 
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, workspace
 
 ENTRIES = 300
 
@@ -48,10 +47,11 @@ def any_byte(folder, draw, old, written):
         c.start("x")
         c.wait(1)
         for m in ("one more", "the last"):
-            c.run("x", "journal", "append", "orders", "t", m)
+            c.must("x", "journal", "append", "orders", "t", m)
         before = written + ["one more", "the last"]
         check("it has all", messages(c, "x") == before, len(messages(c, "x")))
-        time.sleep(2.5)  # the last record is known to be durable after a second
+        for _ in range(25):  # The node marks the last record as durable after a second. A pause uses up only one of these steps.
+            time.sleep(0.1)
         c.kill("x")
         (folder / "x").rename(folder / "was")
         files = sorted(f for f in (folder / "was").rglob("*") if f.is_file() and f.stat().st_size and f.name != "reserve")
@@ -63,10 +63,11 @@ def any_byte(folder, draw, old, written):
             file = draw.choice(files).relative_to(folder / "was")
             byte = draw.randrange((folder / "was" / file).stat().st_size)
             flip(folder / "x" / file, byte)
+            print(f"flipped byte {byte} of {file}", flush=True)
             c.start("x")
             said = lambda: (folder / "x.log").read_text()
             seen = eventually(lambda: (c.nodes["x"].poll() is not None and "refused") or ("the node's data is damaged" in said() and "damaged")
-                              or (messages(c, "x") == before and "as before"), 30)
+                              or (messages(c, "x") == before and "as before"))
             if seen == "refused" and not any(remedy in said() for remedy in ("start the node again", "start again", "--rejoin")):
                 seen = False
             outcomes[seen] = outcomes.get(seen, 0) + 1
@@ -80,20 +81,20 @@ def any_byte(folder, draw, old, written):
 
 def main():
     draw = random.Random(7)
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         c = cluster(folder)
         try:
             for n in "abc":
                 c.start(n)
-            check("three nodes are ready", all(s == 0 for s in c.wait(3)))
+            check("three nodes are ready", c.wait(3))
             written = [f"{i} " + "".join(draw.choices("0123456789abcdef", k=2_000)) for i in range(ENTRIES)]
             text = "".join(m + "\n" for m in written)
-            check("entries are appended", eventually(lambda: c.run("a", "journal", "append", "orders", "t", "-", text=text)[0] == 0, 20))
+            c.must("a", "journal", "append", "orders", "t", "-", text=text)
             # One that joins gets the state as a whole, and so has it in tables.
             c.start("d")
-            check("one that joins has them", eventually(lambda: messages(c, "d") == written, 40), len(messages(c, "d")))
+            check("one that joins has them", eventually(lambda: messages(c, "d") == written))
             # Until then it answers, but its next start would drop what it has, and get the state anew.
-            check("and a place in the cluster", c.wait(4, "d", "40s") == [0], c.run("d", "status"))
+            check("and a place in the cluster", c.wait(4, "d"))
             home = pathlib.Path(folder) / "d"
             was = identity(c, "d")
             c.stop("d")
@@ -103,26 +104,23 @@ def main():
 
             c.start("d")
             # Whoever reads it there ends the node.
-            def met():
-                c.run("d", "journal", "peek", "orders", "--max", "1000")
-                return c.nodes["d"].poll() is not None
-            check("it ends when it meets the damage", eventually(met, 30))
+            check("it ends when it meets the damage", eventually(lambda: not messages(c, "d") and c.nodes["d"].poll() is not None))
             check("with status 1", c.nodes["d"].poll() == 1, c.nodes["d"].poll())
             check("and a note for the next start", (home / "suspect").exists())
-            c.run("a", "journal", "append", "orders", "t", "meanwhile")
+            c.must("a", "journal", "append", "orders", "t", "meanwhile")
             written.append("meanwhile")
 
             c.start("d")
-            check("the next start is healed", eventually(lambda: messages(c, "d") == written, 40), len(messages(c, "d")))
-            log = (pathlib.Path(folder) / "d.log").read_text()
+            check("the next start is healed", eventually(lambda: messages(c, "d") == written))
+            log = eventually((c.folder / "d.log").read_text, lambda text: "healed: " in text)
             check("and says so", "the node's data is damaged (Corruption" in log and "healed: received a snapshot" in log, log[-2_000:])
             check("it is who it was", was and identity(c, "d") == was, identity(c, "d"))
-            check("the note is gone", not (home / "suspect").exists())
-            check("it writes", eventually(lambda: c.run("d", "journal", "append", "orders", "t", "after")[0] == 0, 20))
+            check("the note is gone", eventually(lambda: not (home / "suspect").exists()))
+            check("it writes", eventually(lambda: c.run("d", "journal", "append", "orders", "t", "after")[0] == 0))
             written.append("after")
             c.stop("d")
             c.start("d")
-            check("and starts again as any other", eventually(lambda: messages(c, "d") == written, 40), len(messages(c, "d")))
+            check("and starts again as any other", eventually(lambda: messages(c, "d") == written))
 
             # A voter, and of its log what it acknowledged.
             home = pathlib.Path(folder) / "c"
@@ -130,12 +128,13 @@ def main():
             c.stop("c")
             segment, at = next((f, at) for f in (home / "db" / "wal").glob("*.log") if (at := f.read_bytes().find(written[200].encode())) > 0)
             flip(segment, at + 50)
-            c.run("a", "journal", "append", "orders", "t", "later")
+            c.must("a", "journal", "append", "orders", "t", "later")
             written.append("later")
             for time in ("a start that misses a record of its log is healed", "and not again"):
                 c.start("c")
-                check(time, eventually(lambda: messages(c, "c") == written, 40), len(messages(c, "c")))
+                check(time, eventually(lambda: messages(c, "c") == written))
                 check("it is still the same", was and identity(c, "c") == was, identity(c, "c"))
+                c.all_ready("c")
                 c.stop("c")
             log = (pathlib.Path(folder) / "c.log").read_text()
             check("and has said so once", log.count("the node's data is damaged (") == log.count("healed: received a snapshot") == 1, log[-2_000:])

@@ -11,12 +11,11 @@ import json
 import pathlib
 import re
 import secrets
-import tempfile
 import threading
 import time
 
 from api import over_socket
-from nodes import check, cluster, eventually, finish, same
+from nodes import check, cluster, eventually, finish, same, workspace
 
 NODES, CLIENTS = "abc", 24
 MIN_SESSIONS = 3 * 1200  # Each node must see more names than its smaller tables hold: 1,000 queues and 1,024 caches.
@@ -62,11 +61,7 @@ class Client:
                 yield
 
     def next_delivery(self):
-        for _ in range(60):
-            if work := self.call("POST", "session/poll", {"after": 0, "known": [], "wait_ms": 1000}, self.session)["work"]:
-                return work[0]["ticket"]
-            time.sleep(0.1)
-        raise Refused("no work was delivered")
+        return eventually(lambda: self.call("POST", "session/poll", {"after": 0, "known": [], "wait_ms": 1000}, self.session)["work"])[0]["ticket"]
 
     def use_keys(self, name):
         with self.stream("GET", f"values?prefix={name}/&watch=true"):
@@ -193,20 +188,20 @@ def main():
     parser.add_argument("--minutes", type=float, default=10)
     parser.add_argument("--sessions", type=int, default=MIN_SESSIONS, help="continue until this many sessions have run")
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         nodes = cluster(folder)
         try:
             for name in NODES:
                 nodes.start(name)
-            check("the cluster is ready", nodes.wait(3, seconds="60s") == [0] * 3 and nodes.all_ready())
-            check("it has its level", eventually(lambda: all(nodes.json(name, "status")["level"] >= 7 for name in NODES), 60))
+            check("the cluster is ready", nodes.wait(3) and nodes.all_ready())
+            check("it has its level", eventually(lambda: all(nodes.json(name, "status")["level"] >= 7 for name in NODES)))
             fill_buffers(nodes)
             refusals, samples = churn(nodes, options.minutes * 60, options.sessions)
             if same("nothing is refused", refusals[:3], []):
                 check_memory(samples)
                 client = Client(nodes.folder / "a" / "api.sock")
-                check("nothing is left behind", eventually(lambda: not leftovers(client), 60), leftovers(client))
-                check("no cache stays registered", eventually(lambda: not any(nodes.json(name, "cache", "list") for name in NODES), 60))
+                check("nothing is left behind", eventually(lambda: not leftovers(client)))
+                check("no cache stays registered", eventually(lambda: not any(nodes.json(name, "cache", "list") for name in NODES)))
         finally:
             nodes.end()
     finish()

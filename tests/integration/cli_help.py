@@ -7,9 +7,8 @@ import pathlib
 import shutil
 import subprocess
 import sys
-import tempfile
 
-from nodes import COTERIE, check, cluster, finish, same, skip
+from nodes import COTERIE, TIMEOUT, check, cluster, eventually, finish, same, skip, workspace
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools/packaging"))
 from command_help import Command, output, parse  # noqa: E402
@@ -64,7 +63,8 @@ def completed(c: cluster) -> None:
         "run --log=d": ["--log=debug"], "run --config ": [], "--node ": ["a"], "--node a cluster transfer ": ["a"], "why a ": [],
         f"--node {c.folder}/nobody why ": [],
     }.items():
-        same(f"'{words}' is completed", completions(*words.split(" ")), expected)
+        # Completion gives the node only 500 ms to name its members.
+        check(f"'{words}' is completed", eventually(lambda: completions(*words.split(" ")) == expected))
     (c.folder / "bin").mkdir()
     (c.folder / "bin/coterie").symlink_to(os.path.abspath(COTERIE))
     environment = {**os.environ, "PATH": f"{c.folder / 'bin'}:{os.environ['PATH']}", "HOME": str(c.folder)}
@@ -73,18 +73,20 @@ def completed(c: cluster) -> None:
             skip(f"completion in {shell}", "it is not installed")
             continue
         for words, expected in {"kv pu": "put", "run --seed": "--seeds", "--node a why ": "a"}.items():
-            done = subprocess.run([shell, "-c", script, shell, *words.split(" ")], env=environment, capture_output=True, text=True, timeout=60)
-            same(f"{shell} completes '{words}'", (done.stdout.split(), done.stderr), ([expected], ""))
+            command = [shell, "-c", script, shell, *words.split(" ")]
+            done = eventually(lambda: subprocess.run(command, env=environment, capture_output=True, text=True, timeout=TIMEOUT),
+                              lambda done: done.stdout.split() == [expected])
+            same(f"{shell} completes '{words}'", done.stderr, "")
 
 
-with tempfile.TemporaryDirectory(prefix="coterie-help-") as folder:
+with workspace("coterie-help-") as folder:
     node = cluster(folder, "a")
     try:
         node.start("a", "--bootstrap", "single")
         help_pages()
-        if check("the node is ready", node.all_ready("a", 60)):
-            mistakes()
-            completed(node)
+        check("the node is ready", node.all_ready("a"))
+        mistakes()
+        completed(node)
     finally:
         node.end()
 finish()

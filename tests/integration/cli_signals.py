@@ -6,9 +6,8 @@ import pathlib
 import signal
 import subprocess
 import sys
-import tempfile
 
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, workspace
 
 # After SIGTERM the handler outlives its wrapper, and works for a moment longer.
 HANDLER = """
@@ -32,12 +31,12 @@ def wrapped(mark):
 
 
 def has_started(mark):
-    return eventually(lambda: mark.exists() and mark.read_text() == "started", 60)
+    return eventually(lambda: mark.exists() and mark.read_text() == "started")
 
 
 def wrappers(c):
-    c.run("a", "queue", "add", "work", "t", "m")
-    c.run("a", "journal", "append", "work", "t", "m")
+    c.must("a", "queue", "add", "work", "t", "m")
+    c.must("a", "journal", "append", "work", "t", "m")
     for words in ["queue work work", "journal process work", "lock exec work", "lead workers"]:
         mark = c.folder / words
         process = c.nodes[words] = subprocess.Popen(c.command("a", *words.split(), "--", *wrapped(mark)))
@@ -45,20 +44,20 @@ def wrappers(c):
         process.terminate()
         got = process.wait(60), mark.read_text()
         check(f"{words} waits for the wrapped program", got == (143, "finished"), got)
-    c.run("a", "job", "add", "slow", "--every", "1h", "--runner", "wrapped")
-    c.run("a", "job", "run", "slow")
+    c.must("a", "job", "add", "slow", "--every", "1h", "--runner", "wrapped")
+    c.must("a", "job", "run", "slow")
     has_started(c.folder / "job")
-    c.run("a", "job", "cancel", "slow")
-    check("so does a runner", eventually(lambda: (c.folder / "job").read_text() == "finished", 30))
+    c.must("a", "job", "cancel", "slow")
+    check("so does a runner", eventually(lambda: (c.folder / "job").read_text() == "finished"))
 
 
 def second_signal(c):
     mark = c.folder / "interrupted"
-    c.run("a", "journal", "append", "other", "t", "m")
+    c.must("a", "journal", "append", "other", "t", "m")
     process = c.nodes["consumer"] = subprocess.Popen(c.command("a", "journal", "process", "other", "--", *wrapped(mark)))
     has_started(mark)
     process.terminate()
-    eventually(lambda: mark.read_text() == "orphaned", 60)
+    eventually(lambda: mark.read_text() == "orphaned")
     process.send_signal(signal.SIGINT)
     process.wait(60)
     check("journal process keeps waiting after a further signal", mark.read_text() == "finished", mark.read_text())
@@ -71,23 +70,23 @@ def reload(c):
     lead("first")
     has_started(c.folder / "first")
     lead("second")
-    check("the second candidate waits", eventually(lambda: "1 waiting" in c.run("a", "leader", "indexer")[1], 60))
+    check("the second candidate waits", eventually(lambda: "1 waiting" in c.run("a", "leader", "indexer")[1]))
     c.signal("second", signal.SIGHUP)
     c.stop("first")
     check("it survives SIGHUP, and leads next", c.nodes["second"].poll() is None and has_started(c.folder / "second"))
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="coterie-signals-") as folder:
+    with workspace("coterie-signals-") as folder:
         config = pathlib.Path(folder) / "node.toml"
         config.write_text(f'[runner.wrapped]\ngrace = "30s"\ncommand = {json.dumps(wrapped(config.with_name("job")))}\n')
         c = cluster(folder, "a", config)
         try:
-            c.start("a", "--bootstrap", "single", "--session-ttl", "60s")
-            if check("the node is ready", c.all_ready("a", 60)):
-                wrappers(c)
-                second_signal(c)
-                reload(c)
+            c.start("a", "--bootstrap", "single")
+            check("the node is ready", c.all_ready("a"))
+            wrappers(c)
+            second_signal(c)
+            reload(c)
         finally:
             c.end()
     finish()

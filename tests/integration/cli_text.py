@@ -7,9 +7,8 @@ import os
 import pathlib
 import pty
 import subprocess
-import tempfile
 
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, workspace
 
 HOSTILE, SHOWN = "x\x1b[2J\x9by", r"x\x1b[2J\x9by"
 
@@ -18,7 +17,7 @@ def numbers(c):
     for typed, value in [("010", 10), ("08", 8), ("-010", -10), ("+7", 7), ("0x10", 16), (str(-2**63), -2**63)]:
         got = c.run("a", "kv", "add", f"n{typed}", "--", typed)
         check(f"{typed} adds {value}", got[1] == f"{value}\n", got)
-    c.run("a", "kv", "step", "--add", "007", "010")
+    c.must("a", "kv", "step", "--add", "007", "010")
     check("a transaction reads its amount as decimal, and its key as text", c.run("a", "kv", "get", "007")[1] == "10")
     for words in ["kv add k 99999999999999999999", f"kv add k {2**63}", "kv step --add k 99999999999999999999",
                   "kv put k v --if-revision=-1", "lock break l 99999999999999999999"]:
@@ -29,7 +28,7 @@ def numbers(c):
 
 def imports(c):
     def run(*words, **how):
-        done = subprocess.run(c.command("a", "--timeout", "60s", *words), capture_output=True, timeout=120, **how)
+        done = subprocess.run(c.command("a", *words), capture_output=True, timeout=120, **how)
         return done.returncode, done.stdout.decode(), done.stderr.decode()
 
     file = c.folder / "names"
@@ -43,7 +42,7 @@ def imports(c):
         got = run(*add.split(), "names", "t", "-", stdin=folder)
         check(f"{add} reports a read error", got[0] == 1 and "cannot read" in got[2], got)
     for name, saved, lines in [("cr", b"a\rb\r", ["a", "b"]), ("wide", "a\rb".encode("utf-16"), ["a", "b"]), ("lf", b"a\rb\nc\r\n", ["a\rb", "c"])]:
-        run("journal", "append", name, "t", "-", input=saved)
+        run("journal", "append", name, "t", "-", input=saved, check=True)
         got = [e["message"] for e in c.json("a", "journal", "peek", name)]
         check(f"{saved} has the lines {lines}", got == lines, got)
     check("empty queue entries are reported", "2 in all" in run("queue", "add", "gaps", "t", "-", input=b"a\n\n\nb\n")[2])
@@ -67,10 +66,10 @@ def on_terminal(c, *words):
 
 
 def terminals(c):
-    c.run("a", "kv", "put", "text", HOSTILE)
-    c.run("a", "job", "add", "loud", "--every", "1h", "--runner", "echo")
-    c.run("a", "job", "run", "loud")
-    check("the job runs", eventually(lambda: "success" in c.run("a", "job", "history", "loud")[1], 60))
+    c.must("a", "kv", "put", "text", HOSTILE)
+    c.must("a", "job", "add", "loud", "--every", "1h", "--runner", "echo")
+    c.must("a", "job", "run", "loud")
+    check("the job runs", eventually(lambda: "success" in c.run("a", "job", "history", "loud")[1]))
     for words in ["members", "job history loud", "job log loud", "events", "kv get text", "kv list --values", f"job {HOSTILE}"]:
         seen = on_terminal(c, *words.split())
         check(f"{words!r} escapes control characters", SHOWN in seen and "\x1b" not in seen, repr(seen[-200:]))
@@ -85,9 +84,9 @@ def restored_tokens(c):
         return c.json("a", "cluster", *how, "--data", str(c.folder / target), "--name", "x", "--bind", "127.0.0.1:1")["warning"] or ""
 
     before, after = str(c.folder / "before"), str(c.folder / "after")
-    c.run("a", "cluster", "snapshot", before)
-    c.run("a", "token", "add", "leaked", "--role", "operate")
-    c.run("a", "cluster", "snapshot", after)
+    c.must("a", "cluster", "snapshot", before)
+    c.must("a", "token", "add", "leaked", "--role", "operate")
+    c.must("a", "cluster", "snapshot", after)
     c.stop("a")
     check("a restore without tokens has no warning", warning(["restore", before], "x") == "")
     check("a restore names its tokens", "leaked" in warning(["restore", after], "y"))
@@ -95,15 +94,15 @@ def restored_tokens(c):
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="coterie-text-") as folder:
+    with workspace("coterie-text-") as folder:
         config = pathlib.Path(folder) / "node.toml"
         config.write_text(f'[runner.echo]\ncommand = ["/bin/echo", {json.dumps(HOSTILE)}]\n')
         c = cluster(folder, "a", config)
         try:
             c.start("a", "--bootstrap", "single", "--tag", f"note={HOSTILE}")
-            if check("the node is ready", c.all_ready("a", 60)):
-                for part in [numbers, imports, terminals, restored_tokens]:
-                    part(c)
+            check("the node is ready", c.all_ready("a"))
+            for part in [numbers, imports, terminals, restored_tokens]:
+                part(c)
         finally:
             c.end()
     finish()

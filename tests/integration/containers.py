@@ -10,11 +10,10 @@ import pathlib
 import shutil
 import subprocess
 import sys
-import tempfile
 import time
 import urllib.request
 
-from nodes import COTERIE, check, cluster, eventually, finish
+from nodes import COTERIE, TIMING, check, cluster, eventually, finish, workspace
 from ports import free_ports
 
 OTHER_CLOCKS = ["unshare", "--time", "--monotonic", "{}", "--boottime", "{}", "--fork"]
@@ -33,7 +32,7 @@ class alone(cluster):
 
     def begin(self, *options):
         self.start("a", "--bootstrap", "single", *options)
-        return eventually(lambda: self.nodes["a"].poll() is not None or self.run("a", "status", "--ready")[0] == 0, 30) and self.nodes["a"].poll() is None
+        return eventually(lambda: self.nodes["a"].poll() is not None or self.run("a", "status", "--ready")[0] == 0) and self.nodes["a"].poll() is None
 
     def log(self):
         return (self.folder / "a.log").read_text()
@@ -42,12 +41,12 @@ class alone(cluster):
 def time_namespaces(folder):
     c = alone(folder)
     try:
-        check("a node", c.begin("--session-ttl", "5s"), c.log())
+        check("a node", c.begin("--session-ttl", "2s"), c.log())
         behind = -min(1000, int(time.monotonic()) - 1)  # no clock begins before zero
         holders = {}
         for ahead in (behind, 1000):  # Each command outlasts the TTL, so it depends on renewals.
             enter = [word.format(ahead) for word in OTHER_CLOCKS]
-            holders[ahead] = subprocess.Popen([*enter, *c.command("a", "lock", "exec", f"l{ahead}", "--", "sleep", "6")], stderr=subprocess.PIPE, text=True)
+            holders[ahead] = subprocess.Popen([*enter, *c.command("a", "lock", "exec", f"l{ahead}", "--", "sleep", "2.5")], stderr=subprocess.PIPE, text=True)
         for ahead, holder in holders.items():
             said = holder.communicate(timeout=60)[1]
             check(f"a lock is held where clocks are {ahead} s off", holder.returncode == 0, (holder.returncode, said))
@@ -55,7 +54,7 @@ def time_namespaces(folder):
         enter = [word.format(behind) for word in OTHER_CLOCKS]
         work = subprocess.Popen([*enter, *c.command("a", "lock", "exec", "l", "--", "sh", "-c", f"touch {begun}; exec sleep 50")],
                                 stderr=subprocess.PIPE, text=True)
-        check("another one", eventually(begun.exists, 20))
+        check("another one", eventually(begun.exists))
         c.kill("a")
         since = time.monotonic()
         said = work.communicate(timeout=60)[1]
@@ -74,7 +73,7 @@ def a_disk(folder):
     socket = f"/proc/{c.nodes['a'].pid}/root{folder}/a/control.sock"
     try:
         check("a disk of its own is a node's directory", eventually(
-            lambda: subprocess.run([COTERIE, "--node", socket, "status", "--ready"], check=False).returncode == 0, 30), c.log())
+            lambda: subprocess.run([COTERIE, "--node", socket, "status", "--ready"], check=False).returncode == 0))
     finally:
         c.end()
 
@@ -90,8 +89,10 @@ def read_only_tmp(folder):
         def lives():
             with contextlib.suppress(OSError):
                 return urllib.request.urlopen(f"http://127.0.0.1:{http}/health/live", timeout=10).status == 200
-        check("a node runs where /tmp is read-only", eventually(lives, 20), (folder / "log").read_text())
-        node.terminate()
+        try:
+            check("a node runs where /tmp is read-only", eventually(lives))
+        finally:
+            node.terminate()
 
 
 def settings_for_all(folder):
@@ -115,7 +116,7 @@ def settings_for_all(folder):
     try:
         for n in "ab":
             pair.start(n, "--key", str(folder / "key"))
-        check("nodes connect where other programs may not speak TLS 1.3", pair.wait(2) == [0, 0], pair.run("a", "status"))
+        check("nodes connect where other programs may not speak TLS 1.3", pair.wait(2))
     finally:
         pair.end()
 
@@ -124,12 +125,10 @@ def main():
     if os.geteuid() != 0 or not shutil.which("unshare") or subprocess.run(["unshare", "--time", "--mount", "--fork", "true"], check=False).returncode:
         print("it needs root and namespaces")
         sys.exit(77)
-    with tempfile.TemporaryDirectory(prefix="coterie-containers-") as name:
+    with workspace("coterie-containers-") as name:
         folder = pathlib.Path(name)
-        time_namespaces(folder / "time")
-        a_disk(folder / "disk")
-        read_only_tmp(folder / "closed")
-        settings_for_all(folder / "settings")
+        for part in (time_namespaces,) if TIMING else (a_disk, read_only_tmp, settings_for_all):
+            part(folder / part.__name__)
     finish()
 
 

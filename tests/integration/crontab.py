@@ -1,19 +1,20 @@
 #!/usr/bin/env python3
 """`coterie job import`: what it says of crontabs without a node, and that jobs run on one as they did with cron.
 
-usage: COTERIE=path/to/coterie crontab.py        (waits for the next full minute)
+usage: COTERIE=path/to/coterie crontab.py
 """
 
+import datetime
 import getpass
 import json
 import os
 import pathlib
 import signal
 import subprocess
-import tempfile
+import time
 import tomllib
 
-from nodes import COTERIE, check, cluster, eventually, finish
+from nodes import COTERIE, check, cluster, eventually, finish, workspace
 
 
 def imported(*words, text=None, **environment):
@@ -81,7 +82,7 @@ def on_a_node(folder):
     c.config.write_text("")
     c.start("a", "--bootstrap", "single")
     try:
-        check("a node", eventually(lambda: c.run("a", "status", "--ready")[0] == 0, 20))
+        check("a node", eventually(lambda: c.run("a", "status", "--ready")[0] == 0))
         tab, own = folder / "tab", f'* * * * * {getpass.getuser()} id -un > "{out}/user"\n'
         tab.write_text(TAB.replace("FOLDER", str(folder)))
         made = c.json("a", "job", "import", tab)
@@ -95,7 +96,7 @@ def on_a_node(folder):
         check("the jobs are there", set(ids) < {j["id"] for j in c.json("a", "job", "list")}, ids)
         changed = folder / "changed"
         changed.write_text("@yearly x\n")
-        c.run("a", "job", "import", changed)
+        c.must("a", "job", "import", changed)
         changed.write_text("A=1\n@yearly x\n61 * * * * y\n")
         seen = [c.run("a", "job", "import", changed, *more) for more in ((), ("--skip-problems",), ("--skip-problems", "--replace"))]
         check("another setting is kept until --replace", [s[0] for s in seen] == [1, 0, 0] and "1 kept with other settings" in seen[1][1]
@@ -104,19 +105,21 @@ def on_a_node(folder):
         wanted = {"words": f"{out} ", "input": "Joe,\n\nIt's 100 % done\n", "home": os.environ["HOME"] + "\n", "bash": f"{folder}\n",
                   "user": getpass.getuser() + "\n"}
         read = lambda name: (out / name).read_text() if (out / name).exists() else ""
-        eventually(lambda: all(read(name) for name in wanted), 70)
+        for job in (j["id"] for j in made["jobs"] + of_system["jobs"]):
+            shown = eventually(lambda: c.json("a", "job", "show", job), lambda shown: shown["owner"])
+            check(f"{job} is due within a minute", datetime.datetime.fromisoformat(shown["next"]).timestamp() <= time.time() + 60, shown)
+            c.must("a", "job", "run", job)
         for name, text in wanted.items():
-            check(f"the commands ran as with cron: {name}", read(name).startswith(text), read(name))
-        check("and knew their jobs", read("words").endswith(f" {ids[0]}\n"), read("words"))
-        history = lambda: c.json("a", "job", "history", ids[1])
-        check("with success", eventually(lambda: (history() or [{}])[-1].get("outcome") == "success"), history())
+            check(f"the commands ran as with cron: {name}", eventually(lambda: read(name), lambda seen: seen.startswith(text)))
+        check("and knew their jobs", eventually(lambda: read("words"), lambda seen: seen.endswith(f" {ids[0]}\n")))
+        check("with success", eventually(lambda: "success" in [r["outcome"] for r in c.json("a", "job", "history", ids[1])]))
         added = c.run("a", "job", "add", "weekly", "--runner", "r", "--cron", "0 0 9 ? * 2")
         check("job add warns of numbered weekdays", added[0] == 0 and "means MON" in added[2], added)
     finally:
         c.end()
 
 
-with tempfile.TemporaryDirectory(prefix="coterie-crontab-") as name:
+with workspace("coterie-crontab-") as name:
     without_a_node(pathlib.Path(name))
     (pathlib.Path(name) / "node").mkdir()
     on_a_node(pathlib.Path(name) / "node")

@@ -2,9 +2,7 @@
 """A relay tree of two levels and more of real processes: entries reach the deepest nodes, and when a node in the middle
 dies those below it find another parent, without a gap and without taking anything twice."""
 
-import tempfile
-
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, workspace
 
 NAMES = "abcdefghi"  # three vote, nobody is ready to, each feeds one: three levels of three
 TREE = ["--max-voters", "3", "--standbys", "0", "--relay-fan-out", "1"]
@@ -20,14 +18,14 @@ def messages(c, node):
 
 
 def main():
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         c = cluster(folder, NAMES)
         try:
             for n in NAMES:
                 c.start(n, *TREE)
             roles = lambda: {m["name"]: m["role"] for m in c.json("a", "cluster", "voters") or []}
             few = lambda: sorted(roles().values()) == ["observer"] * 6 + ["voter"] * 3
-            check("three vote, six observe", eventually(few, 90), roles())
+            check("three vote, six observe", eventually(few))
             observers = sorted(n for n, r in roles().items() if r == "observer")
             voters = sorted(set(NAMES) - set(observers))
 
@@ -39,8 +37,8 @@ def main():
                 # Some node in the middle: an observer that feeds another one.
                 return len(t) == 6 and any(p in observers for p, _ in t.values()) and t
 
-            before = eventually(deep, 60) or tree()
-            check("the tree is at least two levels deep", before and max(d or 0 for _, d in before.values()) >= 2, before)
+            before = eventually(deep)
+            check("the tree is at least two levels deep", max(d or 0 for _, d in before.values()) >= 2, before)
             written = []
 
             def append(at, n):
@@ -52,7 +50,7 @@ def main():
             append(voters[0], 5)
             append(deepest, 5)
             same = lambda: all(messages(c, n) == written for n in observers)
-            check("every observer has all of it, once, in order", eventually(same, 20), {n: messages(c, n) for n in observers})
+            check("every observer has all of it, once, in order", eventually(same))
 
             # Somebody in the middle dies while entries go on coming.
             middle = next(p for p, _ in before.values() if p in observers)
@@ -60,17 +58,16 @@ def main():
             c.kill(middle)
             observers.remove(middle)
             append(voters[0], 10)
-            check("those below it have what was written since, once, in order", eventually(same, 30),
-                  {n: messages(c, n) for n in observers})
+            check("those below it have what was written since, once, in order", eventually(same))
             moved = lambda: all((s := status(c, n)).get("ready") and s.get("parent") not in (None, "", middle) for n in below)
-            check("they have another parent, and say so", eventually(moved, 30), tree())
+            check("they have another parent, and say so", eventually(moved))
             append(below[0], 5)
-            check("they write", eventually(same, 20), {n: messages(c, n) for n in observers})
+            check("they write", eventually(same))
 
             # And comes back.
             c.start(middle, *TREE)
             observers.append(middle)
-            check("it catches up with all of them", eventually(same, 30), {n: messages(c, n) for n in observers})
+            check("it catches up with all of them", eventually(same))
         finally:
             c.end()
     finish()

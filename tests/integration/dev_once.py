@@ -9,23 +9,18 @@ import pathlib
 import re
 import signal
 import subprocess
-import tempfile
-import time
 
-from nodes import COTERIE, alive, check, eventually, finish
+from nodes import COTERIE, TIMEOUT, alive, check, eventually, finish, workspace
 
 
 def all_end(pids):
     return eventually(lambda: not any(map(alive, pids)))
 
 
-def read_until(stream, pattern, seconds=30):
+def read_until(stream, pattern):
     """Lines up to the first that fits; the watchdog ends a read that never comes."""
-    seen, end = "", time.monotonic() + seconds
-    while time.monotonic() < end:
-        line = stream.readline()
-        if not line:
-            break
+    seen = ""
+    for line in stream:
         seen += line
         if re.search(pattern, line):
             return seen, True
@@ -82,7 +77,7 @@ def survives(folder):
     text = second.stdout.read()
     check("the second demo succeeds", second.wait() == 0, text)
     dev.send_signal(signal.SIGINT)
-    check("Ctrl-C ends it with 0", dev.wait(15) == 0)
+    check("Ctrl-C ends it with 0", dev.wait(TIMEOUT) == 0)
     check("no process is left after Ctrl-C", all_end(pids))
     check("no data is left after Ctrl-C", not list(folder.glob("coterie-dev-*")))
 
@@ -97,8 +92,8 @@ def killed(folder):
 
 
 def main():
-    signal.alarm(150)
-    with tempfile.TemporaryDirectory(prefix="coterie-test-") as name:
+    signal.alarm(280)
+    with workspace("coterie-test-") as name:
         folder = pathlib.Path(name)
         os.environ["TMPDIR"] = os.environ["XDG_RUNTIME_DIR"] = name
         once(folder)

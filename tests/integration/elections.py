@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""`coterie lead` on three nodes, while the leader's node is killed, paused, stopped and passivated: one command runs at a time."""
+"""`coterie lead` on three nodes, while the leader's node is killed, paused, stopped and passivated: one command runs at a time.
+
+All but the passivation can depend on the expiry of a session, so they run with --timing and a short TTL."""
 
 import signal
-import tempfile
 
 from background import background
-from nodes import check, cluster, eventually, finish
+from nodes import TIMING, check, cluster, eventually, finish, workspace
 
 # The kernel's lock on a file ends with the process: a second leader would not get it.
 TERM = 'exec 9>>"$0"; flock -n 9 || echo overlap >&9; echo $COTERIE_FENCE $1 >&9; exec sleep 600'
@@ -29,19 +30,19 @@ def contest(c):
         "killed": (c.kill, lambda n: c.start(n, *OPTIONS)),
         "paused": (lambda n: c.signal(n, signal.SIGSTOP), lambda n: c.signal(n, signal.SIGCONT)),
         "stopped": (c.stop, lambda n: c.start(n, *OPTIONS)),
-        "passivated": (lambda n: c.run(n, "passivate", "--drain", "0s"), lambda n: c.run(n, "activate")),
+    } if TIMING else {
+        "passivated": (lambda n: c.must(n, "passivate", "--drain", "0s"), lambda n: c.must(n, "activate")),
     }
     for what, (begin, end) in troubles.items():
-        now = eventually(settled, 60)
-        if not check("one leads, and two stand", now and now["label"] == f"at {now['node']}", [s.errors() for s in candidates.values()]):
-            return
+        now = eventually(settled)
+        check("one leads, and two stand", now["label"] == f"at {now['node']}", now)
         candidates[now["node"]].process.send_signal(signal.SIGTSTP)  # Ctrl-Z must not leave the command unwatched
         begin(now["node"])
-        check(f"another leads when its node is {what}", eventually(lambda: terms()[-1][1] != now["node"], 60), terms())
+        check(f"another leads when its node is {what}", eventually(lambda: terms()[-1][1] != now["node"]))
         late = c.run(terms()[-1][1], "kv", "put", "k", "late", "--lock", "e", "--fence", now["fence"])
         check("what the former one writes is refused", "is not held by fence" in late[2], late)
         end(now["node"])
-    check("all stand again", eventually(settled, 60), [s.errors() for s in candidates.values()])
+    check("all stand again", eventually(settled))
     ends = [s.end() for s in candidates.values()]
     check("a signal ends each", ends == [143] * 3, ends)
     check("never two at a time, and fences rose", "overlap" not in file.read_text() and terms() == sorted(set(terms())), file.read_text())
@@ -49,21 +50,22 @@ def contest(c):
 
 def ends_of_commands(c):
     again = background(c, "a", "lead", "short", "--", "echo", "term")
-    check("a command that ends is run again", eventually(lambda: again.out().count("term") >= 2, 30), again.errors())
+    check("a command that ends is run again", eventually(lambda: again.out().count("term") >= 2))
     again.end()
     check("one that is not there is not", c.run("a", "lead", "none", "--", "/no/such/command")[0] == 127)
     check("the dashes are explained", "to run after --" in c.run("a", "lead", "e", "date")[2])
 
 
-OPTIONS = ["--session-ttl", "3s", "--gate-delay", "0s"]
-with tempfile.TemporaryDirectory(prefix="coterie-elections-") as folder:
+OPTIONS = ["--gate-delay", "0s", *(["--session-ttl", "3s"] if TIMING else [])]
+with workspace("coterie-elections-") as folder:
     nodes = cluster(folder)
     try:
         for name in "abc":
             nodes.start(name, *OPTIONS)
-        check("a cluster", nodes.wait(3) == [0, 0, 0])
+        check("a cluster", nodes.wait(3))
         contest(nodes)
-        ends_of_commands(nodes)
+        if not TIMING:
+            ends_of_commands(nodes)
     finally:
         nodes.end()
 finish()

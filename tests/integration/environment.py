@@ -5,9 +5,8 @@ import json
 import os
 import pathlib
 import subprocess
-import tempfile
 
-from nodes import COTERIE, check, cluster, eventually, finish, same
+from nodes import CLI_TIMEOUT, COTERIE, check, cluster, eventually, finish, same, workspace
 
 KEY = "5e" * 32
 
@@ -58,19 +57,19 @@ def pathological_files(folder: pathlib.Path) -> None:
 def running_node(c: cluster) -> None:
     data, seen, file, log = c.folder / "a", c.folder / "seen", c.folder / "runner.toml", c.folder / "a.log"
     file.write_text(f'[runner.env]\ncommand = ["sh", "-c", "env >{seen}.part && mv {seen}.part {seen}"]\n')
-    variables = {"NAME": "a", "DATA": str(data), "BIND": c.seeds, "BOOTSTRAP": "single", "KEY_DATA": KEY, "LOG": "debug"}
+    variables = {"NAME": "a", "DATA": str(data), "BIND": c.seeds, "BOOTSTRAP": "single", "KEY_DATA": KEY, "LOG": "debug", "SESSION_TTL": "60s"}
     with log.open("w") as output:
         c.nodes["a"] = subprocess.Popen([COTERIE, "run", "--config", file], stdout=output, stderr=output,
                                         env=os.environ | {f"COTERIE_NODE_{name}": value for name, value in variables.items()})
-    check("the node starts and encrypts", c.all_ready("a", 120) and "encrypts with the key" in log.read_text(), log.read_text())
-    c.run("a", "job", "add", "env", "--every", "1s", "--runner", "env")
-    check("a job inherits the variables", eventually(seen.exists, 120) and "COTERIE_NODE_NAME=a" in seen.read_text())
-    _, shown = command("config", **variables)
+    check("the node starts and encrypts", c.all_ready("a") and "encrypts with the key" in log.read_text(), log.read_text())
+    c.must("a", "job", "add", "env", "--every", "1s", "--runner", "env")
+    check("a job inherits the variables", eventually(seen.exists) and "COTERIE_NODE_NAME=a" in seen.read_text())
+    _, shown = command("config", "--timeout", CLI_TIMEOUT, **variables)
     check("config shows the running node's sources", "$COTERIE_NODE_KEY_DATA" in shown and "is running" in shown, shown)
     _, findings = command("doctor", **variables)
     check("doctor knows that the node has a key", "with the keys in COTERIE_NODE_KEY_DATA" in findings, findings)
     new_key = c.folder / "new.key"
-    command("key", "generate", new_key)
+    c.must("a", "key", "generate", new_key)
     status, refusal = command("key", "install", new_key, "--timeout", "60s")
     check("key install names the variable", status != 0 and "COTERIE_NODE_KEY_DATA" in refusal, refusal)
     c.stop("a", 120)
@@ -80,7 +79,7 @@ def running_node(c: cluster) -> None:
 
 
 def main() -> None:
-    with tempfile.TemporaryDirectory(prefix="coterie-environment-") as folder:
+    with workspace("coterie-environment-") as folder:
         c = cluster(folder, "a")
         try:
             precedence(c.folder)

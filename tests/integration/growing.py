@@ -9,11 +9,9 @@ import pathlib
 import re
 import shutil
 import subprocess
-import tempfile
-import urllib.error
-import urllib.request
 
-from nodes import COTERIE, check, cluster, eventually, finish
+from api import monitoring
+from nodes import COTERIE, check, cluster, eventually, finish, workspace
 from ports import free_ports
 
 
@@ -22,14 +20,14 @@ class machines(cluster):
 
     def begin(self, name, seeds, *more):
         self.seeds = ",".join(f"127.0.0.1:{self.ports[s]}" for s in seeds)
-        self.start(name, *more)
+        self.start(name, "--session-ttl", "2s", *more)  # A node that loses its disk or changes its cluster waits for its old session to expire.
 
     def restart(self, name, seeds, *more):
         self.stop(name)
         self.begin(name, seeds, *more)
 
     def ready(self, name):
-        return eventually(lambda: self.run(name, "status", "--ready")[0] == 0, 30)
+        return eventually(lambda: self.run(name, "status", "--ready")[0] == 0)
 
     def id(self, name):
         return (self.json(name, "status") or {}).get("cluster_id")
@@ -45,9 +43,10 @@ def one_by_one(folder):
         check("each is a cluster by itself", all(c.ready(n) for n in "abc") and len({c.id(n) for n in "abc"}) == 3)
         for name in "abc":
             c.restart(name, "abc", "--bootstrap", "single")
-        check("they are one with the same seeds", c.wait(3, seconds="60s") == [0, 0, 0], c.run("a", "status"))
+        check("they are one with the same seeds", c.wait(3))
         check("and each is ready", all(c.ready(n) for n in "abc") and len({c.id(n) for n in "abc"}) == 1)
 
+        eventually(lambda: all(c.json(n, "status")["voters"] == 3 for n in "abc"))
         kept = c.id("b")
         c.kill("a")
         shutil.rmtree(folder / "a")
@@ -70,28 +69,24 @@ def two_in_use(folder):
         for name in "ab":
             c.begin(name, name, "--bootstrap", "single")
             c.ready(name)
-            c.run(name, "kv", "put", "where", name)
+            eventually(lambda: c.run(name, "kv", "put", "where", name)[0] == 0)
         ids = {name: c.id(name) for name in "ab"}
         c.restart("b", "a", "--http", f"127.0.0.1:{http}")
         for name, other in ("ab", "ba"):
-            check(f"{name} says who is in another cluster", eventually(lambda: [o["id"] for o in c.json(name, "status")["other_clusters"]] == [ids[other]]),
-                  c.run(name, "status"))
+            check(f"{name} says who is in another cluster", eventually(lambda: [o["id"] for o in c.json(name, "status")["other_clusters"]] == [ids[other]]))
         check("and warns", any("--rejoin" in w for w in c.json("a", "status")["warnings"]))
-        check("one of them takes no locks", eventually(lambda: c.json("b", "status")["state"] == "passive"), c.run("b", "status"))
+        check("one of them takes no locks", eventually(lambda: c.json("b", "status")["state"] == "passive"))
         status, out, _ = c.run("b", "doctor")
         check("doctor finds it", status == 1 and "clusters" in out, out)
-        try:
-            text = urllib.request.urlopen(f"http://127.0.0.1:{http}/health/ready", timeout=10).read().decode()
-        except urllib.error.HTTPError as e:
-            text = e.read().decode()
+        text = monitoring(http, "/health/ready")[1]
         check("so does who asks for its health", "another cluster" in text, text)
-        page, metrics = (urllib.request.urlopen(f"http://127.0.0.1:{http}/{p}", timeout=10).read().decode() for p in ("cluster", "metrics"))
+        page, metrics = (monitoring(http, f"/{p}")[1] for p in ("cluster", "metrics"))
         check("and the page, and a metric", "several clusters" in page and re.search(r"^coterie_other_clusters\S* 1$", metrics, re.M), page)
 
         c.restart("b", "a", "--rejoin=" + re.search(r"the cluster to abandon \((\S+) or", " ".join(c.json("b", "status")["warnings"]))[1])
         check("--rejoin brings it over", c.ready("b") and c.id("b") == ids["a"], c.run("b", "status"))
         check("where it sees the other's values", eventually(lambda: c.run("b", "kv", "get", "where")[1].strip() == "a"))
-        check("nobody warns any more", eventually(lambda: not c.json("a", "status")["other_clusters"]), c.run("a", "status"))
+        check("nobody warns any more", eventually(lambda: not c.json("a", "status")["other_clusters"]))
 
         left = folder / "b" / "given-up" / ids["b"]
         done = subprocess.run([COTERIE, "cluster", "recover", "--from", str(left), "--data", str(folder / "copy"), "--name", "old", "--bind",
@@ -102,7 +97,7 @@ def two_in_use(folder):
 
 
 def main():
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         one_by_one(pathlib.Path(folder) / "one")
         two_in_use(pathlib.Path(folder) / "two")
     finish()

@@ -10,10 +10,9 @@ import pathlib
 import signal
 import socket
 import subprocess
-import tempfile
 import time
 
-from nodes import COTERIE, alive, check, cluster, eventually, finish, skip
+from nodes import CLI_TIMEOUT, COTERIE, TIMEOUT, alive, check, cluster, eventually, finish, skip, workspace
 
 
 class single(cluster):
@@ -29,7 +28,7 @@ class single(cluster):
 
     def up(self, *more):
         self.start(self.name, "--bootstrap", "single", *more)
-        return eventually(lambda: self.run(self.name, "status", "--ready")[0] == 0, 20)
+        return eventually(lambda: self.run(self.name, "status", "--ready")[0] == 0)
 
     def log(self):
         return (self.folder / f"{self.name}.log").read_text()
@@ -42,28 +41,29 @@ def service(folder):
     n = single(folder / "service", f"service-{os.getpid()}", config)  # other tests have nodes beside it
     manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     manager.bind(str(folder / "notify"))
-    manager.settimeout(20)
+    manager.settimeout(TIMEOUT)
     n.more = {"NOTIFY_SOCKET": str(folder / "notify"), "XDG_RUNTIME_DIR": None}
     try:
         n.up()
         said = manager.recv(1000).decode()
         check("the service manager hears that the node listens", said.startswith("READY=1\n"), said)
         check("and that it is ready", eventually(lambda: manager.recv(1000).decode() == "STATUS=ready"))
-        seen = subprocess.run([COTERIE, "--node", n.name, "status", "--ready"], env={**os.environ, "XDG_RUNTIME_DIR": str(folder)})
+        seen = subprocess.run([COTERIE, "--node", n.name, "--timeout", CLI_TIMEOUT, "status", "--ready"], env={**os.environ, "XDG_RUNTIME_DIR": str(folder)})
         check("an operator with another XDG_RUNTIME_DIR finds the node by its name", seen.returncode == 0)
 
         config.write_text('log = "warn"\nstandbys = 3\n[runner.say]\ncommand = ["sh", "-c", "echo after"]\n'
                           '[runner.more]\ncommand = ["true"]\n')
         n.signal(n.name, signal.SIGHUP)
         check("SIGHUP reads the file again, and names what needs a restart",
-              eventually(lambda: "the runners; to change standbys, restart the node" in n.log()), n.log()[-300:])
+              eventually(lambda: "the runners; to change standbys, restart the node" in n.log()))
         check("the manager is told", "RELOADING=1" in manager.recv(1000).decode() and manager.recv(1000) == b"READY=1")
-        n.run(n.name, "job", "add", "j", "--every", "100ms", "--runner", "say")
+        n.must(n.name, "job", "add", "j", "--every", "100ms", "--runner", "say")
         check("runners are those of the new file", eventually(lambda: "after" in n.run(n.name, "job", "history", "j")[1]))
-        check("also new ones", "owner" in n.run(n.name, "job", "add", "k", "--every", "1h", "--runner", "more")[1])
+        n.must(n.name, "job", "add", "k", "--every", "1h", "--runner", "more")
+        check("also new ones", eventually(lambda: n.json(n.name, "job", "show", "k")["owner"]))
         config.write_text("log = warn\n")
         n.signal(n.name, signal.SIGHUP)
-        check("a file with an error changes nothing", eventually(lambda: "nothing has changed" in n.log()), n.log()[-300:])
+        check("a file with an error changes nothing", eventually(lambda: "nothing has changed" in n.log()))
         check("the node goes on", n.run(n.name, "status", "--ready")[0] == 0)
         lines = [line for line in n.log().splitlines() if " info " in line or " warn " in line]
         check("log lines have date and time", all(time.strptime(line[:19], "%Y-%m-%d %H:%M:%S") for line in lines), lines[:2])
@@ -76,13 +76,13 @@ def watchdog(folder):
     n = single(folder / "watched")
     manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     manager.bind(str(folder / "watch"))
-    manager.settimeout(20)
+    manager.settimeout(TIMEOUT)
     n.more = {"NOTIFY_SOCKET": str(folder / "watch"), "WATCHDOG_USEC": "300000"}
     try:
         n.up()
         heard = [manager.recv(1000) for _ in range(10)]
         check("the watchdog is told that the node goes on", heard.count(b"WATCHDOG=1") > 5, heard)
-        n.run("a", "passivate", "--drain", "0s")
+        n.must("a", "passivate", "--drain", "0s")
         check("and the manager that it is passive", eventually(lambda: manager.recv(1000) == b"STATUS=passive"))
     finally:
         n.end()
@@ -92,16 +92,17 @@ def runners_end(folder):
     """What a runner has started goes with its node, however that ends."""
     pids = folder / "pids"
     config = folder / "runners.toml"
-    config.write_text(f'[runner.tree]\ncommand = ["sh", "-c", "sh -c \'echo $$ >> {pids}; sleep 100; :\' & echo $$ >> {pids}; wait"]\n')
+    config.write_text(f'[runner.tree]\ncommand = ["sh", "-c", "sh -c \'echo $$ >> {pids}; sleep 600; :\' & echo $$ >> {pids}; wait"]\n')
     n = single(folder / "tree", config=config)
     try:
         n.up()
-        n.run("a", "job", "add", "t", "--every", "1h", "--runner", "tree")
-        n.run("a", "job", "add", "now", "--at", time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 1)), "--runner", "tree")
+        n.must("a", "job", "add", "t", "--every", "1h", "--runner", "tree")
+        eventually(lambda: n.json("a", "job", "show", "t")["owner"])
+        n.must("a", "job", "run", "t")
         found = eventually(lambda: pids.exists() and len(pids.read_text().split()) == 2 and pids.read_text().split())
         check("a runner's command has a child", found)
         n.kill("a")
-        check("both end after kill -9", eventually(lambda: not any(alive(int(p)) for p in found or [])))
+        check("both end after kill -9", eventually(lambda: not any(alive(int(p)) for p in found)))
     finally:
         n.end()
 
@@ -117,17 +118,17 @@ def process_one(folder):
     n.inside = inside
     try:
         check("a node as process 1", n.up())
-        n.run("a", "job", "add", "leave", "--every", "100ms", "--runner", "leave")
-        time.sleep(2)
-        n.run("a", "job", "remove", "leave")
+        n.must("a", "job", "add", "leave", "--every", "100ms", "--runner", "leave")
+        eventually(lambda: n.must("a", "job", "history", "leave").count("success") >= 10)
+        n.must("a", "job", "remove", "leave")
         node = subprocess.run(["ps", "-o", "pid=", "--ppid", str(n.nodes["a"].pid)], capture_output=True, text=True).stdout.strip()
 
         def zombies():
             seen = subprocess.run(["ps", "-o", "stat=", "--ppid", node], capture_output=True, text=True).stdout.split()
             return sum(s.startswith("Z") for s in seen)
-        check("reaps what its jobs leave", eventually(lambda: zombies() == 0), zombies())
+        check("reaps what its jobs leave", eventually(lambda: zombies() == 0))
         os.kill(int(node), signal.SIGTERM)
-        check("and ends in order", n.nodes["a"].wait(20) == 0)
+        check("and ends in order", n.nodes["a"].wait(TIMEOUT) == 0)
     finally:
         n.end()
 
@@ -147,7 +148,7 @@ def without_a_home(folder):
     p = subprocess.Popen([COTERIE, "run", "--config", str(config)], env={**os.environ, "HOME": str(home)}, stderr=subprocess.DEVNULL)
     check("~ is the user's directory", eventually(lambda: (home / "node" / "control.sock").exists()))
     p.terminate()
-    p.wait(20)
+    p.wait(TIMEOUT)
 
 
 def saved_files(folder):
@@ -189,7 +190,7 @@ def scripts(folder):
         n.end()
 
 
-with tempfile.TemporaryDirectory() as place:
+with workspace() as place:
     for part in (service, watchdog, runners_end, process_one, without_a_home, saved_files, scripts):
         print(f"-- {part.__name__}", flush=True)
         part(pathlib.Path(place))

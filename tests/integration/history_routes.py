@@ -11,12 +11,12 @@ def attempts(a, b, cli):
     failure = {"type": "TypeError", "message": "fetch failed", "stack": "at send\n\x1b[2Jat main",
                "causes": [{"type": "Error", "message": "ECONNREFUSED", "stack": ""}]}
     worker, seen = session(a, application="shop", instance="w1"), []
-    worker.write(a, "PUT", "session/queues/flaky", concurrency=1)
+    worker.write(a.must, "PUT", "session/queues/flaky", concurrency=1)
     for outcome in ({"what": "postpone"}, {"what": "retry", "failure": {"stack": "€" * 9000}}, {"what": "retry", "failure": failure}):
         delivery, = worker.poll_until(b, lambda s: s["work"])
         seen.append([delivery["entry"][k] for k in ("attempt", "postponements")])
-        worker.write(a, "POST", "session/entries/flaky", {"results": [{"ticket": delivery["ticket"], "message": "no", "pause_ms": 0, **outcome}]})
-    worker.close(a)
+        worker.write(a.must, "POST", "session/entries/flaky", {"results": [{"ticket": delivery["ticket"], "message": "no", "pause_ms": 0, **outcome}]})
+    worker.close(a.must)
     same("a postponement uses no attempt", seen, [[1, 0], [1, 1], [2, 1]])
     dead = b("GET", "entry/flaky", id=entry).body
     same("the dead letter has its failure", [dead["state"], dead["error"], dead["failure"]], ["dead", "no", failure])
@@ -27,20 +27,20 @@ def attempts(a, b, cli):
     check("the CLI shows both, harmlessly",
           all(part in text for part in ("shop/w1", "attempt 2 raised TypeError: fetch failed\nat send\n", "caused by Error: ECONNREFUSED"))
           and "\x1b" not in text, text)
-    a("DELETE", "queues/flaky")
+    a.must("DELETE", "queues/flaky")
 
 
 def existence(a, b):
     increment = {"if": [{"key": "exists/n", "exists": True}], "then": [{"op": "add", "key": "exists/n"}]}
     same("a missing key fails the condition", [a("POST", "transactions", increment).body[k] for k in ("code", "revision")], ["other_revision", 0])
-    a("PUT", "values/exists/n", "4")
+    a.must("PUT", "values/exists/n", "4")
     same("any revision meets it", [n("POST", "transactions", increment).body["result"] for n in (a, b)], [5, 6])
     same("its opposite requires a missing key", a("POST", "transactions", {**increment, "if": [{"key": "exists/n", "exists": False}]}).code, "other_revision")
 
 
 def views(a, b):
     def write(value):
-        a("POST", "transactions", {"then": [{"op": "put", "key": f"view/{i}", "value": value} for i in range(3)]})
+        a.must("POST", "transactions", {"then": [{"op": "put", "key": f"view/{i}", "value": value} for i in range(3)]})
 
     write("old")
     first = b("GET", "values", prefix="view/", view="new", limit=2).body
@@ -52,5 +52,5 @@ def views(a, b):
          [["old"] * 3, first["revision"], False])
     for _ in range(40):
         rest["view"] = b("GET", "values", prefix="view/", view="new", limit=1).body["view"]
-        b("DELETE", "views", view=rest["view"])
+        b.must("DELETE", "views", view=rest["view"])
     same("a closed view is gone, and frees its place", b("GET", "values", **rest).code, "retention_gap")

@@ -14,8 +14,8 @@ import sys
 from collections.abc import Iterator
 
 from api import door
-from managed_apps import PATIENCE, run_parts
-from nodes import COTERIE, check, cluster, eventually, same, skip
+from managed_apps import run_parts
+from nodes import COTERIE, TIMEOUT, check, cluster, eventually, same, skip
 from released import COMMITS, released
 
 sys.dont_write_bytecode = True
@@ -59,12 +59,13 @@ class Site(cluster):
 
     def up(self, name: str, seed: str, *options: str) -> None:
         self.seeds = f"127.0.0.1:{self.ports[seed]}"
-        self.start(name, *options, *(["--bootstrap", "single"] if name == seed else []))
+        ttl = ["--session-ttl", "2s"] if name == "b" else []  # This node rejoins, for which its old session has to expire.
+        self.start(name, *options, *ttl, *(["--bootstrap", "single"] if name == seed else []))
 
         def has_joined() -> bool:
             own = self.status(name)
             return own.get("ready") and own["cluster_id"] == self.status(seed).get("cluster_id")
-        assert eventually(has_joined, PATIENCE), (self.nodes[name].poll(), (self.folder / f"{name}.log").read_text())
+        eventually(has_joined)
 
     def status(self, name: str) -> dict:
         try:
@@ -90,7 +91,8 @@ class Site(cluster):
     def write(self, name: str, count: int) -> list[int]:
         pages = [f"page{len(self.database) + n:03}" for n in range(count)]
         self.database += pages
-        return self.api(name)("POST", "journal-batches/pages", {"entries": [{"message": page} for page in pages]}).body["ids"]
+        request = ("POST", "journal-batches/pages", {"entries": [{"message": page} for page in pages]}, {"Idempotency-Key": pages[0]})
+        return eventually(lambda: self.api(name)(*request), lambda got: got.status < 500).body["ids"]
 
     def index(self, path: str, replays: bool = False) -> Index:
         return Index(self.folder / path, None if replays else self.database)
@@ -101,14 +103,14 @@ class Site(cluster):
 
     @contextlib.contextmanager
     def feeding(self, index: Index, *names: str) -> Iterator[coterie.IndexFeed]:
-        with coterie.connect([str(self.folder / name) for name in names], on_error=lambda error: None) as client:
+        with coterie.connect([str(self.folder / name) for name in names], session_ttl=60, timeout=60, on_error=lambda error: None) as client:
             with client.journal("pages").index_feed(index, limit=2) as feed:
                 yield feed
 
     def update(self, name: str, *indexes: Index) -> None:
         for index in indexes:
             with self.feeding(index, name) as feed:
-                assert feed.wait_current(PATIENCE), feed.progress()
+                assert feed.wait_current(TIMEOUT), feed.progress()
 
     def expect(self, what: str, name: str, indexes: list[Index], rebuilds: int) -> None:
         """Each index stays offline until the earlier ones are current and the journal has grown again."""
@@ -148,17 +150,17 @@ def same_cluster(folder: pathlib.Path) -> None:
         shutil.copy(indexes[0].file, folder / "copy")
         s.expect("copy to another node", "a", [s.index("copy")], 0)
 
-        assert s.run("b", "leave")[0] == 0
-        s.nodes["b"].wait(PATIENCE)
+        eventually(lambda: s.run("b", "leave")[0] == 0)  # The node refuses while it has no contact with the leader.
+        s.nodes["b"].wait(TIMEOUT)
         s.write("a", 2)
         s.up("b", "a", "--rejoin")
         s.expect("rejoin of the same cluster", "b", indexes, 0)
 
         with s.feeding(indexes[1], "b", "a") as feed:
-            assert feed.wait_current(PATIENCE)
+            assert feed.wait_current(TIMEOUT)
             s.wipe("b")
             s.write("a", 2)
-            same("a feed fails over without a rebuild", [feed.wait_current(PATIENCE), indexes[1].load()[1], indexes[1].rebuilds], [True, s.database, 0])
+            same("a feed fails over without a rebuild", [feed.wait_current(TIMEOUT), indexes[1].load()[1], indexes[1].rebuilds], [True, s.database, 0])
         s.up("b", "a")
         s.expect("lost disk", "b", indexes[:1], 1)
         s.expect("lost disk", "b", indexes[1:], 0)
@@ -181,7 +183,7 @@ def rejoin(folder: pathlib.Path) -> None:
         indexes[0].is_broken = True
         with s.feeding(indexes[0], "b") as feed:
             check("an interrupted rebuild leaves the index outdated",
-                  eventually(lambda: "interrupted" in (feed.progress().error or ""), PATIENCE) and not feed.wait_current(0.2))
+                  eventually(lambda: "interrupted" in (feed.progress().error or "")) and not feed.wait_current(0.2))
         indexes[0].is_broken = False
         s.expect("rejoin", "b", indexes, 1)
         same("the replayed index has a position that both clusters have issued", replayed.position(), kept[2])
@@ -208,12 +210,12 @@ def new_cluster(folder: pathlib.Path) -> None:
         indexes, running, joining = s.indexes("a"), s.index("running"), s.index("joining")
         s.update("a", *indexes, joining)
         with s.feeding(running, "a") as feed:
-            assert feed.wait_current(PATIENCE)
+            assert feed.wait_current(TIMEOUT)
             s.wipe("a")
             s.database.append("page003")  # Its entry is lost.
             s.up("a", "a")
             s.write("a", 8)
-            same("a running feed is not current before it has noticed the new cluster", [feed.wait_current(PATIENCE), running.load()[1]], [True, s.database])
+            same("a running feed is not current before it has noticed the new cluster", [feed.wait_current(TIMEOUT), running.load()[1]], [True, s.database])
         s.expect("wiped data directory", "a", indexes, 1)
         s.up("b", "a")
         s.expect("joining another cluster with an empty directory", "b", [joining], 1)
@@ -248,11 +250,11 @@ def restore(folder: pathlib.Path) -> None:
     with site(folder) as s:
         s.up("a", "a")
         kept = s.write("a", 3)
-        assert s.run("a", "cluster", "snapshot", str(folder / "before"))[0] == 0
+        s.must("a", "cluster", "snapshot", str(folder / "before"))
         indexes, early = s.indexes("a"), s.index("early")
         s.update("a", early)
         s.write("a", 1)
-        assert s.run("a", "cluster", "snapshot", str(folder / "after"))[0] == 0
+        s.must("a", "cluster", "snapshot", str(folder / "after"))
         lost = s.write("a", 2)
         s.update("a", *indexes)
         for snapshot in ("after", "before"):
@@ -271,10 +273,10 @@ def without_quorum(folder: pathlib.Path) -> None:
         s.up("b", "a")
         ids = s.write("b", 3)
         s.kill("a")
-        assert eventually(lambda: not s.status("b")["quorum"], PATIENCE)
+        eventually(lambda: not s.status("b")["quorum"])
         index = s.index("index")
         with s.feeding(index, "b") as feed:
-            check("a cluster's first feed needs no quorum", eventually(lambda: feed.progress().position == ids[-1], PATIENCE), feed.progress())
+            check("a cluster's first feed needs no quorum", eventually(lambda: feed.progress().position == ids[-1]))
 
 
 def upgrade(folder: pathlib.Path) -> None:

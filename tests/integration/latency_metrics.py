@@ -19,10 +19,10 @@ class Metrics:
         return [self.of(node).get(series, 0) for node in "abc"]
 
     def expect(self, what: str, series: str, wanted: list[int]) -> None:
-        check(what, eventually(lambda: self.each(series) == wanted, 60), self.each(series))
+        check(what, eventually(lambda: self.each(series) == wanted))
 
     def expect_sum(self, what: str, series: str, wanted: int) -> None:
-        check(what, eventually(lambda: sum(self.each(series)) == wanted, 60), self.each(series))
+        check(what, eventually(lambda: sum(self.each(series)) == wanted))
 
     def requests(self, node: str) -> dict[str, float]:
         found = re.findall(r'^coterie_api_request_duration_seconds_count\{method="(.*)",route="(.*)"\} (\d+)$', self.scrape(node), re.M)
@@ -32,24 +32,24 @@ class Metrics:
 def requests(metrics: Metrics, c: door) -> None:
     before = metrics.of("c")
     for i in range(5):
-        c("PUT", f"values/key{i}", "value")
-        c("GET", f"values/missing{i}")
-        c("GET", f"unknown{i}")
+        c.must("PUT", f"values/key{i}", "value")
+        assert c("GET", f"values/missing{i}").status == c("GET", f"unknown{i}").status == 404
     after = metrics.of("c")
     # A node also commits and syncs for its own purposes.
     check("commits are measured", after["commit_duration_seconds_count"] >= before["commit_duration_seconds_count"] + 5)
     check("syncs are measured", sum(metrics.each("fsync_duration_seconds_count")) >= 10 and sum(metrics.each("fsync_duration_seconds_sum")) > 0)
 
     client = session(c)
-    client.poll_until(c, lambda state: True)
+    assert c("POST", "session/renew", {}, client.header).code in (None, "no_quorum")  # A refusal during an election is counted too.
+    client.poll(c)
     entry, = c("POST", "queues/polled", "message").body["ids"]
-    c("PATCH", "queues/polled", {"result_ttl_ms": 600_000})
-    c("GET", "entry/polled", id=entry, wait_ms=10)
-    c("GET", "entry/polled", id=entry)
+    c.must("PATCH", "queues/polled", {"result_ttl_ms": 600_000})
+    c.must("GET", "entry/polled", id=entry, wait_ms=10)
+    c.must("GET", "entry/polled", id=entry)
     stream = c("GET", "elections/nobody", watch=True)
     stream.line()
     stream.close()
-    client.close(c)
+    client.close(c.must)
     once = ["POST /v1/sessions", "POST /v1/session/renew", "POST /v1/session/close", "POST /v1/queues/NAME", "PATCH /v1/queues/NAME", "GET /v1/entry/NAME"]
     same("requests are counted by route, without names, unknown paths, long polls and streams", metrics.requests("c"),
          {"PUT /v1/values/NAME": 5, "GET /v1/values/NAME": 5, **dict.fromkeys(once, 1)})
@@ -65,7 +65,7 @@ def locks(metrics: Metrics, a: door, b: door, c: door) -> None:
 
     def expect_waiter(what: str, **waiter: object) -> None:
         waiting.append(waiter)
-        check(what, eventually(lambda: c("GET", "locks/deploy").body["waiting"] == waiting, 60), c("GET", "locks/deploy").body)
+        check(what, eventually(lambda: c("GET", "locks/deploy").body["waiting"] == waiting))
 
     same("a free lock has no waiters", c("GET", "locks/deploy").body["waiting"], [])
     holder = a("POST", "locks/deploy")
@@ -75,17 +75,18 @@ def locks(metrics: Metrics, a: door, b: door, c: door) -> None:
     reader = b("POST", "locks/deploy", label="reader", shared=True, beats=True)
     expect_waiter("a reader on another node follows", node="b", label="reader", shared=True)
     client = session(c, application="shop", instance="web")
-    client.write(c, "POST", "session/locks/deploy", label="client")
+    client.write(c.must, "POST", "session/locks/deploy", label="client")
     expect_waiter("a client session is listed with its instance", node="c", instance="shop/web", label="client", shared=False)
     same("a list of locks omits the waiters", ["waiting" in lock for lock in c("GET", "locks").body["items"]], [False])
 
     crowd = session(b)
     for i in range(98):
-        crowd.write(b, "POST", "session/locks/deploy", label=f"w{i}")
-    listed = eventually(lambda: (lock := a("GET", "locks/deploy").body)["waiters"] == 101 and lock["waiting"], 60)
-    same("only the first 100 are listed", [w["label"] for w in listed or []], ["local", "reader", "client", *(f"w{i}" for i in range(97))])
-    crowd.close(b)
-    same("a try is refused", b("POST", "locks/deploy", wait_ms=0).code, "held")
+        crowd.write(b.must, "POST", "session/locks/deploy", label=f"w{i}")
+    listed = ["local", "reader", "client", *(f"w{i}" for i in range(97))]
+    check("only the first 100 are listed",
+          eventually(lambda: a("GET", "locks/deploy").body, lambda lock: lock["waiters"] == 101 and [w["label"] for w in lock["waiting"]] == listed))
+    crowd.close(b.must)
+    same("a try is refused", b.with_quorum("POST", "locks/deploy", wait_ms=0).code, "held")
     metrics.expect("waiting, withdrawn and refused requests are not counted", "lock_wait_seconds_count", [1, 0, 0])
 
     holder.close()
@@ -93,44 +94,44 @@ def locks(metrics: Metrics, a: door, b: door, c: door) -> None:
         stream.line()
         stream.close()
     client.poll_until(c, lambda state: state["locks"][0]["fence"])
-    client.write(c, "POST", "session/locks/free")
-    client.repeat(c, "POST", "session/locks/free")
-    client.close(c)
+    client.write(c.must, "POST", "session/locks/free")
+    client.repeat(c.must, "POST", "session/locks/free")
+    client.close(c.must)
     metrics.expect("each grant is counted once, by the node that was asked", "lock_wait_seconds_count", [2, 1, 2])
 
 
 def queues(metrics: Metrics, a: door, b: door) -> None:
     label = '{queue="timed"}'
-    a("PATCH", "queues/timed", {"paused": True, "result_ttl_ms": 600_000})
+    a.must("PATCH", "queues/timed", {"paused": True, "result_ttl_ms": 600_000})
     metrics.expect("every node reports a paused queue", f"queue_paused{label}", [1, 1, 1])
     same("its histograms start at zero", metrics.of("a").get(f"queue_wait_seconds_count{label}"), 0)
-    a("POST", "queues/timed", "cancelled")
-    a("POST", "entries/timed", action="cancel", state="ready")
-    a("PATCH", "queues/timed", {"paused": False})
+    a.must("POST", "queues/timed", "cancelled")
+    a.must("POST", "entries/timed", action="cancel", state="ready")
+    a.must("PATCH", "queues/timed", {"paused": False})
 
     client = session(b)
-    client.write(b, "PUT", "session/queues/timed", concurrency=1)
-    a("POST", "queues/timed", "for a session")
+    client.write(b.must, "PUT", "session/queues/timed", concurrency=1)
+    a.must("POST", "queues/timed", "for a session")
     for outcome in ("back", "done"):
         delivery, = client.poll_until(b, lambda state: state["work"])
-        client.write(b, "POST", "session/entries/timed", {"results": [{"ticket": delivery["ticket"], "what": outcome}]})
-    client.close(b)
+        client.write(b.must, "POST", "session/entries/timed", {"results": [{"ticket": delivery["ticket"], "what": outcome}]})
+    client.close(b.must)
 
-    a("PUT", "queues/timed", {"attempts": 1})
+    a.must("PUT", "queues/timed", {"attempts": 1})
     stream = a("POST", "work/queues/timed")
     stream.line()
-    a("POST", "queues/timed", "for a stream")
+    a.must("POST", "queues/timed", "for a stream")
     ticket = stream.line()["ticket"]
-    a("PATCH", "queues/timed", {"handler_timeout_ms": 100})
+    a.must("PATCH", "queues/timed", {"handler_timeout_ms": 100})
     same("the handler is asked to stop", stream.line()["type"], "stop")
-    a("POST", "results", {"ticket": ticket, "what": "back"})
+    a.must("POST", "results", {"ticket": ticket, "what": "back"})
     for name, wanted in {"aside": 1, "paused": 0, "finished": 2, "cancelled_total": 1, "timed_out_total": 1}.items():
         metrics.expect(f"coterie_queue_{name} is {wanted}", f"queue_{name}{label}", [wanted] * 3)
     stream.close()
     metrics.expect_sum("each delivery is counted by one node", f"queue_wait_seconds_count{label}", 3)
     metrics.expect_sum("handler time includes timeouts, but not requeued entries", f"queue_handler_duration_seconds_count{label}", 2)
     check("it covers the timeout", sum(metrics.each(f"queue_handler_duration_seconds_sum{label}")) >= 0.1)
-    a("DELETE", "queues/polled")
+    a.must("DELETE", "queues/polled")
     same("a dropped queue has no series", [series for series in metrics.of("a") if "polled" in series], [])
 
 
@@ -144,7 +145,7 @@ def check_grafana(dashboard: str, scraped: str) -> None:
 
 def check_all(scrape: Callable[[str], str], a: door, b: door, c: door) -> None:
     metrics = Metrics(scrape)
-    a("GET", "status")  # The first call also fetches the OpenAPI document.
+    a.must("GET", "status")  # The first call also fetches the OpenAPI document.
     requests(metrics, c)
     locks(metrics, a, b, c)
     queues(metrics, a, b)
