@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """Builds, installs, lints and type-checks the Python client's wheel, and tests it with pytest.
 
-usage: COTERIE=path/to/coterie python.py [PYTEST_OPTION...]    e.g. -k caches, which skips linting
+usage: COTERIE=path/to/coterie python.py [--timing] [PYTEST_OPTION...]
 
+--timing runs only the cases that depend on real time, from a copy of the sources. Any option, such
+as -k caches, skips linting.
 python_cases covers what is specific to Python. tests/conformance covers what all clients share.
 """
 
@@ -21,7 +23,7 @@ SOURCE = HERE.parents[1] / "src/clients/python"
 CASES = HERE / "python_cases"
 sys.path.insert(0, str(HERE.parent / "integration"))
 
-from nodes import COTERIE, check, finish, skip  # noqa: E402
+from nodes import COTERIE, TIMING, check, finish, skip, workspace  # noqa: E402
 
 CAN_BUILD = ("import importlib.metadata as m, pip, wheel;"
              "assert int(m.version('setuptools').split('.')[0]) >= 61")
@@ -72,8 +74,11 @@ def run_pytest(python, folder):
     env.update(COTERIE=program, COTERIE_BIN=program, PYTHONPATH=f"{folder}/site",
                XDG_STATE_HOME=f"{folder}/state", XDG_RUNTIME_DIR=tempfile.mkdtemp(dir=folder),
                README_EXAMPLES=f"{folder}/examples", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
+    shutil.copy(HERE.parent / "integration/waiting.py", folder / "site")  # Child processes use it.
+    options = ["-m", "timing" if TIMING else "not timing",
+               *(word for word in sys.argv[1:] if word != "--timing")]
     status = subprocess.run([python, "-B", "-m", "pytest", f"--basetemp={folder}/t",
-                             f"--junitxml={report}", *sys.argv[1:]], cwd=CASES, env=env).returncode
+                             f"--junitxml={report}", *options], cwd=CASES, env=env).returncode
     for test in ElementTree.parse(report).iter("testcase") if report.exists() else ():
         what = f"{test.get('classname')}.{test.get('name')}"
         reason = "; ".join(one.get("message", one.tag) for one in test)
@@ -90,8 +95,12 @@ def main():
         print("skipped: apt-get install mypy flake8 openssl python3-pip python3-setuptools "
               "python3-wheel python3-pytest")
         sys.exit(77)
-    with tempfile.TemporaryDirectory(prefix="coterie-py-") as name:
+    with workspace("coterie-py-") as name:
         folder = pathlib.Path(name)
+        if TIMING:
+            shutil.copytree(SOURCE / "coterie", folder / "site/coterie")
+            run_pytest(tester, folder)
+            finish()
         copy, examples = folder / "source", folder / "examples"
         shutil.copytree(SOURCE, copy, ignore=shutil.ignore_patterns("build", "*.egg-info"))
         extract_examples(examples)

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Tests the Python client's tasks, Django back ends and test fixtures against real nodes.
 
-usage: COTERIE=path/to/coterie python.py [--long] [PYTEST_OPTION...]
+usage: COTERIE=path/to/coterie python.py [--long | --timing] [PYTEST_OPTION...]
 
+--timing runs only the cases that depend on real time.
 --long adds the expensive cases, and those for Python 3.14, Django 6 and OpenTelemetry, which it installs temporarily from conda-forge.
 To test another Django version, run this script with a Python that has it and pytest.
 The cases with released versions take their clients from git, and the nodes of 0.4.0 and 0.6.0 from COTERIE_RELEASED.
@@ -14,7 +15,6 @@ import pathlib
 import shutil
 import subprocess
 import sys
-import tempfile
 
 HERE = pathlib.Path(__file__).resolve().parent
 CASES = HERE / "python_cases"
@@ -26,6 +26,7 @@ CONDA_CASES = ["test_django_tasks.py", "test_django_results.py", "test_tracing.p
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parent / "integration"))
 
+from nodes import TIMING, workspace  # noqa: E402
 from released import COMMITS, released  # noqa: E402
 
 RELEASES = {version: COMMITS[version] for version in ("0.4.0", "0.5.0", "0.6.0", "1.0.0")}
@@ -56,7 +57,7 @@ def run_with_conda_packages(folder: str, cases: pathlib.Path, env: dict[str, str
         return 0
     subprocess.run(["micromamba", "create", "--yes", "--quiet", "--prefix", f"{folder}/conda", "--override-channels", "--channel", "conda-forge",
                     "python=3.14", "django>=6", "opentelemetry-sdk", "pytest", "fastapi", "uvicorn", "httpx"], check=True)
-    return subprocess.run([f"{folder}/conda/bin/python", "-m", "pytest", f"--basetemp={folder}/tmp", *CONDA_CASES], cwd=cases, env=env).returncode
+    return subprocess.run([f"{folder}/conda/bin/python", "-m", "pytest", f"--basetemp={folder}/t", *CONDA_CASES], cwd=cases, env=env).returncode
 
 
 def main():
@@ -64,23 +65,26 @@ def main():
     if not python or not shutil.which("flake8"):
         print("skipped: apt-get install python3-pytest python3-django flake8")
         return 77
-    options = [word for word in sys.argv[1:] if word != "--long"]
-    selection = [] if "--long" in sys.argv else ["-m", "not long"]
-    lint = subprocess.run(["flake8", "--isolated", "-j1", "--max-line-length=160", CASES, __file__, *EXAMPLES])
-    with tempfile.TemporaryDirectory(prefix="coterie-py-") as folder:
+    options = [word for word in sys.argv[1:] if word not in ("--long", "--timing")]
+    selection = "timing" if TIMING else "not timing" if "--long" in sys.argv else "not timing and not long"
+    lint = 0 if TIMING else subprocess.run(["flake8", "--isolated", "-j1", "--max-line-length=160", CASES, __file__, *EXAMPLES]).returncode
+    with workspace("coterie-py-") as folder:
         # Child processes share the bytecode of these copies, and the source tree stays clean.
         cases = shutil.copytree(CASES, pathlib.Path(folder, "cases"))
         shutil.copytree(SOURCE / "coterie", cases / "coterie")
+        shutil.copy(HERE.parent / "integration/waiting.py", cases)
         for page in ("python-applications.md", "install.md"):
             shutil.copy(HERE.parents[1] / "docs/how-to" / page, cases)
         for example in EXAMPLES:
             shutil.copy(example, cases)
         env = {**os.environ, "COTERIE_BIN": os.path.abspath(os.environ["COTERIE"]), "PYTHONDONTWRITEBYTECODE": "", "XDG_STATE_HOME": f"{folder}/state",
                "PYTHONPATH": os.pathsep.join(filter(None, [str(cases), os.environ.get("PYTHONPATH")])),
-               "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_PLUGINS": "coterie.testing.pytest_plugin", **released_parts(pathlib.Path(folder, "released"))}
-        tests = subprocess.run([python, "-m", "pytest", f"--basetemp={folder}/tmp", *selection, *options], cwd=cases, env=env)
+               "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_PLUGINS": "coterie.testing.pytest_plugin"}
+        if not TIMING:
+            env.update(released_parts(pathlib.Path(folder, "released")))
+        tests = subprocess.run([python, "-m", "pytest", f"--basetemp={folder}/tmp", "-m", selection, *options], cwd=cases, env=env)
         conda = run_with_conda_packages(folder, cases, env) if sys.argv[1:] == ["--long"] else 0
-    return lint.returncode or tests.returncode or conda
+        sys.exit(lint or tests.returncode or conda)
 
 
 if __name__ == "__main__":

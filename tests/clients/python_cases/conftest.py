@@ -6,12 +6,15 @@ import uuid
 
 import pytest
 
-from coterie._core.transport import nodes as places
+from coterie._core.services import holds
+from coterie._core.transport import failover, nodes as places
 from mock_node import MockNode
-from support import LiveCluster
+from support import PATIENCE, LiveCluster
 
 # Other clusters may run on this machine, so the tests search only their own directories.
 places.other_directories = list
+# No option extends these limits, which a pause of the machine would exceed.
+failover.ATTEMPT_TIME = holds.ELECTION_TIME = PATIENCE
 
 
 @pytest.hookimpl(tryfirst=True)

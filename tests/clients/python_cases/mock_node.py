@@ -15,7 +15,7 @@ from urllib.parse import parse_qsl, urlsplit
 import coterie
 from coterie._core.common import fallbacks
 from coterie._core.session import session
-from coterie._core.transport import failover, replies, transport
+from coterie._core.transport import replies, transport
 from support import PATIENCE, beside, take
 
 VALID = 600  # The seconds for which the mock's sessions and leases are valid.
@@ -86,7 +86,7 @@ class MockNode(contextlib.ExitStack):
         self.skipped, self.sessions, self.has_batches, self.is_ending = 0, 0, False, False
         self.answers_status = True  # The preview of the instance's health asks for it.
         clock = time.clock_gettime
-        for patch in ((failover, "ATTEMPT_TIME", PATIENCE), (session, "LAPSE_GRACE", 0),
+        for patch in ((session, "LAPSE_GRACE", 0),
                       (transport, "SILENCE", VALID), (fallbacks, "CHECK_INTERVAL", VALID),
                       (time, "clock_gettime", lambda which: clock(which) + self.skipped)):
             monkeypatch.setattr(*patch)

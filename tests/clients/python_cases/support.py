@@ -12,11 +12,13 @@ from concurrent.futures import Future
 import pytest
 
 import coterie
-from nodes import cluster, eventually
+from nodes import cluster
 from ports import free_ports
+from waiting import eventually
 
 PATIENCE = 90  # Only a failing test waits this many seconds.
 CLIENT = {"timeout": PATIENCE, "session_ttl": PATIENCE}
+PAUSE_WARNING = "this process was paused"  # A managed node logs this on a busy machine.
 
 
 class LiveCluster(cluster):
@@ -40,7 +42,7 @@ class LiveCluster(cluster):
         for name, ttl, *more in (("a", "60s", *tls), ("b", "60s"), ("c", "3s")):
             if name not in self.running():
                 self.start(name, "--session-ttl", ttl, "--gate-delay", "0s", *more)
-        until(lambda: len(self.running()) < 3 or all(map(is_ready, "abc")))
+        eventually(lambda: len(self.running()) < 3 or all(map(is_ready, "abc")))
         assert len(self.running()) == 3, [log.read_text() for log in self.folder.glob("*.log")]
 
     def connect(self, names="a", library=coterie, **options):
@@ -73,10 +75,6 @@ def python(*arguments, status=0, **options):
                           **options)
     assert done.returncode == status, done.stdout
     return done.stdout
-
-
-def until(condition):
-    assert eventually(condition, PATIENCE)
 
 
 def take(watch):

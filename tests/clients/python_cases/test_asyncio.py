@@ -8,7 +8,8 @@ from pytest import raises
 
 import coterie
 from coterie._core.services import views
-from support import PATIENCE, until
+from support import PATIENCE
+from waiting import eventually
 
 
 @pytest.mark.usefixtures("both_modes")
@@ -22,7 +23,7 @@ async def test_a_lost_lock_cancels_its_body_and_cancelled_tasks_hold_nothing(nod
     async with nodes.connect_async() as cluster:
         with raises(coterie.LockLost):
             async with cluster.lock(name) as held:
-                nodes.run("b", "lock", "break", name, str(held.fence))
+                nodes.must("b", "lock", "break", name, str(held.fence))
                 await (body := asyncio.create_task(asyncio.sleep(PATIENCE)))
         assert body.cancelled()
         tasks = [asyncio.create_task(hold()) for _ in range(3)]
@@ -46,7 +47,8 @@ async def test_a_cancelled_run_or_entry_cancels_its_handler(nodes, other, name):
                     await cluster.jobs.cancel(name)
                     await asyncio.sleep(PATIENCE)
                 runner.finish()
-        await asyncio.to_thread(until, lambda: other.jobs.history(name)[0].outcome == "aborted")
+        await asyncio.to_thread(eventually, lambda: other.jobs.history(name),
+                                lambda runs: runs[0].outcome == "aborted")
 
         queue = cluster.queue(name)
         await queue.set_controls(result_ttl=3600)
@@ -83,7 +85,7 @@ async def test_readiness_owners_and_bound_functions(nodes, name):
 
     async with nodes.connect_async(application=name, drain_delay=0) as cluster:
         instance, started = cluster.instance, asyncio.Event()
-        await asyncio.to_thread(until, instance.ready)
+        await asyncio.to_thread(eventually, instance.ready)
         assert await instance.owner_of(b"key") == instance.name
         running = asyncio.create_task(instance.run(until_stopped))
         await started.wait()

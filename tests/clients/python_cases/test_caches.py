@@ -12,7 +12,8 @@ import coterie
 from coterie._core.services import cache_polls
 from coterie._core.services.cache_store import MAX_REFRESHES
 from mock_node import VALID
-from support import PATIENCE, beside, until
+from support import PATIENCE, beside
+from waiting import eventually
 
 POLL = "POST leases/caches"
 GRANT = {"lease": "1", "position": 0, "valid_ms": VALID * 1000, "reset": False, "invalidated": []}
@@ -49,14 +50,14 @@ def test_a_cache_evicts_the_least_recently_used_entry_and_frees_expired_values(n
     assert (cache.peek(1), cache.peek(3), cache.stats().loads) == ({1}, None, 3)
     node.skipped = 2000
     stream.result(PATIENCE).say({"type": "beat"})
-    until(lambda: value() is None)
+    eventually(lambda: value() is None)
 
 
 def test_threads_share_a_load_and_its_error_and_an_invalidation_discards_it(cluster, name):
     go = threading.Event()
     cache = cluster.loading_cache(name, lambda key: go.wait(PATIENCE) and 6 // key, local=True)
     callers = [beside(cache.get, key) for key in (2, 2, 0, 0)]
-    until(lambda: cache.stats().misses == 4)
+    eventually(lambda: cache.stats().misses == 4)
     cache.invalidate(2)
     go.set()
     assert [caller.result(PATIENCE) for caller in callers[:2]] == [3, 3]
@@ -87,11 +88,11 @@ def test_without_a_lease_callers_share_only_a_load_that_began_after_their_call(n
     cache = node.cluster.loading_cache("c", lambda key: values.get(timeout=PATIENCE))
     callers = [beside(cache.get, "k")]
     extend(node, node.next(POLL))
-    until(lambda: cache.stats().misses == 1)
+    eventually(lambda: cache.stats().misses == 1)
     node.skipped = VALID
     callers += [beside(cache.get, "k") for _ in range(2)]
     for misses, value in ((3, "old"), (5, "new")):
-        until(lambda: cache.stats().misses == misses)
+        eventually(lambda: cache.stats().misses == misses)
         values.put(value)
     assert [caller.result(PATIENCE) for caller in callers] == ["old", "new", "new"]
 
@@ -103,7 +104,7 @@ def test_caches_of_one_name_share_a_lease_and_its_refusal(node):
     poll = extend(node, poll, reset=True)
     assert (cache.peek("a"), twin.peek("B")) == (None, None)
     poll.respond(items=[{"error": {"status": 403, "code": "not_allowed"}}])
-    until(lambda: isinstance(beside(twin.get, "B").exception(PATIENCE), coterie.NotAllowed))
+    eventually(lambda: isinstance(beside(twin.get, "B").exception(PATIENCE), coterie.NotAllowed))
 
 
 def test_caches_beyond_the_limit_of_a_poll_get_another_one(node, monkeypatch):
@@ -128,7 +129,7 @@ def test_a_refresh_keeps_the_old_value_until_it_succeeds_and_loses_to_a_newer_on
     def finish_refreshes(*results):
         for divisor in results:
             divisors.put(divisor)
-        until(lambda: not cache._replicas.get().store._refreshes)
+        eventually(lambda: not cache._replicas.get().store._refreshes)
 
     started, divisors, keys = [], queue.Queue(), range(MAX_REFRESHES + 1)
     cache = node.cluster.loading_cache("c", load, local=True, refresh_after_write=1000)
@@ -154,7 +155,7 @@ async def test_a_load_is_taken_over_when_its_task_is_cancelled(folder):
         cache = cluster.loading_cache("c", lambda key: go.wait())
         for count in (1, 2):
             callers.append(asyncio.create_task(cache.get("k")))
-            await asyncio.to_thread(until, lambda: cache.stats().misses == count)
+            await asyncio.to_thread(eventually, lambda: cache.stats().misses == count)
         callers[0].cancel()
         go.set()
         assert (await callers[1], cache.peek("k")) == (True, True)
@@ -164,12 +165,12 @@ async def test_asyncio_has_refreshes_puts_and_tags(folder):
     async def load():
         return next(loads)
 
-    loads = itertools.count()
+    loads, loop = itertools.count(), asyncio.get_running_loop()
     async with coterie.aio.connect(folder / "none.sock", local_caches_only=True) as cluster:
         refreshed = cluster.cached_reference("r", load, refresh_after_write=0.001)
         assert await refreshed.get() == 0
-        while await refreshed.get() == 0:
-            await asyncio.sleep(0)
+        await asyncio.to_thread(
+            eventually, lambda: asyncio.run_coroutine_threadsafe(refreshed.get(), loop).result())
         await refreshed.close()
         cache = cluster.loading_cache("c", lambda _: load(), tags=lambda key, _: key)
         for key in "ab":

@@ -3,11 +3,13 @@
 import asyncio
 from datetime import timedelta
 
+import pytest
 from pytest import raises
 
 import coterie
 from coterie._core.session import drains
-from support import PATIENCE, beside, take, until
+from support import PATIENCE, beside, take
+from waiting import eventually
 
 LONG = 10 * PATIENCE
 
@@ -30,8 +32,7 @@ async def test_close_waits_for_a_handler_that_has_started_it_in_another_task(nod
     entry = await cluster.queue(name).add("close")
     async with await cluster.queue(name).work().take(PATIENCE):
         closing = asyncio.create_task(cluster.close(drain=LONG))
-        while (await cluster.queue(name).info()).places:
-            await asyncio.sleep(0.01)
+        await asyncio.to_thread(eventually, lambda: not other.queue(name).info().places)
     await closing
     assert other.queue(name).entry(entry) is None
 
@@ -48,6 +49,7 @@ def test_close_waits_for_a_lock_that_its_caller_has_passed_to_another_thread(clu
     finishing.result(PATIENCE)
 
 
+@pytest.mark.timing
 def test_the_deadline_replaces_the_grace_period_of_a_finishing_worker(both_modes, cluster, name):
     async def finish_and_close():
         worker._feed.finish()
@@ -68,7 +70,7 @@ def test_a_handler_can_take_a_lock_during_the_drain(cluster, name):
     cluster.queue(name).add("late")
     with take(cluster.queue(name).work()):
         closing = beside(cluster.close, drain=LONG)
-        until(lambda: cluster._inner._client.lifecycle.is_closed)
+        eventually(lambda: cluster._inner._client.lifecycle.is_closed)
         held = beside(cluster.lock, name).result(PATIENCE)
     assert held.ending.wait(PATIENCE)
     held.release()
@@ -79,7 +81,7 @@ async def test_close_stops_asyncio_work_and_keeps_locks_for_it(nodes, name, capl
     async def bound(stop):
         started.set()
         await stop.wait()
-        await asyncio.to_thread(until, lambda: "a bound function" in caplog.text)
+        await asyncio.to_thread(eventually, lambda: "a bound function" in caplog.text)
         return held.lost.is_set()
 
     async def handle(task):
@@ -100,11 +102,11 @@ async def test_close_stops_asyncio_work_and_keeps_locks_for_it(nodes, name, capl
 def test_a_passivation_stops_a_local_job_although_the_session_ends(cluster, name):
     runs = []
     cluster.jobs.schedule_local("job", lambda run: runs.append(run) or run.stop.wait(), every=0.1)
-    until(lambda: runs and cluster._inner._client.sessions.latest)
+    eventually(lambda: runs and cluster._inner._client.sessions.latest)
     session, held = cluster._inner._client.sessions.latest, cluster.lock(name)
     passivating = beside(cluster.instance.passivate, 1)
     assert held.ending.wait(PATIENCE)
-    until(lambda: cluster._inner._client.sessions.was_passivated)
+    eventually(lambda: cluster._inner._client.sessions.was_passivated)
     cluster._thread.soon(lambda: session.end("the test has ended it"))
     assert runs[0].stop.wait(PATIENCE)
     passivating.result(PATIENCE)

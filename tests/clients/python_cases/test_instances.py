@@ -12,7 +12,8 @@ from coterie._core.common.shapes import rfc3339
 from coterie._core.services import job_times, local_jobs
 from coterie._core.services.job_codec import schedule_of
 from coterie._core.session.session import Session
-from support import PATIENCE, beside, take, until
+from support import PATIENCE, beside, take
+from waiting import eventually
 
 
 def test_the_delay_of_a_lock_applies_if_it_outlasts_the_drain(cluster, other, name):
@@ -35,22 +36,22 @@ def test_a_handler_that_passivates_its_instance_is_not_overdue(cluster, name, mo
         with take(worker) as task:
             cluster.instance.passivate(0)
             earlier = len(reports)
-            until(lambda: len(reports) > earlier + 1)
+            eventually(lambda: len(reports) > earlier + 1)
             meanwhile = set(reports), task.stop.is_set()
         assert meanwhile == ({"false"}, False)
-        until(lambda: "true" in reports)
+        eventually(lambda: "true" in reports)
 
 
 def test_an_operator_starts_the_drain_delay_but_a_passive_start_has_none(nodes, other, name):
     with nodes.connect(instance=name, drain_delay=600) as cluster:
-        until(cluster.instance.ready)
+        eventually(cluster.instance.ready)
         other.admin.passivate_instance("default", name)
-        until(lambda: not cluster.instance.ready())
+        eventually(lambda: not cluster.instance.ready())
         assert cluster.instance.accepting_requests()
         cluster._thread.run(lambda: cluster._inner._client.lifecycle.close(waits=False))
     with nodes.connect(instance=name, drain_delay=600) as cluster:
         instance = cluster.instance
-        until(lambda: instance.accepting_requests() or instance.ready() or not instance.active)
+        eventually(lambda: instance.accepting_requests() or instance.ready() or not instance.active)
         assert not instance.accepting_requests() and not instance.ready()
 
 
@@ -103,7 +104,7 @@ def test_a_local_job_survives_failures_and_keeps_a_bounded_history(folder, monke
     monkeypatch.setattr(local_jobs, "MAX_HISTORY", 2)
     with coterie.connect(folder / "none.sock", sessions=False) as cluster:
         with cluster.jobs.schedule_local("job", handler, every=0.1) as job:
-            until(lambda: len(runs) >= 3)
+            eventually(lambda: len(runs) >= 3)
         newest, older = job.history()
     assert [older.scheduled, newest.scheduled] == runs[-2:]
     assert newest.outcome == "failed" and "broken" in newest.message
@@ -120,7 +121,7 @@ def test_a_local_job_stops_with_its_instance_and_can_be_replaced(cluster):
     with cluster.jobs.schedule_local("job", runs.put, at=past):
         second.stop.set()
         assert runs.get(timeout=PATIENCE).scheduled == past
-        until(lambda: not cluster._inner._client.part(local_jobs.local_jobs))
+        eventually(lambda: not cluster._inner._client.part(local_jobs.local_jobs))
 
 
 def test_a_replaced_local_job_neither_repeats_nor_shifts_its_times(folder):
@@ -130,7 +131,7 @@ def test_a_replaced_local_job_neither_repeats_nor_shifts_its_times(folder):
     times, interval = [], timedelta(seconds=0.1)
     with coterie.connect(folder / "none.sock", sessions=False) as cluster:
         replace(3600)
-        until(lambda: replace(interval) or len(times) >= 4)
+        eventually(lambda: replace(interval) or len(times) >= 4)
     assert times == sorted(set(times))
     assert not any((one - times[0]) % interval for one in times)
 
@@ -139,7 +140,7 @@ def await_three_intervals(cluster):
     """Waits until another job has run three times, which gives a wrong run the time to begin."""
     ticks = []
     cluster.jobs.schedule_local("clock", ticks.append, every=0.1)
-    until(lambda: len(ticks) >= 3)
+    eventually(lambda: len(ticks) >= 3)
 
 
 def test_a_local_job_that_is_replaced_twice_during_a_run_waits_for_it(folder):
@@ -151,11 +152,11 @@ def test_a_local_job_that_is_replaced_twice_during_a_run_waits_for_it(folder):
     with coterie.connect(folder / "none.sock", sessions=False) as cluster:
         for _ in range(3):
             cluster.jobs.schedule_local("job", handle, every=0.1)
-            until(lambda: times)
+            eventually(lambda: times)
         await_three_intervals(cluster)
         overlapping = times[1:]
         may_end.set()
-        until(lambda: len(times) >= 2)
+        eventually(lambda: len(times) >= 2)
     assert (overlapping, times) == ([], sorted(set(times)))
 
 
@@ -193,7 +194,7 @@ def test_a_local_job_does_not_overlap_a_run_that_has_closed_its_own_replacement(
         await_three_intervals(cluster)
         overlapping = list(runs)
         may_end.set()
-        until(lambda: runs)
+        eventually(lambda: runs)
     assert overlapping == []
 
 
@@ -212,10 +213,10 @@ def test_a_cron_job_runs_from_fetched_times_and_reports_when_they_run_out(node, 
     waiting = node.next("POST schedule")
     assert waiting.json["from"] == times[-1] and runs.get(timeout=PATIENCE)
     fetched = cluster._inner._client.part(local_jobs.local_jobs)["job"]._times
-    until(lambda: not fetched._times)
+    eventually(lambda: not fetched._times)
     waiting.respond(403)
     assert "run out of times" in str(errors.get(timeout=PATIENCE))
     for hours in (1, 23):
         node.next("POST schedule").respond(times=page(hours * 3600, 60))
-    until(lambda: len(fetched._times) == 2 * job_times.PAGE_SIZE)
+    eventually(lambda: len(fetched._times) == 2 * job_times.PAGE_SIZE)
     assert not fetched._needs_more()

@@ -19,7 +19,8 @@ from pytest import raises
 
 import coterie
 from nodes import COTERIE, alive
-from support import CLIENT, PATIENCE, needs, python, until
+from support import CLIENT, PATIENCE, PAUSE_WARNING, needs, python
+from waiting import eventually
 
 # Since Python 3.12, forking a process that has threads causes a warning.
 FORK_WARNING = "ignore:This process:DeprecationWarning"
@@ -41,11 +42,10 @@ if os.fork() == 0:
 """
 
 CHECKING = """
-import os, time, coterie
+import os, coterie, waiting
 cluster = coterie.start(**SETTINGS)
 preview = cluster._inner._client.lifecycle.preview
-while not preview.is_ready():  # A health check would register the parent.
-    time.sleep(0.01)
+waiting.eventually(preview.is_ready)  # A health check would register the parent.
 if os.fork() == 0:
     print(cluster.instance.ready(), cluster.instance.accepting_requests(), flush=True)
     os._exit(0)
@@ -53,16 +53,15 @@ os.wait()
 """
 
 HOLDING = """
-import logging, time, coterie
+import logging, time, coterie, waiting
 logging.disable()
 cluster = coterie.start(**SETTINGS)
 held = cluster.lock("crashed")
-expiry, deadline = time.monotonic() + held.valid_for, time.monotonic() + 60
+expiry = time.monotonic() + held.valid_for
 print("held", flush=True)
 input()
-while time.monotonic() + held.valid_for < expiry + 0.01 and time.monotonic() < deadline:
-    time.sleep(0.01)
-print("renewed" if time.monotonic() < deadline else "not renewed", flush=True)
+waiting.eventually(lambda: time.monotonic() + held.valid_for >= expiry + 0.01)
+print("renewed", flush=True)
 input()
 """
 
@@ -157,7 +156,8 @@ def settings_in(folder):
     if not (key := pathlib.Path(folder, "managed.key")).exists():
         subprocess.run([COTERIE, "key", "generate", key], check=True, capture_output=True)
     return {"data": tempfile.mkdtemp(dir=folder), "bind": "127.0.0.1:0", "bootstrap": "single",
-            "key_file": str(key), "wait_for_stop": True, "client": CLIENT}
+            "key_file": str(key), "wait_for_stop": True, "session_ttl": 60, "call_timeout": 60,
+            "client": CLIENT}
 
 
 @pytest.fixture
@@ -187,6 +187,15 @@ def program():
 
     with contextlib.ExitStack() as cleanup:
         yield start
+
+
+def next_line(process):
+    return next(line for line in process.stdout if PAUSE_WARNING not in line)
+
+
+def output_of(process, text=None):
+    lines = process.communicate(text, PATIENCE)[0].splitlines(keepends=True)
+    return "".join(line for line in lines if PAUSE_WARNING not in line)
 
 
 def script(folder, code):
@@ -251,7 +260,8 @@ def test_start_explains_a_silent_or_missing_command(folder, monkeypatch):
 def test_a_killed_command_runs_again_and_reports_failures(folder, settings):
     errors, pid, broken = queue.Queue(), folder / "command.pid", folder / "broken"
     with script(folder, f'[ -e {broken} ] && exit 9; echo $$ >{pid}; exec {COTERIE} "$@"'):
-        cluster = coterie.start(**settings | {"client": {**CLIENT, "on_error": errors.put}})
+        cluster = coterie.start(**settings | {"client": {**CLIENT, "on_error": errors.put}},
+                                linger=PATIENCE)
     with cluster, cluster.lock("kept") as held:
         broken.touch()
         os.kill(int(pid.read_text()), signal.SIGKILL)
@@ -277,37 +287,37 @@ def test_a_restarted_node_notices_the_exit_of_a_client_before_its_next_renewal(s
 async def test_a_cancelled_start_ends_its_command(folder):
     with script(folder, f"touch {folder}/attached; cat; rm {folder}/attached"):
         starting = asyncio.ensure_future(coterie.aio.start())
-        await asyncio.to_thread(until, (folder / "attached").exists)
+        await asyncio.to_thread(eventually, (folder / "attached").exists)
         starting.cancel()
         await asyncio.wait([starting])
-    await asyncio.to_thread(until, lambda: not (folder / "attached").exists())
+    await asyncio.to_thread(eventually, lambda: not (folder / "attached").exists())
 
 
 def test_a_dropped_client_leaves_its_node(settings):
     coterie.start(**settings).values.put("key", "value")
-    until(lambda: gc.collect() >= 0 and not nodes_of(settings))
+    eventually(lambda: gc.collect() >= 0 and not nodes_of(settings))
 
 
+@pytest.mark.timing
 def test_a_forked_child_passes_its_first_health_check(settings, program):
     parent = program(CHECKING, settings)
-    assert parent.communicate(timeout=PATIENCE)[0] == "True True\n"
+    assert output_of(parent) == "True True\n"
 
 
 def test_a_forked_child_has_its_own_claim_on_the_node(settings, program):
     parent = program(FORKING, settings)
-    child = int(parent.stdout.readline())
+    child = int(next_line(parent))
     assert parent.wait(PATIENCE) == 0
-    until(lambda: not nodes_of(settings))  # The idle child has not kept its parent's pipe.
-    print(file=parent.stdin, flush=True)
-    assert parent.stdout.read() == "was here parent\n"
-    until(lambda: not alive(child))
+    eventually(lambda: not nodes_of(settings))  # The idle child has not kept its parent's pipe.
+    assert output_of(parent, "\n") == "was here parent\n"
+    eventually(lambda: not alive(child))
     assert nodes_of(settings) == []
 
 
 @pytest.mark.parametrize("kind", ["blocking", "asyncio",
                                   pytest.param("gevent", marks=needs("gevent"))])
 def test_an_exit_ends_the_session_and_waits_for_the_node(settings, program, kind):
-    assert program(EXITING[kind], settings).communicate(timeout=PATIENCE)[0] == ""
+    assert output_of(program(EXITING[kind], settings)) == ""
     assert nodes_of(settings) == []
     with coterie.start(**settings) as cluster:
         assert (cluster.instances(), bool(cluster.values.get("last"))) == ([], kind == "blocking")
@@ -318,7 +328,7 @@ def test_lock_holders_finish_and_the_session_ends_on_every_way_out(folder, progr
     settings = {way: settings_in(folder) for way in WAYS_OUT}
     processes = {way: program(code, settings[way]) for way, (code, _) in WAYS_OUT.items()}
     for way, process in processes.items():
-        assert process.communicate(timeout=PATIENCE)[0] == "finished\n", way
+        assert output_of(process) == "finished\n", way
         assert (process.returncode, nodes_of(settings[way])) == (WAYS_OUT[way][1], []), way
         with coterie.start(**settings[way]) as cluster:
             assert (cluster.instances(), list(cluster.locks())) == ([], []), way
@@ -330,8 +340,8 @@ def test_close_grants_no_lock_after_its_drain(settings):
             closing = await coterie.aio.start(**settings)
             held = await holder.lock("contended")
             waiter = asyncio.ensure_future(closing.lock("contended"))
-            while not (await holder.lock_info("contended")).waiters:
-                await asyncio.sleep(0.01)
+            with coterie.connect(settings["data"], **CLIENT) as observer:
+                await asyncio.to_thread(eventually, lambda: observer.lock_info("contended").waiters)
 
             async def end_after_the_drain():
                 await held.release()
@@ -345,14 +355,15 @@ def test_close_grants_no_lock_after_its_drain(settings):
     asyncio.run(main())
 
 
-@pytest.mark.parametrize("event, is_kept", [("held.lost", False), ("threading.Event()", True)])
+@pytest.mark.parametrize("event, is_kept", [
+    pytest.param("held.lost", False, marks=pytest.mark.timing), ("threading.Event()", True)])
 def test_an_exit_keeps_the_node_of_an_overdue_holder(folder, settings, program, event, is_kept):
     seen = folder / "seen"
     # A process that detaches waits for the command, so it is still the parent after the pause.
     with script(folder, f'{COTERIE} "$@"; sleep 0.5; grep PPid /proc/$$/status >{seen}'):
         process = program(OVERDUE.replace("UNTIL", event), settings)
-    assert (process.communicate(timeout=PATIENCE)[0], process.returncode) == ("", 0)
-    until(lambda: seen.exists() and seen.read_text())
+    assert (output_of(process), process.returncode) == ("", 0)
+    eventually(lambda: seen.exists() and seen.read_text())
     assert (int(seen.read_text().split()[1]) != process.pid) == is_kept
     with coterie.start(**settings) as cluster:
         assert len(list(cluster.locks())) == is_kept
@@ -371,7 +382,7 @@ def test_a_script_without_its_environment_is_refused_beside_production(folder, s
         (project / "jobs/nightly.py").write_text(CRON_JOB)
     serving = f"import os, coterie; os.chdir({str(shop)!r})\nwith coterie.start(**SETTINGS): "
     production = program(serving + "print(flush=True); input()", settings)
-    production.stdout.readline()
+    assert next_line(production) == "\n"
     assert run(shop, "/") == run(shop, other) == "refused True"
     assert run(shop, "/", "on purpose") == run(other, other) == "started"
     production.communicate("\n", timeout=PATIENCE)

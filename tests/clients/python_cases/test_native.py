@@ -12,8 +12,9 @@ from pytest import raises
 
 import coterie
 from coterie import tasks
-from coterie._core.transport import retries
-from support import CLIENT, PATIENCE, needs, python, until
+from coterie._core.transport import failover, retries
+from support import CLIENT, PATIENCE, needs, python
+from waiting import eventually
 
 LONG = timedelta(seconds=PATIENCE)
 owner = contextvars.ContextVar("owner", default="nobody")
@@ -126,9 +127,9 @@ async def test_asyncio_handlers_run_in_the_context_of_their_registration(nodes):
         async with await cluster.jobs.schedule_local("job", note, cron="* * * * * ?"):
             owner.set("listener")
             await cluster.instance.on_state(note)
-            await asyncio.to_thread(until, lambda: seen)
+            await asyncio.to_thread(eventually, lambda: seen)
         await cluster.instance.passivate(0)
-        await asyncio.to_thread(until, lambda: seen == {"job", "listener"})
+        await asyncio.to_thread(eventually, lambda: seen == {"job", "listener"})
 
 
 def test_blocking_handlers_run_in_the_context_of_their_registration(cluster, name):
@@ -140,14 +141,14 @@ def test_blocking_handlers_run_in_the_context_of_their_registration(cluster, nam
     with cluster.jobs.schedule_local("job", note, every=timedelta(seconds=0.1)):
         owner.set("listener")
         cluster.instance.on_state(note)
-        until(lambda: seen)
+        eventually(lambda: seen)
     noting = tasks.task(name="note", queue=name, backoff=LONG, timeout=LONG)(note)
     owner.set("task")
     with coterie._shared.override(cluster), tasks.TaskWorker(name):
         owner.set("producer")
         noting.enqueue().get(LONG)
     cluster.instance.passivate(0)
-    until(lambda: seen == {"job", "listener", "task"})
+    eventually(lambda: seen == {"job", "listener", "task"})
 
 
 def test_an_application_can_start_while_the_cluster_is_down(nodes, folder, name, monkeypatch):
@@ -156,6 +157,7 @@ def test_an_application_can_start_while_the_cluster_is_down(nodes, folder, name,
         errors.put((owner.get(), str(error)))
 
     monkeypatch.setattr(retries, "RECURRING", 0)
+    monkeypatch.setattr(failover, "ATTEMPT_TIME", 2)  # The worker waits this long for a node.
     link, errors, runs = folder / "late.sock", queue.Queue(), queue.Queue()
     double = tasks.task(name="double", queue=name)(lambda number: 2 * number)
     owner.set("connect")

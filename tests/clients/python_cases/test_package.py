@@ -9,7 +9,7 @@ import re
 import pytest
 
 import coterie
-from support import python
+from support import PAUSE_WARNING, python
 
 EXAMPLES = sorted(pathlib.Path(os.environ["README_EXAMPLES"]).glob("*.py"))
 LAYERS = ["errors", "_aliases", "_outcomes", "records", "_core.common", "_core.compat",
@@ -52,11 +52,12 @@ def test_imports_have_no_cycle_and_point_downwards():
             if layer_of(target) > layer_of(module)] == []
 
 
-@pytest.mark.parametrize("path", EXAMPLES, ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", EXAMPLES, ids=[path.stem for path in EXAMPLES])
 def test_an_example_of_the_readme_prints_what_it_says(nodes, folder, path):
     # A node that an example starts must not appear beside those of the live cluster.
     env = {**nodes.for_programs("ab"), "XDG_RUNTIME_DIR": folder}
     output = python("-X", "dev", path, cwd=path.parent, env=env)
     # On a loaded machine, -X dev reports slow callbacks of asyncio.
-    output = re.sub(r"(?m)^(Executing .* took .*|this is a development node.*)\n", "", output)
+    output = re.sub(rf"(?m)^(Executing .* took|this is a development node|.*{PAUSE_WARNING}).*\n",
+                    "", output)
     assert output == path.with_suffix(".txt").read_text()

@@ -12,13 +12,16 @@ from pytest import raises
 import coterie
 from coterie._core.transport import nodes as places
 from nodes import COTERIE
-from support import PATIENCE, until
+from support import PATIENCE
+from waiting import eventually
 
 # The debug mode of asyncio reports callbacks that take 0.1 s, which depends on the load.
 PRELUDE = """
-import functools, gc, logging, os, signal, sys, threading, time, coterie
+import functools, gc, logging, os, signal, sys, threading, coterie
+from waiting import eventually
 logging.getLogger("asyncio").addFilter(lambda record: not record.msg.startswith("Executing"))
 signal.signal(signal.SIGINT, signal.default_int_handler)
+coterie._core.transport.failover.ATTEMPT_TIME = 90
 NAME = sys.argv[1]
 connect = functools.partial(coterie.connect, timeout=90, session_ttl=600, application=NAME)
 """
@@ -56,7 +59,7 @@ def test_nodes_of_this_machine_are_found(nodes, folder, monkeypatch):
     raises(coterie.Unavailable, coterie.connect).match("coterie dev")
     with subprocess.Popen([COTERIE, "dev", "--nodes", "1"], stdin=subprocess.DEVNULL) as dev:
         try:
-            until(lambda: cluster_here() == "dev")
+            eventually(lambda: cluster_here() == "dev")
             monkeypatch.setenv("XDG_RUNTIME_DIR", tempfile.mkdtemp(dir=folder))
             monkeypatch.setattr(places, "other_directories", lambda: directories)
             raises(coterie.BadArgument, cluster_here).match("several clusters")
@@ -93,8 +96,7 @@ config = cluster.config(NAME, 0)
 config.set(1)
 parent = cluster.instance.owner_of("key"), config.get(), cluster.instance.ready()
 if os.fork() == 0:
-    while not cluster.instance.ready():
-        time.sleep(0.01)
+    eventually(cluster.instance.ready)
     print(config.get(), bool(cluster.instance.owner_of("key")), len(cluster.instances(NAME)))
 else:
     os.wait()
@@ -114,10 +116,10 @@ sys.stdin.read()
 watch = iter(cluster.values.watch(NAME))
 next(watch)  # The program ends without closing it.
 """)
-        until(lambda: other.lock_info(name).waiters == 1)
+        eventually(lambda: other.lock_info(name).waiters == 1)
         waiter.send_signal(signal.SIGINT)
         assert waiter.stdout.readline() == "a\n"
-        until(lambda: other.lock_info(name).waiters == 0)
+        eventually(lambda: other.lock_info(name).waiters == 0)
     other.lock(name, wait=PATIENCE)
     assert ending_of(waiter) == ("", 0)
 
@@ -138,8 +140,7 @@ def wait():
 threads = [threading.Thread(target=f) for f in (wait, lambda: list(watch), lambda: list(worker))]
 for thread in threads:
     thread.start()
-while cluster.lock_info("taken").waiters == 0:
-    time.sleep(0.02)
+eventually(lambda: cluster.lock_info("taken").waiters)
 cluster.close()
 for thread in threads:
     thread.join()
@@ -158,9 +159,7 @@ for _ in range(10):
     values.put(NAME, "")
 del values
 connect().cached_reference(NAME, int).get()
-while threading.active_count() > 1:
-    gc.collect()
-    time.sleep(0.02)
+eventually(lambda: gc.collect() >= 0 and threading.active_count() == 1)
 print(os.listdir("/proc/self/fd") == before)
 lost = connect(application="kept").lock(NAME).lost
 gc.collect()

@@ -11,7 +11,8 @@ from pytest import raises
 import coterie
 from coterie._core.services import adds
 from mock_node import VALID
-from support import PATIENCE, beside, until
+from support import PATIENCE, beside
+from waiting import eventually
 
 
 def start(node, *messages, **options):
@@ -51,7 +52,7 @@ def test_an_unsent_add_reports_a_full_queue_only_if_that_delayed_it(node):
     def start_overdue(count):
         [call] = start(node, "overdue")
         [lane] = node.cluster._inner._client.part(adds.Adds)._lanes.values()
-        until(lambda: len(lane._waiting) == count)
+        eventually(lambda: len(lane._waiting) == count)
         list(lane._waiting)[-1].deadline = time.monotonic()
         return call
 
@@ -92,9 +93,9 @@ def test_pending_results_are_combined_and_an_invalid_one_fails_alone(node):
     first, second, third = node.deliver(3)
     beside(first.done)
     alone, done = node.next("POST session/entries"), beside(second.done)
-    until(lambda: second._piece.is_settled)
+    eventually(lambda: second._piece.is_settled)
     retried = beside(third.retry)
-    until(lambda: third._piece.is_settled)
+    eventually(lambda: third._piece.is_settled)
     alone.respond(committed=12)
     for status, expected in ((400, {"2": "done", "3": "retry"}), (200, {"2": "done"}),
                              (400, {"3": "retry"}), (200, {"3": "lost"})):

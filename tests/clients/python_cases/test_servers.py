@@ -8,13 +8,14 @@ from http.client import HTTPConnection
 
 import pytest
 
-from support import PATIENCE, beside, needs, python, until
+from support import PATIENCE, beside, needs, python
+from waiting import eventually
 
 pytestmark = needs("gevent")
 
 SITE = """
 import asyncio, json, os, coterie
-cluster = coterie.connect(timeout=90, session_ttl=90, application="site")
+cluster = coterie.connect(timeout=90, session_ttl=600, application="site")
 values, pid = cluster.values, cluster.cached_reference("site", os.getpid)
 values.put("site", "0")
 master = pid.get()
@@ -29,7 +30,7 @@ def application(environ, start_response):
 
 GREENLETS = """
 from gevent import monkey; monkey.patch_all()
-import asyncio, coterie, gevent, gevent.queue, ssl, sys
+import asyncio, coterie, gevent, gevent.queue, ssl, sys, waiting
 trust = ssl.create_default_context(cafile=sys.argv[2])
 trust.check_hostname = False
 with coterie.connect(timeout=90, session_ttl=90) as one:
@@ -40,8 +41,7 @@ with coterie.connect(timeout=90, session_ttl=90) as one:
     held = one.lock("gevent")
     cancelled, waiter = (gevent.spawn(other.lock, "gevent") for _ in range(2))
     lost = gevent.spawn(held.lost.wait)
-    while one.lock_info("gevent").waiters < 2:
-        gevent.sleep(0.02)
+    waiting.eventually(lambda: one.lock_info("gevent").waiters >= 2)
     cancelled.kill()
     one.instance.passivate(0)
     print(lost.get(), waiter.get().fence > held.fence, states.get(), asyncio._get_running_loop())
@@ -73,4 +73,4 @@ def test_gunicorn_workers_use_a_preloaded_client(nodes, cluster, folder, kind):
             server.terminate()
         assert "Traceback" not in server.communicate(timeout=PATIENCE)[1]
     assert sorted(pages) == [[count, True, True] for count in range(1, 9)]
-    until(lambda: cluster.instances("site") == [])
+    eventually(lambda: cluster.instances("site") == [])

@@ -9,7 +9,8 @@ import pytest
 from pytest import raises
 
 import coterie
-from support import PATIENCE, beside, take, until
+from support import PATIENCE, beside, take
+from waiting import eventually
 
 both_modes = pytest.mark.usefixtures("both_modes")
 NEVER = "0 0 0 1 1 ? 2099"
@@ -71,14 +72,14 @@ def test_outcomes(cluster, name, retry, reject, requeue, backoff, concurrency, d
     queue.configure(coterie.QueueOptions(attempts=5, pause=3600))
     entry = queue.add("entry", key="schlüssel")
     with queue.work(**{concurrency: 3}) as worker:
-        until(lambda: queue.info().places == 3)
+        eventually(lambda: queue.info().places == 3)
         getattr(take(worker), retry)("not yet", **{backoff: 0.01})
         getattr(take(worker), requeue)()
         task = take(worker)
         assert (task.attempt, task.error) == (2, "not yet")
         getattr(task, reject)("never")
         raises(coterie.LockLost, task.done)
-        until(lambda: [one.error for one in getattr(queue, dead_letters)()] == ["never"])
+        eventually(lambda: [one.error for one in getattr(queue, dead_letters)()] == ["never"])
     assert queue.retry(entry) and queue.remove(entry)
     assert [one.length for one in cluster.queues() if one.name == name] == [0]
     queue.drop()
@@ -96,22 +97,23 @@ def test_closing_a_worker_finishes_what_has_begun_and_requeues_the_rest(cluster,
     closed.result(PATIENCE)
     assert seen == (True, False, False)
     raises(coterie.LockLost, taken.__enter__)
-    until(lambda: (info := queue.info()).due == info.ready == 4 and info.taken == info.active == 0)
+    eventually(queue.info, lambda one: one.due == one.ready == 4 and one.taken == one.active == 0)
     assert "ready=4, blocked=0, delayed=0, active=0, dead=" in repr(queue.info())
     assert queue.info().totals == {"added": 5, "done": 1, "failed": 0, "expired": 0}
 
 
 @both_modes
+@pytest.mark.timing
 def test_a_handler_can_close_its_worker_or_its_client(cluster, name, caplog):
     queue = cluster.queue(name)
     queue.add_all("12")
     worker, transport = queue.work(None), cluster._inner._client.transport
-    until(lambda: queue.info().places == 1)
+    eventually(lambda: queue.info().places == 1)
     with take(worker), mock.patch.multiple(transport, timeout=0, patience=2):
         worker.close()
-        until(lambda: caplog.records)  # The handler has outlasted the timeout.
+        eventually(lambda: caplog.records)  # The handler has outlasted the timeout.
     worker.close()
-    until(lambda: queue.info().totals["done"] == 1)
+    eventually(lambda: queue.info().totals["done"] == 1)
     with take(queue.work()):
         transport.timeout = transport.patience = 0.05
         cluster.close()
@@ -131,7 +133,7 @@ def test_journals(nodes, name, options):
             batch = take(worker)
             raises(coterie.BadArgument, batch.failed_at, ids[2] + 1)
             batch.failed_at(ids[1], backoff=3600)
-        until(lambda: journal.count("index") == 2)
+        eventually(lambda: journal.count("index") == 2)
         if "instance" not in options:
             assert journal.consumers() == [coterie.Consumer("index", ids[0], 2)]
             journal.remove_consumer("index")
@@ -167,17 +169,17 @@ def test_a_run_has_an_output_and_is_lost_if_the_program_exits(cluster, name):
     with raises(SystemExit), jobs.runner(name) as runner:
         jobs.run(name)
         take(runner).done("note")
-        until(lambda: jobs.history(name, stale=True)[0].outcome)
+        eventually(lambda: jobs.history(name, stale=True)[0].outcome)
         assert jobs.output(name).run.message == "note"
         jobs.run(name)
         with take(runner):
             raise SystemExit
-    until(lambda: {run.outcome for run in jobs.history(name)} == {"success", "lost"})
+    eventually(lambda: {run.outcome for run in jobs.history(name)} == {"success", "lost"})
 
 
 def test_a_runner_in_a_session_receives_the_local_jobs_of_its_node(nodes, cluster, name):
     with cluster.jobs.runner(name) as runner:
-        nodes.run("a", "job", "add", name, "--local", "--every", "1s", "--runner", name)
+        nodes.must("a", "job", "add", name, "--local", "--every", "1s", "--runner", name)
         with take(runner) as run:
             pass
         cluster.jobs.remove(run.job)
@@ -202,13 +204,13 @@ def test_binary_messages_and_requests(cluster, other, name):
 def test_invalidations(cluster, other, name):
     cache, remote = (one.loading_cache(name, hex) for one in (cluster, other))
     for invalidate, *key in ((remote.invalidate, 17), (remote.invalidate_all,)):
-        until(lambda: cache.get(17) == cache.peek(17) == "0x11")
+        eventually(lambda: cache.get(17) == cache.peek(17) == "0x11")
         invalidate(*key, wait=True)
         assert cache.peek(17) is None
     with cluster.cache(name).watch() as watch:
         for option, field in (("key", "key"), ("tag", "mark"), ("mark", "mark")):
             cluster.cache(name).invalidate(**{option: option})
-            until(lambda: take(watch) == coterie.Invalidated(**{field: option}))
+            eventually(lambda: take(watch) == coterie.Invalidated(**{field: option}))
 
 
 def test_administration(other):
@@ -219,6 +221,10 @@ def test_administration(other):
             other.admin.set_node_tags({"rack": rack})
             assert next(changes).tags.get("rack") == rack
     assert other.admin.hold_level(False).node == "b"
-    other.admin.transfer_leadership("a")
-    until(lambda: other.status().leader == "a")
     raises(coterie.NotFound, other.admin.remove_member, "nobody")
+
+
+@pytest.mark.timing
+def test_a_transfer_of_leadership(other):
+    other.admin.transfer_leadership("a")
+    eventually(lambda: other.status().leader == "a")

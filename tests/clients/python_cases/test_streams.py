@@ -8,7 +8,8 @@ from pytest import raises
 import coterie
 from coterie._core.common import validity
 from mock_node import VALID
-from support import PATIENCE, beside, take, until
+from support import PATIENCE, beside, take
+from waiting import eventually
 
 GRANT = {"valid_ms": VALID * 1000, "at_ms": 0}
 
@@ -115,7 +116,7 @@ def test_a_cursor_passes_a_gap_only_after_the_application_has_seen_it(node):
     read.respond(items=[], gap=True, after=5)
     node.next("GET session/cursors").respond(position=2, trimmed=5)
     worker = starting.result(PATIENCE)
-    until(lambda: worker._feed._items)
+    eventually(lambda: worker._feed._items)
     assert (node.count("PUT session/cursors"), take(worker)) == (0, coterie.Gap(3, 5))
     assert node.next("PUT session/cursors").query["position"] == "5"
 
@@ -123,7 +124,7 @@ def test_a_cursor_passes_a_gap_only_after_the_application_has_seen_it(node):
 def test_a_setting_ignores_older_and_undecodable_values_and_partial_listings(node):
     def receive(position, **line):
         stream.say({"type": "put", "key": "k", "revision": position, "after": position, **line})
-        until(lambda: config._inner._watch()._position == position)
+        eventually(lambda: config._inner._watch()._position == position)
         return config.get()
 
     config = node.cluster.config("k", 0)
@@ -136,7 +137,7 @@ def test_a_setting_ignores_older_and_undecodable_values_and_partial_listings(nod
     assert (first, receive(7, value="7"), receive(10, value="10")) == (0, 9, 10)
     assert (receive(11, value="{"), receive(0, type="reset", after=None)) == (10, 10)
     stream.say({"type": "listed", "after": 2})
-    until(lambda: config.get() == 0)
+    eventually(lambda: config.get() == 0)
     config.close()
     raises(coterie.Closed, config.get)
 

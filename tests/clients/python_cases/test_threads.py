@@ -11,7 +11,8 @@ from pytest import raises
 import coterie
 from coterie._core.transport import lanes, pool, sockets
 from coterie._core.transport.connections import BlockingConnection
-from support import CLIENT, PATIENCE, beside, until
+from support import CLIENT, PATIENCE, beside
+from waiting import eventually
 
 
 def open_session(node):
@@ -61,7 +62,6 @@ def test_closing_ends_direct_calls(node):
 def test_direct_calls_over_tls_do_not_need_the_event_loop(nodes, cluster, name):
     token = cluster.admin.add_token("direct", "write")
     with coterie.connect(nodes.url, token=token, ca=nodes.pem, **CLIENT) as client:
-        client._inner._client.transport.attempt_time = PATIENCE / 3
         values, large = client.values, bytes(range(256)) * 200
         values.put(name, "")
         values.get(name)
@@ -74,12 +74,13 @@ def test_direct_calls_over_tls_do_not_need_the_event_loop(nodes, cluster, name):
 
 def test_an_interrupt_at_any_line_of_a_direct_write_leaves_the_client_usable(cluster, name):
     gc.collect()  # The finalizer of an earlier test's client would swallow an interrupt.
+    cluster._inner._client.transport.attempt_time = 0.5  # An interrupted write has to time out.
     cluster.values.put(name, "")
     for target in itertools.count():
         assert cluster.values.get(f"{name}.missing") is None
         if not is_interrupted(lambda: cluster.values.put(name, str(target)), target):
             break
-        until(lambda: not cluster._inner._client.sessions.latest.window._unresolved)
+        eventually(lambda: not cluster._inner._client.sessions.latest.window._unresolved)
     assert target > 50 and cluster.values.get(name).text == str(target)
 
 
@@ -98,7 +99,7 @@ def test_an_interrupt_at_any_line_of_a_direct_lock_or_release_leaves_it_free(clu
             break
         if held:
             held.release()
-        until(lambda: not cluster._inner._client.sessions.latest.window._unresolved)
+        eventually(lambda: not cluster._inner._client.sessions.latest.window._unresolved)
     assert target > 100
 
 
@@ -133,7 +134,6 @@ def test_many_threads_share_a_bounded_number_of_connections(cluster, name):
             cluster.values.put(key, count)
             assert cluster.values.get(key).text == count
 
-    cluster._inner._client.transport.attempt_time = PATIENCE
     with mock.patch.object(sockets, "connected", wraps=sockets.connected) as connected:
         for thread in [beside(work, f"{name}/{number}") for number in range(64)]:
             thread.result(PATIENCE)

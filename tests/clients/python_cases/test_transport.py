@@ -112,6 +112,7 @@ def test_tls_verifies_the_certificate_and_errors_never_show_the_token(nodes, clu
     assert token[-20:] not in repr([(error.value, vars(error.value)) for error in errors])
 
 
+@pytest.mark.timing
 def test_opening_a_stream_gets_only_the_remaining_time(node):
     cluster = node.connect(sessions=False)
     cluster._inner._client.transport.timeout = 0.9

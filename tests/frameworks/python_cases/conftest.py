@@ -1,19 +1,35 @@
 """The cases share one node, and keep apart by using their own queues and keys."""
 
+import functools
 import subprocess
 import sys
 import uuid
+from unittest import mock
 
 import pytest
 
 from coterie import tasks
-from coterie.testing import LocalCluster
+from coterie.testing import LocalCluster, LocalNode
 from support import PATIENCE
+
+
+@pytest.fixture(scope="session", autouse=True)
+def kept_logs(tmp_path_factory):
+    """A LocalCluster deletes its directory, so its nodes log to one that remains after a failure."""
+    def start(node, original=LocalNode._start):
+        node._log = logs / f"{node._directory.name}-{node.name}.log"
+        print("the node logs to", node._log)
+        original(node)
+
+    logs = tmp_path_factory.mktemp("logs", numbered=False)
+    with mock.patch.object(LocalNode, "_start", start):
+        yield
 
 
 @pytest.fixture(scope="session")
 def local():
-    with LocalCluster(timeout=PATIENCE) as cluster:
+    with LocalCluster(args=["--session-ttl", "60s", "--call-timeout", "60s"], timeout=PATIENCE) as cluster:
+        cluster.connect = functools.partial(cluster.connect, timeout=PATIENCE, session_ttl=PATIENCE)
         yield cluster
 
 

@@ -1,19 +1,8 @@
 """Helpers that the cases share."""
 
-import time
-
 from coterie.tasks import cluster, running_task
 
 PATIENCE = 90  # Only a failing case waits this long.
-
-
-def until(condition):
-    """Returns the first true value of `condition()`."""
-    deadline = time.monotonic() + PATIENCE
-    while not (value := condition()):
-        assert time.monotonic() < deadline, "the condition never became true"
-        time.sleep(0.05)
-    return value
 
 
 def time_out():

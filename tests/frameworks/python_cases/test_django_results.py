@@ -3,7 +3,8 @@
 import pytest
 
 from coterie.tasks import TaskResult
-from support import PATIENCE, until
+from support import PATIENCE
+from waiting import eventually
 
 pytest.importorskip("django.tasks", reason="django.tasks needs Django 6.0 or later")
 
@@ -34,7 +35,7 @@ def test_a_result_outlives_its_task(app, queue, monkeypatch):  # noqa: F811
 
 def test_a_cancellation_reaches_the_coroutine(app, queue):  # noqa: F811
     result = app.wait_forever.using(queue_name=queue).enqueue()
-    until(lambda: "waiting" in app.calls)
+    eventually(lambda: "waiting" in app.calls)
     TaskResult(result.id).cancel()
     assert finished(result).status == "FAILED"
 

@@ -16,7 +16,8 @@ import coterie
 from coterie import _shared
 from coterie._core.services import cache_feed
 from coterie.testing import LocalCluster
-from support import PATIENCE, until
+from support import PATIENCE
+from waiting import eventually
 
 pytest.importorskip("django", reason="apt-get install python3-django")
 
@@ -45,7 +46,7 @@ def near_hit(cache, key):
         cache.get(key)
         with mock.patch.object(_shared.cluster(), "values", None), contextlib.suppress(AttributeError):
             return [CoterieCache(cache._prefix, {"OPTIONS": NEAR}).get(key)]
-    return until(attempt)[0]
+    return eventually(attempt)[0]
 
 
 @pytest.fixture
@@ -81,7 +82,7 @@ def test_timeouts(cache):
     assert cache.touch("add", None) and cache.touch("add", None) and cache.touch("add", 10 ** 12) and not cache.touch("new")
     cache.touch("add", 0.3)
     with pytest.raises(ValueError, match="not found"):
-        until(lambda: cache.incr("add") < 0)
+        eventually(lambda: cache.incr("add") < 0)
     assert "add" not in cache
 
 
@@ -141,9 +142,9 @@ def test_add_and_incr_bypass_the_near_cache_and_its_age_bounds_a_missed_change(c
     assert (cache.incr("count"), cache.add("gone", 2), cache.get("gone")) == (11, True, 2)
 
     brief = CoterieCache(cache._prefix, {"OPTIONS": {"near_cache": {"max_entries": 1, "max_age": 0.2}}})
-    until(lambda: brief.get("count") and near_cache(client, brief._prefix, brief._near).peek(brief._key("count", None)))
+    eventually(lambda: brief.get("count") and near_cache(client, brief._prefix, brief._near).peek(brief._key("count", None)))
     plain.set("count", 20)
-    until(lambda: brief.get("count") == 20)
+    eventually(lambda: brief.get("count") == 20)
 
 
 def test_a_near_cache_follows_other_writers_and_expiry(local):
@@ -153,9 +154,9 @@ def test_a_near_cache_follows_other_writers_and_expiry(local):
         other.values.put(key, "1")
         assert near_hit(cache, "key") == 1
         other.values.put(key, "2")
-        until(lambda: near_hit(cache, "key") == 2)
+        eventually(lambda: near_hit(cache, "key") == 2)
         other.values.transact(coterie.Touch(key, 0.2))
-        until(lambda: cache.get("key") is None)
+        eventually(lambda: cache.get("key") is None)
 
 
 def test_a_near_cache_is_bypassed_without_a_quorum():
@@ -177,7 +178,7 @@ def test_a_write_invalidates_the_near_caches_of_processes_that_follow_no_prefix(
     near_hit(cache, "key")
     with mock.patch.dict(_near_cache._caches, clear=True), _shared.override(local.connect()):
         cache.set("key", 2)
-    until(lambda: cache.get("key") == 2)
+    eventually(lambda: cache.get("key") == 2)
 
 
 def test_a_read_that_a_write_crosses_is_not_kept(client, monkeypatch):
@@ -282,4 +283,4 @@ def test_a_session_without_a_stored_expiry_loads(client, session):
 def test_sessions_expire(session, age):
     session.set_expiry(age)
     session.save()
-    until(lambda: SessionStore(session.session_key).load() == {})
+    eventually(lambda: SessionStore(session.session_key).load() == {})

@@ -9,7 +9,7 @@ import pytest
 
 from coterie.tasks import TaskFailed, TaskResult
 from coterie.tasks._execution import RetryPolicy
-from support import until
+from waiting import eventually
 
 pytest.importorskip("django.tasks", reason="django.tasks needs Django 6.0 or later")
 
@@ -27,7 +27,7 @@ def app(django_project, queue):
 
 
 def finished(result):
-    until(lambda: result.refresh() or result.is_finished)
+    eventually(lambda: result.refresh() or result.is_finished)
     return result
 
 
@@ -105,5 +105,5 @@ def test_a_function_that_is_not_yet_a_task_is_postponed(app, queue, monkeypatch)
     with monkeypatch.context() as old_code:
         old_code.setattr(app, "add", task.func)
         result = task.enqueue(1, 2)
-        until(lambda: TaskResult(result.id).status().error)
+        eventually(lambda: TaskResult(result.id).status().error)
     assert finished(result).return_value == 3

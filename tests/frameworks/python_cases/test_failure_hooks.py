@@ -12,7 +12,8 @@ from coterie import _shared
 from coterie.tasks import FailedTask, TaskResult, TaskWorker, _definition, _execution, _failures, running_task, task
 from coterie.testing import LocalCluster
 from coterie.testing._ports import reserve_port
-from support import PATIENCE, until
+from support import PATIENCE
+from waiting import eventually
 
 
 @pytest.fixture(autouse=True)
@@ -63,7 +64,7 @@ def test_the_hook_gets_the_cause_and_the_arguments_in_any_queue(client, queue, s
         retried, rejected = ship.enqueue("retry", 2), elsewhere.enqueue(how="reject", order=3)
         ship.enqueue("succeed")
         task(queue=queue)(lambda: 1 / 0).enqueue()
-        until(lambda: len(calls) >= 3)  # The worker is idle during a backoff, even one of 0.
+        eventually(lambda: len(calls) >= 3)  # The worker is idle during a backoff, even one of 0.
         worker.wait_until_idle(PATIENCE)
         assert sorted((order, how, one.id, one.name, one.cause, one.attempt, one.error.partition("\n")[0]) for one, how, order in calls) == [
             (1, "succeed", expired.id, ship.name, "expired", 1, mock.ANY),
@@ -77,7 +78,7 @@ def test_the_hook_runs_after_a_timeout_and_after_five_crashes(client, queue, shi
     ship._entry_options["handler_timeout"] = 0.2
     with TaskWorker(queue):
         ship.enqueue("hang")
-        until(lambda: calls)
+        eventually(lambda: calls)
     ship._entry_options["handler_timeout"] = PATIENCE
     ship.enqueue("succeed")
     with client.queue(queue).work() as worker:
@@ -85,7 +86,7 @@ def test_the_hook_runs_after_a_timeout_and_after_five_crashes(client, queue, shi
             with pytest.raises(SystemExit), worker.take(PATIENCE):
                 raise SystemExit(1)
     with TaskWorker(queue):
-        until(lambda: len(calls) == 2)
+        eventually(lambda: len(calls) == 2)
     assert [failed.cause for failed, _, _ in calls] == ["timed_out", "lost"]
 
 
@@ -119,9 +120,9 @@ def test_the_target_of_an_operator_is_kept_until_it_is_cleared(client, queue, sh
         worker.wait_until_idle(PATIENCE)
         assert client.queue(f"{queue}.failures").info().length == 1 and not calls
         client.queue(queue).set_controls(on_failure="")
-        until(lambda: client.queue(queue).info().controls.on_failure)
+        eventually(lambda: client.queue(queue).info().controls.on_failure)
         ship.enqueue("reject", 2)
-        assert until(lambda: calls)[0][2] == 2
+        assert eventually(lambda: calls)[0][2] == 2
     assert errors(caplog).count(f"on_failure hooks do not run for queue {queue}: its failure notices go to the queue {queue}.failures") == 1
 
 
@@ -140,11 +141,11 @@ def test_a_notice_waits_for_a_worker_that_knows_the_task(client, queue, ship, ca
     monkeypatch.setattr(_execution, "MAX_POSTPONEMENTS", 2)
     result, notices = fail_unseen(client, ship, "succeed"), client.queue(f"{queue}.task-failures")
     with mock.patch.dict(registry, clear=True), TaskWorker(queue):
-        until(lambda: notices.info().aside)
+        eventually(lambda: notices.info().aside)
     assert caplog.text.count("cannot look up the on_failure hook") == 3 and result.id in errors(caplog)
     notices.retry_all()
     with TaskWorker(queue):
-        assert until(lambda: calls) == [(FailedTask(result.id, ship.name, "rejected", 1, "declined"), "succeed", None)]
+        assert eventually(lambda: calls) == [(FailedTask(result.id, ship.name, "rejected", 1, "declined"), "succeed", None)]
 
 
 def test_a_notice_waits_for_room_in_the_queue_of_the_hook(client, queue, ship, calls, monkeypatch):
@@ -152,10 +153,10 @@ def test_a_notice_waits_for_room_in_the_queue_of_the_hook(client, queue, ship, c
     (notices := client.queue(f"{queue}.task-failures")).configure(coterie.QueueOptions(attempts=1))
     fail_unseen(client, ship, "succeed")
     with mock.patch.object(coterie.Values, "transact", side_effect=coterie.Limit("the queue is full")) as transact, TaskWorker(queue):
-        until(lambda: transact.call_count > 1)  # A queue that is really full would make each call wait for the client's timeout.
+        eventually(lambda: transact.call_count > 1)  # A queue that is really full would make each call wait for the client's timeout.
     notices.retry_all(coterie.EntryFilter(states="delayed"))
     with TaskWorker(queue):
-        until(lambda: calls)
+        eventually(lambda: calls)
 
 
 def test_a_notice_that_cannot_call_its_hook_is_logged(client, queue, ship, calls, caplog):
@@ -187,4 +188,4 @@ def test_a_worker_that_starts_offline_with_a_token_for_its_prefix():
             with pytest.raises(coterie.NotAllowed):
                 hook.using(queue="other").enqueue(None)
             failing.enqueue()
-            assert until(lambda: calls) == ["failed"]
+            assert eventually(lambda: calls) == ["failed"]

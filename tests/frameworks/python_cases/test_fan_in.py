@@ -10,7 +10,8 @@ import subprocess
 import pytest
 
 from coterie import EntryFilter
-from support import PATIENCE, read_until, until
+from support import PATIENCE, read_until
+from waiting import eventually
 
 
 def reader_of(pipe: pathlib.Path, ancestor: int) -> int:
@@ -50,24 +51,24 @@ def test_each_child_is_counted_once_and_a_killed_child_ends_the_batch(coterie_cl
     assert python("python_fan_in.py", missing, killed, *files).wait(PATIENCE) == 0
 
     def repeat_the_failure() -> None:
-        notice = until(lambda: next(notices.entries(EntryFilter(states="completed")), None))
+        notice = eventually(lambda: next(notices.entries(EntryFilter(states="completed")), None))
         assert notices.wait(notices.add(notice.message, type=notice.type), PATIENCE).state == "completed"
         assert queue.retry_all()
 
     with open(killed, "w"):
-        until(lambda: counters() == ["1"])
+        eventually(lambda: counters() == ["1"])
         missing.write_text("late")
         repeat_the_failure()
-        until(is_idle)
+        eventually(is_idle)
         assert counters() == ["1"]
-        os.kill(until(lambda: reader_of(killed, worker.pid)), signal.SIGKILL)
+        os.kill(eventually(lambda: reader_of(killed, worker.pid)), signal.SIGKILL)
         outcomes = read_report(worker, 22)
     assert outcomes == ["no checksum (failed)"] * 2 + [hashlib.sha256(file.name.encode()).hexdigest() for file in files]
 
     killed.unlink()
     killed.write_text("late")
     repeat_the_failure()
-    until(lambda: is_idle() and not queue.info().taken)
+    eventually(lambda: is_idle() and not queue.info().taken)
     assert not list(coterie_client.values.items("checksums/")) and len(list(queue.entries(EntryFilter(type="python_fan_in.report")))) == 1
 
 

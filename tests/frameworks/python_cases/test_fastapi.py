@@ -15,7 +15,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import coterie
-from support import PATIENCE, until
+from support import PATIENCE
+from waiting import eventually
 
 httpx, *_ = (pytest.importorskip(name, reason=f"apt-get install python3-{name}") for name in ("httpx", "fastapi", "uvicorn"))
 
@@ -55,7 +56,7 @@ def signal_all(service, number, known=()):
             os.kill(pid, number)
 
 
-@pytest.mark.parametrize("pool", ["processes", pytest.param("threads", marks=pytest.mark.long)])
+@pytest.mark.parametrize("pool", [pytest.param("processes", marks=pytest.mark.timing), pytest.param("threads", marks=pytest.mark.long)])
 def test_a_deploy_that_signals_every_process_costs_no_task(python, storage, tmp_path, pool):
     def start(path):
         env = {**os.environ, "SERVICE": str(tmp_path), "PATH": path, "ARCHIVE_URL": f"http://127.0.0.1:{storage.server_port}",
@@ -92,19 +93,19 @@ def test_a_deploy_that_signals_every_process_costs_no_task(python, storage, tmp_
         old = start(str(tmp_path))
         traffic = stack.enter_context(ThreadPoolExecutor()).submit(keep_submitting)
         stack.callback(deployed.set)
-        until(lambda: started.read_text().count("\n") == 4 or traffic.done() and traffic.result())
+        eventually(lambda: started.read_text().count("\n") == 4 or traffic.done() and traffic.result())
         signal_all(tmp_path, signal.SIGTERM, map(int, started.read_text().split()))
         for process in old:
             output = process.communicate(timeout=PATIENCE)[0]
             assert process.returncode in (0, -signal.SIGTERM), output
         assert output.count("was interrupted") >= 4, output
-        until(lambda: not processes_of(tmp_path))
+        eventually(lambda: not processes_of(tmp_path))
         start(os.environ["PATH"])
         submit()
         deployed.set()
         traffic.result()
         for name in names:
-            until(lambda: web.get(f"/documents/{name}").json() in ("completed", "dead"))
+            eventually(lambda: web.get(f"/documents/{name}").json() in ("completed", "dead"))
         assert storage.files == {f"/{name}.gz": name for name in names}
         with coterie.connect(tmp_path / "data") as client:
             assert {client.queue("archive").entry(id).attempt for id in range(1, len(names) + 1)} == {1}

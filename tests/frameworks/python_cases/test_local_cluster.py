@@ -8,7 +8,8 @@ import pytest
 
 import coterie
 from coterie.testing import LocalCluster
-from support import PATIENCE, read_until, until
+from support import PATIENCE, read_until
+from waiting import eventually
 
 
 def is_alive(pid):
@@ -54,7 +55,7 @@ def test_a_killed_test_process_leaves_nothing_behind(python):
     _, pid, directory = read_until(owner, "started").strip().split(" ", 2)
     assert is_alive(pid)
     owner.kill()
-    until(lambda: not is_alive(pid) and not os.path.exists(directory))
+    eventually(lambda: not is_alive(pid) and not os.path.exists(directory))
 
 
 @pytest.mark.coterie(nodes=3, timeout=PATIENCE)

@@ -5,7 +5,8 @@ import re
 
 import pytest
 
-from support import PATIENCE, read_until, until
+from support import PATIENCE, read_until
+from waiting import eventually
 
 
 @pytest.fixture
@@ -54,6 +55,6 @@ def test_the_settings_and_the_schedule(django_project, coterie_client, python, p
     read_until(python("-m", "django", "coterie_worker", "reports", "--settings=settings", cwd=project), "ready for tasks")
     coterie_client.jobs.run("default/reports.nightly")
     reports = coterie_client.queue("reports")
-    entry = until(lambda: next(reports.entries(), None))
+    entry = eventually(lambda: next(reports.entries(), None))
     reports.retry_now(entry.id)
     assert reports.wait(entry.id, PATIENCE).state == "completed"

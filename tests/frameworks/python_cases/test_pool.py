@@ -11,7 +11,8 @@ from coterie.tasks import ProcessPool, TaskFailed, TaskResult
 from shop import pool_tasks
 from shop.pool_tasks import process_id, spin_with_subprocess
 from shop.tasks import has_fresh_connection, has_fresh_connection_in_coroutine, read_line, terminate_child
-from support import PATIENCE, read_until, until
+from support import PATIENCE, read_until
+from waiting import eventually
 
 
 @pytest.fixture
@@ -31,6 +32,7 @@ def is_running(pid):
         return False
 
 
+@pytest.mark.timing
 def test_healthy_tasks_continue_beside_bad_ones(start_pool, client, queue):
     expected = {  # Each has the entry's error, its failure's message, and the outcomes of its attempts.
         "hang": ("timed out after 1000 ms", "killed because it kept running", ["timed_out"]),
@@ -47,14 +49,12 @@ def test_healthy_tasks_continue_beside_bad_ones(start_pool, client, queue):
         process_id.using(queue=queue).enqueue().get(PATIENCE)
         return all(result.status().state == "dead" for result in bad.values())
 
-    until(have_all_failed)
+    eventually(have_all_failed)
     for name, (error, message, outcomes) in expected.items():
         status = bad[name].status()
         assert error in status.error and status.losses == 0 and [one.outcome for one in status.history] == outcomes, status
-        # A slow machine can miss the 5 s in which the cluster accepts the failure of a timed-out entry.
-        if status.failure or outcomes != ["timed_out"]:
-            stacks = "".join(one.stack for one in (status.failure, *status.failure.causes))
-            assert message in status.failure.message and (name == "exit_abruptly" or f"in {name}" in stacks), status
+        stacks = "".join(one.stack for one in (status.failure, *status.failure.causes))
+        assert message in status.failure.message and (name == "exit_abruptly" or f"in {name}" in stacks), status
     healthy = [process_id.using(queue=queue).enqueue() for _ in range(20)]
     assert worker.pid not in [result.get(PATIENCE) for result in healthy]
     assert [one.session for one in client.instances() if queue in one.queues] == sessions
@@ -72,7 +72,7 @@ def test_children_are_recycled_and_replaced(start_pool, queue):
     assert [pids.index(pid) for pid in pids] == [0, 0, 0, 3, 3, 5]
     assert not is_running(pids[0]) and not is_running(pids[3])
     os.kill(pids[5], signal.SIGKILL)
-    until(lambda: not os.path.exists(f"/proc/{pids[5]}"))
+    eventually(lambda: not os.path.exists(f"/proc/{pids[5]}"))
     assert run() not in pids and worker.poll() is None
 
 
@@ -90,15 +90,16 @@ def test_no_child_outlives_its_parent(start_pool, queue, victim):
     worker, result = start_pool(start_new_session=True), spin_with_subprocess.using(queue=queue).enqueue()
     server, child, program = map(int, read_until(worker, "spinning").split()[1:])
     os.kill({"worker": worker.pid, "group": -worker.pid, "fork server": server}[victim], signal.SIGKILL)
-    until(lambda: not any(map(is_running, (server, child, program))))
+    eventually(lambda: not any(map(is_running, (server, child, program))))
     if victim == "fork server":
         assert "cannot run tasks in the process pool" in worker.communicate(timeout=PATIENCE)[0] and worker.returncode == 1
         assert (result.status().state, result.status().attempt) == ("ready", 1)
 
 
-def test_a_task_has_its_context_and_the_client(start_pool, client, queue):
-    worker, result = start_pool(concurrency=2), pool_tasks.use_the_context.using(queue=queue).enqueue(queue)
-    assert TaskResult(until(lambda: result.status().progress)).get(PATIENCE)
+def test_a_task_has_its_context_and_the_client(start_pool, client, queue, tmp_path):
+    (tmp_path / "patient.py").write_text(f"import coterie.tasks._pool as pool; pool.KILL_AFTER = {PATIENCE}")
+    worker, result = start_pool("patient", concurrency=2, cwd=tmp_path), pool_tasks.use_the_context.using(queue=queue).enqueue(queue)
+    assert TaskResult(eventually(lambda: result.status().progress)).get(PATIENCE)
     assert client.values.get(queue).text == str(result.status().fence)
     assert "WARNING shop" in read_until(worker, "logged by process")
     result.cancel()

@@ -12,7 +12,8 @@ from coterie.tasks import TaskFailed, TaskResult, TaskWorker, _definition, _exec
 from coterie.testing import LocalCluster
 from shop import pool_tasks
 from shop.versioned_tasks import describe, succeed_in
-from support import PATIENCE, read_until, until
+from support import PATIENCE, read_until
+from waiting import eventually
 
 before_typed_values = pytest.mark.parametrize("version", ["0.4.0", "0.5.0", "0.6.0"])
 
@@ -102,7 +103,7 @@ def test_an_entry_that_a_released_worker_has_postponed_keeps_its_retries(release
     entry = client.queue(queue).add('{"args": [12]}', type=succeed_in.name)
     result = TaskResult(f"{queue}:{entry}")
     worker = released_python("-m", "coterie.tasks", "shop.tasks", "--queue", queue)
-    until(lambda: result.status().attempt > 1)
+    eventually(lambda: result.status().attempt > 1)
     worker.terminate()
     worker.wait(PATIENCE)
     with TaskWorker(queue):
@@ -125,11 +126,11 @@ def test_hooks_and_the_deployed_retries_apply_after_the_upgrade_to_level_7(clien
             local.nodes[0]._command[0] = os.environ["COTERIE_BIN"]
             local.nodes[0].restart()
             upgraded = local.connect().queue(queue)
-            until(lambda: upgraded.info().controls.on_failure)
+            eventually(lambda: upgraded.info().controls.on_failure)
             shared = coterie.tasks.cluster()
             shared._thread.run(shared._inner._client.transport.fallbacks.check)
             assert attempts_of_a_failing_call() == 2
-            assert until(lambda: calls)[0].attempt == 2
+            assert eventually(lambda: calls)[0].attempt == 2
     assert "on_failure hooks do not run" in caplog.text and "upgrade all nodes to 1.0.0" in caplog.text
 
 
@@ -141,7 +142,7 @@ def test_tasks_below_level_6(released_node, queue, monkeypatch):
     with TaskWorker(queue):
         with mock.patch.dict(_definition.registry, clear=True):
             postponed = succeed_in.using(queue=queue).enqueue(12)
-            until(lambda: postponed.status().attempt > 12)
+            eventually(lambda: postponed.status().attempt > 12)
         assert postponed.get(PATIENCE) == 12
         assert_retry_policy(queue)
 

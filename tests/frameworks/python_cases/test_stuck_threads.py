@@ -8,7 +8,8 @@ import pytest
 import coterie
 from coterie.tasks import TaskFailed, TaskWorker, _slots, _worker, task
 from shop.pool_tasks import hang_in_thread_pool
-from support import PATIENCE, read_until, time_out, until
+from support import PATIENCE, read_until, time_out
+from waiting import eventually
 
 
 @pytest.fixture
@@ -18,7 +19,8 @@ def released():
     event.set()
 
 
-def test_a_coroutine_is_cancelled_at_its_timeout(queue):
+def test_a_coroutine_is_cancelled_at_its_timeout(queue, monkeypatch):
+    monkeypatch.setattr(_slots, "STUCK_AFTER", PATIENCE)
     ended = []
 
     @task(queue=queue)
@@ -71,7 +73,7 @@ def test_a_cancelled_task_that_still_runs_blocks_its_group(queue, released, monk
     with TaskWorker(queue):
         first, second = hang.enqueue(), hang.enqueue()
         assert started.wait(PATIENCE) and first.cancel()
-        until(lambda: len(lookups) > 1)
+        eventually(lambda: len(lookups) > 1)
         states = first.status().state, second.status().state
         released.set()
         assert states == ("active", "blocked") and second.get(PATIENCE) and caplog.text.count("is stuck") == 1

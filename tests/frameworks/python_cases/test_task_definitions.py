@@ -12,7 +12,8 @@ import pytest
 import coterie
 from coterie.tasks import TaskFailed, TaskResult, TaskWorker, _slots, running_task, task
 from shop import pool_tasks
-from support import PATIENCE, read_until, time_out, until
+from support import PATIENCE, read_until, time_out
+from waiting import eventually
 
 
 def logged(caplog, result: TaskResult) -> list[tuple[str, str]]:
@@ -60,10 +61,11 @@ def test_a_task_does_not_start_until_its_options_are_stored(client, queue):
     assert (json.loads(status.result), status.attempt) == (777, 1) and status.fence != failures[0]
 
 
+@pytest.mark.timing
 def test_a_stored_timeout_that_has_just_passed_uses_no_attempt(client, queue):
     def set_options_late(delivery, *options):
         original(delivery, 0.001, 1)
-        until(delivery._has_timed_out)
+        eventually(delivery._has_timed_out)
         original(delivery, *options)
 
     original, runs = coterie.Task._set_options, []
@@ -74,6 +76,7 @@ def test_a_stored_timeout_that_has_just_passed_uses_no_attempt(client, queue):
 
 
 @pytest.mark.parametrize("ending", ["raises", "returns", "is stuck"])
+@pytest.mark.timing
 def test_a_timeout_is_logged_and_followed_by_the_tasks_backoff(client, queue, ending, caplog, monkeypatch):
     @task(queue=queue, retries=1, backoff=3000)
     def slow():
@@ -87,10 +90,10 @@ def test_a_timeout_is_logged_and_followed_by_the_tasks_backoff(client, queue, en
         monkeypatch.setattr(_slots, "STUCK_AFTER", 0)
     with TaskWorker(queue, concurrency=1):
         result = slow.enqueue()
-        until(lambda: result.status().state == "delayed" and not client.queue(queue).info().controls.handler_timeout)
+        eventually(lambda: result.status().state == "delayed" and not client.queue(queue).info().controls.handler_timeout)
         assert result.status().due > datetime.now(timezone.utc) + timedelta(seconds=2000)
         client.queue(queue).retry_all(coterie.EntryFilter(states="delayed"))
-        until(lambda: "is dead-lettered" in caplog.text)
+        eventually(lambda: "is dead-lettered" in caplog.text)
         released.set()
         with pytest.raises(TaskFailed, match="timed out after 1 ms"):
             result.get(PATIENCE)
@@ -101,7 +104,7 @@ def test_a_timeout_is_logged_and_followed_by_the_tasks_backoff(client, queue, en
 def test_a_pool_applies_the_definition_and_logs_a_final_timeout(client, python, queue):
     worker = python("-m", "coterie.tasks", "shop.pool_tasks", "--pool=processes", f"--queue={queue}", "--log-level=error")
     flaky = client.queue(queue).add("{}", type=pool_tasks.fail_twice.name, attempts=1)
-    until(lambda: client.queue(queue).entry(flaky).state == "completed")
+    eventually(lambda: client.queue(queue).entry(flaky).state == "completed")
     for function in (pool_tasks.time_out_in_coroutine, pool_tasks.time_out_and_hang):
         client.queue(queue).add("{}", type=function.name, handler_timeout=777, attempts=5)
         line = read_until(worker, "is dead-lettered")
@@ -135,7 +138,7 @@ def test_a_cron_macro(client, queue, cron):
     task(queue=queue, name=queue, cron=cron, zone="Europe/Berlin")(lambda: None)
     with TaskWorker(queue):
         client.jobs.run(f"{queue}/{queue}")
-        assert until(lambda: next(client.queue(queue).entries(coterie.EntryFilter(states="completed")), None)).type == queue
+        assert eventually(lambda: next(client.queue(queue).entries(coterie.EntryFilter(states="completed")), None)).type == queue
 
 
 @pytest.mark.skipif(sys.version_info < (3, 14), reason="annotations are lazy since Python 3.14")

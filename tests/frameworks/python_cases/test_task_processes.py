@@ -16,7 +16,8 @@ import pytest
 from coterie.tasks import TaskFailed, TaskWorker, _memory, _signals, task
 from shop import process_tasks
 from shop.pool_tasks import process_id
-from support import PATIENCE, read_until, until
+from support import PATIENCE, read_until
+from waiting import eventually
 
 both_pools = pytest.mark.parametrize("pool", ["--pool=threads", "--pool=processes"])
 
@@ -73,7 +74,7 @@ def test_only_a_cancelled_attempt_takes_its_asyncio_tasks_along(queue):
     with TaskWorker(queue, concurrency=1):
         spawn.enqueue(False)
         hanging = spawn.enqueue(True)
-        until(lambda: len(spawned) == 2)
+        eventually(lambda: len(spawned) == 2)
         hanging.cancel()
     assert [one.done() for one in spawned] == [False, True]
 
@@ -151,7 +152,7 @@ def test_a_task_whose_program_gets_the_stop_signal_first_is_requeued(start, queu
     result = process_tasks.run_program.using(queue=queue).enqueue()
     program = int(read_until(worker, "running").split()[1])
     os.kill(program, signal.SIGTERM)
-    until(lambda: not os.path.exists(f"/proc/{program}"))
+    eventually(lambda: not os.path.exists(f"/proc/{program}"))
     assert "was interrupted" in stop(worker) and (result.status().state, result.status().attempt) == ("ready", 1)
 
 
@@ -185,7 +186,7 @@ def test_leaving_the_block_of_a_worker_is_not_a_stop_signal(queue, monkeypatch, 
     @task(queue=queue)
     def fail_during_shutdown():
         running.set()
-        until(lambda: worker._is_finishing)
+        eventually(lambda: worker._is_finishing)
         raise ValueError
 
     with contextlib.suppress(SystemExit), worker:
@@ -264,7 +265,7 @@ def test_the_handlers_of_the_worker_receive_each_record_once(start, queue, tmp_p
         atexit.register(listener.stop)""")
     results = [process_tasks.log_and_fail.using(queue=queue).enqueue(number) for number in range(3)]
     results.append(process_tasks.log_and_exit.using(queue=queue).enqueue())
-    until(lambda: results[-1].status().state == "dead")
+    eventually(lambda: results[-1].status().state == "dead")
     output = stop(worker)
     records = [json.loads(line) for line in (tmp_path / "records").read_text().splitlines()]
     records = [one for one in records if one["name"] in ("shop", "coterie.tasks")]  # A slow client may warn.
@@ -301,7 +302,7 @@ def test_sentry_receives_each_failure_once(start, queue):
             sentry_sdk.init("http://key@127.0.0.1:{server.server_port}/1", transport=Slow, shutdown_timeout={PATIENCE}, http_proxy="",
                             auto_enabling_integrations=False, _experiments={{"transport_compression_algo": "gzip"}})""")
         results = [process_tasks.log_and_fail.using(queue=queue).enqueue(number) for number in range(3)]
-        until(lambda: results[-1].status().state == "dead")
+        eventually(lambda: results[-1].status().state == "dead")
         stop(worker)
         server.shutdown()
     assert [(event["value"], event["stacktrace"]["frames"][-1]["function"]) for event in events] == [(f"declined {n}", "log_and_fail") for n in range(3)]
@@ -337,8 +338,8 @@ def test_a_program_that_is_starting_does_not_count_its_parent_again(python, tmp_
         os.posix_spawnp("true", ["true"], os.environ, file_actions=[(os.POSIX_SPAWN_OPEN, 0, "fifo", os.O_RDONLY, 0)])""",
                     cwd=tmp_path, start_new_session=True)
     try:
-        until(lambda: members() == 2)
-        until(lambda: 60 << 20 < _memory.memory_of_group(parent.pid) < 120 << 20)
+        eventually(lambda: members() == 2)
+        eventually(lambda: 60 << 20 < _memory.memory_of_group(parent.pid) < 120 << 20)
     finally:
         os.killpg(parent.pid, signal.SIGKILL)
 

@@ -11,7 +11,8 @@ import pytest
 import coterie
 from coterie import _shared
 from coterie.tasks import TaskFailed, TaskResult, TaskWorker, _worker, running_task, task
-from support import PATIENCE, until
+from support import PATIENCE
+from waiting import eventually
 
 
 def test_the_key_of_another_task_is_refused(queue):
@@ -108,11 +109,11 @@ def test_a_periodic_task_keeps_one_entry_waiting(client, queue):
     task(queue=queue, name="slow", every=0.1)(lambda: started.set() or released.wait(PATIENCE))
     with TaskWorker(queue), TaskWorker(queue):
         assert started.wait(PATIENCE)
-        until(lambda: sum(run.message.startswith("skipped") for run in client.jobs.history(job)) >= 5)
+        eventually(lambda: sum(run.message.startswith("skipped") for run in client.jobs.history(job)) >= 5)
         info = client.queue(queue).info()
         released.set()
         assert (info.taken, info.length) == (1, 1)
-        until(lambda: client.queue(queue).info().totals["done"] >= 3)
+        eventually(lambda: client.queue(queue).info().totals["done"] >= 3)
     client.jobs.remove(job)
 
 
@@ -120,12 +121,12 @@ def test_a_worker_declares_everything_again_after_the_cluster_has_lost_its_data(
     client, node, ticks = coterie_cluster.connect(), coterie_cluster.nodes[0], []
     task(queue="restored", name="restored.tick", every=0.1)(lambda: ticks.append(None))
     with TaskWorker("restored"):
-        until(lambda: ticks)
+        eventually(lambda: ticks)
         node.kill()
         (coterie_cluster.directory / node.name).rename(coterie_cluster.directory / "lost")
         node.restart()
         ticks.clear()
-        until(lambda: client.jobs.get("restored/restored.tick") and ticks)
+        eventually(lambda: client.jobs.get("restored/restored.tick") and ticks)
         assert client.queue("restored").info().controls.result_ttl == 24 * 3600
 
 
@@ -133,7 +134,7 @@ def test_a_worker_survives_an_overload_while_it_declares_a_queue_again(queue):
     overload = coterie.Limit("the node is overloaded", {"retry_after": 1})
     with TaskWorker(queue) as worker, mock.patch.object(_worker, "prepare_queue", side_effect=[overload, None]) as prepare:
         worker._declared_in[queue] = "an earlier session"
-        until(lambda: prepare.call_count == 2 or worker._is_finishing)
+        eventually(lambda: prepare.call_count == 2 or worker._is_finishing)
 
 
 def test_the_worker_fixture_checks_schedules(python, tmp_path):

@@ -14,7 +14,8 @@ import pytest
 import coterie
 from coterie import _workarounds
 from coterie.tasks import TaskFailed, TaskResult, TaskWorker, _entries, _execution, current_task, task
-from support import PATIENCE, until
+from support import PATIENCE
+from waiting import eventually
 
 
 @task
@@ -141,7 +142,7 @@ def test_an_unknown_task_waits_for_new_code_and_keeps_its_retries(client, queue)
     attempts = []
     result = TaskResult(f"{queue}:{client.queue(queue).add('{}', type='added.later')}")
     with TaskWorker(queue, concurrency=1):
-        until(lambda: "does not know" in (result.status().error or ""))
+        eventually(lambda: "does not know" in (result.status().error or ""))
         assert echo.using(queue=queue).enqueue().get(PATIENCE) == [[], {}]
 
     @task(name="added.later", retries=1, backoff=0)
@@ -173,8 +174,8 @@ def test_two_workers_enqueue_each_scheduled_run_once(client, queue):
         assert client.jobs.get(job).next == datetime(2099, 1, 1, 3, tzinfo=timezone.utc)
         for count in (1, 2):
             client.jobs.run(job)
-            until(lambda: len(calls) == count)
-        until(lambda: all(run.outcome for run in client.jobs.history(job)))
+            eventually(lambda: len(calls) == count)
+        eventually(lambda: all(run.outcome for run in client.jobs.history(job)))
     assert [run.message for run in client.jobs.history(job)] == [f"enqueued {id}" for id in reversed(calls)]
     client.jobs.pause(job)
     with TaskWorker(queue):
@@ -185,7 +186,7 @@ def test_an_interval_fires_repeatedly(client, queue):
     calls = []
     task(queue=queue, name="frequent", every=0.1)(lambda: calls.append(None))
     with TaskWorker(queue):
-        until(lambda: len(calls) >= 2)
+        eventually(lambda: len(calls) >= 2)
     client.jobs.remove(f"{queue}/frequent")
 
 
@@ -202,7 +203,7 @@ def test_only_the_newest_missed_time_is_caught_up(client, queue, is_paused):
         client.jobs.pause(job)
     notifications = [one.id for one in client.jobs.all(runner=job)]
     with TaskWorker(queue) as worker:
-        until(lambda: all(any(run.outcome == "success" for run in client.jobs.history(id)) for id in notifications))
+        eventually(lambda: all(any(run.outcome == "success" for run in client.jobs.history(id)) for id in notifications))
         worker.wait_until_idle(PATIENCE)
     assert (len(notifications), len(calls), client.jobs.get(job).on_failure) == (3, 0 if is_paused else 1, job)
 
@@ -214,10 +215,10 @@ def test_a_time_without_workers_runs_when_one_returns(client, queue):
     task(queue=queue, name="nightly", cron=f"{due.second} {due.minute} {due.hour} * * ?")(lambda: calls.append(None))
     with TaskWorker(queue):
         pass
-    until(lambda: client.jobs.history(job))  # The cluster waits for a runner for a minute.
+    eventually(lambda: client.jobs.history(job))  # The cluster waits for a runner for a minute.
     assert client.jobs.history(job)[0].outcome == "unavailable"
     with TaskWorker(queue):
-        until(lambda: calls)
+        eventually(lambda: calls)
 
 
 def test_waiting_until_idle_follows_tasks_across_queues(queue):

@@ -7,7 +7,8 @@ import pytest
 from coterie.tasks import TaskResult, TaskWorker, _definition
 from shop.process_tasks import loop_id
 from shop.tasks import has_fresh_connection, has_fresh_connection_in_coroutine, read_line, terminate_child, work_until_stopped
-from support import PATIENCE, read_until, until
+from support import PATIENCE, read_until
+from waiting import eventually
 
 
 @pytest.fixture
@@ -34,7 +35,7 @@ def test_a_postponed_task_without_retries_survives_a_forced_exit(start_worker, q
     result = read_line.using(queue=queue).enqueue()
     monkeypatch.delitem(_definition.registry, read_line.name)
     with TaskWorker(queue):
-        until(lambda: result.status().error)
+        eventually(lambda: result.status().error)
     worker = start_worker()
     read_until(worker, "reading")
     worker.send_signal(signal.SIGINT)
@@ -90,7 +91,7 @@ def test_the_django_command_discovers_tasks_and_recycles_connections(django_proj
 
 
 @pytest.mark.parametrize("pool", ["threads", "processes"])
-@pytest.mark.parametrize("ending", ["signal", "drain"])
+@pytest.mark.parametrize("ending", [pytest.param("signal", marks=pytest.mark.timing), "drain"])
 def test_a_task_that_ignores_the_deadline_keeps_its_entry_and_is_named(python, client, queue, pool, ending):
     worker = python("-c", f"""if True:
         import signal, threading
