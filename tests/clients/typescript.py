@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """The client for TypeScript: packed, installed, linted, its README's examples, and the tests in typescript/.
 
-usage: COTERIE=path/to/coterie [NODE=another/node] typescript.py [--record-api]
+usage: COTERIE=path/to/coterie [NODE=another/node] typescript.py [--timing | --record-api]
 NODE runs the examples and the tests; the tools run with the node on the PATH.
+--timing runs only the cases that depend on real time, without packing or linting.
 --record-api rewrites typescript-released-api.txt from the commits in tests/released/versions.txt. Run it after a release.
 """
 
@@ -25,7 +26,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parent / "integration"))
 
-from nodes import COTERIE, check, cluster, eventually, finish  # noqa: E402
+from nodes import COTERIE, TIMING, check, cluster, finish, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 SOURCE = HERE.parent.parent / "src/clients/typescript"
@@ -37,6 +38,7 @@ QUICK = ["--no-opt", "--min-semi-space-size=64", "--max-semi-space-size=64", "--
 PATIENCE = 900  # This ends only a step that hangs. ESLint alone can take five minutes on a loaded machine.
 # A file may import only from its own directory and from those before it. The entry points are in ".".
 LAYERS = ["common", "compat", "transport", "session", "services", "managed", "stores", "fixture", "."]
+WITHOUT_SESSIONS = ["faults", "http", "mocked", "stopping"]
 TOKEN = "cot_tests_" + secrets.token_hex(32)
 printing = threading.Lock()
 
@@ -86,12 +88,9 @@ class served(cluster):
     def form(self) -> bool:
         for name in self.api:
             self.begin(name)
-        first = next(iter(self.api))
-
-        def has_token() -> bool:
-            self.run(first, "token", "add", "tests", "--role", "write", "--from", str(self.top / "token"))
-            return "tests" in self.run(first, "token", "list")[1]
-        return bool(eventually(has_token, 90)) and not any(self.wait(len(self.api), seconds="50s"))
+        self.all_ready(self.api)
+        self.must(next(iter(self.api)), "token", "add", "tests", "--role", "write", "--from", str(self.top / "token"))
+        return self.wait(len(self.api))
 
     def described(self) -> dict[str, object]:
         nodes = {n: {"data": str(self.folder / n), "url": f"https://127.0.0.1:{p}"} for n, p in self.api.items()}
@@ -99,7 +98,7 @@ class served(cluster):
 
     def obey(self, what: str, name: str, *words: str) -> str:
         if what == "run":
-            return self.run(name, *words)[1]
+            return self.must(name, *words)
         if what == "start":
             self.begin(name)
         elif what == "SIGKILL":
@@ -128,7 +127,6 @@ def check_imports() -> None:
 def install(build: pathlib.Path, user: pathlib.Path) -> bool:
     if not say("tsc makes the package", *run(build, "npm", "pack", "--ignore-scripts=false", *NPM)):
         return False
-    (user / "package.json").write_text('{"private": true, "type": "module"}\n')
     if not say("it installs", *run(user, "npm", "install", "--offline", *NPM, *build.glob("*.tgz"))):
         return False
     installed = sorted(p.name for p in (user / "node_modules").glob("[!.]*"))
@@ -137,7 +135,6 @@ def install(build: pathlib.Path, user: pathlib.Path) -> bool:
         (installed, files) == (["coterie"], ["LICENSE", "README.md", "dist", "package.json"]), (installed, files))
     for tool in ("@types", "typescript"):
         (user / "node_modules" / tool).symlink_to(build / "node_modules" / tool)
-    shutil.copytree(HERE / "typescript", user / "tests")
     return True
 
 
@@ -169,6 +166,7 @@ def check_restricted_runtimes(user: pathlib.Path, data: pathlib.Path) -> None:
 
 def suite(user: pathlib.Path, name: str, world: dict[str, object], nodes: served | None = None, sessions: bool = True) -> None:
     """Runs a file under node:test, and reports each case. Among its TAP output, the file prints a line of JSON for each order to a node."""
+    sessions = sessions and name not in WITHOUT_SESSIONS
     title = name if sessions else f"{name} without sessions"
     output = ""
     with tempfile.TemporaryFile("w+") as errors, subprocess.Popen(
@@ -205,6 +203,13 @@ def prepare(build: pathlib.Path) -> bool:
     return say("npm ci", good, seen)
 
 
+def transpile(build: pathlib.Path, package: pathlib.Path) -> tuple[bool, str]:
+    """Installs the package without checking its types or packing it."""
+    package.mkdir(parents=True)
+    shutil.copy(build / "package.json", package)
+    return run(build, "node_modules/.bin/tsc", "--noCheck", "--noResolve", "--declaration", "false", "--outDir", package / "dist")
+
+
 def record_api(build: pathlib.Path) -> None:
     """Lists under each version the lines that no earlier version has."""
     if not prepare(build):
@@ -225,23 +230,30 @@ def record_api(build: pathlib.Path) -> None:
 
 def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
     build, user = top / "build", top / "user"
-    user.mkdir()
+    shutil.copytree(HERE / "typescript", user / "tests")
+    (user / "package.json").write_text('{"private": true, "type": "module"}\n')
     if not prepare(build):
         return
     (top / "token").touch(0o600)
     (top / "token").write_text(TOKEN + "\n")
-    run(top, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=tests",
-        "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "api.key", "-out", "api.pem")
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=tests",
+                    "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "api.key", "-out", "api.pem"], cwd=top, check=True)
     world = {"token": TOKEN, "caFile": str(top / "api.pem"), "one": one.described(), "three": three.described(),
-             "releasedApi": str(RELEASED_API)}
+             "releasedApi": str(RELEASED_API), "timing": TIMING}
+    if TIMING:
+        if say("the package compiles", *transpile(build, user / "node_modules/coterie")) and one.form():
+            for path in sorted(user.glob("tests/*.js")):
+                if "await timingTest(" in path.read_text():
+                    suite(user, path.stem, world, one)
+        return
 
     def without_sessions() -> None:
         for name in ("services", "codecs", "stopping"):
             suite(user, name, world | {"one": plain.described()}, plain, sessions=False)
 
     def with_mocks() -> None:
-        suite(user, "mocked", world, sessions=False)
-        suite(user, "http", world, sessions=False)
+        suite(user, "mocked", world)
+        suite(user, "http", world)
         suite(user, "protocol", world)
         suite(user, "realms", world)
         suite(user, "released-api", world)
@@ -250,9 +262,9 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
     with concurrent.futures.ThreadPoolExecutor(6) as pool:
         tasks = [pool.submit(lambda: say("eslint", *run(build, "npm", "run", "lint", *NPM)))]
         formed = pool.submit(lambda: one.form() and plain.form() and three.form())
-        if install(build, user) and say("the clusters form", formed.result(), [p.read_text()[-500:] for p in top.glob("*/?.log")]):
+        if install(build, user) and formed.result():
             suite(user, "finding", world, one)  # It needs all three nodes, which "faults" then interrupts.
-            tasks += [pool.submit(with_mocks), pool.submit(without_sessions), pool.submit(suite, user, "faults", world, three, sessions=False),
+            tasks += [pool.submit(with_mocks), pool.submit(without_sessions), pool.submit(suite, user, "faults", world, three),
                       pool.submit(suite, user, "services", world, one), pool.submit(suite, user, "autonomy", world)]
             examples(build, user)
             check_restricted_runtimes(user, one.folder / "s")
@@ -272,8 +284,9 @@ def main() -> None:
     for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA", "COTERIE_APP", "COTERIE_INSTANCE", "COTERIE_SESSIONS", "FORCE_COLOR"):
         os.environ.pop(name, None)
     os.environ["COTERIE_BIN"] = os.path.abspath(COTERIE)
-    check_imports()
-    with tempfile.TemporaryDirectory(prefix="coterie-test-") as name:
+    if not TIMING:
+        check_imports()
+    with workspace() as name:
         top = pathlib.Path(name).resolve()
         os.environ["TMPDIR"] = str(top)
         quicken_tools(top / "bin")

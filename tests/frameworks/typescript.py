@@ -11,14 +11,13 @@ import platform
 import re
 import shutil
 import sys
-import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path[:0] = [str(ROOT / "tests"), str(ROOT / "tests/integration")]
 
-from clients.typescript import NODE, NPM, SOURCE, quicken_tools, run, skip as skip_all  # noqa: E402
-from nodes import COTERIE, check, finish, skip  # noqa: E402
+from clients.typescript import NODE, NPM, SOURCE, quicken_tools, run, skip as skip_all, transpile  # noqa: E402
+from nodes import COTERIE, check, finish, skip, workspace  # noqa: E402
 
 CASES = ROOT / "tests/frameworks/typescript_cases"
 PAGES = [ROOT / "docs/how-to" / name for name in ("nodejs-applications.md", "moving-from-bullmq.md")]
@@ -54,10 +53,9 @@ def install(build: pathlib.Path, app: pathlib.Path) -> None:
         shutil.unpack_archive(next(build.glob("*.tgz")), build)
         (build / "package").rename(package)
     else:  # tests/clients/typescript.py type-checks, lints and packs the same sources.
-        require("the package compiles",
-                *run(build, "node_modules/.bin/tsc", "--noCheck", "--noResolve", "--declaration", "false", "--outDir", package / "dist"))
-        shutil.copy(build / "package.json", package)
+        require("the package compiles", *transpile(build, package))
     shutil.copy(ROOT / "docs/examples/opentelemetry.mjs", app)
+    shutil.copy(ROOT / "tests/clients/typescript/waiting.js", app)
     for page in PAGES:
         for name, code in re.findall(r"\bas\s`([\w.]+)`:\n\n```js\n(.*?)^```", page.read_text(), re.M | re.S):
             (app / name).write_text(code)
@@ -86,7 +84,7 @@ def run_cases(app: pathlib.Path, name: str) -> None:
 def main() -> None:
     if not all(map(shutil.which, ("node", "npm", NODE))) or node_version() < (18, 18):
         skip_all("Node.js 18.18 or npm is missing")
-    with tempfile.TemporaryDirectory(prefix="coterie-test-") as name:
+    with workspace() as name:
         top = pathlib.Path(name).resolve()
         build, app = top / "build", top / "app"
         quicken_tools(top / "bin")

@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers";
 
-import { all, eventually, finish, gate, open, outcomes, range, test, world } from "./harness.js";
+import {
+  all, eventually, finish, gate, open, outcomes, range, test, timingTest, world,
+} from "./harness.js";
 import { committed, delivery, mockNode, POLL, QUEUES, RESULTS } from "./session-mock.js";
 
 const [ADD, PUT] = ["POST queues", "PUT values"];
@@ -96,7 +98,7 @@ await test("a result does not wait for the previous result's commit", async (use
   await node.publish(11);
 });
 
-await test("closing a worker replaces the long poll with short ones", async (use) => {
+await timingTest("closing a worker replaces the long poll with short ones", async (use) => {
   const node = await mockNode(use, QUEUES);
   const cluster = await node.connect();
   const [worker] = await Promise.all(["a", "b"].map((name) => cluster.queue(name).work(() => {})));

@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { failureNotice, Retry } from "coterie";
 
 import {
-  aborted, eventually, finish, gate, open, range, test, warningsOf, world,
+  aborted, eventually, finish, gate, open, range, test, timingTest, warningsOf, world,
 } from "./harness.js";
 import { committed, delivery, mockNode, QUEUES } from "./session-mock.js";
 
@@ -47,7 +47,7 @@ const BACKLOGS = {
       "POST results": (call) => call.send(204, {}, ""),
     });
     await (await node.connect()).channel("c").answer(handler, { onError() {} });
-    use({ [Symbol.asyncDispose]: node.seen("POST work/questions")[0].cut });
+    use({ [Symbol.asyncDispose]: node.seen("POST work/questions").at(-1).cut });
   },
   async "local jobs"(use, handler) {
     const { jobs } = use(await open(data));
@@ -93,7 +93,7 @@ await test("a handler that blocks beyond its timeout is reported", async (use) =
   assert.match(warnings.map(([text]) => text).join("\n"), /^.*entry 1 of queue q timed out.*$/);
 });
 
-await test("a Retry sets the backoff after a timeout, but not after a close", async (use) => {
+await timingTest("a Retry sets the backoff after a timeout, but not after a close", async (use) => {
   const node = await mockNode(use, QUEUES);
   const started = [];
   const worker = await (await node.connect()).queue("q").work(async ({ id }, { signal }) => {

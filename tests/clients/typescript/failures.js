@@ -6,7 +6,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { Postpone, Reject, Retry } from "coterie";
 
 import {
-  aborted, all, eventually, finish, gate, open, test, warningsOf, world,
+  aborted, all, eventually, finish, gate, open, test, timingTest, warningsOf, world,
 } from "./harness.js";
 import { mockNode, QUEUES, resultsOf } from "./session-mock.js";
 
@@ -66,19 +66,17 @@ await test("the log and onError identify the entry", async (use) => {
   assert.deepEqual(reports, [[error, { queue: "q", id: 0, attempt: 1 }]]);
 });
 
-await test("an entry that has timed out keeps its handler's failure", async (use) => {
+await timingTest("an entry that has timed out keeps its handler's failure", async (use) => {
   const queue = cluster.queue("failures.late");
-  const id = await queue.add("m", { attempts: 1, handlerTimeoutMs: 100 });
+  const id = await queue.add("m", { attempts: 1, handlerTimeoutMs: 500 });
   await warningsOf(async () => {
     use(await queue.work(async (_, { signal }) => {
       throw new Error("the query was interrupted", { cause: await aborted(signal) });
     }));
-    await eventually(async () => (await queue.entry(id)).state === "dead");
+    await eventually(() => queue.entry(id), ({ state }) => state === "dead");
   });
   const [{ outcome, failure }] = (await queue.entry(id)).history;
-  // On a stalled machine, the entry can time out before its handler starts.
-  assert.deepEqual([outcome, failure?.message ?? "the query was interrupted"],
-    ["timed_out", "the query was interrupted"]);
+  assert.deepEqual([outcome, failure.message], ["timed_out", "the query was interrupted"]);
 });
 
 await test("add warns each time that it ignores data", async () => {

@@ -4,9 +4,12 @@ import { once } from "node:events";
 import { readdirSync, readlinkSync } from "node:fs";
 import { test as nodeTest } from "node:test";
 import { clearInterval, setInterval } from "node:timers";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import { connect } from "coterie";
+
+import { eventually } from "./waiting.js";
+
+export { eventually };
 
 const PATIENCE_MS = 100_000;
 
@@ -23,16 +26,8 @@ function socketCount() {
 }
 const socketsAtStart = socketCount();
 
-export async function eventually(condition) {
-  for (const end = Date.now() + PATIENCE_MS - 10_000; ; await sleep(20)) {
-    const value = await condition();
-    if (value) return value;
-    assert(Date.now() < end, `the condition never became true: ${condition}`);
-  }
-}
-
 /** Passes `use` to the body. Its arguments are disposed of after the test, in reverse order. */
-export function test(name, body) {
+function run(name, body) {
   return nodeTest(name, { timeout: PATIENCE_MS }, (context) => {
     // An idle client does not keep the event loop alive, and node:test would cancel the test.
     const keepAlive = setInterval(() => {}, PATIENCE_MS);
@@ -48,6 +43,11 @@ export function test(name, body) {
   });
 }
 
+export const test = (name, body) => world.timing || run(name, body);
+
+/** Declares a case that a pause of the machine can fail. Only these run with --timing. */
+export const timingTest = (name, body) => world.timing && run(name, body);
+
 /** Sends a signal to a node, restarts it with `start`, or executes a CLI command with `run`. */
 export async function order(...words) {
   console.log(JSON.stringify({ order: words }));
@@ -58,7 +58,7 @@ export async function order(...words) {
 
 export function open(addresses, options = {}) {
   const { token, caFile } = world;
-  const defaults = { timeoutMs: PATIENCE_MS / 2, sessionTtlMs: PATIENCE_MS, onError() {} };
+  const defaults = { timeoutMs: 60_000, sessionTtlMs: PATIENCE_MS, onError() {} };
   return connect({ addresses, token, caFile, ...defaults, ...options });
 }
 
@@ -110,8 +110,8 @@ export async function warningsOf(action) {
 }
 
 export function finish() {
-  return test("no socket or timer is left", async () => {
-    await eventually(() => socketCount() <= socketsAtStart);
+  return run("no socket or timer is left", async () => {
+    await eventually(socketCount, (count) => count <= socketsAtStart);
     const timers = process.getActiveResourcesInfo().filter((kind) => kind === "Timeout");
     // This test's `keepAlive` counts, and so may the last sleep of `eventually`.
     assert(timers.length <= 2, `${timers.length} timers`);

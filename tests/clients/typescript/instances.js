@@ -40,7 +40,7 @@ await test("an invalid backoff does not end the session", async (use) => {
   use(await queue.work(({ message }) => {
     throw new Retry("not yet", { pauseMs: Number(message) });
   }));
-  await eventually(async () => (await queue.info()).later === 3);
+  await eventually(() => queue.info(), ({ later }) => later === 3);
   assert(held.valid);
 });
 

@@ -13,7 +13,7 @@ import { promisify } from "node:util";
 
 import { start } from "coterie";
 
-import { eventually, finish, gate, test, world } from "./harness.js";
+import { eventually, finish, gate, test, timingTest, world } from "./harness.js";
 
 const COTERIE = resolve(process.env.COTERIE_BIN);
 const top = mkdtempSync(join(tmpdir(), "managed-"));
@@ -26,7 +26,9 @@ execFileSync(COTERIE, ["key", "generate", keyFile], { stdio: "ignore" });
 function single(name, more = {}) {
   const data = join(top, name);
   const bind = "127.0.0.1:0";
-  return { data, name, bind, keyFile, bootstrap: "single", waitForStop: true, ...more };
+  const client = { sessionTtlMs: 60_000, timeoutMs: 60_000 };
+  const timers = { sessionTtl: "60s", callTimeout: "60s", client };
+  return { data, name, bind, keyFile, bootstrap: "single", waitForStop: true, ...timers, ...more };
 }
 
 function commandLineOf(pid) {
@@ -154,7 +156,7 @@ await test("the client's addresses are fallbacks", async (use) => {
   assert.equal((await cluster.status()).node, "s");
 });
 
-await test("a program that never closes ends its session, then stops the node", async (use) => {
+await timingTest("a program that never closes ends its session, then its node", async (use) => {
   const settings = { name: "idle", development: true, waitForStop: true };
   const { stdout, stderr, status } = await runProgram(use, settings, `
     const cluster = await start(settings);
@@ -197,7 +199,7 @@ const WAYS_OUT = {
     "finished\n", 0],
 };
 
-await test("lock holders finish, and the session ends on every way out", async (use) => {
+await timingTest("lock holders finish, and the session ends on every way out", async (use) => {
   // The node stops before the process does, so it cannot notice the exit.
   await Promise.all(Object.entries(WAYS_OUT).map(async ([way, [source, ...wanted]]) => {
     const settings = single(`way-${way}`, { client: { sessionTtlMs: 600_000 } });
@@ -217,7 +219,7 @@ await test("the application's exit listeners still have its locks", async (use) 
     import { execFileSync } from "node:child_process";
     const cluster = await start(settings);
     process.on("exit", () => execFileSync(process.env.COTERIE_BIN,
-      ["--node", settings.data, "lock", "list"], { stdio: "inherit" }));
+      ["--node", settings.data, "--timeout", "60s", "lock", "list"], { stdio: "inherit" }));
     await cluster.lock("until-the-end");
     process.exit();`);
   assert.match(stdout, /until-the-end/, stderr);

@@ -9,7 +9,7 @@ import { performance } from "node:perf_hooks";
 import { setImmediate as turn } from "node:timers/promises";
 
 import { Validity } from "../node_modules/coterie/dist/services/validity.js";
-import { aborted, eventually, finish, gate, open, take, test } from "./harness.js";
+import { aborted, eventually, finish, gate, open, take, test, timingTest } from "./harness.js";
 
 /** Each request but those for the status gets the next of `replies`; the last one stays. */
 async function mock(use, ...replies) {
@@ -41,7 +41,7 @@ const problem = (status, code, detail) => (response) => {
 const END = { type: "end", error: null };
 const HELD = { type: "held", fence: "7", valid_ms: 1e6, at_ms: 0 };
 
-await test("a feed of members starts again with a snapshot, and needs a new node", async (use) => {
+await timingTest("a feed of members restarts with a snapshot, or needs a new node", async (use) => {
   const member = { name: "a", broken_links: [{ one_way: true }] };
   const old = problem(400, "bad_argument", "unknown parameter or field 'watch'");
   const empty = { type: "members", items: [] };
@@ -71,7 +71,7 @@ await test("a kept connection that the node has closed is not used", async (use)
   assert.equal(seen.length, 20);
 });
 
-await test("a release leaves both connections to later requests", async (use) => {
+await timingTest("a release leaves both connections to later requests", async (use) => {
   const release = (response, seen) => {
     seen.at(-2).response.end(textOf([END]));
     response.writeHead(204).end();
@@ -123,7 +123,7 @@ await test("a gap ends a consumer that has no onGap", async (use) => {
   await assert.rejects(careless.done, { code: "retention_gap" });
 });
 
-await test("a run that close() interrupts is lost, not handed back", async (use) => {
+await timingTest("a run that close() interrupts is lost, not handed back", async (use) => {
   const run = { type: "work", ticket: "w.1", run: { job: "j" }, valid_ms: 1e6, at_ms: 0 };
   const result = (response, seen) => {
     if (seen.length === 3) seen[0].response.end(textOf([END]));
@@ -147,9 +147,9 @@ await test("a feed does not read ahead of a slow reader", async (use) => {
     while (!response.destroyed) await new Promise((done) => response.write(line, done)).then(turn);
   });
   const feed = cluster.values.watch();
-  for (let i = 0; i < 20; ++i) await eventually(() => seen[0]?.socket.writableLength > 0);
+  for (let i = 0; i < 20; ++i) await eventually(() => seen.at(-1)?.socket.writableLength);
   await take(feed, 1);
-  assert(seen[0].socket.bytesWritten < 10 << 20);
+  assert(seen.at(-1).socket.bytesWritten < 10 << 20);
 });
 
 await finish();

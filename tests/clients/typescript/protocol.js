@@ -4,7 +4,9 @@ import assert from "node:assert/strict";
 import { symlinkSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 
-import { aborted, eventually, fallbackWarnings, finish, gate, open, test } from "./harness.js";
+import {
+  aborted, eventually, fallbackWarnings, finish, gate, open, test, timingTest,
+} from "./harness.js";
 import {
   committed, delivery, mockNode, POLL, QUEUES, RESULTS, state, TTL_MS,
 } from "./session-mock.js";
@@ -50,7 +52,7 @@ await test("validity counts from the send, and `valid` reads the clock", async (
   assert(!held.valid && held.lost.aborted);
 });
 
-await test("a lapse with punctual timers does not blame the event loop", async (use) => {
+await timingTest("a lapse with punctual timers does not blame the event loop", async (use) => {
   const routes = { "POST session/locks": committed({ fence: "7" }) };
   const node = await mockNode(use, routes, { valid_ms: 1_000 });
   const held = await (await node.connect()).lock("l");
@@ -170,7 +172,7 @@ await test("a cursor's gap is reported before the cursor moves", async (use) => 
   assert.deepEqual(events, [{ first: 3, last: 5 }, [{ id: 6 }]]);
 });
 
-await test("a loading cache evicts by size, by age and by last access", async (use) => {
+await timingTest("a loading cache evicts by size, by age and by last access", async (use) => {
   const node = await mockNode(use, {
     "POST leases/caches": (call) => call.refuse(404, "not_found", "no"),
     "GET caches": (call) => call.line({ type: "reset" }),

@@ -20,10 +20,10 @@ await test("locks: try, wait, abort, release, guard", async () => {
   assert.equal(await cluster.tryLock("l"), undefined);
   await assert.rejects(cluster.lock("l", { waitMs: 20.5 }), { code: "held" });
   const givenUp = cluster.lock("l", waiting);
-  await eventually(async () => (await locks.info("l")).waiters === 1);
+  await eventually(() => locks.info("l"), ({ waiters }) => waiters === 1);
   waiting.abort(new Error("enough"));
   await assert.rejects(givenUp, /enough/);
-  await eventually(async () => (await locks.info("l")).waiters === 0);
+  await eventually(() => locks.info("l"), ({ waiters }) => waiters === 0);
   assert(held.valid);
   assert((await all(locks.list())).some((lock) => lock.holders[0].label === "first"));
 
@@ -122,7 +122,7 @@ await test("a queue's settings, dead letters and removal", async () => {
   assert.equal(await queue.add({ message: "twice", key: "größe" }), id);
   const other = await queue.add("second");
   const worker = await queue.work(({ message }) => assert.fail(message), { onError() {} });
-  await eventually(async () => (await queue.info()).aside === 2);
+  await eventually(() => queue.info(), ({ aside }) => aside === 2);
   await worker.close();
   assert.deepEqual((await all(queue.aside())).map(({ error }) => error), ["first", "second"]);
   assert((await queue.retry(id)) && (await queue.remove(other)));
@@ -190,7 +190,7 @@ await test("standard names and their aliases have the same effect", async (use) 
     use(await queue.work(({ attempt }) => {
       throw attempt === 1 ? new Retry("not yet", { pauseMs: 1 }) : new Reject(`attempt ${attempt}`);
     }, { [option]: 3 }));
-    await eventually(async () => (await queue.info()).places === 3);
+    await eventually(() => queue.info(), ({ places }) => places === 3);
     const dead = await eventually(async () => (await all(queue.deadLetters()))[0]);
     assert.equal(dead.error, "attempt 2");
   }
@@ -222,7 +222,7 @@ await test("a worker that closes finishes its entry, or hands it back", async ()
   await begunAgain;
   await hasty.close();
   await hasty.done;
-  await eventually(async () => (await queue.info()).taken === 0);
+  await eventually(() => queue.info(), ({ taken }) => taken === 0);
   const { due, totals } = await queue.info();
   assert.deepEqual([due, totals.done, totals.failed], [1, 1, 0]);
 });

@@ -112,6 +112,7 @@ export async function mockNode(use, routes = {}, grant = {}) {
     request.setEncoding("utf8").on("data", (part) => (body += part)).on("end", () =>
       handle(callOf(request, body, response, send, () => response.writableEnded)));
   });
+  server.keepAliveTimeout = 0;
   await once(server.listen(node.path), "listening");
   use({ [Symbol.asyncDispose]: () => (server.close(), server.closeAllConnections()) });
   return node;

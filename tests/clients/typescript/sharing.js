@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 
-import { eventually, finish, open, range, test, world } from "./harness.js";
+import { eventually, finish, open, range, test, timingTest, world } from "./harness.js";
 import { mockNode, TTL_MS } from "./session-mock.js";
 
 const { data } = world.one.s;
@@ -19,7 +19,7 @@ await test("two caches with one name are both invalidated, and close separately"
   await fill(twins[1]);
 });
 
-await test("a new cache does not wait for the open poll, and is refused alone", async (use) => {
+await timingTest("a new cache does not wait for the poll, and is refused alone", async (use) => {
   const POLL = "POST leases/caches";
   const itemOf = ({ name }) => (name === "forbidden"
     ? { error: { status: 403, code: "not_allowed", repeat: "no", title: "no" } }
@@ -70,7 +70,8 @@ await test("each callback runs in the context of its own registration", async (u
   await register("responder", (note) => cluster.channel("context").answer(note));
   await cluster.jobs.put("context", { runner: "context", at: new Date() });
   await Promise.all([queue.addAll(["1", "2"]), cluster.queue("context.failing").add("1")]);
-  await Promise.all([journal.append("1"), cluster.channel("context").ask()]);
+  await journal.append("1");
+  await cluster.channel("context").ask("", { patienceMs: 50_000 });
   await eventually(() => seen.length >= 7);
 
   const standby = use(await open(data));

@@ -9,10 +9,10 @@ import { LocalCluster, localCluster } from "coterie/testing";
 import express from "express";
 import session from "express-session";
 
-import { browser, collect, eventually, LONG, skipTime } from "./support.js";
+import { browser, collect, eventually, LONG, PATIENT, skipTime } from "./support.js";
 
 const local = await LocalCluster.start();
-const cluster = await local.connect({ sessionTtlMs: 120_000 });
+const cluster = await local.connect(PATIENT);
 after(() => local.close());
 
 const HOUR = { cookie: { originalMaxAge: 3_600_000 } };
@@ -71,7 +71,7 @@ test("a session expires with its cookie, or after the default TTL", async (t) =>
     await call(store, "set", `age ${originalMaxAge}`, HOUR);
     await call(storeOf(t), "set", `age ${originalMaxAge}`, { cookie: { originalMaxAge } });
   }
-  await eventually(async () => (await collect(cluster.values.keys(t.name))).length === 1);
+  await eventually(() => collect(cluster.values.keys(t.name)), ({ length }) => length === 1);
   assert.deepEqual(await call(store, "all"), [{ ...HOUR, id: "kept" }]);
   await call(store, "clear");
   assert.equal(await call(store, "length"), 0);

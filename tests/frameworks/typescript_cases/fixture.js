@@ -8,7 +8,7 @@ import { start } from "coterie";
 import { KeyvCoterie } from "coterie/keyv";
 import { LocalCluster, localCluster } from "coterie/testing";
 
-import { eventually, outputOf, startProgram } from "./support.js";
+import { eventually, outputOf, PATIENT, startProgram } from "./support.js";
 
 function setEnvironment(t, variables) {
   const before = { ...process.env };
@@ -50,7 +50,8 @@ test("the developer's settings and a long TMPDIR have no effect", async (t) => {
   await client.values.put("key", "value", { ephemeral: true });
   assert.notEqual((await client.instances("default"))[0].instance, "x");
   assert.equal(local.env.COTERIE_TOKEN, undefined);
-  assert.equal(await outputOf(process.env.COTERIE_BIN, ["kv", "get", "key"], local.env), "value");
+  const get = ["--timeout", "60s", "kv", "get", "key"];
+  assert.equal(await outputOf(process.env.COTERIE_BIN, get, local.env), "value");
 });
 
 test("three nodes keep their data through kill, freeze and a restart of all", async (t) => {
@@ -58,7 +59,7 @@ test("three nodes keep their data through kill, freeze and a restart of all", as
   const killed = await local.leader();
   await killed.kill();
   assert.notEqual(await local.leader(), killed);
-  const { values } = await local.connect({ sessionTtlMs: 120_000 });
+  const { values } = await local.connect(PATIENT);
   await values.put("key", "value");
   await Promise.all([killed.restart(), killed.restart()]);
 

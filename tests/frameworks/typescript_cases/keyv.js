@@ -9,10 +9,10 @@ import Keyv5 from "keyv";
 import Keyv4 from "keyv4";
 import Keyv6 from "keyv6";
 
-import { collect, eventually, LONG, outputOf, skipTime } from "./support.js";
+import { collect, eventually, LONG, outputOf, PATIENT, skipTime } from "./support.js";
 
 const local = await LocalCluster.start();
-const cluster = await local.connect({ sessionTtlMs: 120_000 });
+const cluster = await local.connect(PATIENT);
 after(() => local.close());
 
 const keysAt = (prefix) => collect(cluster.values.keys(prefix));
@@ -65,7 +65,7 @@ for (const [version, Keyv] of [[5, Keyv5], [6, Keyv6]]) {
   test(`Keyv ${version} lets the cluster expire keys`, async () => {
     const keyv = open("ttl");
     for (const ttl of [0, 1e15, 50.5]) await keyv.set(String(ttl), "value", ttl);
-    await eventually(async () => (await keysAt(`${prefix}ttl/`)).length === 2);
+    await eventually(() => keysAt(`${prefix}ttl/`), ({ length }) => length === 2);
     assert.deepEqual(await keyv.hasMany(["0", String(1e15), "50.5"]), [true, true, false]);
   });
 
@@ -139,7 +139,7 @@ for (const [count, options] of [[1_500, {}], [10_500, LONG]]) {
 
 /** Returns a store with a near cache, and a function that waits until it serves a key. */
 async function nearStore(t, nearCache = { maxAgeMs: 3_600_000 }, own = undefined) {
-  own ??= await local.connect({ sessionTtlMs: 120_000 });
+  own ??= await local.connect(PATIENT);
   const store = new KeyvCoterie({ cluster: own, prefix: `${t.name}/`, nearCache });
   const read = t.mock.method(own.values, "get");
   const isHit = async (key) => {
@@ -237,7 +237,7 @@ test("disconnect closes the store's own client, but not a shared one", async () 
     assert.equal((await cluster.instances("own")).length, source === cluster ? 0 : 1);
     await store.disconnect();
     await assert.rejects(store.get("a"), { code: "closed" });
-    await eventually(async () => (await cluster.instances("own")).length === 0);
+    await eventually(() => cluster.instances("own"), ({ length }) => length === 0);
   }
 });
 

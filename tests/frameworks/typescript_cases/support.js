@@ -1,21 +1,30 @@
 // Helpers that several files of cases share.
-import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
+import { appendFileSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+
+import { LocalCluster } from "coterie/testing";
+
+// The runner copies this file from tests/clients/typescript.
+export { eventually } from "./waiting.js";
 
 /** The options of a case that runs only with --long. */
 export const LONG = { skip: !process.env.LONG && "it runs only with --long" };
 
-export async function eventually(condition) {
-  const deadline = Date.now() + 60_000;
-  while (!await condition()) {
-    assert.ok(Date.now() < deadline, `timed out waiting for ${condition}`);
-    await sleep(20);
+/** The options of a client that outlasts any pause of the machine. */
+export const PATIENT = { sessionTtlMs: 120_000, timeoutMs: 60_000 };
+
+// A LocalCluster deletes its logs. The runner keeps the current directory after a failure.
+const { close } = LocalCluster.prototype;
+LocalCluster.prototype.close = function () {
+  for (const node of this.nodes) {
+    appendFileSync(`${process.argv[1]}.log`, `log of ${node.address}:
+${node.log()}`);
   }
-}
+  return close.call(this);
+};
 
 /** Returns a function that advances this process's wall clock until the test ends. */
 export function skipTime(t) {

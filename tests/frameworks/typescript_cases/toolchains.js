@@ -40,7 +40,7 @@ test("reloading the guide's module leaves one client and one worker", async (t) 
   const [cluster] = clients;
   try {
     assert.equal(clients.size, 1);
-    await eventually(async () => (await cluster.queue("mail").info()).places === 8);
+    await eventually(() => cluster.queue("mail").info(), ({ places }) => places === 8);
   } finally {
     await cluster.close();
   }
