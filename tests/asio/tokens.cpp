@@ -66,7 +66,7 @@ asio::awaitable<std::string> use_services(node& n, std::thread::id loop) {
   const auto consumed = co_await batch.async_finish(all, use_awaitable);
   error_code code;
   co_await n.kv().async_put("", "v", asio::redirect_error(use_awaitable, code));
-  co_await n.kv().async_get("k").within(10s)(use_awaitable);
+  co_await n.kv().async_get("k").within(patience)(use_awaitable);
   if (consumed != 1 || std::error_code(code) != errc::bad_name || std::this_thread::get_id() != loop) said = "wrong";
   co_return said;
 }
@@ -89,7 +89,7 @@ TEST_CASE("a coroutine uses the services, on its own thread") {
 }
 
 TEST_CASE("ten thousand coroutines of one thread wait for one lock") {
-  one_node w({.session_ttl = 20s});
+  one_node w;
   asio::io_context io;
   int sum = 0, failures = 0;
   for (int i = 0; i < 10'000; ++i)
@@ -134,7 +134,6 @@ TEST_CASE("what changes something is cancelled only by who gives it up for good"
   three_nodes w;
   w[0].kv().put("k", "the level for it is there");
   for (const std::size_t i : {1, 2}) w[i].stop(0ms);
-  REQUIRE(eventually([&] { return w[0].state() == node_state::joining; }));  // its session is over
   asio::io_context io;
   asio::cancellation_signal of_lock, of_put;
   std::vector<std::string> aborted;

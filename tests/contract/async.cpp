@@ -118,7 +118,7 @@ TEST_CASE("journals and queues without a thread that waits") {
   CHECK(got(q.async_remove(later.at(1))));
   {
     const auto worker = q.work([](auto&&...) { return work_result::failed("no"); });
-    REQUIRE(eventually([&] { return got(q.async_info()).aside == 1; }));
+    REQUIRE(eventually([&] { return got(q.async_info()).aside; }, 1));
   }
   CHECK(got(q.async_aside(0, 10)).at(0).id == id);
   CHECK(got(q.async_retry(id)));
@@ -128,13 +128,14 @@ TEST_CASE("journals and queues without a thread that waits") {
 
 TEST_CASE("locks without a thread that waits") {
   hosts w(2);
-  auto mine = w[0].locks().get("l"), theirs = w[1].locks().get("l");
+  // Short waits use the only voter, because another node reports no_quorum after a pause.
+  auto mine = w[1].locks().get("l"), theirs = w[0].locks().get("l");
   auto lease = got(mine.async_lock());
   CHECK(lease.held());
   CHECK(got(theirs.async_info()).value().fence == lease.fence());
-  CHECK(got(w[1].election("l").async_leader()).value().owner_node == "a");
-  CHECK(got(w[1].locks().async_list()).size() == 1);
-  CHECK(got(w[1].locks().async_stale_list({})).value.size() == 1);
+  CHECK(got(w[0].election("l").async_leader()).value().owner_node == "b");
+  CHECK(got(w[0].locks().async_list()).size() == 1);
+  CHECK(got(w[0].locks().async_stale_list({})).value.size() == 1);
   CHECK_FALSE(got(theirs.async_try_lock(0ms)));
   CHECK_FALSE(got(theirs.async_try_lock_shared(50ms)));
   auto late = begun(theirs.async_lock().within(50ms)).result();
@@ -149,7 +150,7 @@ TEST_CASE("locks without a thread that waits") {
   lease = std::move(next.result().value());
   CHECK(lease.fence() > fence);
   next.call.cancel();  // too late
-  got(w[0].locks().async_break_lock("l", lease.fence()));
+  got(w[1].locks().async_break_lock("l", lease.fence()));
   const auto one = got(mine.async_lock_shared()), other = got(theirs.async_lock_shared());
   CHECK((one.held() && other.held()));
 
@@ -159,8 +160,8 @@ TEST_CASE("locks without a thread that waits") {
   CHECK_FALSE(given_up.is_over());
 }
 
-TEST_CASE("a grant that crosses with a cancel is not kept for the next owner") {
-  hosts w(2, {.session_ttl = 4s});
+TEST_CASE("a grant that crosses with a cancel is not kept for the next owner", "[timing]") {
+  hosts w(2, {.session_ttl = 4s});  // The node releases such a grant only when its lease has run out.
   constexpr int names = 3'000;
   const auto lock_of = [&](std::size_t node, int i) { return w[node].locks().get("l" + std::to_string(i)); };
   // The time of the cancel follows that of the grant.
@@ -229,7 +230,7 @@ TEST_CASE("jobs, questions, caches and the node itself without a thread that wai
   std::promise<void> go;
   w[0].bound_executor()([wait = go.get_future().share()] { wait.wait(); });
   begun passivation(w[0].async_passivate(1min));
-  REQUIRE(eventually([&] { return w[0].state() == node_state::passive; }));
+  REQUIRE(eventually([&] { return w[0].state(); }, node_state::passive));
   CHECK_FALSE(got(w[0].async_wait_ready(100ms)));
   CHECK_FALSE(passivation.is_over());
   go.set_value();
@@ -240,7 +241,7 @@ TEST_CASE("jobs, questions, caches and the node itself without a thread that wai
 }
 
 TEST_CASE("ten thousand calls under way need no thread") {
-  one_node w({.session_ttl = 20s, .call_timeout = 1min});
+  one_node w;
   constexpr std::size_t many = 10'000;
   auto lock = w.n.locks().get("l");
   auto lease = got(lock.async_lock());
@@ -268,13 +269,13 @@ TEST_CASE("ten thousand calls under way need no thread") {
   CHECK(rise(fences) == many);
 }
 
-TEST_CASE("a call ends once: when it is cancelled, when its node ends, and after that") {
-  three_nodes w;
+TEST_CASE("a call ends once: when it is cancelled, when its node ends, and after that", "[timing]") {
+  three_nodes w({.session_ttl = 2s});
   w[0].kv().put("k", "the level for it is there");
   const auto answering = w[0].messages().answer(
       "c", [](const message&) { return std::string(); }, [](auto) {});
   for (const std::size_t i : {1, 2}) w[i].stop(0ms);
-  REQUIRE(eventually([&] { return w[0].state() == node_state::joining; }));  // its session is over
+  REQUIRE(eventually([&] { return w[0].state(); }, node_state::joining));  // its session is over
   auto late = begun(w[0].kv().async_get("k").within(100ms)).result();
   CHECK(late.code() == errc::no_quorum);
   CHECK_THAT(late.what(), Catch::Matchers::EndsWith("(the timeout was 100 ms)"));
@@ -319,7 +320,9 @@ TEST_CASE("a page that was cancelled is read again") {
   REQUIRE(pages.next().size() == 1);
   for (int i = 101, tries = 0; i < 399; ++tries) {
     begun page(pages.async_next());
-    for (int spin = 0; spin < tries % 200; ++spin) std::this_thread::yield();
+    // On a busy machine, each yield would cost a time slice.
+    const auto until = std::chrono::steady_clock::now() + tries % 200 * 500ns;
+    while (std::chrono::steady_clock::now() < until) continue;
     if (tries % 3 != 0) page.call.cancel();
     if (auto r = page.result(); r.code() != cancelled) REQUIRE(r.value().at(0).key == std::to_string(i++));
   }

@@ -41,6 +41,7 @@ bool is_told(std::string_view part) { return std::string_view(coterie_why()).fin
 /// A node of the C interface, in a cluster with one of the C++ API.
 struct two_languages {
   one_node other;
+  log_file log{other.home / "c.log"};
   coterie_node* n = nullptr;
   std::vector<coterie_subscription*> subscriptions;
   mailbox<std::string> heard;
@@ -53,9 +54,13 @@ struct two_languages {
     REQUIRE(coterie_options_text(o.get(), "seeds", other.n.address().c_str()) == COTERIE_OK);
     REQUIRE(coterie_options_text(o.get(), "tag", "zone=b") == COTERIE_OK);
     REQUIRE(coterie_options_number(o.get(), "gate-delay", 0) == COTERIE_OK);
+    for (const auto* timer : {"session-ttl", "call-timeout"})
+      REQUIRE(coterie_options_set(o.get(), timer, "60s") == COTERIE_OK);
+    const auto write = [](void* file, const char* line) { (*static_cast<log_file*>(file))(line); };
+    REQUIRE(coterie_options_on_log(o.get(), write, &log) == COTERIE_OK);
     REQUIRE(coterie_node_start(o.get(), &n) == COTERIE_OK);
     REQUIRE(number_of(coterie_node_wait_ready(n, 30'000)) == 1);
-    REQUIRE(eventually([&] { return hosts::living(other.n) == 2; }));
+    REQUIRE(eventually([&] { return hosts::living(other.n); }, 2));
   }
   two_languages(const two_languages&) = delete;
   ~two_languages() {
@@ -68,7 +73,8 @@ struct two_languages {
 
 }  // namespace
 
-TEST_CASE("a membership watch from C") {
+// After a pause, the snapshot could show no leader.
+TEST_CASE("a membership watch from C", "[timing]") {
   two_languages w;
   const auto hear = [](void* user, int event, const coterie_member* const* members, std::size_t count) {
     if (event != COTERIE_MEMBER_SNAPSHOT && event != COTERIE_MEMBER_TAGS_CHANGED) return;
@@ -225,7 +231,7 @@ TEST_CASE("a C function receives the log") {
   coterie_node* started = nullptr;
   REQUIRE(coterie_node_start(o.get(), &started) == COTERIE_OK);
   const c_node n(started);
-  CHECK(eventually([&] { return lines.size() > 0; }));
+  CHECK(eventually([&] { return lines.size(); }, at_least(1)));
 }
 
 TEST_CASE("what is wrong is a code and a text in C") {

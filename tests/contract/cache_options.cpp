@@ -40,12 +40,13 @@ struct std::hash<place> {
 TEST_CASE("a value that is due is given as it is while a thread of the node loads it again") {
   static std::atomic<int> loads = 0;  // A refresh can outlive the case.
   static std::atomic<bool> may_load = true;
-  auto c = here().get<std::string, std::string>("refreshed",
-                                                [&](const std::string& k) {
-                                                  may_load.wait(false);
-                                                  return k + std::to_string(++loads);
-                                                },
-                                                {.max_entries = 10, .refresh_after_write = 1ms});
+  auto c =
+      here().get<std::string, std::string>("refreshed",
+                                           [&](const std::string& k) {
+                                             may_load.wait(false);
+                                             return k + std::to_string(++loads);
+                                           },
+                                           {.max_entries = 10, .max_staleness = patience, .refresh_after_write = 1ms});
   CHECK(*c.get("a") == "a1");
   may_load = false;
   CHECK(eventually([&] { return *c.get("a") == "a1" && c.stats().loads == 2; }));
@@ -58,14 +59,14 @@ TEST_CASE("a value that is due is given as it is while a thread of the node load
 TEST_CASE("a single value is refreshed, too") {
   static std::atomic<int> loads = 0;
   auto r = here().reference<int>("one", [&] { return ++loads; }, {.refresh_after_write = 1ms});
-  CHECK(eventually([&] { return *r.get() > 2; }));
-  CHECK(eventually([&, before = loads.load()] { return r.visit(std::identity()) > before + 2; }));
+  CHECK(eventually([&] { return *r.get(); }, at_least(3)));
+  CHECK(eventually([&] { return r.visit(std::identity()); }, at_least(loads + 3)));
 }
 
 TEST_CASE("all values of a cache are no heavier than its limit") {
   const auto load = [](const int& k) { return std::string(static_cast<std::size_t>(k), 'x'); };
   const auto weigh = [](const int& k, const std::string& v) { return static_cast<std::uint64_t>(k > 0) + v.size(); };
-  auto c = here().get<int, std::string>("weighed", load, {.max_weight = 50}, weigh);
+  auto c = here().get<int, std::string>("weighed", load, {.max_staleness = patience, .max_weight = 50}, weigh);
   for (int i = 0; i < 200; ++i) c.get(i % 20);
   std::uint64_t all = 0;
   for (const int k : c.keys()) all += weigh(k, *c.get(k));
@@ -83,8 +84,8 @@ TEST_CASE("all values of a cache are no heavier than its limit") {
 }
 
 TEST_CASE("what is missing of several keys is loaded at once") {
-  auto c =
-      here().get<std::string, int>("several", [](const std::string& k) { return std::stoi(k); }, {.max_entries = 10});
+  auto c = here().get<std::string, int>("several", [](const std::string& k) { return std::stoi(k); },
+                                        {.max_entries = 10, .max_staleness = patience});
   c.put("2", 22);
   std::vector<std::vector<std::string>> asked;
   const auto load = [&](const std::vector<std::string>& absent) {
@@ -136,7 +137,7 @@ TEST_CASE("a local cache needs no serializer, and knows keys of one hash apart")
 TEST_CASE("a visit loads and counts as a get does, and gives what its function gives") {
   auto c = here().get<std::string, std::string>(
       "visits", [](const std::string& k) { return k.empty() ? throw std::range_error("none") : k + "!"; },
-      {.max_entries = 10});
+      {.max_entries = 10, .max_staleness = patience});
   static_assert(std::same_as<decltype(c.visit("a", std::identity())), std::string>);
   for (int i = 0; i < 3; ++i)
     CHECK(*c.visit("a", [](const auto& v) { return std::make_unique<std::string>(v); }) == "a!");
@@ -152,8 +153,8 @@ TEST_CASE("the function of a visit may do anything with caches, to any depth, an
   const auto token = std::make_shared<int>();
   using value = std::pair<int, std::shared_ptr<int>>;
   const auto load = [&](int k) { return value(k, token); };
-  auto c = here().get<int, value>("nested", load, {.max_entries = 10}),
-       other = here().get<int, value>("beside", load, {.max_entries = 10});
+  auto c = here().get<int, value>("nested", load, {.max_entries = 10, .max_staleness = patience}),
+       other = here().get<int, value>("beside", load, {.max_entries = 10, .max_staleness = patience});
   const std::function<void(int)> descend = [&](int depth) {
     if (depth == 100) throw std::range_error("deep enough");
     c.put(0, {depth, token});
@@ -174,8 +175,8 @@ TEST_CASE("the function of a visit may do anything with caches, to any depth, an
 
 TEST_CASE("flushing and counting can be turned off") {
   const auto load = [](const int& k) { return k; };
-  auto stays = here().get<int, int>("stays", load, {.max_entries = 10, .flushable = false}),
-       goes = here().get<int, int>("goes", load, {.max_entries = 10, .statistics = false});
+  auto stays = here().get<int, int>("stays", load, {.max_entries = 10, .max_staleness = patience, .flushable = false}),
+       goes = here().get<int, int>("goes", load, {.max_entries = 10, .max_staleness = patience, .statistics = false});
   stays.get(1);
   goes.get(1);
   here().flush_all();

@@ -69,7 +69,7 @@ TEST_CASE("every removal of a cache waits for a running load or refresh, while t
     return loader.expired();
   };
   auto first = std::async(std::launch::async, remove);
-  REQUIRE(eventually([&] { return code_of([&] { old.peek(1); }) == errc::closed; }));
+  REQUIRE(eventually([&] { return code_of([&] { old.peek(1); }); }, errc::closed));
   CHECK(*constant_cache(w.n, 2).get(1) == 2);
   auto second = std::async(std::launch::async, remove);
   REQUIRE(eventually([&] { return w.n.caches().names().empty(); }));
@@ -107,7 +107,7 @@ TEST_CASE("a cache cannot be removed by its own loader or listener, but by the d
 }
 
 TEST_CASE("a cache that is opened again sends and receives invalidations, and a removal affects no other node") {
-  hosts w(2, {.session_ttl = 20s});
+  hosts w(2);
   auto remote = constant_cache(w[1], 1);
   remote.get(1);
   constant_cache(w[0], 1).get(1);

@@ -28,7 +28,7 @@ struct cluster {
       add();
       REQUIRE(nodes.back().wait_ready(patience));
     }
-    for (const auto& n : nodes) REQUIRE(eventually([&] { return alive(n) == size; }));
+    for (const auto& n : nodes) REQUIRE(eventually([&] { return alive(n); }, size));
   }
   void add(node_options o = {}) {
     const auto seeds = nodes.empty() ? std::vector<std::string>{} : std::vector{nodes[0].address()};
@@ -72,9 +72,7 @@ TEST_CASE("once an invalidation has returned, no node gives a value whose load b
         }
       });
     // On a busy machine, a single node could otherwise finish before its reader has started.
-    const auto until = std::chrono::steady_clock::now() + patience;
-    for (auto& c : caches)
-      while (c.stats().hits == 0 && std::chrono::steady_clock::now() < until) std::this_thread::yield();
+    for (auto& c : caches) CHECK(eventually([&] { return c.stats().hits; }, at_least(1)));
     for (int version = 1; version <= versions; ++version)
       for (std::size_t k = 0; k < keys; ++k) {
         stored[k] = version;
@@ -126,8 +124,10 @@ TEST_CASE("what one node removes, puts or resets is soon forgotten by all others
   std::vector<cache<std::string, int>> caches;
   std::vector<cached_reference<int>> references;
   for (auto& n : w.nodes) {
-    caches.push_back(n.caches().get<std::string, int>("values", [&](const std::string&) { return stored.load(); }));
-    references.push_back(n.caches().reference<int>("one", [&] { return stored.load(); }));
+    caches.push_back(n.caches().get<std::string, int>(
+        "values", [&](const std::string&) { return stored.load(); }, patient_cache));
+    references.push_back(n.caches().reference<int>(
+        "one", [&] { return stored.load(); }, patient_cache));
   }
   const auto all_have = [&](int v) {
     return eventually([&] {
@@ -150,7 +150,7 @@ TEST_CASE("what one node removes, puts or resets is soon forgotten by all others
 TEST_CASE("who hears no majority gives no value that may be old, unless it shall") {
   cluster w(GENERATE(3, 5));
   INFO(w.nodes.size() << " nodes");
-  REQUIRE(eventually([&] { return w.voters(w.nodes.front()) == w.size; }));
+  REQUIRE(eventually([&] { return w.voters(w.nodes.front()); }, w.size));
   std::atomic<int> stored = 1;
   const auto load = [&](int) { return stored.load(); };
   auto& last = w.nodes.front();
@@ -158,10 +158,10 @@ TEST_CASE("who hears no majority gives no value that may be old, unless it shall
        bold = last.caches().get<int, int>("bold", load, {.max_staleness = 500ms, .serve_unverified = true});
   CHECK(*careful.get(1) == 1);
   CHECK(*bold.get(1) == 1);
-  CHECK(careful.peek(1));
+  CHECK(eventually([&] { return careful.get(1), careful.contains(1); }));
   stored = 2;
   while (2 * w.nodes.size() > w.size) w.nodes.pop_back();
-  CHECK(eventually([&] { return *careful.get(1) == 2; }));
+  CHECK(eventually([&] { return *careful.get(1) == 2 && !careful.contains(1); }));
   stored = 3;
   CHECK(careful.visit(1, std::identity()) == 3);
   CHECK(*careful.get(1) == 3);
@@ -175,7 +175,7 @@ TEST_CASE("a node with local caches only neither says nor hears what is removed"
   cluster w(1);
   w.add({.local_caches_only = true});
   REQUIRE(w.nodes.back().wait_ready(patience));
-  REQUIRE(eventually([&] { return w.alive(w.nodes.front()) == 2; }));
+  REQUIRE(eventually([&] { return w.alive(w.nodes.front()); }, 2));
   const auto load = [](int k) { return k; };
   auto there = w.nodes[0].caches().get<int, int>("c", load, {.max_entries = 9}),
        here = w.nodes[1].caches().get<int, int>("c", load, {.max_entries = 9});
@@ -199,7 +199,9 @@ TEST_CASE("of values that are put on all nodes at once the latest stays on all o
   std::vector<cache<int, std::string>> caches;
   for (auto& n : w.nodes)
     caches.push_back(n.caches().get<int, std::string>("copied", [](int) { return std::string("loaded"); },
-                                                      {.max_entries = 10, .by_copy = true}));
+                                                      {.max_entries = 10, .max_staleness = patience, .by_copy = true}));
+  // A value is copied only over a connection that is already open.
+  for (auto& n : w.nodes) n.messages().ask_all("connect", "");
   const auto agree = [&](int k) {
     return eventually([&] {
       const auto first = caches.front().peek(k);
@@ -266,8 +268,9 @@ static_assert(!can_copy<int, price> && !can_copy<price, int> && !can_copy<int, s
 TEST_CASE("a value whose bytes a node can't read is loaded there") {
   cluster w(3);
   const auto load = [](int) { return price{-1}; };
-  const cache_settings s{.max_entries = 10, .by_copy = true};
-  auto one = w.nodes[0].caches().get<int, price, price_bytes<1>>(by_copy, "prices", load, {.max_entries = 10}),
+  const cache_settings s{.max_entries = 10, .max_staleness = patience, .by_copy = true};
+  auto one = w.nodes[0].caches().get<int, price, price_bytes<1>>(by_copy, "prices", load,
+                                                                 {.max_entries = 10, .max_staleness = patience}),
        same = w.nodes[1].caches().get<int, price, price_bytes<1>>("prices", load, s),
        other = w.nodes[2].caches().get<int, price, price_bytes<2>>("prices", load, s);
   CHECK(other.get(7)->cents == -1);
@@ -316,7 +319,7 @@ TEST_CASE("entries with a mark go on all nodes, and one with its own expiry goes
         c.on_event([&](const cache_event<int>& e) { expired += e.what == cache_event<int>::kind::expired; }));
     for (int page = 0; page < 30; ++page) c.get(page);
   }
-  REQUIRE(eventually([&] { return expired == w.size; }));
+  REQUIRE(eventually([&] { return expired.load(); }, w.size));
   pages.back().remove_marked("space 1");
   for (auto& c : pages) {
     CHECK(c.keys().size() == 19);

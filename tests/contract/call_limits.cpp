@@ -60,7 +60,7 @@ TEST_CASE("calls that wait for their turn end in time, and leave the turn to oth
   CHECK(j.process(10, [](auto) { return processed{}; }) == 1);
 }
 
-TEST_CASE("without a majority calls of a thread fail as soon as it wants, and say when that was") {
+TEST_CASE("without a majority calls of a thread fail as soon as it wants, and say when that was", "[timing]") {
   three_nodes w;
   for (const auto i : {1, 2}) w[static_cast<std::size_t>(i)].stop(0ms);
   auto& n = w[0];

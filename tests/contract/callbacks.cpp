@@ -8,7 +8,7 @@ using namespace coterie::test;
 
 TEST_CASE("a function that answers questions on its own executor reads values and takes locks") {
   runtime::callback_thread own;
-  hosts w(GENERATE(as<std::size_t>(), 1, 3, 5), {.session_ttl = 10s});
+  hosts w(GENERATE(as<std::size_t>(), 1, 3, 5));
   auto& n = w.list.back();
   w[0].kv().put("price", "17");
   const auto answers = n.messages().answer(
@@ -41,13 +41,13 @@ TEST_CASE("on the executor of all callbacks a watch writes, and does not end its
 TEST_CASE("the end of a node ends a callback that waits for a lock") {
   runtime::callback_thread own;
   mailbox<std::error_code> codes;
-  hosts w(3, {.session_ttl = 10s});
+  hosts w(3);
   auto taken = w[0].locks().get("l");
   const std::scoped_lock elsewhere(taken);
   const auto wait = [&](const kv_change&) { codes.put(code_of([&] { w[2].locks().get("l").lock(); })); };
   const auto watch = w[2].kv().watch("a", {}, wait, [&](auto f) { own.post(std::move(f)); });
   w[0].kv().put("a", "1");
-  REQUIRE(eventually([&] { return taken.info().value().waiters == 1; }));
+  REQUIRE(eventually([&] { return taken.info().value().waiters; }, 1));
   w[2].stop();
   CHECK(codes.take() == errc::closed);
 }
@@ -67,7 +67,7 @@ TEST_CASE("callbacks that bound_executor() refused on a passive node run after a
   const auto follower = orders.follow(0, on_page, w[0].bound_executor());
   w[0].kv().put("a", "1");
   orders.enqueue("t", "first");
-  REQUIRE(eventually([&] { return refusals.size() == 2; }));
+  REQUIRE(eventually([&] { return refusals.size(); }, 2));
   w[0].activate();
   CHECK(values.take() == "1");
   CHECK(entries.take() == "first");
@@ -84,10 +84,10 @@ TEST_CASE("async_ask completes with closed on a stopped node") {
 }
 
 TEST_CASE("bound_executor() advises activation only on a passive node") {
-  three_nodes cluster(20s);
+  three_nodes cluster;
   const std::vector seeds{cluster[0].address(), cluster[1].address(), cluster[2].address()};
   for (auto& n : cluster.list) n.stop(0ms);
-  const auto alone = start_node("a", cluster.home, seeds, {.bind = seeds[0], .session_ttl = 20s});
+  const auto alone = start_node("a", cluster.home, seeds, {.bind = seeds[0]});
   CHECK(thrown([&] { alone.bound_executor()([] {}); }).says("has no quorum"));
   hosts w(1);
   w[0].passivate();

@@ -39,7 +39,7 @@ TEST_CASE("what is set on one node is soon had by all, and lasts") {
   for (const auto& next : {large, settings{}, last}) {
     all.back().set(next);
     CHECK(*all.back().get() == next);
-    for (auto& c : all) CHECK(eventually([&] { return *c.get() == next; }));
+    for (auto& c : all) CHECK(eventually([&] { return *c.get(); }, next));
   }
   add("new");
   CHECK(*config<settings>(nodes.back(), "shop.settings").get() == last);

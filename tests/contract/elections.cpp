@@ -28,7 +28,7 @@ struct contest {
   std::vector<subscription> candidates;
 
   explicit contest(std::size_t size)
-      : nodes(size, {.session_ttl = 60s}) {  // no term ends by its lease in a test's time
+      : nodes(size, {.session_ttl = longest_ttl}) {  // no term ends by its lease in a test's time
     for (std::size_t i = 0; i < size; ++i) candidates.push_back(stand(i));
   }
   subscription stand(std::size_t i) {
@@ -56,7 +56,7 @@ TEST_CASE("one node leads, all know which, and each of the others follows when i
       const auto seen = n.election("e").leader().value();
       CHECK((seen.owner_node == leader.name() && seen.label == "at " + leader.name() && seen.fence == term.lock.fence));
     }
-    CHECK(eventually([&] { return watched == term.lock.fence; }));
+    CHECK(eventually([&] { return watched.load(); }, term.lock.fence));
     leader.kv().put("k", "v", {.only_with = term.lock});
     if (former) {
       CHECK(former->fence < term.lock.fence);
@@ -66,7 +66,7 @@ TEST_CASE("one node leads, all know which, and each of the others follows when i
     w.candidates[term.node] = {};
   }
   CHECK(w.leading == 0);
-  CHECK(eventually([&] { return watched == 0; }));
+  CHECK(eventually([&] { return watched.load(); }, 0));
   CHECK_FALSE(w.nodes[0].election("e").leader());
   CHECK_FALSE(w.overlapped);
 }
@@ -88,7 +88,7 @@ TEST_CASE("a passivated leader gives way without its drain, and stands again whe
 
 TEST_CASE("a passivation stops the leader though the host's executor runs nothing") {
   mailbox<bool> leads;
-  hosts w(1, {.callbacks = [](const auto&) {}, .session_ttl = 60s});
+  hosts w(1, {.callbacks = [](const auto&) {}, .session_ttl = longest_ttl});
   const auto candidate = w[0].election("e").stand([&](const held_lock&, const std::stop_token& stop) {
     leads.put(true);
     wait_for_stop(stop);
@@ -99,7 +99,8 @@ TEST_CASE("a passivation stops the leader though the host's executor runs nothin
   CHECK_FALSE(leads.take());
 }
 
-TEST_CASE("the leader of a node that stops is followed without waiting for its session") {
+// A node cannot close its session if it stops during a Raft election.
+TEST_CASE("the leader of a node that stops is followed without waiting for its session", "[timing]") {
   contest w(3);
   auto term = w.terms.take();
   w.candidates[0] = {};  // the only voter stays
@@ -114,7 +115,7 @@ TEST_CASE("the leader of a node that stops is followed without waiting for its s
 TEST_CASE("a leader writes a fenced checkpoint after stop() has asked it to end") {
   mailbox<bool> leads;
   mailbox<std::error_code> written;
-  hosts w(2, {.session_ttl = 60s});
+  hosts w(2, {.session_ttl = longest_ttl});
   const auto candidate = w[1].election("e").stand([&](const held_lock& term, const std::stop_token& stop) {
     leads.put(true);
     wait_for_stop(stop);
@@ -130,7 +131,7 @@ TEST_CASE("a leader writes a fenced checkpoint after stop() has asked it to end"
 TEST_CASE("the captures of a term are destroyed with its subscription") {
   mailbox<bool> leads;
   mailbox<std::thread::id> destroyed_by;
-  hosts w(1, {.session_ttl = 60s});
+  hosts w(1, {.session_ttl = longest_ttl});
   for (int i = 0; i < 10; ++i) {
     std::shared_ptr<void> capture(nullptr, [&](void*) { destroyed_by.put(std::this_thread::get_id()); });
     auto candidate =
@@ -174,7 +175,7 @@ TEST_CASE("a candidate stands again after it threw or returned, and may withdraw
 }
 
 TEST_CASE("names that are none, and candidates beyond the limit, are refused") {
-  hosts w(1, {.session_ttl = 60s});
+  hosts w(1, {.session_ttl = longest_ttl});
   CHECK(code_of([&] { std::ignore = w[0].election(""); }) == errc::bad_name);
   std::atomic<int> leaders = 0;
   std::vector<subscription> all;
@@ -187,7 +188,7 @@ TEST_CASE("names that are none, and candidates beyond the limit, are refused") {
   };
   while (all.size() < 1'000) stand();
   CHECK(code_of(stand) == errc::limit);
-  CHECK(eventually([&] { return leaders == 1'000; }));
+  CHECK(eventually([&] { return leaders.load(); }, 1'000));
   all.pop_back();
   CHECK(eventually([&] { return !code_of(stand); }));
 }

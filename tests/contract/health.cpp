@@ -22,8 +22,9 @@ TEST_CASE("health reports a condition with its subjects, and each member's lag")
   auto q = nodes[0].open_queue("mail");
   q.add(queue_item());
   q.pause();
-  REQUIRE(eventually([&] { return condition_with(nodes[1].health(), "queue_paused").has_value(); }));
-  const auto paused = condition_with(nodes[1].health(), "queue_paused").value();
+  std::optional<health_condition> found;
+  REQUIRE(eventually([&] { return (found = condition_with(nodes[1].health(), "queue_paused")).has_value(); }));
+  const auto& paused = *found;
   CHECK(paused.severity() == health_severity::notice);
   CHECK(paused.subject_type() == "queue");
   CHECK(paused.subjects() == std::vector<std::string>{"mail"});
@@ -31,7 +32,7 @@ TEST_CASE("health reports a condition with its subjects, and each member's lag")
   CHECK(paused.summary().find("mail") != std::string::npos);
   CHECK(paused.remedy().find("resume") != std::string::npos);
 
-  CHECK(eventually([&] { return nodes[0].health().members().at(1).lag() == 0U; }));
+  CHECK(eventually([&] { return nodes[0].health().members().at(1).lag().value_or(1); }, 0));
   mailbox<call_result<health_status>> results;
   nodes[0].async_health().start([&](call_result<health_status> r) { results.put(std::move(r)); });
   const auto members = results.take().value().members();
@@ -53,7 +54,7 @@ TEST_CASE("health works at a lower feature level, and without a quorum") {
   REQUIRE(eventually([&] { return condition_with(cluster.n.health(), "no_quorum").has_value(); }));
   CHECK(cluster.n.health().conditions().at(0).severity() == health_severity::critical);
   CHECK(eventually(
-      [&] { return std::ranges::count(cluster.n.health().members().at(1).conditions(), "member_unreachable") == 1; }));
+      [&] { return std::ranges::count(cluster.n.health().members().at(1).conditions(), "member_unreachable"); }, 1));
 }
 
 // Links cannot be broken on loopback. The engine's tests cover their detection.

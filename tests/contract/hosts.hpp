@@ -21,7 +21,7 @@ struct hosts {
           start_node(name, home, list.empty() ? std::vector<std::string>{} : std::vector{list.front().address()}, o));
       REQUIRE(list.back().wait_ready(patience));
     }
-    for (auto& n : list) REQUIRE(eventually([&] { return living(n) == size; }));
+    for (auto& n : list) REQUIRE(eventually([&] { return living(n); }, size));
   }
   node& operator[](std::size_t i) { return list[i]; }
   std::size_t size() const { return list.size(); }

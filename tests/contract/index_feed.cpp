@@ -119,7 +119,7 @@ TEST_CASE("every node's index has all that was acknowledged, and goes on from it
   c.nodes.pop_back();
   c.nodes.push_back(start_node(name, c.home, seeds));
   index_feed feed(c.last().open_journal("docs"), index.functions(), quick);  // before the node is ready
-  CHECK(eventually([&] { return index.words() == all; }));
+  CHECK(eventually([&] { return index.words(); }, all));
   CHECK(index.rebuilds == 1);
   CHECK_FALSE(index.out_of_order);
 }
@@ -202,7 +202,7 @@ TEST_CASE("an index is made anew where the journal does not reach back to it, an
   }
   add("two");
   journal.keep(1s);
-  REQUIRE(eventually([&] { return journal.size() == 0; }));
+  REQUIRE(eventually([&] { return journal.size(); }, 0));
   index_feed feed(journal, index.functions(), quick);
   REQUIRE(feed.wait_current(patience));
   CHECK(index.rebuilds == 5);
@@ -223,7 +223,7 @@ TEST_CASE("an index of an empty journal is rebuilt if the first entries expire b
     index.keep("missed");
     journal.enqueue("doc", "missed");
     journal.keep(1s);
-    eventually([&] { return journal.size() == 0; });
+    eventually([&] { return journal.size(); }, 0);
   };
   index_feed feed(journal, functions, quick);
   CHECK(eventually([&] { return index.words().contains("missed"); }));
@@ -238,10 +238,12 @@ TEST_CASE("what the host's functions throw is told and tried again, and a feed e
   std::error_code ec;
   CHECK(index_feed(journal, index.functions(), {.batch = 0}, ec).progress().state == index_state::stopped);
   CHECK(ec == errc::bad_argument);
-  index.fails = 3;
+  index.fails = 1'000'000;
   index_feed feed(journal, index.functions(), {.first_pause = 1ms, .longest_pause = 100ms});
   journal.enqueue("doc", "one");
-  CHECK(eventually([&] { return feed.progress().error == "the index is locked"; }));
+  CHECK(eventually([&] { return feed.progress().error; }, "the index is locked"));
+  CHECK(eventually([&] { return feed.progress().failures; }, at_least(3)));
+  index.fails = 0;
   REQUIRE(feed.wait_current(patience));
   CHECK(index.words() == std::set<std::string>{"one"});
   CHECK(feed.progress().error.empty());
@@ -249,7 +251,7 @@ TEST_CASE("what the host's functions throw is told and tried again, and a feed e
   host_index other;
   other.fails = 1'000'000;
   index_feed waits(journal, other.functions(), {.first_pause = 1h, .longest_pause = 1h});
-  CHECK(eventually([&] { return waits.progress().state == index_state::retrying; }));
+  CHECK(eventually([&] { return waits.progress().state; }, index_state::retrying));
   CHECK_FALSE(waits.wait_current(1ms));
   waits.stop();  // at once
   waits.stop();
@@ -260,7 +262,7 @@ TEST_CASE("what the host's functions throw is told and tried again, and a feed e
   CHECK(other.words().empty());
 
   w.reset();
-  CHECK(eventually([&] { return feed.progress().state == index_state::stopped; }));
+  CHECK(eventually([&] { return feed.progress().state; }, index_state::stopped));
   CHECK_FALSE(feed.progress().error.empty());
   CHECK(code_of([&] { std::ignore = feed.wait_current(1s); }) == errc::closed);
 }
@@ -370,7 +372,7 @@ TEST_CASE("an index that can't take entries says how many it lacks") {
   REQUIRE(feed.wait_current(patience));
   index.fails = 1'000'000;
   for (int i = 0; i < 20; ++i) c.last().open_journal("docs").enqueue("doc", std::to_string(i));
-  CHECK(eventually([&] { return feed.progress().behind == 20; }));
+  CHECK(eventually([&] { return feed.progress().behind; }, 20));
   index.fails = 0;
   REQUIRE(feed.wait_current(patience));
   CHECK(feed.progress().behind == 0);

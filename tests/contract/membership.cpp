@@ -41,7 +41,10 @@ TEST_CASE("a membership watch reports the members and then their changes") {
   await_member_event(events, member_event_kind::recovered, "b");
   REQUIRE(b.wait_ready(patience));
   if (!gossip_only) {  // Leaving needs the replicated log.
-    b.leave();
+    std::error_code ec;
+    // After a pause, the node refuses to leave until it hears from the leader again.
+    eventually([&] { return b.leave(patience, ec), ec; }, other_than(errc::no_quorum));
+    REQUIRE_FALSE(ec);
     CHECK(await_member_event(events, member_event_kind::left, "b").typed_state() == member_state::left);
   }
 

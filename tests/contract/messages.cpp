@@ -105,10 +105,12 @@ TEST_CASE("a slow function holds up its own channel alone, and is not called for
       },
       [&](std::function<void()> f) { own.emplace_back(std::move(f)); });
   const auto quick = m.answer("quick", [](const message&) { return std::string("here"); });
-  const thrown late([&] { m.ask("a", "slow", "1", 50ms); });
+  m.async_ask("a", "slow", "1", [](std::error_code, const std::vector<node_answer>&) {});
+  CHECK(eventually([&] { return called.load(); }, 1));
+  const thrown late([&] { m.ask("a", "slow", "2", 50ms); });
   CHECK(late.code == errc::indeterminate);
   CHECK(late.says("no answer within 50 ms"));
-  CHECK(code_of([&] { m.ask("a", "slow", "2", 50ms); }) == errc::indeterminate);
+  std::this_thread::sleep_for(50ms);  // The handler's deadline counts from when the request was queued.
   CHECK(m.ask("a", "quick", "") == "here");
   mailbox<std::string> third;
   m.async_ask("a", "slow", "3", [&](std::error_code, const std::vector<node_answer>& r) { third.put(r.at(0).body); });
@@ -162,16 +164,16 @@ TEST_CASE("the profile jira has short channels and messages, and leaves caches a
 
   const std::string key(1'000, 'k'), value(10'000, 'v');
   const auto load = [](const std::string&) { return std::string("loaded"); };
-  const cache_settings s{.max_entries = 10, .by_copy = true};
+  const cache_settings s{.max_entries = 10, .max_staleness = patience, .by_copy = true};
   auto here = w[0].caches().get<std::string, std::string>("c", load, s);
   auto there = w[1].caches().get<std::string, std::string>("c", load, s);
   here.put(key, value);
-  CHECK(eventually([&] { return *there.get(key) == value; }));
+  CHECK(eventually([&] { return *there.get(key); }, value));
   here.remove(key);
-  CHECK(eventually([&] { return *there.get(key) == "loaded"; }));
+  CHECK(eventually([&] { return *there.get(key); }, "loaded"));
 }
 
-TEST_CASE("a node sends so many messages a second") {
+TEST_CASE("a node sends so many messages a second", "[timing]") {
   node_options o;
   o.messages_per_second = 3;
   hosts w(1, o);

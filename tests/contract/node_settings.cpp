@@ -27,7 +27,7 @@ TEST_CASE("node_settings starts a node that shares a key with one from node_opti
   node_settings settings;
   settings.set("name", "replaced").set("bind", "127.0.0.1:0").set("data", home.path() / "b");
   settings.set("seeds", {a.address()}).set("tag", {{"zone", "b"}}).set("key-data", key);
-  settings.set("session-ttl", 90s).set("standbys", 2).set("no-busy-wait", true);
+  settings.set("session-ttl", 90s).set("call-timeout", 60s).set("standbys", 2).set("no-busy-wait", true);
   settings.on_log([&](const std::string& line) { lines.put(line); });
   settings.run_callbacks_on([&](const std::function<void()>& f) {
     ++executed;
@@ -41,9 +41,9 @@ TEST_CASE("node_settings starts a node that shares a key with one from node_opti
   REQUIRE(b.wait_ready(patience));
   CHECK(b.name() == "b");
   CHECK(b.members().at(1).tags.at("zone") == "b");
-  CHECK(eventually([&] { return lines.size() > 0; }));
+  CHECK(eventually([&] { return lines.size(); }, at_least(1)));
   const auto states = b.on_state([](node_state) {});
-  CHECK(eventually([&] { return executed > 0; }));
+  CHECK(eventually([&] { return executed.load(); }, at_least(1)));
   std::error_code ec;
   b.kv().put("k", "v", ec);
   CHECK((!ec && a.kv().remove("k", ec) && !ec));

@@ -14,7 +14,7 @@ struct older_cluster {
   node n;
 
   explicit older_cluster(feature_level level)
-      : founder(start_founder(level)), n(start_node("new", home, {founder->bound().str()}, {.session_ttl = 60s})) {
+      : founder(start_founder(level)), n(start_node("new", home, {founder->bound().str()})) {
     REQUIRE(n.wait_ready(patience));
   }
 
@@ -24,6 +24,10 @@ struct older_cluster {
     o.engine.name = "old";
     o.engine.level = level;
     o.engine.bootstrap_single = true;
+    o.engine.call_timeout = o.engine.session_ttl = 60s;
+    o.log = [file = log_file(home / "old.log")](const log_line& line) {
+      if (line.level != log_level::debug) file(line.text);
+    };
     o.bind = {"127.0.0.1", 0};
     o.home = home.path() / "old";
     return runtime::driver::start(std::move(o)).value();

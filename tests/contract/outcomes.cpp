@@ -55,7 +55,8 @@ TEST_CASE("changes that are said not to be done for lack of a majority are not t
   for (const auto& e : j.read(0, 100).entries) CHECK(is_unsure(appended.at(e.message)));
 }
 
-TEST_CASE("a question whose function may have been called has an unknown outcome, whatever ends the waiting") {
+TEST_CASE("a question whose function may have been called has an unknown outcome, whatever ends the waiting",
+          "[timing]") {
   hosts w(2);
   std::promise<void> go;
   std::atomic<int> called = 0;
@@ -71,11 +72,11 @@ TEST_CASE("a question whose function may have been called has an unknown outcome
   const thrown late([&] { m.ask("b", "one", "", 200ms); });
   CHECK(is_unsure(late.code));
   CHECK(late.says("no answer within 200 ms"));
-  REQUIRE(eventually([&] { return called == 1; }));
+  REQUIRE(eventually([&] { return called.load(); }, 1));
 
   auto two = w[1].messages().answer("two", slow, run);
   std::thread ends([&] {
-    eventually([&] { return called == 2; });
+    eventually([&] { return called.load(); }, 2);
     two = {};  // waits for the function
   });
   CHECK(is_unsure(code_of([&] { m.ask("b", "two", "", patience); })));
@@ -99,10 +100,10 @@ TEST_CASE("an invalidation that is not confirmed in time goes on") {
   CHECK(eventually([&] { return !there.contains(1); }));
 }
 
-TEST_CASE("a node that is not seen to leave in time may leave yet") {
+TEST_CASE("a node that is not seen to leave in time may leave yet", "[timing]") {
   hosts w(2);
   std::error_code ec;
   w[1].leave(0ms, ec);
   CHECK((!ec || is_unsure(ec)));
-  CHECK(eventually([&] { return w[1].state() == node_state::left; }));
+  CHECK(eventually([&] { return w[1].state(); }, node_state::left));
 }

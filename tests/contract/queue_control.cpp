@@ -21,7 +21,7 @@ static_assert(std::is_same_v<decltype(std::declval<queue&>().async_add(queue_ite
 
 /// A queue that keeps results, with a worker whose handlers return only when the test provides an outcome.
 struct controlled_queue {
-  one_node host{{.session_ttl = 60s, .call_timeout = 60s}};
+  one_node host;
   queue q = host.n.open_queue("q");
   mailbox<std::pair<queue_delivery, std::stop_token>> deliveries;
   mailbox<work_result> outcomes;
@@ -71,7 +71,7 @@ TEST_CASE_METHOD(controlled_queue, "a producer waits for the result of an entry 
   CHECK(delivery.message == raw);
   CHECK(delivery.binary);
   CHECK(delivery.traceparent == trace);
-  CHECK(eventually([&] { return status(id).progress == "halfway"; }));
+  CHECK(eventually([&] { return status(id).progress; }, "halfway"));
   CHECK(q.details().workers.at(0).active == 1);
   outcomes.put(work_result::done_with(raw));
   const auto finished = awaited->take().value();
@@ -103,7 +103,7 @@ TEST_CASE_METHOD(controlled_queue, "a cancelled entry blocks its group until its
 
 TEST_CASE_METHOD(controlled_queue, "a handler timeout counts as an attempt") {
   const auto id = host.n.open_queue("q", queue_options{.attempts = 1}).add({.type = "slow"}, {.handler_timeout = 20ms});
-  CHECK(eventually([&] { return q.details().timed_out == 1; }));
+  CHECK(eventually([&] { return q.details().timed_out; }, 1));
   outcomes.put(work_result::done());
   CHECK(q.wait(id, patience).state == entry_state::dead);
   CHECK(ids_in(q.entries({.failed = true, .search = "TIMED OUT"})) == entry_ids{id});

@@ -34,7 +34,7 @@ struct scripted_worker {
 };
 
 struct retrying_queue {
-  one_node host{{.session_ttl = 60s, .call_timeout = 60s}};
+  one_node host;
   queue q = host.n.open_queue("q", queue_options{.attempts = 1, .pause = 1ms});
   retrying_queue() { q.set_controls({.result_ttl = 1h}); }
 };
@@ -53,7 +53,7 @@ TEST_CASE_METHOD(retrying_queue, "postponing delays an entry without using an at
   const auto id = q.add({.message = "m"});
   CHECK(w.end_with(work_result::postpone(0ms)) == 1);
   CHECK(w.end_with(work_result::postpone(1h, "busy")) == 1);
-  REQUIRE(eventually([&] { return q.history(id).value().postponements() == 2; }));
+  REQUIRE(eventually([&] { return q.history(id).value().postponements(); }, 2));
   const auto status = q.entry(id).value();
   CHECK(status.state == entry_state::delayed);
   CHECK(status.due.value() > status.created + 59min);
@@ -129,7 +129,7 @@ TEST_CASE_METHOD(retrying_queue, "a search finds entries by the causes of their 
       std::throw_with_nested(std::runtime_error("fetch failed"));
     }
   });
-  REQUIRE(eventually([&] { return q.info().dead() == ids.size(); }));
+  REQUIRE(eventually([&] { return q.info().dead(); }, ids.size()));
   q.pause();
   const auto found = q.entries({.search = "econnrefused"}, 0, 1'000);
   CHECK(found.size() == 100);
@@ -168,9 +168,9 @@ TEST_CASE_METHOD(retrying_queue, "add_options apply to every form of add") {
     CHECK((e.due == due && e.handler_timeout == 1min && e.traceparent == trace && e.binary));
     CHECK(q.history(id).value().attempts() == 4U);
   }
-  CHECK(eventually([&, id = q.add(queue_item(), add_options().not_before(wall_time::min()))] {
-    return q.entry(id).value().state == entry_state::ready;
-  }));
+  CHECK(eventually(
+      [&, id = q.add(queue_item(), add_options().not_before(wall_time::min()))] { return q.entry(id).value().state; },
+      entry_state::ready));
 }
 
 TEST_CASE("below feature level 6, entries have no attempts of their own, postponements or history") {

@@ -31,7 +31,7 @@ struct cluster {
   std::string name = "q";  ///< of the present scene's queue
 
   /// With the usual lease no entry moves by it in a test's time.
-  explicit cluster(std::size_t n, ms session_ttl = 60s) : lease(session_ttl) {
+  explicit cluster(std::size_t n, ms session_ttl = longest_ttl) : lease(session_ttl) {
     std::random_device random;
     const auto net = "127." + std::to_string(random() % 250 + 1) + "." + std::to_string(random() % 250 + 1) + ".";
     while (at.size() < n) at.push_back(net + std::to_string(at.size() + 1));
@@ -43,7 +43,7 @@ struct cluster {
 
   node start(std::size_t i) const {
     return start_node({static_cast<char>('a' + i)}, home, size() == 1 ? std::vector<std::string>() : at,
-                      {.bind = at[i], .session_ttl = lease, .call_timeout = std::max<ms>(lease, 5s)});
+                      {.bind = at[i], .session_ttl = lease});
   }
   void start_all() {
     list.clear();
@@ -86,19 +86,15 @@ work_result until_stopped(const queue_entry&, const std::stop_token& stop) {
   return work_result::failed("stopped");
 }
 
-bool comes_to(const queue& q, std::uint64_t queue_info::*count, std::uint64_t n) {
+bool comes_to(const queue& q, std::uint64_t queue_info::*count, std::uint64_t n,
+              call_site caller = call_site::current()) {
   // It keeps waiting while the count approaches n, because thousands of entries take long under a sanitizer.
   auto distance = ~std::uint64_t{0};
-  const auto approaches = [&] {
-    std::error_code ec;
-    const auto now = q.info(ec).*count;
+  const auto approaches = [&](std::uint64_t now) {
     const auto left = std::max(now, n) - std::min(now, n);
-    if (ec || left >= distance) return false;
-    distance = left;
-    return true;
+    return left < std::exchange(distance, std::min(left, distance));
   };
-  while (distance != 0)
-    if (!eventually(approaches)) return false;
+  while (distance != 0) eventually([&] { return q.info().*count; }, approaches, patience, caller);
   return true;
 }
 
@@ -548,6 +544,13 @@ void nonsense_is_refused(cluster& w) {
   CHECK(comes_to(q, &queue_info::places, 1'000));
 }
 
+void play_graceful_stops(cluster& w) {
+  w.play("the end of a worker, a passivation and a stop hand an entry back at once, and that is no attempt",
+         ends_hand_back);
+  w.play("many entries fail at once, and each is tried once more through rolling restarts",
+         failures_outlive_rolling_restarts);
+}
+
 }  // namespace
 
 TEST_CASE("queues keep their promises") {
@@ -564,14 +567,17 @@ TEST_CASE("queues keep their promises") {
   w.play("a backlog beyond what memory holds comes whole and in order, and so does the list of what is aside",
          a_backlog_comes_whole);
   w.play("workers that come and go strand no entry, and do none twice", workers_come_and_go);
-  w.play("the end of a worker, a passivation and a stop hand an entry back at once, and that is no attempt",
-         ends_hand_back);
-  w.play("many entries fail at once, and each is tried once more through rolling restarts",
-         failures_outlive_rolling_restarts);
+  if (w.size() == 1) play_graceful_stops(w);
   w.play("entries, their order, keys and options outlive a crash of all nodes", entries_outlive_a_crash_of_all);
 }
 
-TEST_CASE("the entry of a crashed node goes to another, and a worker without a majority is told to stop") {
+// A node can neither report its work nor close its session if it stops during a Raft election.
+TEST_CASE("graceful stops neither delay nor repeat an entry", "[timing]") {
+  cluster w(GENERATE(as<std::size_t>(), 3, 5));
+  play_graceful_stops(w);
+}
+
+TEST_CASE("the entry of a crashed node goes to another, and a worker without a majority is told to stop", "[timing]") {
   takings taken;
   mailbox<std::uint64_t> stopped;
   cluster w(3, 2s);
@@ -592,10 +598,12 @@ TEST_CASE("the entry of a crashed node goes to another, and a worker without a m
 
   w[1].stop(0ms);
   CHECK(stopped.take() == second.fence);
-  CHECK(eventually([&] {
-    const call_within limit(100ms);
-    return code_of([&] { q.add({.message = "alone"}); }) == errc::no_quorum;
-  }));
+  CHECK(eventually(
+      [&] {
+        const call_within limit(100ms);
+        return code_of([&] { q.add({.message = "alone"}); });
+      },
+      errc::no_quorum));
 }
 
 TEST_CASE("workers of queues in their host") {

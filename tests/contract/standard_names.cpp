@@ -39,7 +39,7 @@ TEST_CASE("retry uses all attempts, and reject dead-letters at once") {
     return e.type == "retry" ? work_result::retry("temporary", 1ms) : work_result::reject("permanent");
   });
   const auto retried = q.add({.type = "retry"}), rejected = q.add({.type = "reject"});
-  REQUIRE(eventually([&] { return q.dead_letters().size() == 2; }));
+  REQUIRE(eventually([&] { return q.dead_letters().size(); }, 2));
   const auto dead = q.dead_letters();
   CHECK(deliveries == 4);
   CHECK(dead[0].attempt == 3);
@@ -89,7 +89,7 @@ TEST_CASE("put_with_ttl sets an expiry and honours its options") {
 }
 
 TEST_CASE("campaign makes the node the leader, with its label") {
-  one_node c({.session_ttl = 60s});
+  one_node c;
   auto e = c.n.election("e");
   mailbox<std::string> labels;
   const auto candidate =
@@ -98,7 +98,7 @@ TEST_CASE("campaign makes the node the leader, with its label") {
 }
 
 TEST_CASE("set_concurrency limits how many jobs run at once") {
-  one_node c({.session_ttl = 60s});
+  one_node c;
   auto& jobs = c.n.jobs();
   std::error_code ec;
   jobs.set_concurrency(0, ec);
@@ -111,11 +111,11 @@ TEST_CASE("set_concurrency limits how many jobs run at once") {
     return job_result::success();
   });
   for (const auto* id : {"a", "b"}) jobs.schedule_job(id, {.runner = "r", .when = once{}}, job_options{.keep = 1h});
-  REQUIRE(eventually([&] { return started > 0; }));
+  REQUIRE(eventually([&] { return started.load(); }, at_least(1)));
   std::this_thread::sleep_for(200ms);
   CHECK(started == 1);
   jobs.set_concurrency(2);
-  CHECK(eventually([&] { return started == 2; }));
+  CHECK(eventually([&] { return started.load(); }, 2));
 }
 
 TEST_CASE("remove_tagged invalidates only the entries with the tag") {
@@ -143,7 +143,7 @@ TEST_CASE("a node reports its data directory and whether it accepts requests") {
 }
 
 TEST_CASE("a journal and a transaction append the same item") {
-  one_node c({.session_ttl = 60s});
+  one_node c;
   auto j = c.n.open_journal("j");
   const journal_item item{.type = "type", .message = "message"};
   const std::vector batch{item, item};

@@ -1,15 +1,14 @@
 // What every disk does, be it RocksDB or the simulated one: order, atomicity, ranges, views, installs, restarts.
 #include <algorithm>
-#include <chrono>
 #include <filesystem>
 #include <map>
 #include <random>
-#include <thread>
 
 #include <fmt/format.h>
 
 #include "base/random.hpp"
 #include "contract/store_disks.hpp"
+#include "support/eventually.hpp"
 
 namespace coterie::test {
 
@@ -540,11 +539,11 @@ TEST_CASE("what was erased gives its place back, also where nothing more is writ
   must(s->write(last, true));
   const auto before = tables();
   REQUIRE(before > 10'000'000);
-  for (int i = 0; i < 200 && tables() > before / 4; ++i) {
+  const auto free_and_measure = [&] {
     must(s->free_erased());
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));  // RocksDB works
-  }
-  CHECK(tables() <= before / 4);
+    return tables();
+  };
+  CHECK(eventually(free_and_measure, [&](auto size) { return size <= before / 4; }));
   CHECK(must(s->range(whole(space::state))).items.size() == (as_a_range ? 1 : 2'001));
 }
 

@@ -242,7 +242,7 @@ TEST_CASE("a view open at the failure does no harm", "[store]") {
   CHECK(s->range(whole(space::meta, 1)).error().code == errc::not_found);
 }
 
-TEST_CASE("a full disk ends the store; nothing acknowledged is lost", "[store]") {
+TEST_CASE("a full disk ends the store; nothing acknowledged is lost", "[store][privileged]") {
   temporary_directory t;
   if (::mount("none", t.path().c_str(), "tmpfs", 0, "size=8m") != 0) {
     WARN("skipped: a file system of its own can't be mounted here: " << std::strerror(errno));
@@ -328,6 +328,7 @@ TEST_CASE("a directory that can't be used is refused with a reason and a remedy"
     closed = refusal(t.path() / "closed");
     below = refusal(t.path() / "closed/below");
   }
+  fs::remove(t.path() / "closed");  // Only root could remove it recursively.
   CHECK(closed ==
         name + "/closed can't be written (Permission denied): make this user its owner, or choose another --data");
   CHECK(below == name +

@@ -33,6 +33,7 @@ int main(int count, char** words) try {
   first.local_home = folder / "a";
   first.bootstrap_single = true;
   first.key_file = second.key_file = folder / "cluster.key";
+  first.session_ttl = second.session_ttl = first.call_timeout = second.call_timeout = std::chrono::seconds(60);
   second.name = "b";
   second.bind = "127.0.0.1:0";
   second.seeds = {first.bind};

@@ -32,6 +32,9 @@
 
 #include <coterie/coterie.hpp>
 
+#include "../support/eventually.hpp"
+#include "../support/log_file.hpp"
+
 namespace {
 std::atomic<int> strange_calls = 0;
 }
@@ -64,6 +67,7 @@ extern "C" void* EVP_MD_CTX_new() {
 namespace {
 
 using namespace std::chrono_literals;
+using namespace coterie::test;
 using coterie::ms;
 namespace fs = std::filesystem;
 
@@ -84,25 +88,33 @@ fs::path new_home() {
   return name;
 }
 
-coterie::node_options single() { return {.bind = "127.0.0.1:0", .local_home = new_home(), .bootstrap_single = true}; }
+coterie::node_options single() {
+  const auto home = new_home();
+  return {.bind = "127.0.0.1:0",
+          .local_home = home,
+          .log = log_file(home.string() + ".log"),
+          .session_ttl = 60s,
+          .bootstrap_single = true,
+          .call_timeout = 60s};
+}
 coterie::node ready(coterie::node_options o = single()) {
   auto n = coterie::node::start(std::move(o));
-  check(n.wait_ready(20s), "the node is not ready after 20 s");
+  check(n.wait_ready(patience), "the node is not ready");
   return n;
 }
 
 /// How a child ended: empty when in order.
-std::string end_of(pid_t child, std::chrono::seconds patience) {
+std::string end_of(pid_t child, std::chrono::seconds within = patience) {
   int status = 0;
-  for (const auto end = std::chrono::steady_clock::now() + patience; std::chrono::steady_clock::now() < end;
-       std::this_thread::sleep_for(5ms)) {
-    if (::waitpid(child, &status, WNOHANG) != child) continue;
-    if (WIFSIGNALED(status)) return std::string("ended by ") + ::strsignal(WTERMSIG(status));
-    return WEXITSTATUS(status) == 0 ? "" : "exit status " + std::to_string(WEXITSTATUS(status));
+  try {
+    eventually([&] { return ::waitpid(child, &status, WNOHANG); }, child, within);
+  } catch (const std::runtime_error&) {
+    ::kill(child, SIGKILL);
+    ::waitpid(child, &status, 0);
+    return "still there after " + std::to_string(within.count()) + " s";
   }
-  ::kill(child, SIGKILL);
-  ::waitpid(child, &status, 0);
-  return "still there after " + std::to_string(patience.count()) + " s";
+  if (WIFSIGNALED(status)) return std::string("ended by ") + ::strsignal(WTERMSIG(status));
+  return WEXITSTATUS(status) == 0 ? "" : "exit status " + std::to_string(WEXITSTATUS(status));
 }
 
 // ---- signals -------------------------------------------------------------------------------------------------------
@@ -142,12 +154,6 @@ void check_programs(const char* where) {
         std::string("a program that is started by ") + where + " takes no signals");
 }
 
-template <class F>
-void wait_for(F f, const char* what) {
-  for (const auto end = std::chrono::steady_clock::now() + 60s; !f(); std::this_thread::sleep_for(5ms))
-    check(std::chrono::steady_clock::now() < end, what);
-}
-
 void starts_programs() {
   std::atomic<int> done = 0;
   auto node = ready();
@@ -165,7 +171,7 @@ void starts_programs() {
     check_programs("work of the node");
     ++done;
   });
-  wait_for([&] { return done >= 3; }, "nothing was called");
+  eventually([&] { return done.load(); }, at_least(3));
 }
 
 void handles_crashes() {
@@ -198,11 +204,11 @@ void forks() {
     check(closed([&](auto& ec) { node.locks().get("other").lock(ec); }), "lock is not closed");
     check(closed([&](auto& ec) { node.messages().publish("c", "x", ec); }), "publish is not closed");
     check(closed([&](auto& ec) { node.leave(1s, ec); }), "leave is not closed");
-    check(!node.wait_ready(10s), "the child's node is ready");
+    check(!node.wait_ready(1h), "the child's node is ready");
     node.stop();
     std::exit(0);
   }
-  const auto end = end_of(child, 10s);
+  const auto end = end_of(child);
   check(end.empty(), "the child: " + end);
   check(mutex.held() && orders.enqueue("t", "x") > 0, "the parent's node suffers");
   mutex.unlock();
@@ -224,7 +230,7 @@ void forks_in_a_visit() {
     } catch (const std::system_error& e) {
       std::exit(e.code() == coterie::errc::closed ? 0 : 1);
     }
-  const auto end = end_of(child, 10s);
+  const auto end = end_of(child);
   check(end.empty(), "the child: " + end);
 }
 
@@ -241,7 +247,7 @@ void stands_still() {
     auto other = ready({.name = "other", .seeds = {seed.data()}, .bind = "127.0.0.1:0", .local_home = new_home()});
     auto cache = other.caches().get<int, int>(
         "c", [&](int) { return stored; }, settings);
-    while (cache.stats().hits == 0) cache.get(1);
+    eventually([&] { return cache.get(1), cache.stats().hits; }, at_least(1));
     ::raise(SIGSTOP);
     stored = 2;
     check(cache.visit(1, std::identity()) == 2, "it is given a value that was removed meanwhile");
@@ -255,7 +261,7 @@ void stands_still() {
   mine.remove(1);
   std::this_thread::sleep_for(600ms);
   ::kill(child, SIGCONT);
-  const auto end = end_of(child, 10s);
+  const auto end = end_of(child);
   check(end.empty(), "the child: " + end);
 }
 
@@ -286,7 +292,7 @@ void has_workers() {
   }
   const auto again = ready(o);
   ::close(ends[1]);
-  const auto end = end_of(worker, 10s);
+  const auto end = end_of(worker);
   check(end.empty(), "the worker: " + end);
   if (ISOLATED == 0) return;  // The child then skips earlier exit handlers, as docs/how-to/install.md states.
   check(fs::file_size(o.local_home / "report") > 0, "a global stream of the worker was not written");
@@ -311,15 +317,17 @@ void keeps_its_node_in_a_global() {
 void exits_in_a_callback() {
   global.emplace(ready());
   const auto states = global->on_state([](coterie::node_state) { std::exit(0); });
-  std::this_thread::sleep_for(20s);
+  std::this_thread::sleep_for(patience);
   fail("it goes on");
 }
 
 /// A node that fails the case if it waits in vain for one of the host's threads.
 coterie::node strict_node() {
   auto o = single();
-  o.session_ttl = 60s;
-  o.log = [](const std::string& line) { check(line.find("left running") == line.npos, line); };
+  o.log = [file = o.log](const std::string& line) {
+    file(line);
+    check(line.find("left running") == line.npos, line);
+  };
   return ready(o);
 }
 
@@ -346,12 +354,12 @@ void in_queue_handler(coterie::node& node, coterie::subscription&, void (*f)()) 
 /// Returns the fencing token once the node leads.
 std::uint64_t lead_with_stop_callback(coterie::node& node, coterie::subscription& kept, void (*f)()) {
   static std::atomic<std::uint64_t> fence = 0;
-  kept = node.election("e").stand([f](const coterie::held_lock& term, const std::stop_token& stop) {
+  kept = node.election("e").stand([f](const coterie::held_lock& term, const std::stop_token& stop) noexcept {
     const std::stop_callback on_stop(stop, f);
     fence = term.fence;
-    wait_for([&] { return stop.stop_requested(); }, "the term is not asked to stop");
+    eventually([&] { return stop.stop_requested(); });
   });
-  wait_for([] { return fence != 0; }, "the node does not lead");
+  eventually([] { return fence != 0; });
   return fence;
 }
 
@@ -389,8 +397,8 @@ void ends_threads_in_callbacks() {
       ++calls;
       ::pthread_exit(nullptr);
     });
-  wait_for([] { return calls >= 4; }, "not every callback was called");
-  wait_for([&] { return !node.election("e").leader(); }, "the leader keeps its lock");
+  eventually([] { return calls.load(); }, at_least(4));
+  eventually([&] { return !node.election("e").leader(); });
   node.stop();
   check(calls == 4, "a callback was called again after it had ended its thread");
 }
@@ -399,9 +407,7 @@ void starts_a_node_in_a_child() {
   ready().stop();
   const pid_t child = ::fork();
   if (child == 0) {
-    auto o = single();
-    o.call_timeout = 60s;
-    auto node = ready(o);
+    auto node = ready();
     const std::string value(1 << 20, 'x');
     for (int i = 0; i < 80; ++i) node.kv().put(std::to_string(i), value);  // more than fits without a flush
     node.stop();
@@ -435,8 +441,8 @@ void selects_among_many_descriptors() {
   fd_set set;
   FD_ZERO(&set);
   FD_SET(ends[0], &set);
-  timeval patience{5, 0};
-  check(::select(ends[0] + 1, &set, nullptr, nullptr, &patience) == 1, "select does not work");
+  timeval timeout{5, 0};
+  check(::select(ends[0] + 1, &set, nullptr, nullptr, &timeout) == 1, "select does not work");
 }
 
 void runs_out_of_descriptors() {
@@ -461,8 +467,8 @@ void waits_for_descriptors() {
   for (const bool stops : {false, true}) {
     std::atomic<bool> is_waiting = false;
     auto o = single();
-    o.call_timeout = o.session_ttl = 60s;
-    o.log = [&](const std::string& line) {
+    o.log = [&, file = o.log](const std::string& line) {
+      file(line);
       if (line.find("waiting for a file descriptor") != line.npos) is_waiting = true;
     };
     std::optional node(ready(o));
@@ -476,7 +482,7 @@ void waits_for_descriptors() {
         if (!code) ++acknowledged;
       }
     });
-    wait_for([&] { return is_waiting || !node->end_reason().empty(); }, "the node does not report that it waits");
+    eventually([&] { return is_waiting || !node->end_reason().empty(); });
     check(is_waiting, "the node is over: " + node->end_reason());
     if (stops) node->stop(0ms);
     ::setrlimit(RLIMIT_NOFILE, &usual);
@@ -522,7 +528,7 @@ void throws_everywhere() {
     node.locks().async_acquire("l", {}, [&](std::error_code, const coterie::lock_lease&) { burst(); });
     std::this_thread::sleep_for(20ms);
   }
-  check(thrown > 5, "nothing was called");
+  eventually([&] { return thrown.load(); }, at_least(6));
   check(node.state() == coterie::node_state::active, "the node is over: " + node.end_reason());
 }
 
@@ -535,12 +541,13 @@ void has_no_log() {
     const std::string all(std::istreambuf_iterator<char>(in), {});
     return all.find(what) != all.npos;
   };
-  auto node = ready();
+  auto o = single();
+  o.log = nullptr;
+  auto node = ready(o);
   const auto states = node.on_state([](coterie::node_state) { throw std::runtime_error("of the host"); });
-  wait_for([&] { return said("a callback threw: of the host"); }, "it does not hear what a callback threw");
+  eventually([&] { return said("a callback threw: of the host"); });
   const auto alone = coterie::node::start({.seeds = {"127.0.0.1:1"}, .bind = "127.0.0.1:0", .local_home = new_home()});
-  wait_for([&] { return alone.wait_ready(100ms) || said("127.0.0.1:1"); },
-           "it does not hear why the node is not ready");
+  eventually([&] { return alone.wait_ready(100ms) || said("127.0.0.1:1"); });
 }
 
 std::string page_of(const std::string& at, const char* path) {
@@ -742,6 +749,7 @@ int main(int argc, char** argv) {
   const auto place = new_home();  // all that the cases leave
   ::setenv("TMPDIR", place.c_str(), 1);
   ::setenv("XDG_RUNTIME_DIR", place.c_str(), 1);
+  std::fprintf(stderr, "logs: %s\n", place.c_str());
   int failed = 0;
   for (const auto& c : cases) {
     if (!wanted.empty() && std::find(wanted.begin(), wanted.end(), c.name) == wanted.end()) continue;
@@ -764,7 +772,7 @@ int main(int argc, char** argv) {
     failed += !end.empty();
   }
   std::error_code ignored;
-  fs::remove_all(place, ignored);
+  if (failed == 0) fs::remove_all(place, ignored);
   std::printf("%d failed\n", failed);
   return failed == 0 ? 0 : 1;
 }

@@ -29,6 +29,7 @@ double seconds_since(clock_type::time_point t) { return std::chrono::duration<do
 [[noreturn]] void fail(const std::string& why) {
   std::printf("  failed: %s\n", why.c_str());
   std::fflush(stdout);
+  test::temporary_directory::keep_all();
   std::_Exit(1);
 }
 
@@ -94,9 +95,8 @@ std::uintmax_t mebibytes_of_tables(const std::filesystem::path& homes) {
 
 /// Each node may keep a third more than it has, and what is too little to be given back.
 void wait_for_room(const std::filesystem::path& homes, std::size_t values) {
-  const auto until = clock_type::now() + std::chrono::minutes(15);
-  for (; mebibytes_of_tables(homes) > 3 * (values + values / 3 + 72); std::this_thread::sleep_for(ms(200)))
-    if (clock_type::now() > until) fail(std::to_string(mebibytes_of_tables(homes)) + " MiB stay on the disks");
+  const auto is_small = [&](std::uintmax_t mebibytes) { return mebibytes <= 3 * (values + values / 3 + 72); };
+  test::eventually([&] { return mebibytes_of_tables(homes); }, is_small, std::chrono::minutes(15));
   std::printf("  %zu values take %ju MiB on three disks\n", values, mebibytes_of_tables(homes));
 }
 
@@ -121,7 +121,7 @@ void fill_with_bytes(test::three_nodes&, node& n, std::size_t count) {
   const test::temporary_directory home;
   std::optional<node> fourth;
   const auto start = [&] {
-    fourth.emplace(test::start_node("d", home, {n.address()}, {.session_ttl = std::chrono::seconds(30)}));
+    fourth.emplace(test::start_node("d", home, {n.address()}));
     if (!fourth->wait_ready(std::chrono::minutes(10))) fail("the fourth node is not ready");
   };
   std::size_t replaced = 0;
@@ -192,11 +192,11 @@ const std::vector<task> tasks{
 
 }  // namespace
 
-int main(int argc, char** argv) {
+int main(int argc, char** argv) try {
   const arguments a(argc, argv);
   for (const auto& t : tasks) {
     if (!a.want(t.name)) continue;
-    test::three_nodes w(t.session_ttl);
+    test::three_nodes w({.session_ttl = t.session_ttl});
     const auto leader = leader_of(w[0]);
     auto& n = w[leader == "b" ? 2 : 1];
     auto mine = n.locks().get("mine");
@@ -211,4 +211,6 @@ int main(int argc, char** argv) {
     std::printf("%s: %zu of %zu in %.1f s\n", std::string(t.name).c_str(), count, t.count, took);
     std::fflush(stdout);
   }
+} catch (const std::exception& e) {
+  fail(e.what());
 }

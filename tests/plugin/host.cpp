@@ -23,6 +23,7 @@
 
 #include <coterie/coterie.hpp>
 
+#include "support/log_file.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace {
@@ -42,6 +43,7 @@ std::string read_file(const std::filesystem::path& path) {
 coterie::node start(const std::filesystem::path& data, const std::string& seed = {}) {
   coterie::node_settings settings;
   settings.set("data", data).set("name", data.filename()).set("bind", "127.0.0.1:0");
+  settings.on_log(coterie::test::log_file(data.string() + ".log"));
   if (seed.empty())
     settings.set("bootstrap", "single");
   else
@@ -104,6 +106,7 @@ void misuse_is_explained(const std::filesystem::path& data, const std::filesyste
 int main(int argc, char** argv) try {
   require(argc == 2, "usage: plugin_host PLUGIN");
   const coterie::test::temporary_directory directory;
+  std::fprintf(stderr, "logs: %s\n", directory.path().c_str());  // A crash could not print this later.
   misuse_is_explained(directory.path() / "misused", directory.path() / "log");
   reload(std::filesystem::canonical(argv[1]), directory.path());
   std::puts("the plugin was loaded and unloaded 10 times");

@@ -18,22 +18,17 @@
 
 #include <coterie/coterie.hpp>
 
+#include "../support/eventually.hpp"
+
 namespace {
 
 using namespace std::chrono_literals;
+using namespace coterie::test;
 
 void require(bool holds, const std::string& problem) {
   if (holds) return;
   std::fprintf(stderr, "failed: %s\n", problem.c_str());
   std::_Exit(EXIT_FAILURE);
-}
-
-void wait_until(const std::function<bool()>& holds, const std::string& problem) {
-  const auto deadline = std::chrono::steady_clock::now() + 60s;
-  while (!holds()) {
-    require(std::chrono::steady_clock::now() < deadline, problem);
-    std::this_thread::sleep_for(5ms);
-  }
 }
 
 void wait_for_stop(const std::stop_token& stop) {
@@ -48,8 +43,8 @@ class probe {
   explicit probe(std::string name) : state_(std::make_shared<state>()) { state_->name = std::move(name); }
   void operator()(const auto&...) const { ++state_->calls; }
   bool was_called() const { return state_->calls > 0; }
-  void wait_for_calls(int count = 1) const {
-    wait_until([&] { return state_->calls >= count; }, state_->name + " was not called");
+  void wait_for_calls(int count = 1, call_site caller = call_site::current()) const {
+    eventually([&] { return state_->calls.load(); }, at_least(count), patience, caller);
   }
   void require_no_copies() const { require(state_.use_count() == 1, state_->name + " was not destroyed"); }
 
@@ -145,12 +140,10 @@ class plugin {
 
     const probe message("the channel listener");
     auto listener = node_.messages().listen("plugin.news", message);
-    wait_until(
-        [&] {
-          peer_.messages().publish("plugin.news", "loaded");  // A message may be lost.
-          return message.was_called();
-        },
-        "no message arrived");
+    eventually([&] {
+      peer_.messages().publish("plugin.news", "loaded");  // A message may be lost.
+      return message.was_called();
+    });
     end(listener, message);
 
     const probe request("the request handler");
@@ -231,8 +224,8 @@ class plugin {
   coterie::executor executor(const probe& of) const {
     return [of, on = node_.bound_executor()](std::function<void()> task) { on(std::move(task)); };
   }
-  static void end(coterie::subscription& subscription, const probe& callback) {
-    callback.wait_for_calls();
+  static void end(coterie::subscription& subscription, const probe& callback, call_site caller = call_site::current()) {
+    callback.wait_for_calls(1, caller);
     subscription = {};
     callback.require_no_copies();
   }

@@ -1,16 +1,19 @@
 // A host as users wrote it for the first release: every service, every options struct with all of its fields. It
-// compiles with today's headers, and runs with today's library.
+// compiles with today's headers, and runs with today's library. Only max_staleness and call_timeout are newer, so that
+// a pause cannot fail it.
 #include <coterie/coterie.hpp>
 
 #include <atomic>
 #include <cstdio>
 #include <cstdlib>
 #include <mutex>
-#include <thread>
 
-#include <unistd.h>
+#include "../support/eventually.hpp"
+#include "../support/log_file.hpp"
+#include "../support/temporary_directory.hpp"
 
 using namespace std::chrono_literals;
+using namespace coterie::test;
 
 namespace {
 
@@ -18,16 +21,6 @@ void check(bool holds, const char* what) {
   if (holds) return;
   std::printf("not so: %s\n", what);
   std::exit(1);
-}
-
-/// True as soon as it holds, false when it does not within a time that no machine needs.
-template <class F>
-bool soon(F f) {
-  for (const auto end = std::chrono::steady_clock::now() + 30s; std::chrono::steady_clock::now() < end;) {
-    if (f()) return true;
-    std::this_thread::sleep_for(5ms);
-  }
-  return false;
 }
 
 void locks(coterie::node& n) {
@@ -42,8 +35,8 @@ void locks(coterie::node& n) {
   std::atomic<bool> granted = false;
   n.locks().async_acquire(
       "host.two", {.label = ""}, [&](std::error_code ec, coterie::lock_lease lease) { granted = !ec && lease.held(); },
-      5s);
-  check(soon([&] { return granted.load(); }), "a lease is granted");
+      60s);
+  check(eventually([&] { return granted.load(); }), "a lease is granted");
 }
 
 void jobs(coterie::node& n) {
@@ -61,9 +54,9 @@ void jobs(coterie::node& n) {
                                    .rerun_if_lost = true};
   check(n.jobs().schedule_job("host.often", config), "a job is made");
   check(!n.jobs().schedule_job("host.often", config, coterie::if_exists::replace), "an equal one changes nothing");
-  check(soon([&] { return runs > 1; }), "it runs");
+  check(eventually([&] { return runs.load(); }, at_least(2)), "it runs");
   check(n.jobs().details("host.often")->config == config, "its details are what was given");
-  check(soon([&] {
+  check(eventually([&] {
           const auto lines = n.jobs().history("host.often");
           return !lines.empty() && lines.back().what == coterie::outcome::success && lines.back().message == "done";
         }),
@@ -77,7 +70,7 @@ void journals(coterie::node& n) {
   const auto id = j.enqueue("t", "one", "key");
   check(j.enqueue("t", "one", "key") == id, "a key is used once");
   const std::pair<std::string, std::string> two[] = {{"t", "two"}, {"t", "three"}};
-  check(j.enqueue(two).size() == 2 && j.wait_visible(5s) && j.count() == 3, "entries are there");
+  check(j.enqueue(two).size() == 2 && j.wait_visible(60s) && j.count() == 3, "entries are there");
   const auto text = j.process_as(10, [](std::span<const coterie::journal_entry> all) {
     std::string s;
     for (const auto& e : all) s += e.message + " ";
@@ -88,13 +81,17 @@ void journals(coterie::node& n) {
 
 void caches(coterie::node& n) {
   std::atomic<int> loads = 0;
-  auto c = n.caches().get<std::string, int>(
-      "host.sizes",
-      [&](const std::string& k) {
-        ++loads;
-        return static_cast<int>(k.size());
-      },
-      {.max_entries = 100, .expire_after_access = 1h, .expire_after_write = 1h, .local = false, .synchronous = true});
+  auto c = n.caches().get<std::string, int>("host.sizes",
+                                            [&](const std::string& k) {
+                                              ++loads;
+                                              return static_cast<int>(k.size());
+                                            },
+                                            {.max_entries = 100,
+                                             .expire_after_access = 1h,
+                                             .expire_after_write = 1h,
+                                             .local = false,
+                                             .synchronous = true,
+                                             .max_staleness = 60s});
   check(*c.get("four") == 4 && *c.get("four") == 4 && loads == 1, "a value is loaded once");
   check(c.remove("four") && !c.contains("four"), "and forgotten");
   check(c.stats().hits == 1, "it is counted");
@@ -110,28 +107,29 @@ void caches(coterie::node& n) {
 }  // namespace
 
 int main() {
-  const auto home = std::filesystem::temp_directory_path() / ("coterie-released-" + std::to_string(::getpid()));
-  std::filesystem::remove_all(home);
+  const temporary_directory home;
+  std::fprintf(stderr, "logs: %s\n", home.path().c_str());
   {
     auto n = coterie::node::start({.name = "host",
                                    .cluster = "released",
                                    .seeds = {},
                                    .bind = "127.0.0.1:0",
                                    .advertise = {},
-                                   .local_home = home,
+                                   .local_home = home / "host",
                                    .key_file = {},
                                    .tags = {{"zone", "z"}},
                                    .callbacks = {},
-                                   .log = [](const std::string&) {},
-                                   .session_ttl = 5s,
+                                   .log = log_file(home / "host.log"),
+                                   .session_ttl = 60s,
                                    .bootstrap_single = true,
                                    .gossip_only = false,
                                    .rejoin = false,
                                    .insecure = false,
                                    .max_voters = 5,
                                    .standbys = 2,
-                                   .relay_fan_out = 8});
-    check(n.wait_ready(30s) && n.state() == coterie::node_state::active, "the node is ready");
+                                   .relay_fan_out = 8,
+                                   .call_timeout = 60s});
+    check(n.wait_ready(60s) && n.state() == coterie::node_state::active, "the node is ready");
     const auto members = n.members();
     check(members.size() == 1 && members[0].self && members[0].tags.at("zone") == "z", "it is its cluster's member");
     locks(n);
@@ -146,6 +144,5 @@ int main() {
     n.stop();
     check(n.state() == coterie::node_state::stopped, "it stops");
   }
-  std::filesystem::remove_all(home);
   std::puts("as it was");
 }

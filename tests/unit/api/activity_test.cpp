@@ -58,7 +58,7 @@ TEST_CASE("a run under way is asked to stop when the drain is over, and others c
   w.n.passivate(10ms);
   const int before = runs;
   w.n.activate();
-  CHECK(eventually([&] { return runs > before; }));
+  CHECK(eventually([&] { return runs.load(); }, at_least(before + 1)));
 }
 
 TEST_CASE("work bound to a node is taken while its gate is open") {
@@ -71,7 +71,7 @@ TEST_CASE("work bound to a node is taken while its gate is open") {
     done = true;
   });
   std::thread other([&] {
-    while (w.n.gate()) std::this_thread::yield();
+    eventually([&] { return !w.n.gate(); });
     CHECK(code_of([&] { run([] {}); }) == errc::passive);
     go.set_value();
   });
@@ -87,7 +87,7 @@ TEST_CASE("work bound to a node is taken while its gate is open") {
   CHECK(code_of([&] { run([] {}); }) == errc::closed);
 }
 
-TEST_CASE("a node that is being passivated serves its users until balancers know") {
+TEST_CASE("a node that is being passivated serves its users until balancers know", "[timing]") {
   one_node w({.gate_delay = 200ms});
   const auto run = w.n.bound_executor();
   std::atomic<int> served = 0, refused = 0;
@@ -114,7 +114,8 @@ TEST_CASE("a node that is being passivated serves its users until balancers know
 TEST_CASE("after an activation each value is loaded anew") {
   one_node w;
   std::atomic<int> loads = 0;
-  auto c = w.n.caches().get<std::string, int>("c", [&](const std::string&) { return ++loads; });
+  auto c = w.n.caches().get<std::string, int>(
+      "c", [&](const std::string&) { return ++loads; }, patient_cache);
   auto local = w.n.caches().get<std::string, int>("l", [&](const std::string&) { return ++loads; }, {.local = true});
   CHECK(*c.get("k") == 1);
   CHECK(*local.get("k") == 2);
@@ -157,12 +158,12 @@ TEST_CASE("a node that was passivated stays passive, whatever the options of its
     n.passivate(0ms, passive_until::activated);
   }
   auto n = start_node("a", home, {});
-  CHECK(eventually([&] { return n.state() == node_state::passive; }));
+  CHECK(eventually([&] { return n.state(); }, node_state::passive));
   CHECK_FALSE(n.gate());
   CHECK(eventually([&] { return n.owner_of("anything").empty(); }));
   n.activate();
   CHECK(n.wait_ready(patience));
-  CHECK(eventually([&] { return n.owner_of("anything") == "a"; }));
+  CHECK(eventually([&] { return n.owner_of("anything"); }, "a"));
 }
 
 TEST_CASE("a host that passivates its node before it ends is active after its next start") {
@@ -180,7 +181,7 @@ TEST_CASE("a host that passivates its node before it ends is active after its ne
 TEST_CASE("a node may start passive") {
   const temporary_directory home;
   auto n = start_node("a", home, {}, {.start_passive = true});
-  CHECK(eventually([&] { return n.state() == node_state::passive; }));
+  CHECK(eventually([&] { return n.state(); }, node_state::passive));
   CHECK_FALSE(n.gate());
   n.activate();
   CHECK(n.wait_ready(patience));

@@ -17,8 +17,8 @@ std::string leader_of(const node& n) {
   return "";
 }
 
-TEST_CASE("a million calls in a loop cost a node neither its lock nor its leader", "[.alone]") {
-  three_nodes w(10s);
+TEST_CASE("a million calls in a loop cost a node neither its lock nor its leader", "[timing]") {
+  three_nodes w({.session_ttl = 10s});
   auto& n = w[0];
   auto work = n.locks().get("work");
   work.lock();

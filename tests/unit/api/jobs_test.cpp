@@ -11,14 +11,14 @@ TEST_CASE("a host may schedule a job of long ago at each start") {
     if (line.find("migration") != line.npos) said.put(line);
   }});
   const job_config old{.runner = "r", .when = once{wall_time(1'000h)}};
-  REQUIRE(eventually([&] { return code_of([&] { w.n.jobs().schedule_job(old); }) == errc::bad_argument; }));
+  REQUIRE(eventually([&] { return code_of([&] { w.n.jobs().schedule_job(old); }); }, errc::bad_argument));
   CHECK_FALSE(w.n.jobs().schedule_job("migration", old));
   CHECK_THAT(said.take(), Catch::Matchers::ContainsSubstring("further in the past"));
 }
 
 TEST_CASE("a job with tags runs where gossip shows them, and leaves the table when it is done") {
   mailbox<std::string> ran;
-  three_nodes w(5s);
+  three_nodes w;
   w[2].set_tags({{"disk", "big"}});
   std::vector<subscription> runners;
   for (auto& n : w.list)

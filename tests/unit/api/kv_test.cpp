@@ -1,5 +1,4 @@
 // The register as hosts use it (docs/services/key-value.md).
-#include <condition_variable>
 #include <mutex>
 #include <vector>
 
@@ -14,19 +13,17 @@ namespace {
 /// What a watch told.
 struct told_changes {
   std::mutex mutex;
-  std::condition_variable more;
   std::vector<kv_change> list;
 
   kv_store::handler handler() {
     return [this](const kv_change& c) {
       const std::scoped_lock lock(mutex);
       list.push_back(c);
-      more.notify_all();
     };
   }
-  bool wait(std::size_t count) {
-    std::unique_lock lock(mutex);
-    return more.wait_for(lock, 20s, [&] { return list.size() >= count; });
+  std::size_t size() {
+    const std::scoped_lock lock(mutex);
+    return list.size();
   }
 };
 
@@ -115,8 +112,8 @@ TEST_CASE("a watch begins where a list ended, and ends with its object") {
   auto one = kv.watch("a/2", {}, other.handler());
   kv.put("a/2", "z");
   kv.remove("a/1");
-  REQUIRE(told.wait(3));
-  REQUIRE(other.wait(1));
+  REQUIRE(eventually([&] { return told.size(); }, at_least(3)));
+  REQUIRE(eventually([&] { return other.size(); }, at_least(1)));
   CHECK(told.list[0].value == "y");
   CHECK(told.list[1].key == "a/2");
   CHECK(told.list[2].what == kv_change::kind::removed);
@@ -141,9 +138,10 @@ TEST_CASE("a watch whose callback falls far behind says that it missed something
   std::uint64_t last = 0;
   for (int i = 0; i < 1'100; ++i) last = kv.put("k", large);  // 68 MiB
   stop.unlock();
-  std::unique_lock lock(told.mutex);
-  REQUIRE(told.more.wait_for(lock, 20s,
-                             [&] { return !told.list.empty() && told.list.back().what == kv_change::kind::missed; }));
+  REQUIRE(eventually([&] {
+    const std::scoped_lock lock(told.mutex);
+    return !told.list.empty() && told.list.back().what == kv_change::kind::missed;
+  }));
   CHECK(told.list.size() > 900);
   CHECK(told.list[told.list.size() - 2].revision < last);
 }
@@ -151,21 +149,14 @@ TEST_CASE("a watch whose callback falls far behind says that it missed something
 TEST_CASE("the kv store's calls wait, so they fail inside callbacks, and after the end") {
   one_node w;
   auto& kv = w.n.kv();
-  std::optional<std::error_code> inside;
-  std::mutex mutex;
-  std::condition_variable done;
+  mailbox<std::error_code> inside;
   auto sub = kv.watch("k", {}, [&](const kv_change&) {
     std::error_code ec;
     kv.get("k", ec);
-    const std::scoped_lock lock(mutex);
-    inside = ec;
-    done.notify_all();
+    inside.put(ec);
   });
   kv.put("k", "x");
-  std::unique_lock lock(mutex);
-  REQUIRE(done.wait_for(lock, 20s, [&] { return inside.has_value(); }));
-  CHECK(*inside == errc::in_callback);
-  lock.unlock();
+  CHECK(inside.take() == errc::in_callback);
   sub = {};
   w.n.stop();
   std::error_code ec;
@@ -194,9 +185,9 @@ TEST_CASE("a host lets values end, counts, takes steps and reads pages") {
   CHECK(ec == errc::bad_argument);
   std::ignore = kv.change(kv_step().only_with({"desk", 1}).remove("n"), ec);
   CHECK(ec == errc::lock_lost);
+  REQUIRE(eventually([&] { return told.size(); }, 4));
   {
-    std::unique_lock lock(told.mutex);
-    REQUIRE(told.more.wait_for(lock, patience, [&] { return told.list.size() == 4; }));
+    const std::scoped_lock lock(told.mutex);
     CHECK(told.list[0].more);
     CHECK_FALSE(told.list[1].more);
     CHECK(told.list[3].what == kv_change::kind::ended);

@@ -80,7 +80,7 @@ TEST_CASE("standard lock types work, with several locks as well") {
     CHECK(a.held());
     CHECK(b.held());
   }
-  std::unique_lock u(a, 10s);
+  std::unique_lock u(a, patience);
   CHECK(u.owns_lock());
   u.unlock();
   CHECK_FALSE(a.held());
@@ -94,17 +94,17 @@ TEST_CASE("a waiter gets the lock when it is released, or stops waiting") {
   std::stop_source stop;
   std::promise<bool> stopped, granted;
   std::thread first([&] { stopped.set_value(m.lock(stop.get_token())); });
-  CHECK(eventually([&] { return m.info() && m.info()->waiters == 1; }));
+  CHECK(eventually([&] { return m.info().value().waiters; }, 1));
   stop.request_stop();
   CHECK_FALSE(stopped.get_future().get());
   first.join();
-  CHECK(eventually([&] { return m.info()->waiters == 0; }));
+  CHECK(eventually([&] { return m.info()->waiters; }, 0));
   std::thread second([&] {
     m.lock();
     granted.set_value(m.held());
     m.unlock();
   });
-  CHECK(eventually([&] { return m.info()->waiters == 1; }));
+  CHECK(eventually([&] { return m.info()->waiters; }, 1));
   m.unlock();
   CHECK(granted.get_future().get());
   second.join();
@@ -147,7 +147,7 @@ TEST_CASE("a thread that ends gives back its locks and says so") {
   CHECK(e.what == lock_event::kind::released_at_exit_of_thread);
   CHECK(e.name == "forgotten");
   CHECK(e.fence == fence);
-  CHECK(m.try_lock_for(10s));
+  CHECK(m.try_lock_for(patience));
   m.unlock();
 }
 
@@ -255,7 +255,7 @@ TEST_CASE("a run that its executor started is not handed back when the executor 
       },
       [&](std::function<void()> task) {
         thread = std::jthread(std::move(task));
-        eventually([&] { return starts > 0; });
+        eventually([&] { return starts.load(); }, at_least(1));
         throw std::runtime_error("the executor failed");
       });
   CHECK(w.n.jobs().schedule_job("mail.once", {.runner = "mail", .when = once{}}));
@@ -317,7 +317,7 @@ TEST_CASE("a run may wait for the node, and long runs do not hold up others") {
   });
   w.n.jobs().schedule_job("one", {.runner = "work", .when = once{}});
   w.n.jobs().schedule_job("two", {.runner = "work", .when = once{}});
-  CHECK(eventually([&] { return locked == 2; }));
+  CHECK(eventually([&] { return locked.load(); }, 2));
 }
 
 TEST_CASE("the application's folders in the data directory are created on first use") {
@@ -458,7 +458,7 @@ TEST_CASE("an entry with a key is there once") {
   CHECK(j.enqueue("created", "17", "order-17") == id);
   CHECK(j.enqueue("created", "17") > id);
   CHECK(j.count() == 2);
-  CHECK(j.wait_visible(5s));
+  CHECK(j.wait_visible(patience));
   j.reset();
   CHECK(j.count() == 0);
   CHECK(j.size() == 2);
@@ -497,7 +497,7 @@ TEST_CASE("a cache loads, forgets and tells") {
   auto& w = shared();
   std::atomic<int> loads = 0;
   auto c = w.n.caches().get<std::string, int>("numbers", [&](const std::string& k) { return ++loads, std::stoi(k); },
-                                              {.max_entries = 100});
+                                              {.max_entries = 100, .max_staleness = patience});
   mailbox<cache_event<std::string>> events;
   const auto sub = c.on_event([&](const cache_event<std::string>& e) { events.put(e); });
   CHECK(*c.get("7") == 7);
@@ -517,7 +517,7 @@ TEST_CASE("a cache loads, forgets and tells") {
   CHECK(c.remove("7", 70));
   c.put("9", 9);
   CHECK(c.keys() == std::vector<std::string>{"9"});
-  c.invalidate_and_wait("9");
+  c.invalidate_and_wait("9", patience);
   c.remove_all();
   CHECK(c.keys().empty());
   CHECK_THROWS_AS(c.get("x"), std::invalid_argument);
@@ -531,15 +531,21 @@ TEST_CASE("a cache loads, forgets and tells") {
 TEST_CASE("one name is one cache, of one kind") {
   one_node w;
   const auto load = [](const int& k) { return k * 2; };
-  auto a = w.n.caches().get<int, int>("c", load);
-  auto b = w.n.caches().get<int, int>("c", [](const int&) { return -1; });
+  auto a = w.n.caches().get<int, int>("c", load, patient_cache);
+  auto b = w.n.caches().get<int, int>(
+      "c", [](const int&) { return -1; }, patient_cache);
   CHECK(*b.get(4) == 8);
   CHECK(*a.peek(4) == 8);
-  CHECK(code_of([&] { w.n.caches().get<int, long>("c", [](const int&) { return 1L; }); }) == errc::exists);
-  CHECK(code_of([&] { w.n.caches().get<int, int>("c", load, {.max_entries = 1}); }) == errc::exists);
+  CHECK(code_of([&] {
+          w.n.caches().get<int, long>(
+              "c", [](const int&) { return 1L; }, patient_cache);
+        }) == errc::exists);
+  CHECK(code_of([&] { w.n.caches().get<int, int>("c", load, {.max_entries = 1, .max_staleness = patience}); }) ==
+        errc::exists);
   CHECK(w.n.caches().names() == std::vector<std::string>{"c"});
   int supplied = 0;
-  auto ref = w.n.caches().reference<int>("r", [&] { return ++supplied; });
+  auto ref = w.n.caches().reference<int>(
+      "r", [&] { return ++supplied; }, patient_cache);
   CHECK(*ref.get() == 1);
   CHECK(*ref.get() == 1);
   ref.reset();
@@ -551,6 +557,7 @@ TEST_CASE("one name is one cache, of one kind") {
 TEST_CASE("cached values expire by whichever clock their cache has") {
   auto& w = shared();
   const auto loads_of_two_gets = [&](const char* name, cache_settings s) {
+    s.max_staleness = patience;
     int loads = 0;
     auto c = w.n.caches().get<int, int>(
         name, [&](int) { return ++loads; }, s);
@@ -665,7 +672,8 @@ TEST_CASE("the end of a node fails what waits, and everything after it") {
   const auto lost = m.lost();
   std::promise<std::error_code> waiter;
   std::thread waiting([&] { waiter.set_value(code_of([&] { m.lock(); })); });
-  CHECK(eventually([&] { return m.info()->waiters == 1; }));
+  CHECK(eventually([&] { return m.info()->waiters; }, 1));
+  w->n.stop(500ms);  // It waits this long for the release of the lock.
   w.reset();
   CHECK(waiter.get_future().get() == errc::closed);
   waiting.join();

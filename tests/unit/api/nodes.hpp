@@ -12,13 +12,18 @@
 #include <vector>
 
 #include "coterie/coterie.hpp"
+#include "support/eventually.hpp"
+#include "support/log_file.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace coterie::test {
 
 using namespace std::chrono_literals;
 
-inline constexpr auto patience = 20s;  ///< for things that take milliseconds on an idle machine
+/// No wait outlasts this TTL, so a case can prove that something happens without the expiry of a session.
+inline constexpr auto longest_ttl = 120s;
+/// With the default of 2 s, a cache drops its values when the machine pauses.
+inline constexpr cache_settings patient_cache{.max_staleness = patience};
 
 /// A few values that one thread says and another waits for.
 template <class T>
@@ -30,9 +35,10 @@ class mailbox {
     changed_.notify_all();
   }
   /// Throws when it does not come.
-  T take() {
+  T take(call_site caller = call_site::current()) {
     std::unique_lock lock(mutex_);
-    if (!changed_.wait_for(lock, patience, [&] { return !list_.empty(); })) throw std::runtime_error("nothing came");
+    if (!changed_.wait_for(lock, patience, [&] { return !list_.empty(); }))
+      caller.time_out(patience, "the mailbox was empty");
     T v = std::move(list_.front());
     list_.pop_front();
     return v;
@@ -48,29 +54,21 @@ class mailbox {
   std::list<T> list_;
 };
 
-/// Asks again and again, for states that another node reaches in its own time. The pauses leave the processors to the
-/// nodes. They grow with the wait, so what comes soon is seen soon.
-template <class F>
-bool eventually(F f) {
-  using clock = std::chrono::steady_clock;
-  const auto began = clock::now();
-  while (!f()) {
-    const auto waited = clock::now() - began;
-    if (waited > patience) return false;
-    std::this_thread::sleep_for(std::min<clock::duration>(waited / 10, 5ms));
-  }
-  return true;
-}
-
+/// Starts a node that logs into `home`. Timers that `o` leaves at their defaults become long enough for a busy machine.
 inline node start_node(const std::string& name, const std::filesystem::path& home, std::vector<std::string> seeds,
                        node_options o = {}) {
   o.name = name;
   o.seeds = std::move(seeds);
   if (o.bind.empty()) o.bind = "127.0.0.1:0";
   o.local_home = home / name;
-  if (o.session_ttl == node_options{}.session_ttl) o.session_ttl = 1s;
+  if (o.session_ttl == node_options{}.session_ttl) o.session_ttl = 60s;
+  if (o.call_timeout == node_options{}.call_timeout) o.call_timeout = 60s;
   if (o.gate_delay == node_options{}.gate_delay) o.gate_delay = 0ms;
   o.bootstrap_single = o.seeds.empty();
+  o.log = [file = log_file(home / (name + ".log")), also = std::move(o.log)](const std::string& line) {
+    file(line);
+    if (also) also(line);
+  };
   return node::start(std::move(o));
 }
 
@@ -87,18 +85,18 @@ struct one_node {
 struct three_nodes {
   temporary_directory home;
   std::vector<node> list;
-  explicit three_nodes(ms session_ttl = 1s) {
+  explicit three_nodes(node_options o = {}) {
     // Founders know each other's addresses before they start: all of 127.0.0.0/8 is this machine.
     std::random_device random;
     const auto net = "127." + std::to_string(random() % 250 + 1) + "." + std::to_string(random() % 250 + 1) + ".";
     const std::vector<std::string> seeds{net + "1", net + "2", net + "3"};
-    for (std::size_t i = 0; i < 3; ++i)
-      list.push_back(
-          start_node({static_cast<char>('a' + i)}, home, seeds, {.bind = seeds[i], .session_ttl = session_ttl}));
+    for (std::size_t i = 0; i < 3; ++i) {
+      o.bind = seeds[i];
+      list.push_back(start_node({static_cast<char>('a' + i)}, home, seeds, o));
+    }
     for (auto& n : list) {
       if (!n.wait_ready(patience)) throw std::runtime_error(n.name() + " is not ready");
-      if (!eventually([&] { return std::ranges::count(n.members(), "alive", &member::state) == 3; }))
-        throw std::runtime_error(n.name() + " does not see all members");
+      eventually([&] { return std::ranges::count(n.members(), "alive", &member::state); }, 3);
     }
   }
   node& operator[](std::size_t i) { return list[i]; }

@@ -68,10 +68,13 @@ TEST_CASE("three nodes share locks, journals, caches and messages") {
     std::mutex guard;
     std::vector<cache<std::string, int>> caches;
     for (auto& n : w.list)
-      caches.push_back(n.caches().get<std::string, int>("values", [&](const std::string& k) {
-        const std::scoped_lock lock(guard);
-        return database[k];
-      }));
+      caches.push_back(n.caches().get<std::string, int>(
+          "values",
+          [&](const std::string& k) {
+            const std::scoped_lock lock(guard);
+            return database[k];
+          },
+          patient_cache));
     for (auto& c : caches) CHECK(*c.get("x") == 1);
     mailbox<cache_event<std::string>> events;
     const auto sub = caches[1].on_event([&](const cache_event<std::string>& e) {
@@ -83,7 +86,7 @@ TEST_CASE("three nodes share locks, journals, caches and messages") {
       const std::scoped_lock lock(guard);
       database["x"] = 2;
     }
-    caches[0].invalidate_and_wait("x");
+    caches[0].invalidate_and_wait("x", patience);
     for (auto& c : caches) CHECK(*c.get("x") == 2);
     CHECK(events.take().remote);
     CHECK(caches[0].stats().invalidations_in == 0);  // not told of its own
@@ -171,29 +174,26 @@ TEST_CASE("three nodes share locks, journals, caches and messages") {
       CHECK(eventually([&] { return owner == "b" ? w[0].owner_of(key) != "b" : w[0].owner_of(key) == owner; }));
     for (const auto& m : w[0].members()) CHECK(m.passive == (m.name == "b"));
     w[1].activate();
-    for (const auto& [key, owner] : before) CHECK(eventually([&] { return w[0].owner_of(key) == owner; }));
-  }
-
-  {
-    INFO("a node that leaves is gone, and its locks are free");
-    auto m = w[2].locks().get("held");
-    m.lock();
-    w[2].leave();
-    CHECK(w[2].state() == node_state::left);
-    auto other = w[0].locks().get("held");
-    CHECK(other.try_lock_for(patience));
-    other.unlock();
-    m.unlock();
-    CHECK(eventually([&] {
-      for (const auto& x : w[0].members())
-        if (x.name == "c" && x.state == "left") return true;
-      return false;
-    }));
+    for (const auto& [key, owner] : before) CHECK(eventually([&] { return w[0].owner_of(key); }, owner));
   }
 }
 
-TEST_CASE("without a majority a hold ends by itself, and what needs no majority goes on") {
-  three_nodes w;
+// leave() waits until the lease of a held lock has expired, and fails during an election.
+TEST_CASE("a node that leaves is gone, and its locks are free", "[timing]") {
+  three_nodes w({.session_ttl = 2s});
+  auto m = w[2].locks().get("held");
+  m.lock();
+  w[2].leave();
+  CHECK(w[2].state() == node_state::left);
+  auto other = w[0].locks().get("held");
+  CHECK(other.try_lock_for(patience));
+  other.unlock();
+  m.unlock();
+  CHECK(eventually([&] { return w[0].members().at(2).state; }, "left"));
+}
+
+TEST_CASE("without a majority a hold ends by itself, and what needs no majority goes on", "[timing]") {
+  three_nodes w({.session_ttl = 2s, .call_timeout = 2s});
   for (const auto& m : w[0].members()) CHECK(m.role == "voter");
   mailbox<lock_event> events;
   const auto sub = w[0].locks().on_event([&](const lock_event& e) { events.put(e); });

@@ -50,10 +50,7 @@ TEST_CASE("all who look see the mark that the first one left") {
     const auto q = d.path() / "many";
     std::vector<home_marker> all(16, home_marker(q));
     std::vector<std::thread> looking;
-    for (auto& m : all)
-      looking.emplace_back([&] {
-        while (!m.look().mark) std::this_thread::yield();
-      });
+    for (auto& m : all) looking.emplace_back([&] { eventually([&] { return static_cast<bool>(m.look().mark); }); });
     for (auto& t : looking) t.join();
     for (auto& m : all) CHECK(m.look() == home_marker(q).look());
   }

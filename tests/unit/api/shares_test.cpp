@@ -81,7 +81,7 @@ TEST_CASE("a semaphore gives each permit to an object, in turn") {
   a.release();
   CHECK_FALSE(a.held());
   CHECK(code_of([&] { log.enqueue(a.guard(), "t", "exported"); }) == errc::lock_lost);
-  CHECK(s.try_acquire(1s));
+  CHECK(s.try_acquire(patience));
   std::error_code ec;
   std::ignore = w.n.locks().semaphore("exports", 3).acquire(ec);
   CHECK(ec == errc::bad_argument);
@@ -94,12 +94,13 @@ TEST_CASE("an operator takes a lock away: its owner is told, and its effects are
   one_node w;
   auto m = w.n.locks().get("import");
   auto j = w.n.open_journal("log");
-  auto c = w.n.caches().get<std::string, int>("prices", [](const std::string&) { return 0; });
+  auto c = w.n.caches().get<std::string, int>(
+      "prices", [](const std::string&) { return 0; }, patient_cache);
   m.lock();
   const auto mine = m.guard();
   CHECK(j.enqueue(mine, "t", "one") != 0);
   c.put("a", 1);
-  c.invalidate_and_wait(mine, "a");
+  c.invalidate_and_wait(mine, "a", patience);
   CHECK_FALSE(c.peek("a"));
   c.put("b", 2);
 
@@ -111,11 +112,11 @@ TEST_CASE("an operator takes a lock away: its owner is told, and its effects are
   std::error_code ec;
   j.enqueue(mine, "t", "two", {}, ec);
   CHECK(ec == errc::lock_lost);
-  c.invalidate_and_wait(mine, "b", 1s, ec);
+  c.invalidate_and_wait(mine, "b", patience, ec);
   CHECK(ec == errc::lock_lost);
   CHECK(c.peek("b"));
   on_a_thread([&] {
-    CHECK(m.try_lock_for(1s));
+    CHECK(m.try_lock_for(patience));
     m.unlock();
   });
   m.unlock(ec);
@@ -127,7 +128,7 @@ TEST_CASE("an operator takes a lock away: its owner is told, and its effects are
 TEST_CASE("a broken lock ends before its next owner begins, even while the lease thread is busy") {
   mailbox<lock_lease> leases;
   mailbox<bool> blocked, resume;
-  one_node w({.session_ttl = 30s});
+  one_node w;
   auto locks = w.n.locks();
   const auto keep = [&](std::error_code, lock_lease l) { leases.put(std::move(l)); };
   const auto other = locks.semaphore("other", 1).acquire();

@@ -97,7 +97,7 @@ TEST_CASE("a new certificate leaves streams alone, and without their authority t
   const auto use = [](endpoint& e, const net::transport_options& o) { e.net->use(o.keys, o.certificates); };
   use(b, node("b"));
   a.net->send(dialled | 1, frame("still"));
-  REQUIRE(turn_until(io, [&] { return b.frames.size() == 2; }));
+  REQUIRE(turn_until_equal(io, 2, [&] { return b.frames.size(); }));
   use(b, node("b", theirs));
   REQUIRE(turn_until(io, [&] { return !a.downs.empty() && !b.downs.empty(); }));
   CHECK_FALSE(talk(io, a, b, 2));

@@ -40,6 +40,9 @@ struct endpoint {
   ~endpoint() { std::erase(all, this); }
   explicit endpoint(asio::io_context& io, net::transport_options o = {}) {
     if (!o.bind) o.bind = {"127.0.0.1", 0};
+    using options = net::transport_options;
+    for (const auto timer : {&options::silent_timeout, &options::dial_timeout, &options::stall_timeout})
+      if (o.*timer == options().*timer) o.*timer = 2 * patience;
     auto opened = net::transport::open(
         io, o,
         {.datagram = [this](const address& from, byte_view b) { datagrams.emplace_back(from, copy(b)); },
@@ -73,13 +76,19 @@ struct endpoint {
 };
 
 /// As a loop does it: after each turn what was queued is flushed.
-template <class Condition>
-bool turn_until(asio::io_context& io, Condition holds, std::chrono::milliseconds limit = 10s) {
+template <class Expected, class Read>
+bool turn_until_equal(asio::io_context& io, const Expected& expected, Read read,
+                      call_site caller = call_site::current()) {
   const auto flushed = [&] {
     for (auto* e : endpoint::all) e->net->flush();
-    return holds();
+    return read();
   };
-  return run_until(io, flushed, limit);
+  return run_until(io, flushed, expected, caller);
+}
+
+template <class Condition>
+bool turn_until(asio::io_context& io, Condition holds, call_site caller = call_site::current()) {
+  return turn_until_equal(io, true, holds, caller);
 }
 
 inline bytes frame(const std::string& text) {
@@ -96,10 +105,12 @@ inline bool talk(asio::io_context& io, endpoint& a, endpoint& b, std::uint64_t n
   a.clear();
   b.clear();
   a.net->dial(dialled | number, b.at());
-  if (!turn_until(io, [&] { return !a.downs.empty() || !a.ups.empty(); }) || a.ups.empty()) return false;
+  turn_until(io, [&] { return !a.downs.empty() || !a.ups.empty(); });
+  if (a.ups.empty()) return false;
   a.net->send(dialled | number, frame("to b"));
   a.net->send_datagram(b.at(), as_bytes("datagram"));
-  if (!turn_until(io, [&] { return !b.frames.empty() || !a.downs.empty(); }) || b.frames.empty()) return false;
+  turn_until(io, [&] { return !b.frames.empty() || !a.downs.empty(); });
+  if (b.frames.empty()) return false;
   b.net->send(b.frames[0].first, frame("to a"));
   const auto said = std::pair(a.at(), to_bytes("datagram"));  // who knows of no keys hears something else as well
   return turn_until(io, [&] { return !a.frames.empty() && std::ranges::count(b.datagrams, said) > 0; }) &&

@@ -36,7 +36,7 @@ TEST_CASE("with a key in common all gets through") {
   for (std::size_t i = 0; i < big.size(); i += 997) big[i] = static_cast<char>('a' + i % 26);
   a.net->send(dialled | 2, frame(big));
   for (int i = 0; i < 1000; ++i) a.net->send(dialled | 2, frame(std::to_string(i)));
-  REQUIRE(turn_until(io, [&] { return b.frames.size() == 1002; }));
+  REQUIRE(turn_until_equal(io, 1002, [&] { return b.frames.size(); }));
   CHECK(text_of(b.frames[1].second) == big);
   CHECK(text_of(b.frames.back().second) == "999");
   a.net->close(dialled | 2);
@@ -51,7 +51,7 @@ TEST_CASE("who has another key or none is refused, and both sides can say why") 
   CHECK(stranger.downs[0].reason.starts_with("it does not accept our key "));
   CHECK_FALSE(stranger.downs[0].refused);
   stranger.net->send_datagram(a.at(), as_bytes("let me in"));
-  REQUIRE(turn_until(io, [&] { return a.net->stats().get("secure.unknown_key") == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return a.net->stats().get("secure.unknown_key"); }));
   CHECK_FALSE(talk(io, a, plain));
   CHECK_FALSE(a.downs[0].refused);  // somebody is there
   plain.clear();
@@ -103,15 +103,15 @@ TEST_CASE("a node without a key that says who it is at once is known for what it
   both.net->dial(dialled | 1, at);
   REQUIRE(greets_next());
   REQUIRE(greets_next());  // plainly now
-  REQUIRE(turn_until(io, [&] { return both.frames.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return both.frames.size(); }));
   strict.net->dial(dialled | 1, at);
   REQUIRE(greets_next());
-  REQUIRE(turn_until(io, [&] { return strict.downs.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return strict.downs.size(); }));
   CHECK(strict.downs[0].reason.starts_with("it communicates without encryption"));
   plain.net->dial(dialled | 1, strict.at());
-  REQUIRE(turn_until(io, [&] { return plain.ups.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return plain.ups.size(); }));
   plain.net->send(dialled | 1, frame("hello"));
-  REQUIRE(turn_until(io, [&] { return plain.downs.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return plain.downs.size(); }));
   CHECK(plain.downs[0].reason.starts_with("it uses encryption: start this node with --key"));
 }
 
@@ -121,7 +121,7 @@ TEST_CASE("other keys leave streams alone until theirs is gone") {
   REQUIRE(talk(io, a, b));
   for (auto* e : {&a, &b}) e->net->use(with(two + "\n" + one).keys);
   a.net->send(dialled | 1, frame("still"));
-  REQUIRE(turn_until(io, [&] { return b.frames.size() == 2; }));
+  REQUIRE(turn_until_equal(io, 2, [&] { return b.frames.size(); }));
   b.net->use(with(two).keys);
   REQUIRE(turn_until(io, [&] { return !a.downs.empty() && !b.downs.empty(); }));
   CHECK(b.downs[0].reason == "its key or CA is no longer trusted");
@@ -132,7 +132,7 @@ TEST_CASE("who began to connect by a key that is gone meanwhile does not get in"
   asio::io_context io;
   endpoint a(io, with(one + "\n" + two));
   auto guest = stranger(io, a);
-  REQUIRE(turn_until(io, [&] { return a.net->streams() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return a.net->streams(); }));
   a.net->use(with(two).keys);
   const secure::tls_setup old(with(one).keys);
   secure::tls_end tls(old, secure::tls_end::role::dials);
@@ -143,7 +143,7 @@ TEST_CASE("who began to connect by a key that is gone meanwhile does not get in"
   asio::read(guest, asio::buffer(answer));
   tls.take(answer);
   asio::write(guest, asio::buffer(std::exchange(tls.outgoing(), {})));
-  REQUIRE(turn_until(io, [&] { return a.net->streams() == 0; }));
+  REQUIRE(turn_until_equal(io, 0, [&] { return a.net->streams(); }));
   CHECK(a.ups.empty());
 }
 

@@ -1,24 +1,27 @@
-// A loop that a test turns by hand until something has come true, or a deadline ends the waiting.
+// Runs an event loop while a test waits.
 #pragma once
 
 #include <chrono>
 
 #include <asio/io_context.hpp>
 
+#include "support/eventually.hpp"
+
 namespace coterie::test {
 
 using namespace std::chrono_literals;
 
-template <class Condition>
-bool run_until(asio::io_context& io, Condition holds, std::chrono::milliseconds limit = 10s) {
-  const auto end = std::chrono::steady_clock::now() + limit;
-  io.restart();
-  while (!holds()) {
-    if (std::chrono::steady_clock::now() > end) return false;
-    io.run_one_for(5ms);
-    io.restart();
-  }
-  return true;
+/// Like eventually(), but runs the loop meanwhile, and reads the value again after each handler.
+template <class Read, class Expected>
+bool run_until(asio::io_context& io, Read read, const Expected& expected, call_site caller) {
+  const auto run_and_read = [&] {
+    for (int handlers = 0;; ++handlers) {
+      io.restart();
+      auto value = read();
+      if (waiting::matches(value, expected) || handlers == 1'000 || io.run_one_for(5ms) == 0) return value;
+    }
+  };
+  return eventually(run_and_read, expected, patience, caller);
 }
 
 }  // namespace coterie::test

@@ -32,6 +32,13 @@ std::uint64_t join(asio::io_context& io, endpoint& a, endpoint& b) {
   return b.ups.back().first;
 }
 
+/// Runs the loop for a moment, and then until no handler is ready.
+void settle(asio::io_context& io) {
+  io.restart();
+  io.run_for(50ms);
+  while (io.poll() > 0) continue;
+}
+
 /// A port of 127.0.0.1 where nobody is.
 std::uint16_t free_port(asio::io_context& io) {
   tcp::acceptor a(io, {asio::ip::make_address("127.0.0.1"), 0});
@@ -70,7 +77,7 @@ TEST_CASE("frames of many megabytes arrive whole, among small ones") {
   a.net->send(dialled | 1, frame(big));
   a.net->send(dialled | 1, frame("after"));
   a.net->flush();
-  REQUIRE(turn_until(io, [&] { return b.frames.size() == 3; }));
+  REQUIRE(turn_until_equal(io, 3, [&] { return b.frames.size(); }));
   REQUIRE(text_of(b.frames[0].second) == "before");
   REQUIRE(text_of(b.frames[1].second) == big);
   REQUIRE(text_of(b.frames[2].second) == "after");
@@ -85,7 +92,7 @@ TEST_CASE("a frame may come byte by byte") {
     io.poll();
     io.restart();
   }
-  REQUIRE(turn_until(io, [&] { return e.frames.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return e.frames.size(); }));
   REQUIRE(text_of(e.frames[0].second) == "slow");
 }
 
@@ -97,7 +104,7 @@ TEST_CASE("what is queued is still sent when a stream is closed, and that is no 
   b.net->flush();
   a.net->send(dialled | 1, frame("the last word"));
   a.net->close(dialled | 1);
-  REQUIRE(turn_until(io, [&] { return b.downs.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return b.downs.size(); }));
   REQUIRE(b.frames.size() == 1);
   REQUIRE(text_of(b.frames[0].second) == "the last word");
   REQUIRE_FALSE(b.downs[0].refused);
@@ -121,7 +128,7 @@ TEST_CASE("a bad frame closes its connection and is counted") {
   SECTION("a kind for the control socket") { bad = wire::encode_cancel(1); }
   auto s = stranger(io, e);
   asio::write(s, asio::buffer(bad));
-  REQUIRE(turn_until(io, [&] { return e.downs.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return e.downs.size(); }));
   REQUIRE(e.frames.empty());
   REQUIRE(e.net->stats().get("net.bad_frame") == 1);
   std::error_code ec;
@@ -134,7 +141,7 @@ TEST_CASE("a peer that does not read loses its connection at the limit") {
   asio::io_context io;
   endpoint e(io, {.max_queued = 1 << 20});
   auto s = stranger(io, e);
-  REQUIRE(turn_until(io, [&] { return e.ups.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return e.ups.size(); }));
   const auto big = frame(std::string(500'000, 'x'));
   for (int i = 0; i < 200 && e.downs.empty(); ++i) {
     e.net->send(e.ups[0].first, big);
@@ -168,7 +175,7 @@ TEST_CASE("bulk lets all else pass, and too much of it is dropped instead of the
   REQUIRE(turn_until(io, [&] { return turn_b(), std::any_of(b.frames.begin(), b.frames.end(), urgent); }));
   const auto before = b.frames.size();
   a.net->send(dialled | 1, frame("last"), true);
-  REQUIRE(turn_until(io, [&] { return turn_b(), text_of(b.frames.back().second) == "last"; }));
+  REQUIRE(turn_until_equal(io, "last", [&] { return turn_b(), text_of(b.frames.back().second); }));
   CHECK(b.frames.size() > before + 10);
   CHECK(a.downs.empty());
   std::erase_if(b.frames, urgent);
@@ -179,13 +186,14 @@ TEST_CASE("bulk lets all else pass, and too much of it is dropped instead of the
 
 TEST_CASE("a dial tells refused from silent") {
   asio::io_context io;
-  endpoint e(io, {.dial_timeout = 100ms});
   SECTION("nobody listens: refused") {
+    endpoint e(io);
     e.net->dial(dialled | 1, {"127.0.0.1", free_port(io)});
-    REQUIRE(turn_until(io, [&] { return e.downs.size() == 1; }));
+    REQUIRE(turn_until_equal(io, 1, [&] { return e.downs.size(); }));
     REQUIRE(e.downs[0].refused);
   }
   SECTION("a full backlog answers nothing: timed out") {
+    endpoint e(io, {.dial_timeout = 100ms});
     tcp::acceptor deaf(io, tcp::v4());
     deaf.bind({asio::ip::make_address("127.0.0.1"), 0});
     deaf.listen(0);
@@ -194,22 +202,22 @@ TEST_CASE("a dial tells refused from silent") {
       fill.push_back(std::make_unique<tcp::socket>(io));
       fill.back()->async_connect(deaf.local_endpoint(), [](std::error_code) {});
     }
-    turn_until(
-        io, [] { return false; }, 50ms);
+    settle(io);
     e.net->dial(dialled | 1, {"127.0.0.1", deaf.local_endpoint().port()});
-    REQUIRE(turn_until(io, [&] { return e.downs.size() == 1; }));
+    REQUIRE(turn_until_equal(io, 1, [&] { return e.downs.size(); }));
     REQUIRE_FALSE(e.downs[0].refused);
   }
   SECTION("a name that does not exist") {
+    endpoint e(io, {.dial_timeout = 100ms});
     e.net->dial(dialled | 1, {"no-such-host.invalid", 7400});
-    REQUIRE(turn_until(io, [&] { return e.downs.size() == 1; }));
+    REQUIRE(turn_until_equal(io, 1, [&] { return e.downs.size(); }));
     REQUIRE_FALSE(e.downs[0].refused);
   }
   SECTION("close() ends a dial without a word") {
+    endpoint e(io);
     e.net->dial(dialled | 1, {"127.0.0.1", free_port(io)});
     e.net->close(dialled | 1);
-    turn_until(
-        io, [] { return false; }, 50ms);
+    settle(io);
     REQUIRE(e.downs.empty());
   }
 }
@@ -218,10 +226,10 @@ TEST_CASE("a reset of a live stream is evidence of a crash") {
   asio::io_context io;
   endpoint e(io);
   auto s = stranger(io, e);
-  REQUIRE(turn_until(io, [&] { return e.ups.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return e.ups.size(); }));
   s.set_option(asio::socket_base::linger(true, 0));
   s.close();
-  REQUIRE(turn_until(io, [&] { return e.downs.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return e.downs.size(); }));
   INFO(e.downs[0].reason);
   REQUIRE(e.downs[0].refused);
 }
@@ -230,7 +238,7 @@ TEST_CASE("names are resolved for dials and datagrams") {
   asio::io_context io;
   endpoint a(io), b(io);
   a.net->dial(dialled | 1, {"localhost", b.at().port});
-  REQUIRE(turn_until(io, [&] { return a.ups.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return a.ups.size(); }));
   REQUIRE(a.ups[0].second.host == "localhost");
   REQUIRE(turn_until(io, [&] {
     a.net->send_datagram({"localhost", b.at().port}, as_bytes("hi"));
@@ -256,12 +264,6 @@ struct directory {
   }
 };
 
-/// Everything that is under way is done.
-void settle(asio::io_context& io) {
-  turn_until(
-      io, [] { return false; }, 20ms);
-}
-
 }  // namespace
 
 TEST_CASE("a name that leads elsewhere later is followed, by datagrams and dials") {
@@ -279,7 +281,7 @@ TEST_CASE("a name that leads elsewhere later is followed, by datagrams and dials
     });
   };
   a.net->dial(dialled | 1, name);
-  REQUIRE(turn_until(io, [&] { return before.ups.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return before.ups.size(); }));
   REQUIRE(reaches(before));
 
   names.leads["node.test"] = {"127.0.0.2"};
@@ -290,7 +292,7 @@ TEST_CASE("a name that leads elsewhere later is followed, by datagrams and dials
   settle(io);
   REQUIRE(before.datagrams.size() == old);
   a.net->dial(dialled | 2, name);
-  REQUIRE(turn_until(io, [&] { return after.ups.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return after.ups.size(); }));
   REQUIRE(before.ups.size() == 1);
   REQUIRE(a.downs.empty());  // the stream that was open stays
   REQUIRE(a.ups.back().second == name);
@@ -301,7 +303,7 @@ TEST_CASE("a name that leads elsewhere later is followed, by datagrams and dials
   const auto asked = names.asked;
   REQUIRE(reaches(after));
   a.net->dial(dialled | 3, name);
-  REQUIRE(turn_until(io, [&] { return after.ups.size() == 2; }));
+  REQUIRE(turn_until_equal(io, 2, [&] { return after.ups.size(); }));
   REQUIRE(names.asked > asked);
 
   // And it is asked for again: the next answer counts.
@@ -319,7 +321,7 @@ TEST_CASE("a dial uses the known address while the name server does not respond"
   endpoint a(io, {.names = once}), b(io);
   for (const std::size_t count : {1u, 2u}) {
     a.net->dial(dialled | count, {"node.test", b.at().port});
-    REQUIRE(turn_until(io, [&] { return b.ups.size() == count; }));
+    REQUIRE(turn_until_equal(io, count, [&] { return b.ups.size(); }));
   }
 }
 
@@ -332,7 +334,7 @@ TEST_CASE("an answer is kept for its time, whether the name resolves or not") {
     return b.datagrams.size() > 2;
   }));
   a.net->dial(dialled | 1, {"node.test", b.at().port});
-  REQUIRE(turn_until(io, [&] { return b.ups.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return b.ups.size(); }));
   REQUIRE(names.asked == 1);
 
   a.net->send_datagram({"none.test", 7400}, as_bytes("hi"));
@@ -340,7 +342,7 @@ TEST_CASE("an answer is kept for its time, whether the name resolves or not") {
   const auto lost = a.net->stats().get("net.unresolved");
   a.net->send_datagram({"none.test", 7400}, as_bytes("hi"));
   a.net->dial(dialled | 2, {"none.test", 7400});
-  REQUIRE(turn_until(io, [&] { return a.downs.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return a.downs.size(); }));
   REQUIRE_FALSE(a.downs[0].refused);
   REQUIRE(a.downs[0].reason == "the name does not resolve");
   REQUIRE(a.net->stats().get("net.unresolved") == lost + 1);
@@ -357,7 +359,7 @@ TEST_CASE("datagrams arrive with their sender's address") {
     if (ec) continue;  // no IPv6 here
     endpoint a(io, {.bind = {host, 0}}), b(io, {.bind = {host, 0}});
     for (int i = 0; i < 50; ++i) a.net->send_datagram(b.at(), as_bytes(std::to_string(i)));
-    REQUIRE(turn_until(io, [&] { return b.datagrams.size() == 50; }));
+    REQUIRE(turn_until_equal(io, 50, [&] { return b.datagrams.size(); }));
     REQUIRE(b.datagrams[0].first == a.at());
     REQUIRE(as_text(b.datagrams[49].second) == "49");
   }
@@ -383,7 +385,7 @@ TEST_CASE("a datagram to a port without a process comes back as evidence, by ICM
   // and the socket goes on
   endpoint other(io);
   e.net->send_datagram(other.at(), as_bytes("hello"));
-  REQUIRE(turn_until(io, [&] { return other.datagrams.size() == 1; }));
+  REQUIRE(turn_until_equal(io, 1, [&] { return other.datagrams.size(); }));
 }
 
 TEST_CASE("what the system drops because nobody reads is told") {
@@ -395,42 +397,32 @@ TEST_CASE("what the system drops because nobody reads is told") {
   std::size_t sent = 0;
   // More than the largest buffer that a socket of ours can have, and nobody reads meanwhile.
   for (; sent < 5'000; ++sent) s.send_to(asio::buffer(big), to);
-  turn_until(
-      io, [&] { return false; }, 200ms);
+  settle(io);
   const auto first = a.datagrams.size();
   REQUIRE(first < sent);
   s.send_to(asio::buffer(big), to);
-  REQUIRE(turn_until(io, [&] { return a.datagrams.size() == first + 1; }));
+  REQUIRE(turn_until_equal(io, first + 1, [&] { return a.datagrams.size(); }));
   REQUIRE(a.dropped == sent - first);
   REQUIRE(a.net->stats().get("udp.dropped") == a.dropped);
   s.send_to(asio::buffer(big), to);
-  REQUIRE(turn_until(io, [&] { return a.datagrams.size() == first + 2; }));
+  REQUIRE(turn_until_equal(io, first + 2, [&] { return a.datagrams.size(); }));
   REQUIRE(a.dropped == sent - first);  // told once
 }
 
-TEST_CASE("connections that say nothing are limited in number and time") {
+TEST_CASE("connections that say nothing are limited in number") {
   asio::io_context io;
   SECTION("number") {
     endpoint e(io, {.max_silent = 3});
     std::vector<tcp::socket> crowd;
     for (int i = 0; i < 5; ++i) crowd.push_back(stranger(io, e));
-    REQUIRE(turn_until(io, [&] { return e.net->stats().get("net.silent") == 2; }));
+    REQUIRE(turn_until_equal(io, 2, [&] { return e.net->stats().get("net.silent"); }));
     REQUIRE(e.net->streams() == 3);
     // Those that wait longest went. One that speaks makes room for another.
     asio::write(crowd[4], asio::buffer(frame("hi")));
-    REQUIRE(turn_until(io, [&] { return e.frames.size() == 1; }));
+    REQUIRE(turn_until_equal(io, 1, [&] { return e.frames.size(); }));
     auto another = stranger(io, e);
-    REQUIRE(turn_until(io, [&] { return e.net->streams() == 4; }));
+    REQUIRE(turn_until_equal(io, 4, [&] { return e.net->streams(); }));
     REQUIRE(e.net->stats().get("net.silent") == 2);
-  }
-  SECTION("time") {
-    endpoint e(io, {.silent_timeout = 50ms});
-    auto mute = stranger(io, e);
-    auto speaker = stranger(io, e);
-    asio::write(speaker, asio::buffer(frame("hi")));
-    REQUIRE(turn_until(io, [&] { return e.downs.size() == 1; }));
-    REQUIRE(e.net->streams() == 1);
-    REQUIRE(e.net->stats().get("net.silent") == 1);
   }
   SECTION("all") {
     endpoint e(io, {.max_streams = 2});
@@ -440,11 +432,22 @@ TEST_CASE("connections that say nothing are limited in number and time") {
       std::error_code ec;
       asio::write(crowd.back(), asio::buffer(frame("hi")), ec);
     }
-    REQUIRE(turn_until(io, [&] { return e.net->stats().get("net.too_many") == 2; }));
+    REQUIRE(turn_until_equal(io, 2, [&] { return e.net->stats().get("net.too_many"); }));
     e.net->dial(dialled | 1, {"127.0.0.1", 1});
     REQUIRE(turn_until(io, [&] { return !e.downs.empty(); }));
     REQUIRE(e.net->streams() == 2);
   }
+}
+
+TEST_CASE("only a connection that says nothing is closed at the timeout", "[timing]") {
+  asio::io_context io;
+  endpoint e(io, {.silent_timeout = 50ms});
+  auto mute = stranger(io, e);
+  auto speaker = stranger(io, e);
+  asio::write(speaker, asio::buffer(frame("hi")));
+  REQUIRE(turn_until_equal(io, 1, [&] { return e.downs.size(); }));
+  REQUIRE(e.net->streams() == 1);
+  REQUIRE(e.net->stats().get("net.silent") == 1);
 }
 
 TEST_CASE("a port in use, or an address of another machine, is told with what to do") {

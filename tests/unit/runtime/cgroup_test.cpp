@@ -6,7 +6,7 @@
 #include "runtime/memory_watch.hpp"
 #include "runtime/throttle_watch.hpp"
 #include "support/catch.hpp"
-#include "unit/runtime/places.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace {
 

@@ -19,8 +19,8 @@
 #include "services/locks/protocol.hpp"
 #include "services/messages/protocol.hpp"
 #include "support/catch.hpp"
+#include "support/temporary_directory.hpp"
 #include "unit/net/loop.hpp"
-#include "unit/runtime/places.hpp"
 #include "wire/codec.hpp"
 
 namespace {
@@ -236,12 +236,10 @@ struct served {
     s.connect(names->path().string());
     return s;
   }
-  template <class F>
-  bool until(F f) {
-    return run_until(io, [&] {
-      server->flush();
-      return f();
-    });
+  template <class Read, class Expected>
+  bool until(Read read, const Expected& expected, test::call_site caller = test::call_site::current()) {
+    return run_until(
+        io, [&] { return server->flush(), read(); }, expected, caller);
   }
 };
 
@@ -267,7 +265,7 @@ TEST_CASE("requests become calls, and answers go back under the client's numbers
   auto a = n.connect(), b = n.connect();
   say(a, wire::encode(7, wire::list_caches{}));
   say(b, wire::encode(7, wire::get_members{}));
-  REQUIRE(n.until([&] { return n.calls.size() == 2; }));
+  REQUIRE(n.until([&] { return n.calls.size(); }, 2));
   for (auto& [id, c] : n.calls) {
     const bool of_a = holds_alternative<wire::list_caches>(c.first);
     c.second(failure{errc::not_found, of_a ? "a" : "b"}, false);
@@ -288,12 +286,12 @@ TEST_CASE("a cancelled call is cancelled, and those of a lost connection are") {
   served n;
   auto s = n.connect();
   for (std::uint64_t i = 1; i <= 3; ++i) say(s, wire::encode(i, wire::acquire_lock{"x", "", std::nullopt}));
-  REQUIRE(n.until([&] { return n.calls.size() == 3; }));
+  REQUIRE(n.until([&] { return n.calls.size(); }, 3));
   say(s, wire::encode_cancel(2));
-  REQUIRE(n.until([&] { return n.cancelled == std::vector<std::uint64_t>{102}; }));
+  REQUIRE(n.until([&] { return n.cancelled; }, std::vector<std::uint64_t>{102}));
   n.calls[101].second(wire::done{}, true);
   s.close();
-  REQUIRE(n.until([&] { return n.cancelled.size() == 2; }));
+  REQUIRE(n.until([&] { return n.cancelled.size(); }, 2));
   REQUIRE(n.cancelled[1] == 103);
   REQUIRE(n.server->clients() == 0);
   n.calls[103].second(wire::done{}, true);  // too late for anybody
@@ -303,7 +301,7 @@ TEST_CASE("too many calls are refused one by one; garbage and a number used twic
   served n({.max_calls = 2});
   auto s = n.connect();
   for (std::uint64_t i = 1; i <= 3; ++i) say(s, wire::encode(i, wire::get_status{}));
-  REQUIRE(n.until([&] { return n.server->stats().get("control.limit") == 1; }));
+  REQUIRE(n.until([&] { return n.server->stats().get("control.limit"); }, 1));
   n.server->flush();
   const auto refused = hear(s);
   REQUIRE(refused.call == 3);
@@ -315,26 +313,26 @@ TEST_CASE("too many calls are refused one by one; garbage and a number used twic
     n.calls[102].second(wire::done{}, true);
     say(s, wire::encode(1, wire::get_status{}));
   }
-  REQUIRE(n.until([&] { return n.server->clients() == 0; }));
+  REQUIRE(n.until([&] { return n.server->clients(); }, 0));
   REQUIRE(n.cancelled.front() == 101);
 }
 
 TEST_CASE("a client too many is told so when it asks, and served when another has left") {
   served n({.max_clients = 1});
   auto first = n.connect();
-  REQUIRE(n.until([&] { return n.server->clients() == 1; }));
+  REQUIRE(n.until([&] { return n.server->clients(); }, 1));
   auto second = n.connect();
   say(second, wire::encode(7, wire::get_status{}));
-  REQUIRE(n.until([&] { return n.server->stats().get("control.too_many") == 1; }));
+  REQUIRE(n.until([&] { return n.server->stats().get("control.too_many"); }, 1));
   n.server->flush();
   const auto refused = hear(second);
   REQUIRE(refused.call == 7);
   REQUIRE(get<failure>(refused.what).code == errc::limit);
   REQUIRE(n.calls.empty());
   first.close();
-  REQUIRE(n.until([&] { return n.server->clients() == 1; }));
+  REQUIRE(n.until([&] { return n.server->clients(); }, 1));
   say(second, wire::encode(8, wire::get_status{}));
-  REQUIRE(n.until([&] { return n.calls.size() == 1; }));
+  REQUIRE(n.until([&] { return n.calls.size(); }, 1));
 }
 
 TEST_CASE("of clients too many the oldest go") {
@@ -344,7 +342,7 @@ TEST_CASE("of clients too many the oldest go") {
     all.push_back(n.connect());
     n.io.poll();
   }
-  REQUIRE(n.until([&] { return n.server->stats().get("control.too_many") == 23; }));
+  REQUIRE(n.until([&] { return n.server->stats().get("control.too_many"); }, 23));
   REQUIRE(n.server->clients() == 17);
 }
 
@@ -352,7 +350,7 @@ TEST_CASE("a client that does not read its answers is cut off") {
   served n({.max_queued = 1 << 20});
   auto s = n.connect();
   say(s, wire::encode(1, wire::follow_events{}));
-  REQUIRE(n.until([&] { return n.calls.size() == 1; }));
+  REQUIRE(n.until([&] { return n.calls.size(); }, 1));
   for (int i = 0; i < 100 && n.cancelled.empty(); ++i) {
     n.calls[101].second(wire::message_out{"c", std::string(100'000, 'x'), "a", 1, 1}, false);
     n.server->flush();

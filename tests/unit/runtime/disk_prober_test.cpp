@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "support/catch.hpp"
-#include "unit/runtime/places.hpp"
+#include "support/temporary_directory.hpp"
 
 TEST_CASE("a disk probe leaves no file, and does not recreate a deleted directory") {
   const coterie::test::temporary_directory place;

@@ -23,7 +23,9 @@
 #include "services/locks/protocol.hpp"
 #include "store/store.hpp"
 #include "support/catch.hpp"
-#include "unit/runtime/places.hpp"
+#include "support/eventually.hpp"
+#include "support/log_file.hpp"
+#include "support/temporary_directory.hpp"
 #include "unit/runtime/wal_damage.hpp"
 #include "wire/codec.hpp"
 
@@ -43,7 +45,10 @@ struct fixture {
   driver_options options(const std::string& name, std::uint16_t port = 0) const {
     driver_options o;
     o.engine.name = name;
-    o.engine.call_timeout = 30s;
+    o.engine.call_timeout = o.engine.session_ttl = 60s;
+    o.log = [file = test::log_file(place / (name + ".log"))](const log_line& line) {
+      if (line.level != log_level::debug) file(line.text);
+    };
     o.bind = {"127.0.0.1", port};
     o.home = place / name;
     return o;
@@ -76,14 +81,15 @@ errc code_of(const wire::response& r) {
 }
 
 /// The first answer, streaming or not.
-wire::response first_answer(driver& d, wire::request what) {
+wire::response first_answer(driver& d, wire::request what, std::optional<std::chrono::milliseconds> timeout = {}) {
   auto promise = std::make_shared<std::promise<wire::response>>();
   auto done = std::make_shared<std::atomic<bool>>(false);
   auto answer = promise->get_future();
-  d.submit(std::move(what), [promise, done](const wire::response& r, bool) {
+  const auto keep_first = [promise, done](const wire::response& r, bool) {
     if (!done->exchange(true)) promise->set_value(r);
-  });
-  REQUIRE(answer.wait_for(40s) == std::future_status::ready);
+  };
+  d.submit(std::move(what), keep_first, timeout);
+  REQUIRE(answer.wait_for(test::patience) == std::future_status::ready);
   return answer.get();
 }
 
@@ -268,9 +274,9 @@ TEST_CASE("a lock makes the lease page valid, and the end of the node ends it") 
   REQUIRE(d->lease()->valid(granted.epoch));
   std::promise<engine::halted> over;
   d->on_halted([&](const engine::halted& h) { over.set_value(h); });
-  expect<wire::done>(d->ask(wire::stop_node{}));
+  expect<wire::done>(first_answer(*d, wire::stop_node{}, 1s));  // It waits this long for the release of the lock.
   auto halted = over.get_future();
-  REQUIRE(halted.wait_for(30s) == std::future_status::ready);
+  REQUIRE(halted.wait_for(test::patience) == std::future_status::ready);
   REQUIRE(halted.get().how == engine::node_end::stopped);
   REQUIRE_FALSE(d->lease()->valid(granted.epoch));
   REQUIRE(code_of(d->ask(wire::get_status{})) == errc::closed);
@@ -346,7 +352,11 @@ TEST_CASE("three nodes form one cluster and exclude each other from a lock") {
   REQUIRE(ids[0] == ids[1]);
   REQUIRE(ids[1] == ids[2]);
   const auto granted = expect<wire::lock_granted>(first_answer(*nodes[0], wire::acquire_lock{"x", "", std::nullopt}));
-  REQUIRE(code_of(first_answer(*nodes[1], wire::acquire_lock{"x", "", wire::milliseconds(0)})) == errc::held);
+  errc refusal{};  // During an election, the node cannot know who holds the lock.
+  const wire::acquire_lock attempt{"x", "", wire::milliseconds(0)};
+  test::eventually([&] { return refusal = code_of(first_answer(*nodes[1], attempt)); },
+                   test::other_than(errc::no_quorum));
+  REQUIRE(refusal == errc::held);
   expect<wire::done>(nodes[0]->ask(wire::release_lock{"x", granted.fence}));
   REQUIRE(expect<wire::lock_granted>(first_answer(*nodes[2], wire::acquire_lock{"x", "", std::nullopt})).fence >
           granted.fence);

@@ -2,14 +2,14 @@
 #include "runtime/store_thread.hpp"
 
 #include <atomic>
-#include <condition_variable>
 #include <filesystem>
 #include <fstream>
 #include <mutex>
 
 #include "kernel/log/recovery.hpp"
 #include "support/catch.hpp"
-#include "unit/runtime/places.hpp"
+#include "support/eventually.hpp"
+#include "support/temporary_directory.hpp"
 #include "unit/runtime/wal_damage.hpp"
 
 namespace {
@@ -25,20 +25,19 @@ class said {
     return [this](std::vector<engine::event> e) {
       const std::scoped_lock lock(mutex_);
       for (auto& x : e) events_.push_back(std::move(x));
-      more_.notify_all();
     };
   }
   template <class Event>
-  std::vector<Event> wait(std::size_t count) {
-    std::unique_lock lock(mutex_);
+  std::vector<Event> wait(std::size_t count, test::call_site caller = test::call_site::current()) {
     std::vector<Event> r;
-    more_.wait_for(lock, 10s, [&] {
+    const auto collect = [&] {
+      const std::scoped_lock lock(mutex_);
       r.clear();
       for (const auto& e : events_)
         if (const auto* x = get_if<Event>(&e)) r.push_back(*x);
-      return r.size() >= count;
-    });
-    REQUIRE(r.size() >= count);
+      return r.size();
+    };
+    test::eventually(collect, test::at_least(count), test::patience, caller);
     return r;
   }
   std::size_t count() {
@@ -48,7 +47,6 @@ class said {
 
  private:
   std::mutex mutex_;
-  std::condition_variable more_;
   std::vector<engine::event> events_;
 };
 
@@ -110,12 +108,14 @@ TEST_CASE("a read that takes long keeps no write waiting, and sees none that cam
 }
 
 TEST_CASE("a derived write is done and told with what comes after it") {
-  fixture f;
+  fixture f({.watch_period = 1h});
+  f.thread->submit({all(9)});  // After its first turn, only an urgent task wakes the thread.
+  f.heard.wait<engine::read_done>(1);
   auto derived = put(1, "a", false);
   derived.quiet = derived.derived = true;
   f.thread->submit({derived});
   f.thread->submit({put(2, "b", true), all(1)});
-  const auto page = f.heard.wait<engine::read_done>(1)[0];
+  const auto page = f.heard.wait<engine::read_done>(2)[1];
   REQUIRE(page.items.size() == 2);
   const auto done = f.heard.wait<engine::written>(1);
   REQUIRE(done.size() == 1);

@@ -132,7 +132,8 @@ TEST_CASE("a key file is for its owner alone, and a change of it is seen") {
   CHECK(load_keys("/dev/null", "c").error().message.find("it is not a regular file") != std::string::npos);
 }
 
-TEST_CASE("a file of root is taken by who is in its group, as Kubernetes and systemd hand secrets over") {
+TEST_CASE("a file of root is taken by who is in its group, as Kubernetes and systemd hand secrets over",
+          "[privileged]") {
   if (::geteuid() != 0) {
     WARN("skipped: only root can make one");
     return;

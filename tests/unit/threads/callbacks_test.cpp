@@ -10,6 +10,7 @@
 
 #include "api/edge.hpp"
 #include "catch.hpp"
+#include "support/eventually.hpp"
 #include "threads/run_pool.hpp"
 
 namespace {
@@ -49,10 +50,12 @@ TEST_CASE("what is to come later comes then, and not behind the end") {
       };
     };
     t.post_after(1h, say(4));
-    t.post_after(40ms, say(3));
-    t.post_after(20ms, say(2));
+    const auto began = std::chrono::steady_clock::now();
     t.post(say(1));
+    t.post_after(20ms, say(2));
+    t.post_after(40ms, say(3));
     done.wait();
+    CHECK(std::chrono::steady_clock::now() - began >= 40ms);
   }
   CHECK(seen == std::vector{1, 2, 3});
 }
@@ -167,25 +170,25 @@ TEST_CASE("telling the same twice tells it once") {
 
 TEST_CASE("the end of a subscription waits for the call that runs") {
   callback_thread t;
-  std::latch running(1), go_on(1);
+  std::latch running(1), closing(1), go_on(1);
   std::atomic<bool> returned = false;
   const auto s = std::make_shared<strand>(strand::options{.run = on(t)});
   std::optional<subscription> sub(
-      coterie::detail::made<subscription>(std::make_shared<strand_subscription>(s, nullptr)));
+      coterie::detail::made<subscription>(std::make_shared<strand_subscription>(s, [&] { closing.count_down(); })));
   s->post([&] {
     running.count_down();
     go_on.wait();
     returned = true;
   });
   running.wait();
-  bool waited = false;
-  std::thread closer([&] {
+  auto closer = std::async(std::launch::async, [&] {
     sub.reset();
-    waited = returned;
+    return returned.load();
   });
+  closing.wait();
+  CHECK(closer.wait_for(200ms) == std::future_status::timeout);
   go_on.count_down();
-  closer.join();
-  CHECK(waited);
+  CHECK(closer.get());
 }
 
 TEST_CASE("after the end of a subscription nothing is called") {
@@ -262,7 +265,7 @@ TEST_CASE("runs do not wait for one another below the limit, and wait above it")
   CHECK(begun == 3);
   release.count_down();
   last.wait();
-  CHECK(pool.stop(10s));
+  CHECK(pool.stop(coterie::test::patience));
 }
 
 TEST_CASE("a pool leaves alone who does not end in time") {
