@@ -203,6 +203,7 @@ coterie::node start(const std::filesystem::path& home, const std::string& name, 
                     const std::vector<std::string>& seeds) {
   coterie::node_settings settings;
   settings.set("name", name).set("cluster", "search").set("seeds", seeds).set("bind", address).set("data", home / name);
+  settings.set("session-ttl", 60s).set("call-timeout", 60s);  // All three nodes share one machine, which may be busy.
   return coterie::node::start(settings);
 }
 

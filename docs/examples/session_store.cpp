@@ -67,6 +67,7 @@ std::vector<coterie::node> start_nodes(const std::filesystem::path& home) {
   for (const auto* name : {"a", "b", "c"}) {
     coterie::node_settings settings;
     settings.set("name", name).set("bind", "127.0.0.1:0").set("data", home / name);
+    settings.set("session-ttl", 60s).set("call-timeout", 60s);  // All three nodes share one machine, which may be busy.
     if (nodes.empty())
       settings.set("bootstrap", "single");
     else
