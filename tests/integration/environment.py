@@ -27,12 +27,13 @@ def precedence(folder: pathlib.Path) -> None:
          [shown[name] for name in ("name", "cluster", "session-ttl", "call-timeout", "key", "key-data")],
          [("option", "option"), ("variable", "$COTERIE_NODE_CLUSTER"), ("90s", f"{file}:5"), ("61s", "option"),
           (None, "default"), ("(hidden)", "$COTERIE_NODE_KEY_DATA")])
-    status, out = command("config", GOSSIP_ONLY="1", IP="10.0.0.1")
-    check("config validates variables alone, and warns of unknown ones", status == 0 and "COTERIE_NODE_IP is not a known" in out, out)
+    # Without any option, `config` would describe whichever node is running on this machine.
+    status, out = command("config", "--name", "x", GOSSIP_ONLY="1", IP="10.0.0.1")
+    check("config validates variables without a file, and warns of unknown ones", status == 0 and "COTERIE_NODE_IP is not a known" in out, out)
     for word in ("config", "run"):
-        status, out = command(word, SEED="a")
+        status, out = command(word, "--name", "x", SEED="a")
         check(f"{word} refuses a misspelled variable", status == 2 and "did you mean COTERIE_NODE_SEEDS?" in out, out)
-        status, out = command(word, GOSSIP_ONLY="1", KEY_DATA=KEY + "0")
+        status, out = command(word, "--name", "x", GOSSIP_ONLY="1", KEY_DATA=KEY + "0")
         check(f"{word} refuses a damaged key without showing it", status == 1 and "COTERIE_NODE_KEY_DATA" in out and KEY not in out, out)
 
 

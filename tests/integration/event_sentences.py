@@ -8,7 +8,7 @@ import re
 import shutil
 import subprocess
 
-from inspection_mock import TOKEN, mock_api
+from inspection_mock import STATUS, TOKEN, mock_api
 from nodes import TIMEOUT, check, finish, same, skip
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -25,6 +25,7 @@ def sentences(api: mock_api) -> None:
     others = [{"kind": "member.failed", "node": "{id}", "evidence": "no probe"}, {"kind": "new.kind", "a": "1", "b": "2"}]
     stream = "".join(json.dumps({"type": "event", "event": {"index": i + 1, "time": "2026-01-01T03:00:00.000Z", **event}}) + "\n"
                      for i, event in enumerate(others + events))
+    api.serve("/v1/status", STATUS)
     api.serve("/v1/events", stream.encode() + b"The stream ends with an error.\n")
     lines = api.run("events")[1].splitlines()
     same("an event is a sentence, with its detail and kind", lines[:2], ["03:00:00  {id} failed (no probe) [member.failed]", "03:00:00  a 1, b 2 [new.kind]"])
