@@ -16,12 +16,11 @@ import secrets
 import shutil
 import subprocess
 import sys
-import tempfile
 import time
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
-from nodes import cluster, eventually  # noqa: E402
+from nodes import cluster, eventually, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 TTL, PERIOD, MEASURED = 15, 5, 20
@@ -29,7 +28,7 @@ TTL, PERIOD, MEASURED = 15, 5, 20
 
 class coterie:
     def __init__(self, folder, cleanup):
-        self.nodes, self.handles, self.links = cluster(folder), {}, {}
+        self.nodes, self.handles, self.links = cluster(folder, timers={}), {}, {}
         cleanup.callback(self.nodes.end)
         for name in "abc":
             self.nodes.start(name)
@@ -76,7 +75,7 @@ class etcd:
                  f"--listen-peer-urls={peers[i]}", f"--initial-advertise-peer-urls={peers[i]}",
                  "--initial-cluster=" + ",".join(f"{k}={peer}" for k, peer in enumerate(peers))], stderr=subprocess.DEVNULL)))
             cleanup.callback(self.processes[-1].kill)
-        eventually(lambda: all(self.post(i, "maintenance/status").get("leader") for i in range(3)), 30)
+        eventually(lambda: all(self.post(i, "maintenance/status").get("leader") for i in range(3)))
         self.channels = [grpc.aio.insecure_channel(url.removeprefix("http://"), [("grpc.enable_http_proxy", 0)]) for url in self.urls]
         self.streams, self.turns, self.errors = {}, [asyncio.Lock() for _ in range(3)], (grpc.RpcError, asyncio.InvalidStateError)
 
@@ -136,7 +135,7 @@ async def keep_alive(system, client, count, renewals):
 
 
 async def measure(kind, count):
-    with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as cleanup:
+    with workspace() as folder, contextlib.ExitStack() as cleanup:
         system, renewals = kind(folder, cleanup), []
         clients = [asyncio.create_task(keep_alive(system, client, count, renewals)) for client in range(count)]
         await asyncio.sleep(4 * PERIOD)

@@ -16,13 +16,14 @@ import pathlib
 import random
 import signal
 import sys
-import tempfile
 import threading
+import traceback
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
 
 import shim
-from nodes import check, cluster, eventually, finish
+from harness import default_cluster  # noqa: E402
+from nodes import check, eventually, finish, workspace  # noqa: E402
 
 SIZES, ROLES, KINDS = (1, 3, 5), ("leader", "follower", "candidate"), ("kill", "power", "outage")
 DEATHS, FAILURES = shim.POINTS[1:6], shim.POINTS[6:]
@@ -49,7 +50,7 @@ def impossible(size, role, point, kind):
     return ""
 
 
-class shimmed(cluster):
+class shimmed(default_cluster):
     def __init__(self, folder, size):
         super().__init__(folder, "abcde"[:size])
         self.shims = {n: shim.control(self.folder / f"{n}.shim") for n in self.ports}
@@ -60,10 +61,12 @@ class shimmed(cluster):
     def start(self, name):
         super().start(name, *["--bootstrap", "single"] * (len(self.ports) == 1))
 
-    def settled(self):
-        """All run, follow one leader, and vote."""
-        states = [self.json(n, "status") for n in self.ports]
-        return all(s and s["ready"] and s["voters"] == len(states) for s in states) and len({s["leader"] for s in states}) == 1
+    def settle(self):
+        """Waits until all nodes run, follow one leader, and vote."""
+        def states():
+            return [s and (s["ready"], s["voters"], s["leader"]) for s in (self.json(n, "status") for n in self.ports)]
+
+        eventually(states, lambda found: len(set(found)) == 1 and found[0] and found[0][:2] == (True, len(found)), within=40)
 
 
 class load:
@@ -87,7 +90,7 @@ class load:
     def more(self, count):
         """So many acknowledged from now on."""
         wanted = len(self.acknowledged) + count
-        return eventually(lambda: len(self.acknowledged) >= wanted, 20)
+        eventually(lambda: len(self.acknowledged), lambda acknowledged: acknowledged >= wanted, within=20)
 
     def __enter__(self):
         for t in self.threads:
@@ -112,13 +115,12 @@ def wrong_with(c, seen, acknowledged):
 
     promised = {(i, m) for m, i in acknowledged.items()}
 
-    def caught_up():
+    def progress():
         processed(c, seen)
-        retained = [c.json(n, "journal", "count", "orders")["retained"] for n in seen]
-        return retained == [max(map(len, seen.values()))] * len(seen) and all(promised <= set(entries) for entries in seen.values())
+        return {n: {"retained": c.json(n, "journal", "count", "orders")["retained"], "seen": len(entries), "lost": sorted(promised - set(entries))[:5]}
+                for n, entries in seen.items()}
 
-    if not eventually(caught_up, 20):
-        return {n: (c.run(n, "journal", "count", "orders"), len(entries), sorted(promised - set(entries))[:5]) for n, entries in seen.items()}
+    eventually(progress, lambda nodes: all(n["retained"] == max(map(len, seen.values())) and not n["lost"] for n in nodes.values()), within=20)
     for n, entries in seen.items():
         if entries != next(iter(seen.values())):
             return f"{n} has another order"
@@ -128,7 +130,7 @@ def wrong_with(c, seen, acknowledged):
 
 
 def ends(c, role, victim):
-    """Whether it came to the point. Leaders and followers do by themselves; a candidate is made by a start, or by an order to lead."""
+    """Waits until the victim reaches the point. Leaders and followers do by themselves; a candidate is made by a start, or by an order to lead."""
     if role == "candidate" and len(c.ports) == 1:
         c.kill(victim)
         c.start(victim)
@@ -138,23 +140,20 @@ def ends(c, role, victim):
             c.run(leader, "cluster", "transfer", victim, "--timeout", "1s")
         return c.nodes[victim].poll() is not None
 
-    return eventually(ended, 20)
+    eventually(ended, within=20)
 
 
 def run_cell(c, seen, number, role, point, kind, chance, lying=False):
     """What went wrong, and how many appends were acknowledged meanwhile. lying: syncs do nothing from some time before."""
-    if not eventually(c.settled, 40):
-        return {n: c.run(n, "status") for n in c.ports}, 0
+    c.settle()
     leader = c.leader()
     victim = leader if role == "leader" or len(c.ports) == 1 else chance.choice([n for n in c.ports if n != leader])
     text = f"<{number}>"
     with load(c, text) as appends:
-        if not appends.more(5):
-            return "nothing is acknowledged before", 0
+        appends.more(5)
         c.shims[victim].set(lying=lying)
         c.shims[victim].order_end(point, VOTE if role == "candidate" else text)
-        if not ends(c, role, victim):
-            return f"{victim} does not come to the point", 0
+        ends(c, role, victim)
         ended = c.shims[victim].ended_at(), c.nodes[victim].returncode
         if ended != (point, 1 if point in FAILURES else -signal.SIGKILL):
             return f"{victim} ended with {ended}", 0
@@ -166,28 +165,33 @@ def run_cell(c, seen, number, role, point, kind, chance, lying=False):
         if kind != "kill":
             for n in down:
                 c.shims[n].lose_unsynced(c.folder / n, chance)
-        if len(down) < len(c.ports) and not appends.more(5):
-            return "nothing is acknowledged without it", 0
+        if len(down) < len(c.ports):
+            appends.more(5)
         for n in down:
             c.start(n)
-        if not appends.more(5):
-            return f"nothing is acknowledged when it is back: {c.run(victim, 'status')}", 0
-    if not eventually(c.settled, 40):
-        return {n: c.run(n, "status") for n in c.ports}, 0
+        appends.more(5)
+    c.settle()
     return wrong_with(c, seen, appends.acknowledged), len(appends.acknowledged)
 
 
+def try_cell(*arguments, **options):
+    """Returns a failed wait as the cell's result, so that the clusters of other sizes still run."""
+    try:
+        return run_cell(*arguments, **options)
+    except AssertionError:
+        return traceback.format_exc(), 0
+
+
 def run_size(size, cells, chance, results):
-    with tempfile.TemporaryDirectory(prefix="coterie-matrix-") as folder:
+    with workspace("coterie-matrix-") as folder:
         c = shimmed(folder, size)
         seen = {n: [] for n in c.ports}
         try:
             for n in c.ports:
                 c.start(n)
-            if not check(f"a cluster of {size} is formed", c.wait(size) == [0] * size):
-                return
+            check(f"a cluster of {size} is formed", c.wait(size))
             for number, (role, point, kind) in enumerate(cells):
-                wrong, count = run_cell(c, seen, number, role, point, kind, chance)
+                wrong, count = try_cell(c, seen, number, role, point, kind, chance)
                 results[size, role, point, kind] = "FAILED" if wrong else f"ok {count}"
                 if not check(f"{point}, {role} of {size}, {kind}: {count} appends", not wrong, wrong):
                     return  # what comes after it would say nothing
@@ -209,12 +213,12 @@ def counted():
 
 def found_out():
     """This test is tested too: when syncs do nothing and all that they were to keep is lost, it says so."""
-    with tempfile.TemporaryDirectory(prefix="coterie-matrix-") as folder:
+    with workspace("coterie-matrix-") as folder:
         c = shimmed(folder, 1)
         try:
             c.start("a")
             c.wait(1)
-            wrong, _ = run_cell(c, {"a": []}, 0, "leader", "after apply", "power", worst(), lying=True)
+            wrong, _ = try_cell(c, {"a": []}, 0, "leader", "after apply", "power", worst(), lying=True)
             check("a loss is noticed", wrong)
         finally:
             c.end()

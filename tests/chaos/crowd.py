@@ -33,10 +33,10 @@ sys.path.append(str(HERE.parent / "integration"))
 
 import network  # noqa: E402
 from crowd_nodes import PATIENCE, SEEDS, cost, hosts, processes, serf_agents  # noqa: E402
+from harness import check_eventually  # noqa: E402
 from nodes import check, eventually, finish, results, skip  # noqa: E402
 from released import released  # noqa: E402
 
-T = TypeVar("T")
 P = TypeVar("P", bound=processes)
 Tell = Callable[[str, float], None]
 SMALL = 32  # nodes
@@ -46,16 +46,6 @@ SOUNDINGS = 2 * 7 * 6  # datagrams a second by which voters and standbys measure
 WAVE = 3  # hosts without a vote that the roll replaces at a time: each is work for all
 
 
-def wait(what: str, condition: Callable[[], T | None]) -> T:
-    """Its first true value. What follows makes no sense without it, so the part ends when there is none."""
-    end = time.monotonic() + PATIENCE
-    while not (value := condition()):
-        if time.monotonic() > end:
-            raise TimeoutError(f"not within {PATIENCE:.0f} s: {what}")
-        time.sleep(0.2)
-    return value
-
-
 # ---- what is measured of both systems
 
 def start(p: processes, together: int) -> tuple[float, float]:
@@ -63,9 +53,9 @@ def start(p: processes, together: int) -> tuple[float, float]:
     since when the last has listened."""
     for n in p.names[:SEEDS]:
         p.start(n)
-    wait("the seeds know each other", p.know_all)
+    eventually(p.know_all)
     if isinstance(p, hosts):
-        wait("the seeds are ready", lambda: p.all_say("ready"))
+        eventually(lambda: p.all_say("ready"))
     first, others = time.time(), p.names[SEEDS:]
     for i in range(0, len(others), together):
         make_room(p)
@@ -79,14 +69,13 @@ def make_room(p: processes) -> None:
     """All share this machine's processors, and each start is work for all. So the next waits until few of them wait for one. A small
     crowd is never what keeps a machine busy."""
     if isinstance(p, hosts) and len(p.running) > SMALL:
-        if not eventually(lambda: p.loops_at_work(0.2) < BUSY * len(os.sched_getaffinity(0)), PATIENCE / 2):
-            raise TimeoutError(f"this machine has too little processor time for {len(p.running)} nodes")
+        eventually(lambda: p.loops_at_work(0.2) < BUSY * len(os.sched_getaffinity(0)), within=PATIENCE / 2)
 
 
 def meet(p: processes, o: argparse.Namespace, tell: Tell) -> None:
     first, last = start(p, o.together)
     leave_alone(p)
-    known = wait("all know all", p.know_all)
+    known = eventually(p.know_all)
     check("all know all", True)
     tell("from the first start to the last (ms)", (last - first) * 1e3)
     tell("from the last start until all know all (ms)", (known - last) * 1e3)
@@ -126,11 +115,11 @@ def crash(p: processes, victims: list[str], tell: Tell, what: str, back: Callabl
         killed = time.time()
         p.kill(n)
         leave_alone(p)
-        took.append((wait(f"all know that {n} is gone", lambda: p.know_gone(n)) - killed) * 1e3)
+        took.append((eventually(lambda: p.know_gone(n)) - killed) * 1e3)
         p.start(n)
         listens = p.listens(n)
         leave_alone(p)
-        returns.append((wait(f"all know that {n} is back", p.know_all) - listens) * 1e3)
+        returns.append((eventually(p.know_all) - listens) * 1e3)
         back(n)
     tell(f"{what} is known to all, median (ms)", statistics.median(took))
     if len(took) > 1:
@@ -145,7 +134,7 @@ def settled_roles(h: hosts) -> dict[str, str]:
         r = h.roles()
         count = collections.Counter(r.values())
         return r if (count["leader"], count["voter"]) == (1, SEEDS - 1) else None
-    return wait("five vote", roles)
+    return eventually(roles)
 
 
 def tell_costs(h: hosts, seconds: float, tell: Tell, when: str) -> None:
@@ -156,7 +145,7 @@ def tell_costs(h: hosts, seconds: float, tell: Tell, when: str) -> None:
 
 
 def resume(h: hosts, names: list[str]) -> None:
-    wait(f"{', '.join(names[:10])} are ready", lambda: h.all_say("ready", names))
+    eventually(lambda: h.all_say("ready", names))
     h.work(names)
 
 
@@ -164,7 +153,7 @@ def goes_on(h: hosts) -> None:
     """Owners of both locks get their work done."""
     for what in ("appended", "invalidated"):
         before = len(h.did(what))
-        wait(f"more is {what}", lambda: len(h.did(what)) > before + 1)
+        eventually(lambda: len(h.did(what)) > before + 1)
 
 
 def begin_work(h: hosts, together: int) -> None:
@@ -178,20 +167,20 @@ def judge(h: hosts, tell: Tell, when: str) -> None:
     goes_on(h)
     h.ask("pause")
     first = h.names[0]
-    wait("a last entry is appended", lambda: h.json(first, "journal", "append", "orders", "order", "last", "--key", "last"))
-    wait("it is seen", lambda: any(line.endswith(" last") for line in h.lines(first, "seen")))
-    entries = wait("the journal is read", lambda: h.json(first, "journal", "peek", "orders", "--max", "10000"))
+    eventually(lambda: h.json(first, "journal", "append", "orders", "order", "last", "--key", "last"))
+    eventually(lambda: any(line.endswith(" last") for line in h.lines(first, "seen")))
+    entries = eventually(lambda: h.json(first, "journal", "peek", "orders", "--max", "10000"))
     journal = [f"{e['id']} {e['message']}" for e in entries]
     lost = {line for _, line in h.did("appended")} - set(journal)
     check("the journal has what was acknowledged, once", not lost and len({e["message"] for e in entries}) == len(entries), lost or journal)
 
     def differing() -> list[str]:
         return [n for n in h.names if h.lines(n, "seen")[:len(journal)] != journal]
-    check(f"every host saw each of {len(journal)} entries once, in order", eventually(lambda: not differing(), PATIENCE), differing())
+    check_eventually(f"every host saw each of {len(journal)} entries once, in order", lambda: not differing(), within=PATIENCE)
     fences = [fence for _, fence in h.did("owned")]
     check(f"no two of {len(fences)} owners had a lock at a time", not h.did("shared"), h.did("shared"))
     check("no cache gave a price that all had forgotten", not h.did("stale"), h.did("stale")[:5])
-    check("in the end every cache has the last prices", eventually(lambda: h.all_say("fresh"), PATIENCE), h.ask("fresh"))
+    check_eventually("in the end every cache has the last prices", lambda: h.all_say("fresh"), within=PATIENCE)
     check("no call failed but by a time-out", not h.did("failed"), h.did("failed")[:5])
     tell(f"{when}: owners of a lock", len(fences))
     tell(f"{when}: all have forgotten a price, median (ms)", statistics.median(int(ms) for _, ms in h.did("invalidated")))
@@ -206,10 +195,10 @@ def some_observers(h: hosts, count: int) -> list[str]:
 
 def work(h: hosts, o: argparse.Namespace, tell: Tell) -> None:
     meet(h, o, tell)
-    wait("all are ready", lambda: h.all_say("ready"))
+    eventually(lambda: h.all_say("ready"))
     calm(h, tell)
     tell_costs(h, o.seconds, tell, "idle")
-    crash(h, some_observers(h, o.crashes), tell, "idle, a crash", lambda n: wait(f"{n} is ready", lambda: h.all_say("ready", [n])))
+    crash(h, some_observers(h, o.crashes), tell, "idle, a crash", lambda n: eventually(lambda: h.all_say("ready", [n])))
     begin_work(h, o.together)
     tell_costs(h, o.seconds, tell, "at work")
     tell("memory of a host (MiB)", statistics.median(h.memory_mib(n) for n in h.names[-10:]))
@@ -220,7 +209,7 @@ def work(h: hosts, o: argparse.Namespace, tell: Tell) -> None:
 
 def roll(h: hosts, today: str, o: argparse.Namespace, tell: Tell) -> None:
     start(h, o.together)
-    wait("all are ready", lambda: h.all_say("ready"))
+    eventually(lambda: h.all_say("ready"))
     begin_work(h, o.together)
     h.program = today
     begun, left, statuses = time.monotonic(), list(h.names), {}
@@ -237,9 +226,9 @@ def roll(h: hosts, today: str, o: argparse.Namespace, tell: Tell) -> None:
         resume(h, wave)
     tell("roll: all are replaced (s)", time.monotonic() - begun)
     check("each host stopped in order", not any(statuses.values()), {n: s for n, s in statuses.items() if s})
-    wait("all know all", h.know_all)
-    level = wait("a status", lambda: h.json(h.names[0], "status"))["level_supported"]
-    wait(f"all have feature level {level}", lambda: all((h.json(n, "status") or {}).get("level") == level for n in h.names))
+    eventually(h.know_all)
+    level = eventually(lambda: h.json(h.names[0], "status"))["level_supported"]
+    eventually(lambda: all((h.json(n, "status") or {}).get("level") == level for n in h.names))
     check("the cluster has the newest feature level", True)
     judge(h, tell, "roll")
 
@@ -289,7 +278,7 @@ class crowd:
         print(f"{p.folder.name}:", flush=True)
         try:
             yield p, tell
-        except (TimeoutError, ChildProcessError, BrokenPipeError, subprocess.TimeoutExpired) as e:
+        except (AssertionError, TimeoutError, ChildProcessError, BrokenPipeError, subprocess.TimeoutExpired) as e:
             check(f"{p.folder.name} comes to its end", False, e)
         finally:
             p.end()

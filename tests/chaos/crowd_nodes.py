@@ -235,8 +235,7 @@ class serf_agents(processes):
                         before[name].pop(who.decode(), None)
 
     def listens(self, name: str) -> float:
-        if not eventually(lambda: name in self.living[name], PATIENCE):
-            raise ChildProcessError(f"{name} does not start")
+        eventually(lambda: name in self.living[name])
         return self.living[name][name]
 
     def know_all(self) -> float | None:

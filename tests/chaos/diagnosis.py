@@ -9,6 +9,7 @@ usage: COTERIE=path/to/coterie CHAOS_SHIM=path diagnosis.py [--disks] [--members
 """
 
 import argparse
+import contextlib
 import functools
 import json
 import pathlib
@@ -18,11 +19,13 @@ import shutil
 import subprocess
 import tempfile
 import time
+import traceback
 from concurrent.futures import ThreadPoolExecutor
 
 import lasting_faults as faults
 import network
 import shim
+from harness import check_eventually
 from nodes import COTERIE, check, eventually, finish, results, same
 
 # The nodes' own timers decide whether the limit is met. Only the time of the test's commands depends on the machine.
@@ -63,9 +66,10 @@ def is_named(g, fault):
         last_miss = now
         time.sleep(0.7)
 
-    found = eventually(is_in_status, 2 * LIMIT)
+    with contextlib.suppress(AssertionError):  # The next check then fails, and shows the warnings.
+        eventually(is_in_status, within=2 * LIMIT)
     took = last_miss - began
-    check(f"{what}: the other nodes name it within {LIMIT} s ({took:.0f} s)", found and took < LIMIT, [g.status(n)["warnings"] for n in asked])
+    check(f"{what}: the other nodes name it within {LIMIT} s ({took:.0f} s)", took < LIMIT, [g.status(n)["warnings"] for n in asked])
     same(f"{what}: every view shows {code}", views_without(g, g.other, code), [])
     if fault is faults.full_disk:
         same(f"{what}: the node forwards writes", g.rack.run(g.victim, "kv", "put", "k", "v", "--timeout", "30s")[0], 0)
@@ -83,9 +87,9 @@ def returns_over_tcp(g):
         return [m["name"] for m in g.rack.json(name, "members") if m["state"] != "alive"]
 
     faults.isolation(g)
-    check("blocked_udp: an outage causes suspicions", eventually(lambda: doubted(g.victim) and doubted(g.leader), 60, closely=True))
+    check_eventually("blocked_udp: an outage causes suspicions", lambda: doubted(g.victim) and doubted(g.leader), closely=True)
     faults.blocked_udp(g)
-    check("blocked_udp: they are refuted over TCP", eventually(lambda: not any(map(doubted, g.names)), 60), list(map(doubted, g.names)))
+    check_eventually("blocked_udp: they are refuted over TCP", lambda: not any(doubted(n) for n in g.names))
 
 
 def repair(g, what, code):
@@ -96,7 +100,7 @@ def repair(g, what, code):
         g.rack.stop(g.victim, 60)
         shutil.rmtree(g.rack.folder / g.victim)
     g.heal()
-    check(f"{what}: the warnings end after the repair", g.settle(), [g.status(n)["warnings"] for n in g.names])
+    check(f"{what}: the warnings end after the repair", g.settle())
 
 
 def command_in(remedy, verb):
@@ -106,20 +110,19 @@ def command_in(remedy, verb):
 
 def removal(g):
     faults.crash(g)
-    found = eventually(lambda: condition(g, g.leader, "member_unreachable"), LIMIT)
+    found = eventually(lambda: condition(g, g.leader, "member_unreachable"), within=LIMIT)
     same("removal: the remedy's command works", g.rack.run(g.leader, *command_in(found["remedy"], "remove"), *found["subjects"])[0], 0)
-    check("removal: the condition clears", eventually(lambda: not g.status(g.leader)["warnings"], 60), g.status(g.leader))
+    check_eventually("removal: the condition clears", lambda: g.status(g.leader)["warnings"], lambda warnings: not warnings)
 
 
 def isolated_advice(g):
     faults.isolation(g)
 
-    def blames_both():
+    def blames_both(found):
         """The node gives up on the others one at a time. Until it has lost both, a majority seems to be alive."""
-        found = condition(g, g.victim, "member_unreachable")
         return found and set(found["subjects"]) == {g.leader, g.other}
 
-    check("isolated_advice: the node blames the others", eventually(blames_both, 60), g.status(g.victim)["warnings"])
+    check_eventually("isolated_advice: the node blames the others", lambda: condition(g, g.victim, "member_unreachable"), blames_both)
     warnings = " ".join(g.status(g.victim)["warnings"])
     check("isolated_advice: it advises neither removing them nor a recovery",
           "repair this node's network" in warnings and "coterie remove" not in warnings and "recover" not in warnings, warnings)
@@ -136,15 +139,14 @@ def start_again_from(g, survivor, directory):
 
 
 def lost_majority(g):
-    g.write(g.leader, 1)
+    g.rack.must(g.leader, "kv", "put", "key0", "value", "--timeout", "60s")
     survivor, new = g.leader, g.rack.folder / "recovered"
     for name in (g.victim, g.other):
         g.rack.kill(name)
         shutil.rmtree(g.rack.folder / name)
     g.heal()
-    found = eventually(lambda: condition(g, survivor, "majority_lost"), LIMIT)
-    if not check("lost_majority: status names it", found, g.status(survivor)["warnings"]):
-        return
+    found = eventually(lambda: condition(g, survivor, "majority_lost"), within=LIMIT)
+    check("lost_majority: status names it", found)
     check("lost_majority: it gives no advice that cannot work",
           not re.search("coterie remove|start or reconnect", str(g.status(survivor)["warnings"])), g.status(survivor)["warnings"])
     for name in g.names:
@@ -154,19 +156,19 @@ def lost_majority(g):
 
 
 def last_copy(g):
-    g.write(g.leader, 1)
+    g.rack.must(g.leader, "kv", "put", "key0", "value", "--timeout", "60s")
     survivor, file, new = g.leader, g.rack.folder / "last.snapshot", g.rack.folder / "restored"
     for name in g.names:
         shutil.rmtree(g.rack.folder / name / "db")
     check("last_copy: the next write is not acknowledged", g.rack.run(survivor, "kv", "put", "lost", "1", "--timeout", "5s")[0] != 0)
-    found = eventually(lambda: condition(g, survivor, "data_deleted"), LIMIT)
+    found = eventually(lambda: condition(g, survivor, "data_deleted"), within=LIMIT)
     (g.rack.folder / survivor).rename(g.rack.folder / "deleted")  # The control socket is gone too.
     words = [{"NAME": survivor, "FILE": file}.get(w, w) for w in command_in(found["remedy"], "--node NAME cluster snapshot")]
-    saved = eventually(lambda: subprocess.run([COTERIE, *words], capture_output=True).returncode == 0, LIMIT)
+    eventually(lambda: subprocess.run([COTERIE, *words], capture_output=True).returncode == 0, within=LIMIT)
     for name in g.names:
         g.rack.stop(name, 60)
     done = subprocess.run([COTERIE, "cluster", "restore", file, "--data", new, "--name", survivor, "--bind", g.address(survivor)], capture_output=True)
-    check("last_copy: the remedy saves the data", done.returncode == 0 and start_again_from(g, survivor, new), (saved, done))
+    check("last_copy: the remedy saves the data", done.returncode == 0 and start_again_from(g, survivor, new), done)
 
 
 def doctor_on_hung_disk(g):
@@ -201,16 +203,15 @@ def approved_stops(g, seed, opening, rounds):
         outcomes.append(is_approved)
         if is_approved:
             g.rack.stop(stopped, 60)
-            check(f"{len(g.names)} members, seed {seed}: after {' and '.join(f.__name__ for f in chosen)} and an approved stop, a large write commits",
-                  eventually(lambda: any(g.rack.run(n, "kv", "put", "large", "x" * 50_000, "--timeout", "5s")[0] == 0 for n in others), 60),
-                  [g.status(n)["warnings"] for n in others])
+            check_eventually(
+                f"{len(g.names)} members, seed {seed}: after {' and '.join(f.__name__ for f in chosen)} and an approved stop, a large write commits",
+                lambda: any(g.rack.run(n, "kv", "put", "large", "x" * 50_000, "--timeout", "5s")[0] == 0 for n in others))
         for name in g.names:
             # Such a node stops at a failed write, and might otherwise do so just after the repair.
             if g.rack.shims[name].get("disk") not in (0, shim.DISK_HUNG):
                 g.rack.kill(name)
         g.heal()
-        if not check(f"{len(g.names)} members: the cluster heals after round {number}", g.settle(), [g.status(n)["warnings"] for n in g.names]):
-            return
+        check(f"{len(g.names)} members: the cluster heals after round {number}", g.settle())
     check(f"{len(g.names)} members: {sum(outcomes)} of {len(outcomes)} stops were approved", any(outcomes))
 
 
@@ -223,7 +224,7 @@ def rolling_restart(g):
     seen = set()
 
     def watch_until(is_done):
-        return eventually(lambda: seen.update(warnings_under_load(g)) or is_done(), 60)
+        return eventually(lambda: seen.update(warnings_under_load(g)) or is_done(), within=60)
 
     for name in g.names:
         g.rack.nodes[name].terminate()
@@ -276,12 +277,13 @@ def main():
         for g in rack.groups:
             for name in g.names:
                 g.start(name)
-        if check("the clusters form without warnings", all(pool.map(faults.Group.settle, rack.groups))):
-            rolling_restart(rack.groups[-1])
-            tests = [pool.submit(run, g) for g, run in zip(rack.groups, checks)]
-            stays_quiet(rack.groups[-1], tests)
-            for test in tests:
-                test.result()
+        check("the clusters form without warnings", all(pool.map(faults.Group.settle, rack.groups)))
+        rolling_restart(rack.groups[-1])
+        tests = [pool.submit(run, g) for g, run in zip(rack.groups, checks)]
+        stays_quiet(rack.groups[-1], tests)
+        for test in tests:
+            if error := test.exception():
+                check("a cluster completes its checks", False, "".join(traceback.format_exception(error)))
     if results["failed"]:
         print(f"the logs are in {folder}")
     else:

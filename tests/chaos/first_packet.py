@@ -12,12 +12,12 @@ import select
 import socket
 import struct
 import sys
-import tempfile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
 
 import shim
-from nodes import check, cluster, eventually, finish
+from harness import default_cluster  # noqa: E402
+from nodes import check, eventually, finish, workspace  # noqa: E402
 
 
 class seed:
@@ -49,7 +49,7 @@ class seed:
             s.close()
 
 
-class shimmed(cluster):
+class shimmed(default_cluster):
     def __init__(self, folder, seeds):
         super().__init__(folder, "a")
         self.seeds = seeds
@@ -59,7 +59,7 @@ class shimmed(cluster):
         return dict(os.environ, **self.shim.environment(os.environ["CHAOS_SHIM"], self.folder / name))
 
     def status(self):
-        return eventually(lambda: self.json("a", "status"), 20) or {}
+        return eventually(lambda: self.json("a", "status"))
 
 
 def dies(c, point, text):
@@ -81,11 +81,11 @@ def speaks(c):
     listening = seed()
     c.seeds = f"127.0.0.1:{listening.port}"
     c.start("a")
-    packet = eventually(lambda: listening.heard(0.1), 30)
+    packet = eventually(lambda: listening.heard(0.1))
     c.kill("a")
     c.shim.lose_unsynced(c.folder / "a", random.Random(2))
     listening.close()
-    return packet or b""
+    return packet
 
 
 def has(packet, identity):
@@ -93,7 +93,7 @@ def has(packet, identity):
 
 
 def main():
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         c = shimmed(folder, "")
         try:
             for point in ("before write", "after write"):
@@ -106,7 +106,7 @@ def main():
             check("then it speaks again", again)
             c.start("a")
             s = c.status()
-            check("whoever spoke is the same node after the power was lost", s and has(packet, s["node_id"]) and has(again, s["node_id"]), s)
+            check("whoever spoke is the same node after the power was lost", has(packet, s["node_id"]) and has(again, s["node_id"]), s)
             check("each start that was heard has a boot epoch of its own", s.get("boot", 0) >= 3, s.get("boot"))
         finally:
             c.end()

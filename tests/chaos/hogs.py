@@ -17,7 +17,8 @@ import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
 
-from nodes import check, cluster, eventually, finish, same  # noqa: E402
+from harness import default_cluster  # noqa: E402
+from nodes import check, eventually, finish, same, workspace  # noqa: E402
 
 NAMES = "abcd"
 
@@ -73,19 +74,19 @@ def main():
     parser.add_argument("--minutes", type=float, default=10)
     parser.add_argument("--nice", type=int, default=0, help="lower the priority of the hogs by this much")
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory(prefix="coterie-hogs-") as folder:
-        c = cluster(folder, NAMES)
+    with workspace("coterie-hogs-") as folder:
+        c = default_cluster(folder, NAMES)
         try:
             for name in NAMES:
                 c.start(name)
-            if check("three voters and a standby form a cluster", eventually(lambda: len(voters(c) or []) == 3, 120)):
-                first_voters, first_configurations = voters(c), configurations(c)
-                written, seen = run_beside_hogs(c, options)
-                print(f"{written} writes were committed; the conditions seen were {dict(seen)}")
-                check("the cluster commits writes", written > 0)
-                same("every node still runs", c.running(), list(NAMES))
-                same("no leader proposed another configuration", configurations(c), first_configurations)
-                same("the voters are the same", eventually(lambda: voters(c), 60), first_voters)
+            check("three voters and a standby form a cluster", eventually(lambda: len(voters(c) or []) == 3))
+            first_voters, first_configurations = voters(c), configurations(c)
+            written, seen = run_beside_hogs(c, options)
+            print(f"{written} writes were committed; the conditions seen were {dict(seen)}")
+            check("the cluster commits writes", written > 0)
+            same("every node still runs", c.running(), list(NAMES))
+            same("no leader proposed another configuration", configurations(c), first_configurations)
+            same("the voters are the same", eventually(lambda: voters(c)), first_voters)
         finally:
             c.end()
     finish()

@@ -13,7 +13,8 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integratio
 
 import network  # noqa: E402
 import shim  # noqa: E402
-from nodes import COTERIE, cluster, eventually  # noqa: E402
+from harness import default_cluster  # noqa: E402
+from nodes import COTERIE, eventually  # noqa: E402
 
 
 class Group:
@@ -40,12 +41,12 @@ class Group:
 
     def settle(self):
         """Waits until the cluster is healthy, and assigns the roles."""
-        def is_settled():
+        def first_warnings():
             time.sleep(0.5)
-            return self.is_quiet() and self.rack.run(self.names[0], "status", "--replaceable")[0] == 0
+            return next(filter(None, (self.status(n)["warnings"] for n in self.names)), [])
 
-        if not self.rack.all_ready(self.names, 120) or not eventually(is_settled, 120):
-            return False
+        self.rack.all_ready(self.names)
+        eventually(lambda: not first_warnings() and self.rack.run(self.names[0], "status", "--replaceable")[0] == 0)
         members = [m for m in self.rack.json(self.names[0], "members") if m["state"] == "alive"]
         self.leader = next(m["name"] for m in members if m["leader"])
         self.victim, self.other, *_ = [m["name"] for m in members if m["role"] == "voter" and not m["leader"]]
@@ -54,9 +55,6 @@ class Group:
 
     def status(self, name):
         return self.rack.json(name, "status") or {"warnings": ["no status"], "conditions": []}
-
-    def is_quiet(self):
-        return not any(self.status(n)["warnings"] for n in self.names)
 
     def inside(self, name, *words):
         return subprocess.run([*network.inside(name), *words], capture_output=True, text=True, timeout=60).stdout
@@ -85,7 +83,7 @@ class Group:
                 self.start(name)
 
 
-class Rack(cluster):
+class Rack(default_cluster):
     def __init__(self, folder, sizes):
         self.groups = [Group(self, number, size) for number, size in enumerate(sizes)]
         names = [name for g in self.groups for name in g.names]
@@ -199,7 +197,7 @@ def observer_without_tcp(g):
 def observer_in_black_hole(g):
     g.victim = g.observer
     mtu_black_hole(g)
-    g.rack.run(g.leader, "kv", "put", "large", "x" * 8000)
+    g.rack.must(g.leader, "kv", "put", "large", "x" * 8000, "--timeout", "60s")
     return "cannot_commit", f"^on {g.victim}, writes and locks are blocked"
 
 

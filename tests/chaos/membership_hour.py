@@ -23,7 +23,8 @@ import time
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
 
 import network
-from nodes import COTERIE, check, cluster, eventually, finish, results
+from harness import check_eventually  # noqa: E402
+from nodes import COTERIE, check, cluster, finish, results  # noqa: E402
 
 PORT = 7400
 NAMES = "abcdefghijklmnop"
@@ -53,6 +54,11 @@ class agents(cluster):
     def command(self, name, *words):
         return [COTERIE, "--node", str(self.folder / "run" / "coterie" / f"{name}-{self.nodes[name].pid}.sock"), *words]
 
+    def incomplete_views(self, timeout):
+        """Returns the error of each agent that does not see all members in time."""
+        waits = {n: self.run(n, "members", "--wait", str(len(NAMES)), "--timeout", timeout) for n in NAMES}
+        return {n: errors for n, (status, _, errors) in waits.items() if status != 0}
+
     def subscribe(self, name):
         words = ["setpriv", "--pdeathsig", "KILL", "--", *self.command(name, "events", "--json")]
         self.subscriptions[name] = p = subprocess.Popen(words, stdout=subprocess.PIPE, text=True)
@@ -78,7 +84,7 @@ class agents(cluster):
 def form(a):
     for n in NAMES:
         a.start(n)
-    check("the agents see each other", a.wait(len(NAMES), seconds="30s") == [0] * len(NAMES))
+    check("the agents see each other", not (errors := a.incomplete_views("30s")), errors)
     for n in NAMES:
         a.subscribe(n)
 
@@ -150,8 +156,7 @@ def run(a, o):
         return
     a.network.lose({n: LOSS for n in NAMES}, "udp")
     stops = play(a, o.minutes * 60, random.Random(o.seed))
-    everybody = eventually(lambda: a.wait(len(NAMES), seconds="5s") == [0] * len(NAMES), 60)
-    check("in the end all see each other", everybody, a.run(NAMES[0], "members"))
+    check_eventually("in the end all see each other", lambda: not a.incomplete_views("5s"))
     check("no agent and no subscription has ended", len(a.running()) == len(NAMES) and all(p.poll() is None for p in a.subscriptions.values()))
     judge(a, stops)
 

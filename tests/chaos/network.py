@@ -40,6 +40,7 @@ def ended_in_any_case(make, folder):
         print(f"no rack: {why}")
         sys.exit(77)
     atexit.register(nodes.end)
+    print(f"logs: {folder}", file=sys.stderr, flush=True)
     for s in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         signal.signal(s, lambda number, _: sys.exit(128 + number))
     try:

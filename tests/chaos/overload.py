@@ -17,14 +17,14 @@ import re
 import resource
 import shlex
 import sys
-import tempfile
 import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
 
 from async_http import BROKEN, call, request  # noqa: E402
 from floods import REQUESTS, prepare  # noqa: E402
-from nodes import cluster, eventually  # noqa: E402
+from harness import default_cluster  # noqa: E402
+from nodes import eventually, workspace  # noqa: E402
 
 LIMITS = {"cpu": ("cpu.cfs_quota_us", 25_000), "memory": ("memory.limit_in_bytes", 512 << 20)}
 
@@ -84,7 +84,7 @@ async def bystander(socket, name, held):
 async def measure(c, kind, seconds):
     sockets, held = [str(c.folder / n / "api.sock") for n in "abc"], set()
     assert (await prepare(sockets[0]))[0] == "done"
-    await call(sockets[0], "PUT queues/flood", {"most_entries": 100_000_000})
+    assert (await call(sockets[0], "PUT queues/flood", {"most_entries": 100_000_000}))[0] == "done"
     holders = [asyncio.create_task(bystander(socket, n, held)) for n, socket in zip("abc", sockets)]
     async with asyncio.timeout(30):
         while len(held) < 3:
@@ -112,15 +112,14 @@ def main():
     options = parser.parse_args()
     resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
     for kind in [options.only] if options.only else REQUESTS:
-        with tempfile.TemporaryDirectory(prefix="coterie-overload-") as folder, contextlib.ExitStack() as cleanup:
-            c = cluster(folder)
+        with workspace("coterie-overload-") as folder, contextlib.ExitStack() as cleanup:
+            c = default_cluster(folder)
             prefixes = {n: options.wrap or limited(n, cleanup) for n in "abc"}
             cleanup.callback(c.end)
             for name, prefix in prefixes.items():
                 c.inside = prefix
                 c.start(name)
-            if not c.all_ready(seconds=60):
-                sys.exit("the nodes did not form a cluster")
+            c.all_ready()
             asyncio.run(measure(c, kind, options.seconds))
 
 

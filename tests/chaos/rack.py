@@ -29,14 +29,15 @@ import network
 import service_checks  # noqa: E402
 import shim
 from guard import guard
-from nodes import COTERIE, check, cluster, eventually, finish, results, skip  # noqa: E402
+from harness import check_eventually, default_cluster  # noqa: E402
+from nodes import COTERIE, check, finish, results, skip  # noqa: E402
 
 HERE = pathlib.Path(__file__).resolve().parent
 PORT = 7400
 LOCKS, JOBS = ("stock", "index", "mail", "bill", "ship"), ("tick", "all", "slow", "churn")
 
 
-class loaded(cluster):
+class loaded(default_cluster):
     """Nodes by the letter of their namespace, each with a client that writes down what it is told."""
 
     def __init__(self, folder, names, options, net):
@@ -148,7 +149,7 @@ class rack(loaded):
         def blocks_sigterm():
             mask = pathlib.Path(f"/proc/{process.pid}/status").read_text().partition("SigBlk:")[2].split()[0]
             return int(mask, 16) >> (signal.SIGTERM - 1) & 1
-        eventually(lambda: process.poll() is not None or blocks_sigterm(), 5)
+        check_eventually(f"{name} has set up its signals", lambda: process.poll() is not None or blocks_sigterm())
 
     def crash(self, name):
         if self.state[name] != "down":
@@ -254,20 +255,18 @@ def converge(r):
     waits = [subprocess.Popen(r.command(n, "members", "--wait", str(r.member_count), "--timeout", "60s"), stdout=subprocess.DEVNULL) for n in r.names]
     check("all see each other again", [p.wait() for p in waits] == [0] * len(waits))
 
-    def agreed():
-        all_of_them = [r.json(n, "status") for n in r.names]
-        return all(s and s["ready"] for s in all_of_them) and len({s["leader"] for s in all_of_them}) == 1 and all_of_them[0]["leader"]
+    def states():
+        return {n: (s.get("ready"), s.get("leader")) for n in r.names for s in [r.json(n, "status") or {}]}
 
-    check("one leader, and all are ready", eventually(agreed, 40), [r.json(n, "status") for n in r.names])
-    check("all are voters", eventually(lambda: not r.incomplete(), 40), r.run(r.names[0], "members"))
+    check_eventually("one leader, and all are ready", states, lambda found: len(set(found.values())) == 1 and all(found[r.names[0]]), within=40)
+    check_eventually("all are voters", lambda: not r.incomplete(), within=40)
 
 
 def drain(r):
     """First nobody begins anything, then everybody goes on to the end."""
     for c in r.clients.values():
         c.send_signal(signal.SIGUSR1)
-    stopped = eventually(lambda: all("stopped" in (r.folder / f"{n}.client.log").read_text() for n in r.names), 90)
-    check("all clients come to rest", stopped)
+    check_eventually("all clients come to rest", lambda: all("stopped" in (r.folder / f"{n}.client.log").read_text() for n in r.names), within=90)
     for c in r.clients.values():
         c.send_signal(signal.SIGUSR2)
     ended = {}
@@ -284,7 +283,7 @@ def judge_services(r):
     """The HTTP workload ends last, because it reads the final state."""
     for name, process in r.services.items():
         process.stdin.close()
-        eventually(lambda: process.poll() is not None, 90)
+        check_eventually(f"the {name} workload exits", lambda: process.poll() is not None, within=90)
         check(f"the {name} workload completes", process.returncode == 0, (process.returncode, r.last_words(name)))
     notes = list(read_lines(r.folder, "*.services.jsonl"))
     check("the embedded application has held locks", any(n.get("node") == "host" for n in notes))
@@ -300,7 +299,7 @@ def check_none(what, wrong):
 def works(r):
     tries = {(n, k): subprocess.Popen(r.command(n, "lock", "exec", k, "--wait", "20s", "--", "true"), stderr=subprocess.DEVNULL)
              for n in r.names for k in LOCKS}
-    eventually(lambda: all(p.poll() is not None for p in tries.values()), 40)
+    check_eventually("every attempt to take a lock returns", lambda: all(p.poll() is not None for p in tries.values()), within=40)
     not_taken = {t: p.poll() for t, p in tries.items() if p.poll() != 0}
     held = not_taken and r.run(r.names[0], "lock", "list")
     check("every lock can be taken from every node", not not_taken, (not_taken, held))
@@ -313,7 +312,8 @@ def works(r):
         return len(starts.read_text().splitlines()) if starts.exists() else 0
 
     before = lines()
-    check("jobs go on", eventually(lambda: lines() >= before + 3, 40), (before, lines(), r.run(r.names[0], "job", "list")))
+    if not check_eventually("jobs go on", lambda: lines() - before, lambda started: started >= 3, within=40):
+        print(*r.run(r.names[0], "job", "list"))
     runs, until = [], time.monotonic_ns()
     for job in JOBS:
         for x in r.json(r.names[0], "job", "history", job, "--max", "1000") or []:

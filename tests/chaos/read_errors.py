@@ -6,15 +6,15 @@ import os
 import pathlib
 import shutil
 import sys
-import tempfile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
 
 import shim  # noqa: E402
-from nodes import check, cluster, eventually, finish  # noqa: E402
+from harness import default_cluster  # noqa: E402
+from nodes import check, eventually, finish, workspace  # noqa: E402
 
 
-class shimmed(cluster):
+class shimmed(default_cluster):
     def __init__(self, folder):
         super().__init__(folder, "a")
         self.shim = shim.control(self.folder / "a.shim")
@@ -28,8 +28,8 @@ class shimmed(cluster):
         self.shim.set(fail_reads=failing_read)
         (self.folder / "a.log").unlink()
         self.start("a", "--bootstrap", "single")
-        settled = eventually(lambda: not self.running() or self.run("a", "kv", "get", "k")[1].strip() == "v", 30)
-        served = bool(settled and self.running())
+        eventually(lambda: not self.running() or self.run("a", "kv", "get", "k")[1].strip() == "v")
+        served = bool(self.running())
         self.kill("a")
         return served, (self.folder / "a.log").read_text()
 
@@ -55,11 +55,11 @@ def fail_each_read(c):
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="coterie-reads-") as folder:
+    with workspace("coterie-reads-") as folder:
         c = shimmed(folder)
         try:
             c.start("a", "--bootstrap", "single")
-            check("a node stores a value", c.wait(1) == [0] and c.run("a", "kv", "put", "k", "v")[0] == 0 and c.stop("a") == 0)
+            check("a node stores a value", c.wait(1) and c.run("a", "kv", "put", "k", "v")[0] == 0 and c.stop("a") == 0)
             fail_each_read(c)
         finally:
             c.end()

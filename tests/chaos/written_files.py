@@ -5,20 +5,20 @@ import os
 import pathlib
 import subprocess
 import sys
-import tempfile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
 
 import shim
-from nodes import check, cluster, finish
+from harness import default_cluster  # noqa: E402
+from nodes import check, finish, workspace  # noqa: E402
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="coterie-snapshot-") as folder:
-        c = cluster(folder, names="a")
+    with workspace("coterie-snapshot-") as folder:
+        c = default_cluster(folder, names="a")
         c.start("a", "--bootstrap", "single")
         try:
-            check("the node is a cluster", c.wait(1) == [0], c.run("a", "status"))
+            check("the node is a cluster", c.wait(1))
             backups = pathlib.Path(folder) / "backups"
             backups.mkdir()
             control = shim.control(pathlib.Path(folder) / "shim")

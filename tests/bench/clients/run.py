@@ -34,6 +34,7 @@ sys.dont_write_bytecode = True
 
 import builds  # noqa: E402
 import servers  # noqa: E402
+from nodes import workspace  # noqa: E402 (servers has put it on the path)
 
 DRIVER_TIMEOUT = 600
 CALLS, QUEUES = ["get", "put", "lock"], ["add", "work"]
@@ -172,7 +173,7 @@ def run_round(args: argparse.Namespace, number: int, drivers: dict[Row, builds.D
         running = {}
         for system in (SYSTEMS[row.system] for row in drivers):
             if (system.server, system.program) not in running:
-                folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="coterie-bench-")))
+                folder = pathlib.Path(stack.enter_context(workspace("coterie-bench-")))
                 running[system.server, system.program] = stack.enter_context(start_server(args, system, folder))
         for rows in comparisons(args):
             rows = [row for row in rows if row in drivers]

@@ -16,11 +16,9 @@ from collections.abc import Callable, Iterator
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
 os.environ.setdefault("COTERIE", "coterie")
 
-from managed_apps import Application, single  # noqa: E402
+from managed_apps import Application  # noqa: E402
 from nodes import cluster, eventually  # noqa: E402
 from ports import free_ports  # noqa: E402
-
-STARTUP_TIMEOUT = 90
 
 
 @dataclasses.dataclass
@@ -39,15 +37,10 @@ class Server:
         return total
 
 
-def wait_for_startup(folder: pathlib.Path, ready: Callable[[], bool]) -> None:
-    if not eventually(ready, STARTUP_TIMEOUT):
-        raise RuntimeError("the servers did not start:\n" + "\n".join(log.read_text()[-1000:] for log in folder.glob("*.log")))
-
-
 @contextlib.contextmanager
 def coterie(folder: pathlib.Path, program: str, options: list[str], names: str) -> Iterator[Server]:
     """Runs one voter for each name. The address is always that of a current follower, if there is one."""
-    nodes, ports = cluster(folder, names, program=program), dict(zip(names, free_ports(len(names))))
+    nodes, ports = cluster(folder, names, program=program, timers={}), dict(zip(names, free_ports(len(names))))
     if len(names) == 1:
         options = ["--bootstrap", "single", *options]
 
@@ -62,10 +55,8 @@ def coterie(folder: pathlib.Path, program: str, options: list[str], names: str) 
     try:
         for name, port in ports.items():
             nodes.start(name, "--api", f"127.0.0.1:{port}", *options)
-        wait_for_startup(folder, lambda: all(map(ready, ports)))
-        status, token, errors = nodes.run("a", "token", "add", "bench")
-        if status:
-            raise RuntimeError(f"could not create an API token: {errors}")
+        eventually(lambda: all(map(ready, ports)))
+        token = nodes.must("a", "token", "add", "bench")
         yield Server([node.pid for node in nodes.nodes.values()], follower, token.strip())
     finally:
         nodes.end()
@@ -74,7 +65,7 @@ def coterie(folder: pathlib.Path, program: str, options: list[str], names: str) 
 @contextlib.contextmanager
 def managed(folder: pathlib.Path, program: str) -> Iterator[Server]:
     """Runs the node that start() launches. Clients reach it through its Unix socket."""
-    application = Application(single(folder / "data"), command=[program], cwd=folder)
+    application = Application({"data": folder / "data", "bind": "127.0.0.1:0", "bootstrap": "single"}, command=[program], cwd=folder)
     try:
         if "pid" not in application.outcome():
             raise RuntimeError(f"the managed node did not start: {application.lines}")
@@ -108,7 +99,7 @@ def redis(folder: pathlib.Path, program: str, replicas: int) -> Iterator[Server]
                 process = stack.enter_context(subprocess.Popen(command, stdout=log, stderr=log))
             stack.callback(process.kill)
             pids.append(process.pid)
-        wait_for_startup(folder, ready)
+        eventually(ready)
         yield Server(pids, lambda: f"redis://127.0.0.1:{ports[0]}")
 
 
@@ -135,5 +126,5 @@ def etcd(folder: pathlib.Path) -> Iterator[Server]:
                 process = stack.enter_context(subprocess.Popen(command, cwd=folder, stdout=log, stderr=log))
             stack.callback(process.kill)
             pids.append(process.pid)
-        wait_for_startup(folder, lambda: sum(map(follows, clients)) == 2)
+        eventually(lambda: sum(map(follows, clients)) == 2)
         yield Server(pids, lambda: next(filter(follows, clients)))

@@ -20,7 +20,6 @@ import shutil
 import signal
 import statistics
 import sys
-import tempfile
 import threading
 import time
 from collections.abc import Iterator
@@ -29,6 +28,7 @@ TESTS = pathlib.Path(__file__).resolve().parents[2]
 sys.path += [str(TESTS / "chaos"), str(TESTS / "integration")]
 
 import network  # noqa: E402
+from nodes import workspace  # noqa: E402
 from stage import SPREAD, VOTERS, stage  # noqa: E402
 from systems import FAILURES, coterie, etcd  # noqa: E402
 from wan import wan  # noqa: E402
@@ -40,7 +40,7 @@ Times = dict[tuple[str, str], list[float]]  # milliseconds, by call and site
 @contextlib.contextmanager
 def running(sites: dict[str, float], etcd_leaders: str) -> Iterator[tuple[wan, list[coterie | etcd]]]:
     options = argparse.Namespace(ttl=5, client="true")
-    with tempfile.TemporaryDirectory(prefix="coterie-sites-") as name, contextlib.ExitStack() as ending:
+    with workspace("coterie-sites-") as name, contextlib.ExitStack() as ending:
         folder = pathlib.Path(name)
         s = ending.enter_context(network.ended_in_any_case(lambda: stage(folder, sites, options), folder))
         systems: list[coterie | etcd] = [coterie(s)]

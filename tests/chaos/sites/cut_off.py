@@ -5,8 +5,9 @@ import concurrent.futures
 import re
 import time
 
+from harness import check_eventually
 from nodes import check
-from stage import VOTERS, listener, need, soon, stage, timed
+from stage import VOTERS, listener, need, stage, timed
 from wan import between
 
 SITES: dict[str, float] = {"ab": 0, "c": 10, "def": 20}
@@ -45,22 +46,22 @@ def old_answers(s: stage, changed_at: float) -> None:
 
 
 def within_the_site(s: stage, caches: dict[str, listener], mark: str) -> None:
-    s.door("d")("PATCH", "node", {"tags": {"mark": mark}})
-    check("gossip goes on within the site", soon(lambda: all(s.members(n)["d"]["tags"].get("mark") == mark for n in SITE)))
+    s.door("d").must("PATCH", "node", {"tags": {"mark": mark}})
+    check_eventually("gossip goes on within the site", lambda: all(s.members(n)["d"]["tags"].get("mark") == mark for n in SITE))
     hears = listener(s.door("f")("GET", f"messages/{mark}"))
-    check("and messages", soon(lambda: s.door("e")("POST", f"messages/{mark}", "hello").status == 202 and hears.of("message")), hears.lines)
+    check_eventually("and messages", lambda: s.door("e")("POST", f"messages/{mark}", "hello").status == 202 and hears.of("message"), seen=hears.lines)
     waited = s.door("d")("DELETE", "caches/prices", key=mark, wait=True, timeout_ms=20_000)
-    told = waited.status == 204 and soon(lambda: all({"type": "invalidated", "key": mark} in caches[n].lines for n in SITE))
-    check("and invalidations", told, waited.body)
-    check("whose caches are told that they may miss some", soon(lambda: all(not caches[n].of("verified")[-1]["is"] for n in SITE)))
+    check("an invalidation is acknowledged", waited.status == 204, waited.body)
+    check_eventually("and invalidations", lambda: all({"type": "invalidated", "key": mark} in caches[n].lines for n in SITE))
+    check_eventually("whose caches are told that they may miss some", lambda: all(not caches[n].of("verified")[-1]["is"] for n in SITE))
 
 
 def caches_return(caches: dict[str, listener], heard: dict[str, int], missed: dict[str, set[str]]) -> None:
     def has_forgotten(name: str) -> bool:
         return bool(caches[name].of("reset", heard[name])) or missed[name] <= {line["key"] for line in caches[name].of("invalidated", heard[name])}
 
-    check("all caches forget what they missed", soon(lambda: all(map(has_forgotten, ALL))), [n for n in ALL if not has_forgotten(n)])
-    check("and are verified again", soon(lambda: all(caches[n].of("verified")[-1]["is"] for n in SITE)))
+    check_eventually("all caches forget what they missed", lambda: [n for n in ALL if not has_forgotten(n)], lambda stale: not stale)
+    check_eventually("and are verified again", lambda: all(caches[n].of("verified")[-1]["is"] for n in SITE))
 
 
 def appends_return(s: stage, journal: str, waiting: dict[tuple[str, bool], concurrent.futures.Future[bool]]) -> None:
@@ -74,9 +75,9 @@ def appends_return(s: stage, journal: str, waiting: dict[tuple[str, bool], concu
 
 def cut_and_return(s: stage, caches: dict[str, listener], mark: str, seconds: float) -> dict[str, int]:
     """Of what the return took too many."""
-    need("a value is known everywhere", soon(lambda: s.door("a")("PUT", "values/price", "old").status == 200
-                                             and all(s.door(n)("GET", "values/price").body == b"old" for n in SITE)))
-    need("the site knows how old its state is", soon(lambda: all(s.door(n)("GET", "values/price", max_age_ms=5000).status == 200 for n in SITE)))
+    need("a value is known everywhere", lambda: s.door("a")("PUT", "values/price", "old").status == 200
+         and all(s.door(n)("GET", "values/price").body == b"old" for n in SITE))
+    need("the site knows how old its state is", lambda: all(s.door(n)("GET", "values/price", max_age_ms=5000).status == 200 for n in SITE))
     s.network.cut(between(MAJORITY, SITE))
     pool = concurrent.futures.ThreadPoolExecutor(2 * WAITING)
 
@@ -84,12 +85,12 @@ def cut_and_return(s: stage, caches: dict[str, listener], mark: str, seconds: fl
         return {(f"{when}-{i}", i % 2 == 0): pool.submit(append, s, SITE[i % 3], mark, f"{when}-{i}", i % 2 == 0) for i in range(WAITING)}
 
     waiting = appends("early")
-    need("the majority goes on", soon(lambda: s.door("a")("PUT", "values/price", "new").status == 200), s.told())
+    need("the majority goes on", lambda: s.door("a")("PUT", "values/price", "new").status == 200, seen=s.told())
     changed_at = time.monotonic()
     keys = {f"{mark}-{i}" for i in range(INVALIDATED)}
     for key in keys:
-        s.door("b")("DELETE", "caches/prices", key=key)
-    need("each side misses the other", soon(lambda: not still_seen(s)), still_seen(s))
+        s.door("b").must("DELETE", "caches/prices", key=key)
+    need("each side misses the other", lambda: not still_seen(s))
     time.sleep(max(0, changed_at + seconds - time.monotonic()))  # the fault's length: sessions end, and connections
     old_answers(s, changed_at)
     within_the_site(s, caches, mark)
@@ -97,8 +98,8 @@ def cut_and_return(s: stage, caches: dict[str, listener], mark: str, seconds: fl
     term, heard, before = s.term(MAJORITY), {n: len(caches[n].lines) for n in ALL}, s.network.counts()
     s.network.heal()
     with timed("from the heal until all are ready"):
-        need("the site comes back", soon(lambda: s.agreed_leader(ALL)), s.told(ALL))
-    need("all see each other", soon(lambda: s.is_whole(ALL)), s.told(ALL))
+        need("the site comes back", lambda: s.agreed_leader(ALL), seen=s.told(ALL))
+    need("all see each other", lambda: s.is_whole(ALL), seen=s.told(ALL))
     appends_return(s, mark, waiting)
     missed = {n: keys if n in SITE else {mark} for n in ALL}
     caches_return(caches, heard, missed)
@@ -115,7 +116,7 @@ def cut_off(s: stage) -> None:
     s.form()
     s.hand_to("a")
     s.start("f")
-    need("an observer joins", soon(lambda: s.is_whole(VOTERS + "f")), s.told(ALL))
+    need("an observer joins", lambda: s.is_whole(VOTERS + "f"), seen=s.told(ALL))
     caches = {n: listener(s.door(n)("GET", "caches/prices")) for n in ALL}
     s.check_thrice("nothing storms at the return: no election, few dials, few invalidations",
                    lambda i: cut_and_return(s, caches, f"cut{i}", 7 if s.options.short else (7, 20, 45)[i]))

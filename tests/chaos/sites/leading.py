@@ -2,8 +2,9 @@
 
 import time
 
-from nodes import check
-from stage import VOTERS, need, soon, stage, timed
+from harness import check_eventually
+from nodes import check, eventually, never
+from stage import VOTERS, need, stage, timed
 from wan import between, rule
 
 
@@ -11,27 +12,27 @@ def force_to_lead(s: stage, name: str) -> None:
     """The others are cut from each other, so that no other can win."""
     others = VOTERS.replace(name, "")
     s.network.cut(between(others, others))
-    need(f"{name} leads while the others are cut from each other", soon(lambda: s.is_led_by(name, name + others)), s.told())
+    need(f"{name} leads while the others are cut from each other", lambda: s.is_led_by(name, name + others), seen=s.told())
     s.network.heal()
 
 
 def keeps_its_leader(s: stage, what: str, seconds: float) -> None:
     term = s.term()
-    check(f"{what} for {seconds:.0f} s", not soon(lambda: s.term("c") != term, seconds), s.told())
+    check(f"{what} for {seconds:.0f} s", never(lambda: s.term("c") != term and str(s.told()), seconds))
 
 
 def comes_near(s: stage, candidates: str) -> None:
     with timed("from the heal to the move"):
-        need(f"within 2 minutes {' or '.join(candidates)} leads", soon(lambda: s.is_led_by(candidates), 120), s.told())
+        need(f"within 2 minutes {' or '.join(candidates)} leads", lambda: s.is_led_by(candidates), within=120, seen=s.told())
 
 
 def placement(s: stage) -> None:
     s.form()
     force_to_lead(s, "e")
     comes_near(s, "ab")
-    check("all say why", soon(lambda: all(s.status(n).get("leader_reason") for n in VOTERS), 20), s.told())
+    check_eventually("all say why", lambda: all(s.status(n).get("leader_reason") for n in VOTERS), within=20, seen=s.told())
     print(f"       {s.status(s.agreed_leader() or 'a').get('leader_reason')}")
-    check("all append", soon(s.all_append))
+    check_eventually("all append", s.all_append)
     if not s.options.short:
         keeps_its_leader(s, "it stays", 90)
     s.network.everywhere(rule(loss=0.08, jitter_ms=10))
@@ -39,14 +40,17 @@ def placement(s: stage) -> None:
     s.check_thrice(f"under 8 % loss and jitter all append, and nothing moves for {seconds} s", lambda _: unrest(s, seconds))
     check("packets were lost", s.network.counts()["lost"])
     s.network.heal()
-    check("afterwards all are well", soon(s.is_whole), s.told())
+    check_eventually("afterwards all are well", s.is_whole, seen=s.told())
 
 
 def unrest(s: stage, seconds: float) -> str | None:
     term, end = s.term(), time.monotonic() + seconds
     while time.monotonic() < end:
-        if silent := [n for n in VOTERS if not soon(lambda: s.appends(n), 20)]:
-            return f"{silent} can't append: {s.told()}"
+        for name in VOTERS:
+            try:
+                eventually(lambda: s.appends(name), within=20)
+            except AssertionError:
+                return f"{name} cannot append: {s.told()}"
         time.sleep(0.5)
     return None if s.term() == term else f"term {term} before, now {s.told()}"
 
@@ -55,7 +59,7 @@ def old_leader(s: stage) -> None:
     s.programs = {"e": s.options.old}
     s.form()
     force_to_lead(s, "e")
-    check("all append", soon(s.all_append))
+    check_eventually("all append", s.all_append)
     keeps_its_leader(s, "a released leader moves nothing", 60)
 
 
@@ -64,7 +68,7 @@ def old_voters(s: stage) -> None:
     s.form()
     force_to_lead(s, "e")
     comes_near(s, "c")
-    check("all append", soon(s.all_append))
+    check_eventually("all append", s.all_append)
     keeps_its_leader(s, "released voters are not chosen", 60)
     unread = {n: s.status(n)["counters"].get("frame.undecodable", 0) for n in VOTERS}
     check("each version reads what the other says", not any(unread.values()), unread)

@@ -1,24 +1,26 @@
 """Paths that fail without a word: in one direction, for old connections, for large packets."""
 
 import itertools
+import time
 
-from nodes import check
-from stage import VOTERS, need, soon, stage, timed
+from harness import check_eventually
+from nodes import check, eventually
+from stage import VOTERS, lazily, need, stage, timed
 from wan import rule
 
 SMALLEST_MTU = 1280  # of IPv6, whose heads leave 1232 bytes for a datagram
 
 
 def leader_and_others(s: stage) -> tuple[str, str]:
-    leader = soon(s.agreed_leader)
-    need("all have one leader", leader, s.told())
+    leader = eventually(s.agreed_leader, within=60)
+    check("all have one leader", leader)
     return str(leader), VOTERS.replace(str(leader), "")
 
 
 def recovers(s: stage, what: str) -> None:
     with timed("until all append"):
-        need(f"{what} all append", soon(s.all_append), s.told())
-    need("and see each other", soon(s.is_whole), s.told())
+        need(f"{what} all append", s.all_append, seen=s.told())
+    need("and see each other", s.is_whole, seen=s.told())
 
 
 def one_way(s: stage) -> None:
@@ -26,8 +28,8 @@ def one_way(s: stage) -> None:
         leader, others = leader_and_others(s)
         s.network.cut((n, leader) if is_heard else (leader, n) for n in others)
         with timed("until the others append"):
-            check(f"a leader that {what} is replaced", soon(lambda: s.is_led_by(others, others) and s.all_append(others)), s.told())
-        check("and does not believe that it leads", soon(lambda: s.status(leader)["leader"] != leader), s.told())
+            check_eventually(f"a leader that {what} is replaced", lambda: s.is_led_by(others, others) and s.all_append(others), seen=s.told())
+        check_eventually("and does not believe that it leads", lambda: s.status(leader)["leader"] != leader, seen=s.told())
         s.network.heal()
         recovers(s, "after the heal")
     if not s.options.short:
@@ -38,8 +40,9 @@ def deaf_follower(s: stage) -> None:
     s.hand_to("a")
     term = s.term()
     s.network.cut([("a", "d")])
-    check("a follower that does not hear its leader causes no election", not soon(lambda: s.term() != term, 15), s.told())
-    check("the others append", soon(lambda: s.all_append("abce")), s.told())
+    time.sleep(15)  # Terms only rise, so the last one reveals any election during the fault.
+    check("a follower that does not hear its leader causes no election", s.term() == term, s.told())
+    check_eventually("the others append", lambda: s.all_append("abce"), seen=s.told())
     s.network.heal()
     recovers(s, "after the heal")
 
@@ -59,15 +62,15 @@ def lost_connections(s: stage) -> None:
 def fill_datagrams(s: stage, mark: str) -> None:
     """Statements with long tags, of all nodes at once."""
     for name in VOTERS:
-        s.door(name)("PATCH", "node", {"tags": {"filling": mark * 400}})
-    check("all hear of each other's long tags", soon(lambda: all(m["tags"].get("filling") == mark * 400 for n in VOTERS for m in s.members(n).values())))
+        s.door(name).must("PATCH", "node", {"tags": {"filling": mark * 400}})
+    check_eventually("all hear of each other's long tags", lambda: all(m["tags"].get("filling") == mark * 400 for n in VOTERS for m in s.members(n).values()))
 
 
 def long_values(s: stage) -> None:
     value = bytes(range(256)) * 400
     for here, there in ("ae", "ea"):
-        put = soon(lambda: s.door(here)("PUT", f"values/long-{here}", value).status == 200)
-        check(f"100 KiB go from {here} to {there}", put and soon(lambda: s.door(there)("GET", f"values/long-{here}").body == value), s.told())
+        if check_eventually(f"{here} stores 100 KiB", lambda: s.door(here)("PUT", f"values/long-{here}", value).status == 200, seen=s.told()):
+            check_eventually(f"100 KiB go from {here} to {there}", lambda: s.door(there)("GET", f"values/long-{here}").body == value, seen=s.told())
 
 
 def small_packets(s: stage) -> None:
@@ -90,7 +93,7 @@ def black_hole(s: stage) -> None:
         fill_datagrams(s, next(marks))
         return s.network.counts()["largest_datagram"] > 1000
 
-    check("datagrams are filled", soon(was_full, 30), s.network.counts())
+    check_eventually("datagrams are filled", was_full, within=30, seen=lazily(s.network.counts))
     long_values(s)
     counts = s.network.counts()
     check(f"the largest has {counts['largest_datagram']} bytes, and all fit", counts["largest_datagram"] <= 1232 and not counts["datagrams_too_big"], counts)

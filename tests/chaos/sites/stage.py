@@ -9,16 +9,16 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 import api
 import checks
 import network
 import rack
+from harness import check_eventually
 from nodes import COTERIE, check
 from wan import wan
 
-T = TypeVar("T")
 VOTERS = "abcde"
 SPREAD: dict[str, float] = {"ab": 0, "c": 10, "d": 20, "e": 40}
 
@@ -27,17 +27,9 @@ class no_use_going_on(Exception):
     """A check has failed that the rest of the scenario builds on."""
 
 
-def need(what: str, good: object, seen: object = "") -> None:
-    if not check(what, good, seen):
+def need(what: str, read: Callable[[], object], **options: Any) -> None:
+    if not check_eventually(what, read, **options):
         raise no_use_going_on
-
-
-def soon(condition: Callable[[], T], seconds: float = 60) -> T:
-    """As nodes.eventually, for conditions that ask several nodes: it asks less often."""
-    end = time.monotonic() + seconds
-    while not (value := condition()) and time.monotonic() < end:
-        time.sleep(0.25)
-    return value
 
 
 @contextlib.contextmanager
@@ -99,7 +91,7 @@ class stage(rack.loaded):
     def form(self) -> None:
         for name in VOTERS:
             self.start(name)
-        need("five voters form a cluster", soon(lambda: self.agreed_leader() and not self.incomplete()), self.told())
+        need("five voters form a cluster", lambda: self.agreed_leader() and not self.incomplete(), seen=self.told())
 
     # asking
 
@@ -173,7 +165,7 @@ class stage(rack.loaded):
         """By an operator's order, which holds against the leader's own choice."""
         def handed() -> bool:
             return self.run(name, "cluster", "transfer", name, "--timeout", "10s")[0] == 0 and self.is_led_by(name)
-        need(f"{name} leads by order", soon(handed), self.told())
+        need(f"{name} leads by order", handed, seen=self.told())
 
     @contextlib.contextmanager
     def away(self, name: str) -> Iterator[None]:
@@ -190,7 +182,7 @@ class stage(rack.loaded):
 
         self.load()
         began = time.monotonic_ns()
-        need("the clients are at work", soon(have_invalidated))
+        need("the clients are at work", have_invalidated)
         quiet = [[began, time.monotonic_ns()]]
         yield
         self.network.heal()

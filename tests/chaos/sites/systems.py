@@ -12,7 +12,8 @@ from typing import Any
 
 import api
 import network
-from stage import VOTERS, soon, stage
+from nodes import eventually
+from stage import VOTERS, stage
 from wan import wan
 
 VALUE = b"x" * 200
@@ -92,7 +93,7 @@ class coterie:
         for name in VOTERS:
             s.start(name)
         self.settle()
-        s.door("a")("PUT", "values/k", VALUE)
+        s.door("a").must("PUT", "values/k", VALUE)
 
     def client(self, name: str) -> coterie_client:
         return coterie_client(self.stage.folder / name / "api.sock")
@@ -103,12 +104,10 @@ class coterie:
     def settle(self) -> None:
         cost = {n: sum(self.stage.network.commit_ms(caller, n, VOTERS) for caller in VOTERS) for n in VOTERS}
         best = "".join(n for n in VOTERS if cost[n] == min(cost.values()))
-        if not soon(lambda: self.stage.is_led_by(best), 180):
-            raise OSError(f"none of {best} comes to lead: {self.stage.told()}")
+        eventually(lambda: self.stage.is_led_by(best), within=180)
 
     def lead_from(self, name: str) -> None:
-        if not soon(lambda: self.stage.run(name, "cluster", "transfer", name)[0] == 0 and self.stage.is_led_by(name) and self.stage.is_whole()):
-            raise OSError(f"{name} does not come to lead: {self.stage.told()}")
+        eventually(lambda: self.stage.run(name, "cluster", "transfer", name)[0] == 0 and self.stage.is_led_by(name) and self.stage.is_whole())
 
 
 class etcd:
@@ -152,8 +151,7 @@ class etcd:
                     self.post(leader, "maintenance/transfer-leadership", targetID=self.post(name, "maintenance/status")["header"]["member_id"])
             return leader == name
 
-        if not soon(leads):
-            raise OSError(f"{name} does not come to lead etcd: see {self.folder}")
+        eventually(leads)
 
     def end(self) -> None:
         for node in self.nodes.values():
