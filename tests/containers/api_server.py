@@ -15,12 +15,11 @@ import pathlib
 import re
 import shutil
 import sys
-import tempfile
 
 import manual
 from control_plane import PROGRAMS, TIMEOUT, control_plane
 from installed import must
-from nodes import COTERIE, check, cluster, eventually, finish, results, same
+from nodes import COTERIE, check, cluster, eventually, finish, same, workspace
 
 NODES = ["coterie-0", "coterie-1", "coterie-2"]
 PRELUDE = """
@@ -54,7 +53,7 @@ def deploy(kube):
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
         script = pool.submit(run_manual, kube, "key generate", "subjectAltName", "generic coterie-key", "token add", "queue add")
-        eventually(start_pods, TIMEOUT)
+        eventually(start_pods, within=TIMEOUT)
         script.result()
     same("the restricted standard admits three nodes and two workers", sorted(re.sub("worker-.*", "worker", name) for name in started),
          [*NODES, "mail-worker", "mail-worker"])
@@ -95,7 +94,7 @@ def check_endpoints(kube, what, service, pods, ports):
     def endpoints():
         slices = kube.objects("endpointslices", f"--selector=kubernetes.io/service-name={service}").values()
         return {(e["targetRef"]["name"], p["port"]) for s in slices for e in s["endpoints"] or [] if e["conditions"]["ready"] for p in s["ports"]}
-    check(what, eventually(lambda: endpoints() == {(pod, port) for pod in pods for port in ports}, TIMEOUT), endpoints())
+    check(what, eventually(lambda: endpoints() == {(pod, port) for pod in pods for port in ports}))
 
 
 def check_disruptions(kube):
@@ -104,7 +103,7 @@ def check_disruptions(kube):
     check_endpoints(kube, "it omits a node that is not ready", "coterie-api", NODES[1:], [7420])
     check_endpoints(kube, "the headless Service keeps that node", "coterie", NODES, [7400, 8400])
     set_status(kube, NODES[0], True)
-    check("the budget allows one eviction", eventually(lambda: post(kube, NODES[2], "policy/v1", "Eviction").returncode == 0, TIMEOUT))
+    check("the budget allows one eviction", eventually(lambda: post(kube, NODES[2], "policy/v1", "Eviction").returncode == 0))
     second = post(kube, NODES[1], "policy/v1", "Eviction")
     check("it refuses a second one", second.returncode != 0 and "disruption budget" in second.stderr, second)
     check_endpoints(kube, "the client Service omits a terminating node", "coterie-api", NODES[:2], [7420])
@@ -129,13 +128,13 @@ def program_path(folder):
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="coterie-kubernetes-") as name:
+    with workspace("coterie-kubernetes-") as name:
         folder = pathlib.Path(name)
         kube, node = control_plane(folder, program_path(folder / "programs")), cluster(folder, "a")
         try:
             node.start("a", "--bootstrap", "single", "--no-busy-wait")
             kube.start()
-            check("the local node is ready", node.all_ready("a", seconds=120))
+            check("the local node is ready", node.all_ready("a"))
             print(kube.kubectl("version"), end="")
             kube.kubectl("label", "namespace", manual.NAMESPACE, *(f"pod-security.kubernetes.io/{mode}=restricted" for mode in ("enforce", "warn")))
             deploy(kube)
@@ -146,9 +145,6 @@ def main():
         finally:
             kube.stop()
             node.end()
-            if results["failed"] or sys.exc_info()[0]:
-                for log in sorted(folder.glob("*.log")):
-                    print(f"-- {log.name}", *log.read_text().splitlines()[-15:], sep="\n", file=sys.stderr)
     finish()
 
 

@@ -31,7 +31,7 @@ class control_plane:
                    "--tls-cert-file=server.pem", "--tls-private-key-file=server.key", "--token-auth-file=tokens.csv", "--authorization-mode=RBAC",
                    f"--service-account-issuer=https://127.0.0.1:{port}", "--service-account-key-file=server.pem",
                    "--service-account-signing-key-file=server.key")
-        eventually(lambda: any(p.poll() is not None for p in self.processes) or self.attempt("get", "--raw=/readyz").returncode == 0, TIMEOUT)
+        eventually(lambda: any(p.poll() is not None for p in self.processes) or self.attempt("get", "--raw=/readyz").returncode == 0)
         self.kubectl("create", "namespace", NAMESPACE)
         self.spawn("kube-controller-manager", "--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false", f"--controllers={CONTROLLERS}")
 

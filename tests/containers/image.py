@@ -118,7 +118,7 @@ class container:
                                             stdin=subprocess.DEVNULL, stdout=out, stderr=out)
 
     def pid(self):
-        eventually(lambda: self.process.poll() is not None or (self.pid_file.exists() and self.pid_file.read_text()), 180)
+        eventually(lambda: self.process.poll() is not None or (self.pid_file.exists() and self.pid_file.read_text()))
         return int(self.pid_file.read_text())
 
     def run(self, *words):

@@ -12,9 +12,8 @@ import pathlib
 import re
 import subprocess
 import sys
-import tempfile
 
-from nodes import COTERIE, cluster, eventually
+from nodes import COTERIE, cluster, eventually, workspace
 
 
 def call(c, *words, data=None):
@@ -61,14 +60,13 @@ def mebibytes(c, field):
 
 
 def measure(fill, folder):
-    c, key = cluster(folder), f"{folder}/key"
+    c, key = cluster(folder, timers={}), f"{folder}/key"
     subprocess.run([COTERIE, "key", "generate", key], capture_output=True, check=True)
 
     def start(*names):
         for name in names:
             c.start(name, "--key", key)
-        if not eventually(lambda: all(c.run(name, "status", "--ready")[0] == 0 for name in names), 600):
-            sys.exit(f"not ready: {names}")
+        eventually(lambda: all(c.run(name, "status", "--ready")[0] == 0 for name in names), within=600)
     try:
         start("a", "b", "c")
         fill(c)
@@ -83,7 +81,7 @@ def main():
     print("| It holds | Then | At most |\n|---|---|---|")
     for row, fill in ROWS.items():
         if all(word in row for word in sys.argv[1:]):
-            with tempfile.TemporaryDirectory(prefix="coterie-memory-") as folder:
+            with workspace("coterie-memory-") as folder:
                 print("| {} | {} MiB | {} MiB |".format(row, *measure(fill, folder)), flush=True)
 
 

@@ -20,18 +20,11 @@ import application
 import manual
 from image import container, node_image, worker_image
 from installed import must
-from nodes import COTERIE, check, eventually, finish, results
+from nodes import COTERIE, TIMEOUT, check, eventually, finish, workspace
 from stand_in import deployment, namespace, stateful_set
 
 NAMESPACES = ["setpriv", "--pdeathsig=KILL", "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
-PATIENCE = 180
 RESCHEDULING = 2  # seconds until the pod of a dead machine runs on another one
-
-
-def need(what, good, seen=""):
-    """A check without which the rest makes no sense."""
-    if not check(what, good, seen):
-        finish()
 
 
 # ---- one container --------------------------------------------------------------------------------------------------
@@ -44,9 +37,10 @@ def alone(made, folder):
     must("cp", "-a", made.root / "var/lib/coterie", data)  # as Docker fills a new volume
 
     def start(name):
-        c = container(made, folder / name, log, name, {"/var/lib/coterie": (data, "rw")})
-        eventually(lambda: c.process.poll() is not None or c.run("coterie", "status", "--ready")[0] == 0, PATIENCE)
-        need(f"the {name} container is a node, and commands in it find it", c.run("coterie", "status", "--ready")[0] == 0, log.read_text())
+        c = container(made, folder / name, log, name, {"/var/lib/coterie": (data, "rw")}, env=["COTERIE_NODE_SESSION_TTL=60s"])
+        eventually(lambda: c.process.poll() is not None or c.run("coterie", "status", "--ready")[0] == 0)
+        if not check(f"the {name} container is a node, and commands in it find it", c.process.poll() is None, log.read_text()):
+            finish()
         return c
     c = start("first")
     status = dict(line.split(":\t", 1) for line in pathlib.Path(f"/proc/{c.pid()}/status").read_text().splitlines())
@@ -59,7 +53,7 @@ def alone(made, folder):
     c = start("second")
     done = c.run("coterie", "--timeout", "60s", "job", "list")
     check("with the volume of the one that was killed it has the job", "Europe/Berlin" in done[1], done)
-    check("SIGTERM ends it in order", c.stop(PATIENCE) == 0, log.read_text())
+    check("SIGTERM ends it in order", c.stop(TIMEOUT) == 0, log.read_text())
 
 
 # ---- a StatefulSet --------------------------------------------------------------------------------------------------
@@ -67,12 +61,12 @@ def alone(made, folder):
 def ask(pods, name, *words):
     """As a program in the pod does, by the socket in the volume. Its output, or None."""
     done = subprocess.run([COTERIE, "--node", pods.claims(name) / "data/node", "--timeout", "60s", *words],
-                          stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE, check=False)
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=TIMEOUT, check=False)
     return done.stdout if done.returncode == 0 else None
 
 
 def ask_json(pods, name, *words):
-    return json.loads(eventually(lambda: ask(pods, name, *words, "--json"), PATIENCE))
+    return json.loads(eventually(lambda: ask(pods, name, *words, "--json")))
 
 
 def voters(pods, asked):
@@ -103,7 +97,7 @@ class load(threading.Thread):
 
     def goes_on(self):
         appended, fences = len(self.appended), len(self.fences)
-        return eventually(lambda: len(self.appended) > appended + 1 and len(self.fences) > fences + 1, PATIENCE)
+        return eventually(lambda: len(self.appended) > appended + 1 and len(self.fences) > fences + 1)
 
     def settle(self):
         check("the work goes on", self.goes_on())
@@ -116,26 +110,26 @@ class load(threading.Thread):
             return [e["message"] for e in ask_json(self.pods, name, "journal", "peek", "orders", "--max", "10000") if e["message"] in acknowledged]
         for name in self.pods.members:
             check(f"{name} has each of {len(self.appended)} acknowledged appends once, in order ({self.failed} more failed)",
-                  eventually(lambda: kept(name) == self.appended, PATIENCE), kept(name))
+                  eventually(lambda: kept(name) == self.appended))
 
 
 def found(pods):
-    need("the pods become ready, though their names resolve late", eventually(pods.reconcile, PATIENCE))
+    check("the pods become ready, though their names resolve late", eventually(pods.reconcile))
     check("no container had to start again", all(p.starts == 1 for p in pods.pods.values()))
-    need("all vote", eventually(lambda: len(voters(pods, pods.members[0])) == len(pods.members), PATIENCE))
+    check("all vote", eventually(lambda: len(voters(pods, pods.members[0])) == len(pods.members)))
 
 
 def kill_the_leader(pods):
-    leader = pods.pods[eventually(lambda: ask_json(pods, pods.members[0], "status")["leader"], PATIENCE)]
+    leader = pods.pods[eventually(lambda: ask_json(pods, pods.members[0], "status")["leader"])]
     starts = leader.starts
     leader.container.kill()
-    need("the leader's container is killed, starts again, and is ready", eventually(lambda: leader.starts > starts and pods.reconcile(), PATIENCE))
+    check("the leader's container is killed, starts again, and is ready", eventually(lambda: leader.starts > starts and pods.reconcile()))
 
 
 def lose_a_volume(pods, name):
     pods.lose(name, volumes=True)
     check(f"{name} is lost with its volume: the budget lets no other pod go", not pods.may_evict())
-    need("with an empty volume at a new address it becomes ready", eventually(pods.reconcile, PATIENCE))
+    check("with an empty volume at a new address it becomes ready", eventually(pods.reconcile))
 
 
 def replace(pods, name):
@@ -146,14 +140,14 @@ def replace(pods, name):
         check(f"{name} gets SIGTERM when the others run, and all vote", hook[0] == 0 and there == sorted(votes) == pods.members, (hook, there, votes))
     status = pods.delete(name, before_signal)
     check("it ends in order", status == 0, status)
-    need("at a new address it becomes ready", eventually(pods.reconcile, PATIENCE))
+    check("at a new address it becomes ready", eventually(pods.reconcile))
 
 
 def update(pods):
     """From the last pod to the first, each as soon as the one before is ready. A machine dies just as it begins, so that only preStop
     keeps the majority."""
     pods.lose(pods.members[0])
-    need("two of three go on", eventually(lambda: ask(pods, pods.members[-1], "kv", "put", "k", "v"), PATIENCE))
+    check("two of three go on", eventually(lambda: ask(pods, pods.members[-1], "kv", "put", "k", "v")))
     threading.Timer(RESCHEDULING, pods.reconcile).start()
     for name in reversed(pods.members):
         replace(pods, name)
@@ -167,15 +161,15 @@ def as_pods(made, folder):
     workers = deployment(yaml.safe_load(manual.WORKER.read_text()), worker_image(folder / "worker-image"), shared)
     try:
         found(pods)
-        need("the example worker processes an entry", application.start(pods, workers))
+        check("the example worker processes an entry", application.start(pods, workers))
         application.check_access(pods, workers)
         application.check_renewal(pods)
         first, *others = pods.members
         before = voters(pods, first)
         work = load(pods)
-        need("work begins", work.goes_on())
+        check("work begins", work.goes_on())
         kill_the_leader(pods)
-        need("it goes on", work.goes_on())
+        check("it goes on", work.goes_on())
         lose_a_volume(pods, first)
         update(pods)
         work.settle()
@@ -185,9 +179,6 @@ def as_pods(made, folder):
     finally:
         workers.end()
         pods.end()
-        if results["failed"] or sys.exc_info()[0]:
-            for log in sorted(folder.glob("*.log")):
-                print(f"-- {log.name}", *log.read_text().splitlines()[-40:], sep="\n", file=sys.stderr)
 
 
 def obstacle():
@@ -207,7 +198,7 @@ def main():
             print(reason)
             sys.exit(77)
         # Every process, mount and link ends with these namespaces, however the test ends.
-        with tempfile.TemporaryDirectory(prefix="coterie-pods-") as folder:
+        with workspace("coterie-pods-") as folder:
             sys.exit(subprocess.run([*NAMESPACES, sys.executable, __file__, folder], check=False).returncode)
     os.umask(0o022)
     folder = pathlib.Path(sys.argv[1])

@@ -21,7 +21,6 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -34,25 +33,19 @@ sys.path[1:1] = [str(ROOT / "tests"), str(ROOT / "tests/integration"), str(ROOT 
 
 import network  # noqa: E402
 from clients.typescript import SOURCE, run, skip as skip_all  # noqa: E402
-from nodes import COTERIE, alive, check, eventually, finish, results, same, skip  # noqa: E402
+from nodes import COTERIE, TIMEOUT, alive, check, eventually, finish, results, same, skip, workspace  # noqa: E402
 from released import COMMITS, released  # noqa: E402
 from typescript import copy_with_dependencies, node_version, require  # noqa: E402
 
 APPS = ROOT / "tests/frameworks/deploys_apps"
 OLD_COMMIT = COMMITS["0.5.0"]
 WORKERS = 2
-TIMEOUT = 90
 
 T = TypeVar("T")
 
 
 class Failure(Exception):
     """The remaining steps cannot run."""
-
-
-def wait_for(goal: str, condition: Callable[[], object]) -> None:
-    if not eventually(condition, TIMEOUT):
-        raise Failure(f"timed out while waiting until {goal}")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -115,7 +108,8 @@ class Machine(abc.ABC):
         self.inside = ["ip", "netns", "exec", network.space(self.name)]
         self.env = {"PATH": os.environ["PATH"], "HOME": str(folder), "XDG_RUNTIME_DIR": str(folder)}
         self.env |= {name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}
-        self.settings = {"name": self.name, "data": str(self.data), "bind": addresses[self.name], "seeds": list(addresses.values())}
+        self.settings = {"name": self.name, "data": str(self.data), "bind": addresses[self.name], "seeds": list(addresses.values()),
+                         "session_ttl": "60s", "call_timeout": "60s", "linger": "60s"}
         folder.mkdir(mode=0o700)
 
     @abc.abstractmethod
@@ -134,7 +128,7 @@ class Machine(abc.ABC):
         return done.stdout
 
     def cli(self, *words: object) -> Any:
-        return json.loads(self.run(os.path.abspath(COTERIE), "--node", self.data / "control.sock", "--json", *words))
+        return json.loads(self.run(os.path.abspath(COTERIE), "--node", self.data / "control.sock", "--timeout", "60s", "--json", *words))
 
     def unpack(self, release: Release) -> None:
         directory = shutil.copytree(APPS, self.folder / release.name)
@@ -155,7 +149,7 @@ class Machine(abc.ABC):
         old = self.current.resolve()
         self.unpack(release)
         self.reload(release)
-        wait_for(f"the old workers on {self.name} have exited", lambda: not any(map(alive, self.workers(old.name))))
+        eventually(lambda: not any(map(alive, self.workers(old.name))))
         shutil.rmtree(old)
 
     def workers(self, release: str, since: float = 0) -> set[int]:
@@ -203,9 +197,9 @@ class Gunicorn(Machine):
         # USR2 executes the script again, which does not work with `python -m gunicorn`.
         (self.folder / "serve").write_text("from gunicorn.app.wsgiapp import run\nrun()\n")
         self.env["PWD"] = str(self.current)  # As after `cd`, so that gunicorn follows the link at each reload.
-        self.run(self.python, self.folder / "serve", "--daemon", "--pid", self.folder / "pid", "--workers", WORKERS, "--timeout", TIMEOUT,
+        self.run(self.python, self.folder / "serve", "--daemon", "--pid", self.folder / "pid", "--workers", WORKERS, "--timeout", int(TIMEOUT),
                  "--bind", f"unix:{self.socket}", "--error-logfile", self.log, "--capture-output", "app", cwd=self.current)
-        wait_for("gunicorn listens", self.socket.exists)
+        eventually(self.socket.exists)
 
     def master(self) -> int | None:
         with contextlib.suppress(FileNotFoundError, ValueError):
@@ -225,10 +219,10 @@ class Gunicorn(Machine):
 
         self.link(release)
         os.kill(old, signal.SIGHUP if release.by_hup else signal.SIGUSR2)
-        wait_for(f"the new workers on {self.name} answer", has_booted)
+        eventually(has_booted)
         if not release.by_hup:
             os.kill(old, signal.SIGTERM)
-            wait_for("the new master has taken over", lambda: self.master() not in (old, None))
+            eventually(lambda: self.master() not in (old, None))
 
 
 class Pm2(Machine):
@@ -304,12 +298,11 @@ class Site:
 
     def wait_for_replies(self) -> None:
         now, release = time.monotonic(), self.machines[0].current.resolve().name
-        wait_for(f"all workers of {release} answer", lambda: all(len(machine.workers(release, now)) == WORKERS for machine in self.machines))
+        eventually(lambda: all(len(machine.workers(release, now)) == WORKERS for machine in self.machines))
 
     def wait_for_nodes(self, release: Release) -> None:
         wanted = [(release.version.number, release.name, True)] * len(self.machines)
-        if not eventually(lambda: self.on_all(Machine.node_state) == wanted, TIMEOUT):
-            raise Failure(f"the nodes have {self.on_all(Machine.node_state)} instead of {wanted[0]}")
+        eventually(lambda: self.on_all(Machine.node_state) == wanted)
 
     def warnings(self) -> list[str]:
         """Omits other warnings, because a loaded machine can cause them."""
@@ -322,7 +315,7 @@ class Site:
             machine.link(release)
         self.on_all(lambda machine: machine.start())
         self.wait_for_nodes(release)
-        wait_for("all nodes vote", lambda: all(machine.cli("status")["may_fail"] == 1 for machine in self.machines))
+        eventually(lambda: all(machine.cli("status")["may_fail"] == 1 for machine in self.machines))
 
     def deploy(self, title: str, release: Release) -> None:
         earlier = [len(machine.node_runs()) - 1 for machine in self.machines]
@@ -338,12 +331,12 @@ class Site:
         outages = sorted((old.stopped, new.ready) for own in runs for old, new in itertools.pairwise(own))
         check(f"{title}: each voter is ready again before the next one stops",
               all(end and end < begin for (_, end), (begin, _) in itertools.pairwise(outages)), outages)
-        check(f"{title}: status reports no outdated node and no missing key", eventually(lambda: not self.warnings(), 30), self.warnings())
+        check(f"{title}: status reports no outdated node and no missing key", eventually(lambda: not self.warnings()))
 
     def install_key(self, title: str) -> None:
         first, new = self.machines[0], self.folder / "new.key"
         first.run(os.path.abspath(COTERIE), "key", "generate", new)
-        first.run(os.path.abspath(COTERIE), "--node", first.data / "control.sock", "key", "install", new)
+        first.run(os.path.abspath(COTERIE), "--node", first.data / "control.sock", "--timeout", "60s", "key", "install", new)
         key = new.read_text().splitlines()[-1]
         same(f"{title}: the key file of each current release gets the key",
              [key in (machine.current / "cluster.key").read_text() for machine in self.machines], [True] * 3)
@@ -365,23 +358,15 @@ class Site:
             errors = self.on_all(attempt)
             check(f"{title}: start fails, and names the key file", all("cluster.key" in error for error in errors), errors)
             count = len(self.replies)
-            wait_for("the nodes have had time to react", lambda: len(self.replies) > count + 200)
+            eventually(lambda: len(self.replies) > count + 200)  # The nodes get time to react.
             self.wait_for_replies()
-            check(f"{title}: status reports no outdated node and no missing key", eventually(lambda: not self.warnings(), 30), self.warnings())
+            check(f"{title}: status reports no outdated node and no missing key", eventually(lambda: not self.warnings()))
         same(f"{title}: the old workers keep running", [len(machine.workers(running.name)) for machine in self.machines], [WORKERS] * 3)
         same(f"{title}: the nodes keep running", self.on_all(Machine.node_runs), runs)
 
-    def print_logs(self) -> None:
-        print("The first failed requests of the last step:", *self.errors[:5], sep="\n", file=sys.stderr)
-        for machine in self.machines:
-            lines = [f"{line['time']} {line['level']} {line['message']}" for line in machine.node_log()]
-            print(f"The end of the node's log on {machine.name}:", *lines[-60:], sep="\n", file=sys.stderr)
-            if machine.log.exists():
-                print(f"The end of the application's log on {machine.name}:", machine.log.read_text()[-4000:], sep="\n", file=sys.stderr)
-
 
 def test(folder: pathlib.Path, kind: type[Machine], versions: list[Version]) -> None:
-    tool, today, failed = folder.name, versions[-1], results["failed"]
+    tool, today = folder.name, versions[-1]
     folder.mkdir()
     with network.ended_in_any_case(lambda: Site(folder, kind), folder) as site:
         try:
@@ -393,10 +378,8 @@ def test(folder: pathlib.Path, kind: type[Machine], versions: list[Version]) -> 
                 site.deploy(f"{tool}, new settings by HUP", running := Release("hup", today, by_hup=True))
             site.install_key(f"{tool}, key install")
             site.deploy_broken(f"{tool}, a broken release", running)
-        except (Failure, subprocess.TimeoutExpired) as failure:
-            check(f"{tool}: all steps complete", False, failure)
-        if results["failed"] > failed:
-            site.print_logs()
+        except (AssertionError, Failure, subprocess.TimeoutExpired) as failure:
+            check(f"{tool}: all steps complete", False, f"{failure}; the first failed requests: {site.errors[:5]}")
 
 
 def find_versions(top: pathlib.Path) -> list[Version]:
@@ -439,7 +422,7 @@ def main() -> None:
         skip_all(why)
     tests = {"gunicorn": test_gunicorn, "pm2": test_pm2}
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    with tempfile.TemporaryDirectory(prefix="coterie-deploys-") as name:
+    with workspace("coterie-deploys-") as name:
         top = pathlib.Path(name).resolve()
         versions = find_versions(top)
         for tool in sys.argv[1:] or tests:

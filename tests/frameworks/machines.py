@@ -17,7 +17,7 @@ import sys
 import tempfile
 from collections.abc import Iterator
 
-from nodes import eventually
+from nodes import eventually, workspace
 
 TIMEOUT = 360
 SUBNET = "10.0.0."
@@ -83,8 +83,7 @@ def bootstrap(image: pathlib.Path, packages: list[str]) -> None:
 
 
 def wait_until_empty(group: pathlib.Path) -> None:
-    if not eventually(lambda: "populated 0" in (group / "cgroup.events").read_text(), TIMEOUT):
-        raise Failure(f"processes remain in {group}")
+    eventually((group / "cgroup.events").read_text, lambda events: "populated 0" in events)
 
 
 @contextlib.contextmanager
@@ -106,7 +105,7 @@ def isolate(packages: list[str]) -> "Rack":
     if places := os.environ.get("COTERIE_MACHINES"):
         return Rack(*map(pathlib.Path, places.split(":")))
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    with tempfile.TemporaryDirectory(prefix="coterie-machines-") as folder, control_group() as group:
+    with workspace("coterie-machines-") as folder, control_group() as group:
         image = pathlib.Path(os.environ.get("DEBIAN_ROOT") or f"{folder}/image").resolve()
         if not image.exists():
             bootstrap(image, packages)
@@ -160,7 +159,8 @@ class Machine:
             ["sh", "-ec", 'echo $$ >"$0/cgroup.procs"; exec "$@"', self.group, "nsenter", f"--net=/run/netns/{self.name}",
              "unshare", "--mount", "--pid", "--uts", "--ipc", "--cgroup", "--fork", "--kill-child",
              "sh", "-ec", BOOT, "boot", self.root, self.name, *CONFINED, "container=other", "/lib/systemd/systemd"])
-        if not eventually(self.has_systemd, TIMEOUT) or self.process.poll() is not None:
+        eventually(self.has_systemd)
+        if self.process.poll() is not None:
             raise Failure(f"{self.name} does not boot")
         self.run("sudo systemctl is-system-running --wait || true")
 

@@ -64,12 +64,6 @@ class Page:
 GUIDE, RUNBOOK = Page("deploy-an-application.md"), Page("managed-node-runbook.md")
 
 
-def wait_for(goal: str, condition: Callable[[], T]) -> T:
-    if not (value := eventually(condition, TIMEOUT)):
-        raise Failure(f"timed out while waiting until {goal}")
-    return value
-
-
 class Shop(machines.Machine):
     def install(self, program: str, key: str) -> None:
         self.run("sudo useradd --system shop\nsudo python3 -m venv --system-site-packages --without-pip /srv/shop/venv")
@@ -160,7 +154,7 @@ def on_all(shops: list[Shop], action: Callable[[Shop], T]) -> list[T]:
 
 def wait_until_healthy(shops: list[Shop]) -> None:
     for shop in shops:
-        wait_for(f"{shop.name} serves requests", shop.serves)
+        eventually(shop.serves, within=TIMEOUT)
     if len(shops) == 3:
         shops[0].run(f"sudo -u shop coterie --node {DATA} status --replaceable --wait 5m")
 
@@ -189,7 +183,7 @@ def under_load(title: str, shops: list[Shop], watched: list[Shop]) -> Iterator[N
 
     def wait_for_requests() -> None:
         count = len(acknowledged) + 5 * len(shops)
-        wait_for("requests succeed", lambda: len(acknowledged) >= count)
+        eventually(lambda: len(acknowledged) >= count, within=TIMEOUT)
 
     threads = [threading.Thread(target=job, args=[shop], daemon=True) for job, group in ((send, shops * 2), (watch, watched)) for shop in group]
     for thread in threads:
@@ -206,7 +200,7 @@ def under_load(title: str, shops: list[Shop], watched: list[Shop]) -> Iterator[N
     if watched:
         check(f"{title}: the quorum is never lost", not outages, f"{len(outages)} checks failed: {sorted(set(outages))[:3]}")
     same(f"{title}: no write is lost", acknowledged - shops[0].keys(f"web/{prefix}"), set())
-    check(f"{title}: every task runs", eventually(lambda: acknowledged <= shops[0].keys(f"task/{prefix}"), TIMEOUT))
+    check(f"{title}: every task runs", eventually(lambda: acknowledged <= shops[0].keys(f"task/{prefix}"), within=TIMEOUT))
 
 
 def check_isolation(shop: Shop) -> None:
@@ -225,13 +219,13 @@ def roll(title: str, shops: list[Shop], change: Callable[[Shop], None], is_updat
     with under_load(title, shops, []):
         on_all(shops, change)
         on_all(shops, Shop.deploy)
-        wait_for(f"all nodes have {title}", lambda: all(map(is_updated, shops)))
+        eventually(lambda: all(map(is_updated, shops)), within=TIMEOUT)
         wait_until_healthy(shops)
     same(f"{title}: each node restarts once", [len(shop.times_of("node")) - count for shop, count in zip(shops, before)], [1] * len(shops))
     outages = sorted((shop.times_of("stopped")[-1], shop.times_of("node")[-1]) for shop in shops)
     check(f"{title}: they restart one at a time", all(end < begin for (_, end), (begin, _) in itertools.pairwise(outages)), outages)
     [status] = GUIDE.commands("Check that all nodes are updated")
-    check(f"{title}: no node is outdated", eventually(lambda: "outdated" not in shops[0].run(status), TIMEOUT))
+    check(f"{title}: no node is outdated", eventually(lambda: "outdated" not in shops[0].run(status), within=TIMEOUT))
 
 
 def upgrade(shops: list[Shop]) -> None:
@@ -257,8 +251,8 @@ def deploy_code(shops: list[Shop]) -> None:
             on_all(running, lambda shop: shop.switch_to(release, "time.sleep(8)"))
             on_all(running, Shop.deploy)
             for shop in running:
-                wait_for(f"{shop.name} serves the {release} release", lambda: shop.serves(release))
-            wait_for("a new worker runs a task", lambda: running[0].serves() and release in json.dumps(running[0].ask("kv", "get", "task/probe")))
+                eventually(lambda: shop.serves(release), within=TIMEOUT)
+            eventually(lambda: running[0].serves() and release in json.dumps(running[0].ask("kv", "get", "task/probe")), within=TIMEOUT)
     with under_load("broken code", running, running):
         running[0].switch_to("broken", "raise ImportError")
         try:
@@ -299,7 +293,7 @@ def lose_disk(shops: list[Shop]) -> None:
     with under_load("a lost disk", others, []):
         shop.run("sudo mv /var/lib/shop /var/lib/lost\nsudo rm -r /var/lib/lost")
         shop.run(stop)
-        same("the node that has lost its disk is gone", eventually(lambda: not shop.run("ps -o args= -u shop || true"), 30), True)
+        check("the node that has lost its disk is gone", eventually(lambda: not shop.run("ps -o args= -u shop || true")))
         shop.run(start)
         wait_until_healthy(shops)
     check("the new node has the data", "saved" in shop.keys("web/"))
@@ -323,7 +317,7 @@ def voter_and_standby(pair: list[Shop]) -> list[Shop]:
         roles = {shop.ask("status").get("role"): shop for shop in pair}
         return [roles["voter"], roles["standby"]] if set(roles) == {"voter", "standby"} else []
 
-    return wait_for("the pair has a voter and a standby", find)
+    return eventually(find, within=TIMEOUT)
 
 
 def switch_over(pair: list[Shop]) -> None:
@@ -336,15 +330,15 @@ def switch_over(pair: list[Shop]) -> None:
 def fail_over(pair: list[Shop]) -> None:
     voter, survivor = voter_and_standby(pair)
     voter.request("replicated")
-    wait_for("the survivor has the last write", lambda: survivor.ask("kv", "get", "--stale", "web/replicated"))
+    eventually(lambda: survivor.ask("kv", "get", "--stale", "web/replicated"), within=TIMEOUT)
     voter.power_off(gracefully=False)
-    wait_for("the survivor reports sole_voter_down", lambda: "sole_voter_down" in json.dumps(survivor.ask("status")))
+    eventually(lambda: "sole_voter_down" in json.dumps(survivor.ask("status")), within=TIMEOUT)
     recover, rejoin = RUNBOOK.commands("Fail over a pair")
     survivor.run(recover)
     wait_until_healthy([survivor])
     survivor.request("recovered")
     voter.boot()
-    wait_for("the old voter runs its node", lambda: voter.ask("status"))
+    eventually(lambda: voter.ask("status"), within=TIMEOUT)
     voter.run(rejoin)
     wait_until_healthy(pair)
     same("both machines have the survivor's data", [shop.keys("web/") >= {"replicated", "recovered"} for shop in pair], [True, True])
@@ -378,7 +372,7 @@ def main() -> None:
         for step in (switch_over, fail_over):
             step(shops[:2])
         same("every command of the runbook has run", RUNBOOK.unused, set())
-    except Failure as failure:
+    except (AssertionError, Failure) as failure:
         for shop in shops:
             shop.print_logs()
         check("the remaining steps can run", False, failure)

@@ -13,9 +13,9 @@ import pathlib
 import ssl
 import subprocess
 import sys
-import tempfile
 
-from nodes import COTERIE, check, finish, skip
+from api import monitoring
+from nodes import COTERIE, TIMEOUT, check, finish, skip, workspace
 from ports import free_ports
 
 PACKAGES = {"jemalloc": "libjemalloc2", "tcmalloc_minimal": "libtcmalloc-minimal4", "mimalloc": "libmimalloc2.0"}
@@ -38,10 +38,10 @@ def run_host(what, program, preloaded, folder):
         if not check(f"{what}: nodes with a key form a cluster", line == "ready\n", line):
             return
         check(f"{what}: the allocator is loaded", preloaded[0] in pathlib.Path(f"/proc/{host.pid}/maps").read_text())
-        members = get(http.client.HTTPConnection("127.0.0.1", pages, timeout=30), "/members")
+        members = json.loads(monitoring(pages, "/members")[1])
         check(f"{what}: --http responds", [m["name"] for m in members] == ["a", "b"], members)
         trust = ssl.create_default_context(cafile=folder / "api.pem")
-        problem = get(http.client.HTTPSConnection("127.0.0.1", api, timeout=30, context=trust), "/v1/errors/limit")
+        problem = get(http.client.HTTPSConnection("127.0.0.1", api, timeout=TIMEOUT, context=trust), "/v1/errors/limit")
         check(f"{what}: the API responds over TLS", problem["code"] == "limit", problem)
     check(f"{what}: the application exits normally", host.returncode == 0, host.returncode)
 
@@ -55,7 +55,7 @@ def main():
             skip(name, f"apt-get install {package}")
         else:
             for what, preloaded in (name, [library]), *((f"{name} and another OpenSSL", [library, other]) for other in own_openssl):
-                with tempfile.TemporaryDirectory() as folder:
+                with workspace() as folder:
                     run_host(what, program, preloaded, pathlib.Path(folder))
     finish()
 

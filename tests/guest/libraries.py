@@ -5,8 +5,6 @@ usage: CXX=c++ COTERIE= PYTHONPATH=tests/integration libraries.py LIBCOTERIE [MA
 The last four are the archives that are built from libraries/.
 """
 
-import contextlib
-import http.client
 import os
 import pathlib
 import re
@@ -15,7 +13,8 @@ import subprocess
 import sys
 import tempfile
 
-from nodes import check, eventually, finish, skip
+from api import monitoring
+from nodes import check, eventually, finish, skip, workspace
 from ports import free_ports
 
 CXX = shlex.split(os.environ["CXX"])
@@ -48,20 +47,19 @@ def crossings(folder):
 
 
 def run_host(what, *command):
-    with tempfile.TemporaryDirectory() as name:
+    with workspace() as name:
         folder = pathlib.Path(name)
         bind, pages = free_ports(2)
-        settings = {"DATA": "node", "BIND": f"127.0.0.1:{bind}", "HTTP": f"127.0.0.1:{pages}", "BOOTSTRAP": "single", "CALL_TIMEOUT": "60s"}
+        settings = {"DATA": "node", "BIND": f"127.0.0.1:{bind}", "HTTP": f"127.0.0.1:{pages}", "BOOTSTRAP": "single", "CALL_TIMEOUT": "60s",
+                    "SESSION_TTL": "60s"}
         environment = {**os.environ, **{f"COTERIE_NODE_{key}": value for key, value in settings.items()}, "XDG_RUNTIME_DIR": name,
                        "LD_DEBUG": "bindings", "LD_DEBUG_OUTPUT": str(folder / "bindings")}
         with subprocess.Popen(command, cwd=folder, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as host:
             line = host.stdout.readline()
             if not check(f"{what}: the libraries and a node work", line == "ready\n", line):
                 return
-            check(f"{what}: the node writes a table", eventually(lambda: list(folder.glob("node/db/*.sst.sums")), 60))
-            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", pages, timeout=60)) as connection:
-                connection.request("GET", "/metrics")
-                check(f"{what}: the node has metrics", b"\ncoterie_" in connection.getresponse().read())
+            check(f"{what}: the node writes a table", eventually(lambda: list(folder.glob("node/db/*.sst.sums"))))
+            check(f"{what}: the node has metrics", "\ncoterie_" in monitoring(pages, "/metrics")[1])
             rest, _ = host.communicate()
         check(f"{what}: the application exits normally", host.returncode == 0, (host.returncode, rest))
         shared = crossings(folder)

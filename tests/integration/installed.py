@@ -8,7 +8,9 @@ usage: COTERIE=build/tools/coterie/coterie installed.py [--all]
 With --all the subproject is compiled, too, and its main runs: that takes some minutes, so CI leaves it out.
 """
 
+import atexit
 import configparser
+import contextlib
 import os
 import pathlib
 import re
@@ -17,10 +19,9 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 
 from certificates import authority
-from nodes import COTERIE, check, eventually, finish, skip
+from nodes import CLI_TIMEOUT, COTERIE, TIMEOUT, check, eventually, finish, skip, workspace
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(COTERIE).resolve().parents[2]
@@ -161,20 +162,22 @@ class service:
         self.manager.bind(f"/proc/self/fd/{folder}/notify")
         os.close(folder)
         path.chmod(0o777)
-        self.manager.settimeout(20)
+        self.manager.setblocking(False)
+        self.heard = set()
         environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "NOTIFY_SOCKET": "/run/notify", "WATCHDOG_USEC": "300000",
                        "RUNTIME_DIRECTORY": "/run/" + settings["RuntimeDirectory"]}
-        self.log = open(root.path / "run/log", "w+", encoding="utf-8")
+        self.log = open(root.path / "run/node.log", "w+", encoding="utf-8")
         self.process = subprocess.Popen(root.command(*settings["ExecStart"].split(), *more, user=user), env=environment,
                                         stdout=self.log, stderr=self.log)
+        atexit.register(self.process.kill)
 
     def hears(self, wanted):
-        def next_word():
-            try:
-                return wanted in self.manager.recv(1000).decode().split("\n")
-            except TimeoutError:
-                return False
-        return eventually(next_word, 20)
+        def heard():
+            with contextlib.suppress(BlockingIOError):
+                while True:
+                    self.heard.update(self.manager.recv(1000).decode().split("\n"))
+            return self.heard
+        return eventually(lambda: wanted in heard(), closely=True)
 
     def said(self):
         self.log.seek(0)
@@ -183,7 +186,7 @@ class service:
     def end(self):
         self.process.send_signal(signal.SIGTERM)
         try:
-            return self.process.wait(30)
+            return self.process.wait(TIMEOUT)
         except subprocess.TimeoutExpired:
             self.process.kill()
             return None
@@ -204,10 +207,10 @@ def as_service(root):
     else:
         skip("systemd-analyze", "it is not installed")
     s = service(root, unit)
-    check("the unit starts from the sample as it stands", s.hears("READY=1"), s.said())
-    check("its watchdog hears it", s.hears("WATCHDOG=1"), s.said())
+    check("the unit starts from the sample as it stands", s.hears("READY=1"))
+    check("its watchdog hears it", s.hears("WATCHDOG=1"))
     s.hears("STATUS=ready")
-    status, out = run(*root.command("coterie", "members", user="coterie"))
+    status, out = run(*root.command("coterie", "--timeout", CLI_TIMEOUT, "members", user="coterie"))
     check("its user finds the node", status == 0 and "alive" in out, out)
     status, out = run(*root.command(*unit["Service"]["ExecStop"].removeprefix("-").split(), user="coterie"))
     check("the unit asks the gate before it stops", status == 1 and "not now" in out, out)
@@ -218,7 +221,7 @@ def as_service(root):
     sample.write_text(re.sub(r"^#(?! )", "", before, flags=re.M))
     files = ("node.pem", "node.key", "ca.pem", "api.pem", "api.key")
     secrets = [root.path / "var/lib/coterie/cluster.key", *(root.path / "etc/coterie" / n for n in files)]
-    run(COTERIE, "key", "generate", secrets[0])
+    must(COTERIE, "key", "generate", secrets[0])
     ours = authority(root.path / "home/user/authority")
     ours.give("a")
     for made, file in zip(("a.crt", "a.key", "authority.pem", "a.crt", "a.key"), secrets[1:]):
@@ -227,7 +230,7 @@ def as_service(root):
         file.chmod(0o600)
         shutil.chown(file, (root.path / "run" / unit["Service"]["RuntimeDirectory"]).stat().st_uid)
     s = service(root, unit, "--seeds", "127.0.0.1:7400", "--bootstrap-expect", "0")
-    check("and with every setting opened", s.hears("STATUS=ready"), s.said())
+    check("and with every setting opened", s.hears("STATUS=ready"))
     check("then ends with 0", s.end() == 0, s.said())
     sample.write_text(before)
     for file in secrets:
@@ -339,7 +342,7 @@ def main():
     if os.geteuid() != 0 or not shutil.which("dpkg-deb") or run("unshare", "--mount", "--net", "true")[0] != 0:
         print("a clean root needs Debian, root and namespaces")
         sys.exit(77)
-    with tempfile.TemporaryDirectory(prefix="coterie-package-") as name:
+    with workspace("coterie-package-") as name:
         folder = pathlib.Path(name)
         folder.chmod(0o755)
         packages = make_packages(folder / "packages")

@@ -16,12 +16,11 @@ import shutil
 import subprocess
 import sys
 import tarfile
-import tempfile
 import zipfile
 from xml.etree import ElementTree
 
 from installed import BUILD, SOURCE, clean_root, must, run
-from nodes import COTERIE, check, finish, same, skip
+from nodes import COTERIE, check, finish, same, skip, workspace
 
 PROGRAMS = pathlib.Path(__file__).resolve().with_name("package_users")
 VERSION = must(COTERIE, "--version").split()[1]
@@ -252,7 +251,7 @@ def main():
         print("a clean root needs Debian, root and namespaces")
         sys.exit(77)
     os.umask(0o022)
-    with tempfile.TemporaryDirectory(prefix="coterie-packages-") as name:
+    with workspace("coterie-packages-") as name:
         folder = pathlib.Path(name)
         packages = pathlib.Path(sys.argv[1]).resolve() if sys.argv[1:] else folder / "packages"
         if not sys.argv[1:]:

@@ -62,7 +62,7 @@ def check_command(name: str, command: list[str]) -> None:
         wrapper.send_signal(signal.SIGHUP)
         seen += wrapper.stdout.readline()
         wrapper.kill()
-        check(f"killing {name} kills the program", eventually(lambda: not alive(pid), 60))
+        check(f"killing {name} kills the program", eventually(lambda: not alive(pid)))
         same(f"with {name}, a signal to the process group arrives once", (seen + wrapper.stdout.read()).split(), ["SIGINT", "SIGHUP"])
 
 

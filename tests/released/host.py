@@ -5,13 +5,13 @@ import os
 import pathlib
 import subprocess
 import sys
-import tempfile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
+os.environ.setdefault("COTERIE", "")  # This test does not run the CLI.
+from nodes import check, finish, workspace  # noqa: E402
 from released import released  # noqa: E402
 
-with tempfile.TemporaryDirectory(prefix="coterie-released-") as folder:
-    failed = []
+with workspace("coterie-released-") as folder:
     hosts = released(folder, "host")
     library = pathlib.Path(os.environ["LIBRARY"]).resolve().parent  # the loader looks there before it does beside the program
     for name, host in hosts.items():
@@ -19,9 +19,5 @@ with tempfile.TemporaryDirectory(prefix="coterie-released-") as folder:
         home.mkdir()
         environment = {**os.environ, "LD_LIBRARY_PATH": str(library)}
         done = subprocess.run([host, str(home)], env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        print(f"{'ok     ' if done.returncode == 0 else 'failed '}the program of {name} runs with today's library", flush=True)
-        if done.returncode != 0:
-            print(done.stdout)
-            failed.append(f"the program of {name} ends with {done.returncode}: {done.stdout.strip().splitlines()[-1:]}")
-    print(failed or "as it was")
-sys.exit(1 if failed else 0)
+        check(f"the program of {name} runs with today's library", done.returncode == 0, (done.returncode, done.stdout))
+finish()

@@ -10,12 +10,10 @@ import pathlib
 import re
 import subprocess
 import sys
-import tempfile
-import urllib.request
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
-from api import over_socket  # noqa: E402
-from nodes import check, cluster, finish  # noqa: E402
+from api import monitoring, over_socket  # noqa: E402
+from nodes import check, cluster, finish, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
 from released import released  # noqa: E402
 
@@ -39,12 +37,12 @@ def served(folder):
     c, port = cluster(folder, "a"), free_ports(1)[0]
     try:
         c.start("a", "--bootstrap", "single", "--http", f"127.0.0.1:{port}")
-        check("the node is ready", c.all_ready("a", 60))
-        c.run("a", "queue", "add", "mail", "t", "m")
+        check("the node is ready", c.all_ready("a"))
+        c.must("a", "queue", "add", "mail", "t", "m")
         api = over_socket(c.folder / "a" / "api.sock")
         api.request("GET", "/v1/openapi.json")
-        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        metrics = direct.open(f"http://127.0.0.1:{port}/metrics", timeout=60).read().decode()
+        status, metrics, _ = monitoring(port, "/metrics")
+        assert status == 200, metrics
         return json.load(api.getresponse()), re.findall(r"^(?:# TYPE )?(\w+)", metrics, re.M)
     finally:
         c.end()
@@ -55,7 +53,7 @@ def exported_symbols() -> str:
 
 
 def record(directory: pathlib.Path) -> None:
-    with tempfile.TemporaryDirectory(prefix="coterie-interfaces-") as folder:
+    with workspace("coterie-interfaces-") as folder:
         document, metrics = served(folder)
     # Weak symbols depend on the optimization level, and applications cannot use the `impl` classes.
     symbols = re.findall(r" T (?!\w+4impl)(\w+)", exported_symbols())
@@ -65,7 +63,7 @@ def record(directory: pathlib.Path) -> None:
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="coterie-interfaces-") as folder:
+    with workspace("coterie-interfaces-") as folder:
         versions = released(folder, "openapi.json")
         document, metrics = served(folder)
         symbols = exported_symbols().split()

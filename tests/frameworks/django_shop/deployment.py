@@ -9,7 +9,6 @@ import signal
 import socket
 import subprocess
 import sys
-from collections.abc import Callable
 
 from nodes import eventually
 from ports import free_ports
@@ -39,11 +38,6 @@ class Failure(Exception):
     pass
 
 
-def wait_for(goal: str, condition: Callable[[], object]) -> None:
-    if not eventually(condition, TIMEOUT):
-        raise Failure(f"timed out while waiting for {goal}")
-
-
 class Process(subprocess.Popen):
     """A Python program with its own log and process group."""
 
@@ -53,7 +47,7 @@ class Process(subprocess.Popen):
             super().__init__([sys.executable, *arguments], stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True, **options)
 
     def wait_for_log(self, text: str) -> None:
-        wait_for(f"{text!r} in {self.log.name}", lambda: text in self.log.read_text() or self.poll() is not None)
+        eventually(lambda: text in self.log.read_text() or self.poll() is not None)
         if text not in self.log.read_text():
             raise Failure(f"{self.log.stem} exited with status {self.returncode} before it logged {text!r}")
 
@@ -88,7 +82,7 @@ class Deployment(contextlib.ExitStack):
 
     def env_of(self, instance: str) -> dict[str, str]:
         settings = {"NAME": instance, "DATA": str(self.folder / instance), "BIND": self.binds[instance], "API": self.apis[instance],
-                    "SEEDS": ",".join(self.binds.values()), "NO_BUSY_WAIT": "true"}
+                    "SEEDS": ",".join(self.binds.values()), "NO_BUSY_WAIT": "true", "SESSION_TTL": "60s", "CALL_TIMEOUT": "60s"}
         return self.env | {f"COTERIE_NODE_{name}": value for name, value in settings.items()}
 
     def append_code(self, file: str, code: str) -> None:
@@ -140,7 +134,7 @@ class Deployment(contextlib.ExitStack):
                     os.kill(pid, signal.SIGKILL)
             return not left
 
-        wait_for("the shop's processes to exit", are_gone)
+        eventually(are_gone)
 
     def wait_for_nodes(self, *instances: str) -> None:
         def is_ready(instance: str) -> bool:
@@ -148,10 +142,10 @@ class Deployment(contextlib.ExitStack):
             return not done.returncode and (status := json.loads(done.stdout))["ready"] and status["role"] in ("leader", "voter")
 
         for instance in instances:
-            wait_for(f"node {instance}", lambda: is_ready(instance))
+            eventually(lambda: is_ready(instance))
 
     def wait_for_nodes_to_stop(self, *instances: str) -> None:
-        wait_for(f"the unused nodes {instances} to stop", lambda: not any(map(self.node_pid, instances)))
+        eventually(lambda: not any(map(self.node_pid, instances)))
 
     def start_web_servers(self, *instances: str) -> None:
         """Instance c loads the application in each worker, and the others before they fork."""
@@ -176,7 +170,3 @@ class Deployment(contextlib.ExitStack):
         process = Process(self.folder / f"{name}-{instance}-{self.process_count}.log", *arguments, cwd=self.source, env=self.env_of(instance), **options)
         self.callback(process.crash)
         return process
-
-    def print_logs(self) -> None:
-        for log in sorted(self.folder.glob("*.log"), key=os.path.getmtime)[-8:]:
-            print(f"The end of {log.name}:\n{log.read_text(errors='replace')[-3000:]}", file=sys.stderr)

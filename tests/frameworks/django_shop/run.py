@@ -15,7 +15,7 @@ import shutil
 import signal
 import subprocess
 import sys
-import tempfile
+import traceback
 from collections.abc import Callable, Iterator, Sequence
 
 sys.dont_write_bytecode = True
@@ -24,7 +24,7 @@ sys.path[1:1] = [str(HERE.parents[1] / "integration"), str(HERE.parents[2] / "sr
 
 from deployment import EXAMPLE, ROOT, Deployment, Failure  # noqa: E402
 from mail_server import MailServer  # noqa: E402
-from nodes import check, finish, skip  # noqa: E402
+from nodes import check, finish, skip, workspace  # noqa: E402
 from scenario import Scenario  # noqa: E402
 
 Step = Callable[[Scenario], None]
@@ -49,7 +49,7 @@ DEFECTS = {
 
 @contextlib.contextmanager
 def deployed() -> Iterator[tuple[Deployment, MailServer]]:
-    with tempfile.TemporaryDirectory(prefix="coterie-shop-") as folder, MailServer() as mail, Deployment(pathlib.Path(folder), mail.server_address[1]) as shop:
+    with workspace("coterie-shop-") as folder, MailServer() as mail, Deployment(pathlib.Path(folder), mail.server_address[1]) as shop:
         yield shop, mail
 
 
@@ -66,7 +66,7 @@ def run_steps(steps: Sequence[Step]) -> None:
             print(scenario.summary())
         except Exception as error:
             check(title, False, repr(error))
-            shop.print_logs()
+            traceback.print_exc()
 
 
 def check_defect(name: str) -> None:

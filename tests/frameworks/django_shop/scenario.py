@@ -10,8 +10,9 @@ from collections.abc import Callable, Iterator
 
 import coterie
 from customer import Customer
-from deployment import INSTANCES, TIMEOUT, WORKER_INSTANCE, Deployment, Failure, Process, wait_for
+from deployment import INSTANCES, TIMEOUT, WORKER_INSTANCE, Deployment, Failure, Process
 from mail_server import MailServer
+from nodes import eventually
 
 REPORT_JOB = "shop/shop.tasks.send_sales_report"
 PRICE = 6.5
@@ -45,20 +46,20 @@ class Scenario:
     def receipts(self, order: str) -> list[str]:
         return self.mail.received.get(f"Your order {order}", [])
 
-    def wait_for(self, goal: str, condition: Callable[[], object]) -> None:
+    def wait_for(self, condition: Callable[[], object]) -> None:
         """Waits for the condition, but raises a customer's failure at once."""
-        wait_for(goal, lambda: any(customer.failure for customer in self.active) or condition())
+        eventually(lambda: any(customer.failure for customer in self.active) or condition())
         for customer in self.active:
             if customer.failure:
                 raise customer.failure
 
     def drain(self) -> None:
-        self.wait_for("an empty queue", lambda: (info := self.queue.info()).length + info.taken == 0)
+        self.wait_for(lambda: (info := self.queue.info()).length + info.taken == 0)
 
     def serve(self, tolerated: str = "") -> None:
         """Waits for another order from each customer. Only the tolerated error may have occurred since the last call."""
         before = {customer: len(customer.orders) for customer in self.active}
-        self.wait_for("more orders", lambda: all(len(customer.orders) > count for customer, count in before.items()))
+        self.wait_for(lambda: all(len(customer.orders) > count for customer, count in before.items()))
         for customer in self.active:
             while customer.errors:
                 error = customer.errors.pop()
@@ -68,7 +69,7 @@ class Scenario:
     @contextlib.contextmanager
     def unfinished_tasks(self) -> Iterator[None]:
         with self.mail.stalling():
-            self.wait_for("a running task", lambda: self.mail.stalled)
+            self.wait_for(lambda: self.mail.stalled)
             yield
 
     def check_lock(self) -> None:
@@ -76,7 +77,7 @@ class Scenario:
         with self.mail.stalling():
             order = self.idle.buy()
             self.queue.add(json.dumps({"args": [order]}), type="shop.tasks.send_receipt")
-            self.wait_for("both tasks", lambda: self.mail.stalled == 2 or any(lock.waiters for lock in self.client.locks()))
+            self.wait_for(lambda: self.mail.stalled == 2 or any(lock.waiters for lock in self.client.locks()))
         self.drain()
         require(len(self.receipts(order)) == 1, f"the receipt was sent {len(self.receipts(order))} times")
 
@@ -134,7 +135,7 @@ class Scenario:
         """Customers continue after the web servers are killed in the middle of their checkouts, which leaves no unused node."""
         with self.database() as database:
             database.execute("BEGIN IMMEDIATE")  # Blocks the checkouts.
-            self.wait_for("the checkouts", lambda: sum(customer.pending.startswith("/checkout") for customer in self.active) >= 2)
+            self.wait_for(lambda: sum(customer.pending.startswith("/checkout") for customer in self.active) >= 2)
             for web_server in self.shop.web_servers.values():
                 web_server.crash()
         self.shop.wait_for_nodes_to_stop(*set(INSTANCES) - {WORKER_INSTANCE})
@@ -170,7 +171,7 @@ class Scenario:
     def kill_all_nodes(self) -> None:
         """Customers continue after all nodes are killed with tasks in the queue."""
         with self.unfinished_tasks():
-            self.wait_for("a backlog", lambda: self.queue.info().length)
+            self.wait_for(lambda: self.queue.info().length)
             for instance in INSTANCES:
                 self.shop.signal_node(instance, signal.SIGKILL)
         self.shop.wait_for_nodes(*INSTANCES)
@@ -180,7 +181,7 @@ class Scenario:
         """Stopping the applications leaves no process behind."""
         stop(self.shop.worker)
         stop(*self.shop.web_servers.values())
-        wait_for("all processes to exit", lambda: not self.shop.processes())
+        eventually(lambda: not self.shop.processes())
 
     def restart_everything(self) -> None:
         """Customers continue after all applications and nodes have been stopped."""
@@ -193,7 +194,7 @@ class Scenario:
         """No session has lost data."""
         for customer in self.active:
             customer.leaving = True
-        self.wait_for("the last orders", lambda: not any(customer.is_alive() for customer in self.active))
+        self.wait_for(lambda: not any(customer.is_alive() for customer in self.active))
         self.idle.buy()
         errors = [error for customer in self.customers for error in customer.errors]
         require(not errors, f"requests failed: {errors}")
@@ -208,7 +209,7 @@ class Scenario:
             require(self.receipts(order), f"a task was lost: order {order} has no receipt")
             require(set(self.receipts(order)) == {f"{quantity} x Assam Total: ${quantity * PRICE:.2f}"}, f"wrong receipt: {self.receipts(order)}")
         require(not self.queue.info().aside, "a task was dead-lettered")
-        self.wait_for("all locks to be released", lambda: not any(lock.held and not lock.idle for lock in self.client.locks()))
+        self.wait_for(lambda: not any(lock.held and not lock.idle for lock in self.client.locks()))
 
     def check_report(self) -> None:
         """The nightly job is still scheduled, and its report counts each order once."""
@@ -216,7 +217,7 @@ class Scenario:
         require(job and job.next and (job.next.hour, job.next.minute) == (2, 30), f"wrong schedule: {job}")
         reports = self.mail.received["Sales report"] = []
         self.shop.cli("job", "run", REPORT_JOB)
-        self.wait_for("the report", lambda: reports)
+        self.wait_for(lambda: reports)
         require(reports[0] == f"Orders: {len(self.orders())} Revenue: ${sum(self.orders().values()) * PRICE:.2f}", f"wrong report: {reports}")
 
     def check_unit_tests(self) -> None:
