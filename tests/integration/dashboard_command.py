@@ -8,14 +8,14 @@ import socket
 import subprocess
 import urllib.parse
 
-from managed_apps import PATIENCE, Application, run_parts
-from nodes import COTERIE, check, eventually, same, skip
+from managed_apps import TIMERS, Application, run_parts
+from nodes import CLI_TIMEOUT, COTERIE, TIMEOUT, check, eventually, same, skip
 from page import browser
 from page.operator_ui import operator_ui
 
 
 def exchange(port, request):
-    with socket.create_connection(("127.0.0.1", port), PATIENCE) as connection, contextlib.suppress(ConnectionResetError):
+    with socket.create_connection(("127.0.0.1", port), TIMEOUT) as connection, contextlib.suppress(ConnectionResetError):
         connection.sendall(request.encode())
         return connection.makefile("rb").read().decode()
     return ""
@@ -44,32 +44,33 @@ def check_page(launch_file):
     with browser.browser() as chromium:
         ui = operator_ui(chromium)
         chromium.open(launch_file.as_uri())
-        check("the file redirects", eventually(lambda: chromium.call("Target.getTargetInfo")["targetInfo"]["url"].endswith("/"), PATIENCE))
+        check("the file redirects", eventually(lambda: chromium.call("Target.getTargetInfo")["targetInfo"]["url"].endswith("/")))
         ui.click("mail")
         ui.shows("the browser is signed in, and shows payloads", "#view", "hello")
         ui.click("Pause")
-        check("actions work", eventually(lambda: json.loads(coterie("queue", "show", "mail", "--json"))["controls"]["paused"], PATIENCE))
+        check("actions work", eventually(lambda: json.loads(coterie("queue", "show", "mail", "--json"))["controls"]["paused"]))
         same("the token has left the address", chromium.run("location.hash"), "#/queue/mail")
 
 
 def coterie(*words):
-    return subprocess.run([COTERIE, "--timeout", f"{PATIENCE}s", *words], capture_output=True, text=True, check=True).stdout
+    return subprocess.run([COTERIE, "--timeout", CLI_TIMEOUT, *words], capture_output=True, text=True, check=True).stdout
 
 
 def development_node(folder):
     folder.mkdir()
     absent = subprocess.run([COTERIE, "dashboard", "--node", folder], capture_output=True, text=True)
     check("without a node, the command says so", absent.returncode != 0 and "is it running?" in absent.stderr, absent.stderr)
-    application = Application({}, cwd=folder, environment={"XDG_STATE_HOME": str(folder / "state")})
+    application = Application(TIMERS, cwd=folder, environment={"XDG_STATE_HOME": str(folder / "state")})
     same("the development node starts", application.outcome().get("type"), "ready")
-    coterie("status", "--ready", "--wait", f"{PATIENCE}s")
+    coterie("status", "--ready", "--wait", CLI_TIMEOUT)
     opener, opened = folder / "opener", folder / "opened"
     subprocess.run(["install", "/dev/stdin", opener], input=f'#!/bin/sh\nln -s "$1" {opened}\n', text=True, check=True)
-    with subprocess.Popen([COTERIE, "dashboard"], stdout=subprocess.PIPE, text=True, env={**os.environ, "BROWSER": str(opener)}) as command:
+    dashboard = [COTERIE, "--timeout", CLI_TIMEOUT, "dashboard"]
+    with subprocess.Popen(dashboard, stdout=subprocess.PIPE, text=True, env={**os.environ, "BROWSER": str(opener)}) as command:
         try:
             url = urllib.parse.urlsplit(command.stdout.readline().split()[-1])
-            check("it opens a browser with a private file", eventually(opened.exists, PATIENCE) and opened.resolve().parent.stat().st_mode & 0o77 == 0)
-            taken = subprocess.run([COTERIE, "dashboard", "--no-browser", "--port", str(url.port)], capture_output=True, text=True)
+            check("it opens a browser with a private file", eventually(opened.exists) and opened.resolve().parent.stat().st_mode & 0o77 == 0)
+            taken = subprocess.run([*dashboard, "--no-browser", "--port", str(url.port)], capture_output=True, text=True)
             check("a port that is taken is reported", taken.returncode != 0 and "choose another --port" in taken.stderr, taken.stderr)
             check_guard(url)
             check_page(opened.resolve())

@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
-"""`members`, `status` and `events` against real nodes, over the control socket and over HTTPS with a read-only token."""
+"""`members`, `status` and `events` against real nodes, over the control socket and over HTTPS with a read-only token.
+
+Many checks need the leader to stay and the members to remain unsuspected, so the whole script belongs to the suite `timing`.
+"""
 
 import json
 import os
 import re
 import subprocess
-import tempfile
 
 from background import background
-from nodes import COTERIE, check, cluster, eventually, finish, same
+from nodes import CLI_TIMEOUT, COTERIE, check, cluster, eventually, finish, same, workspace
 from ports import free_ports
 
 
@@ -44,7 +46,8 @@ class api_cluster(cluster):
 
 
 def cli(*words: str, **variables: str) -> tuple[int, str, str]:
-    done = subprocess.run([COTERIE, *words], env=os.environ | variables, capture_output=True, text=True, timeout=90)
+    timeout = [] if "--timeout" in words else ["--timeout", CLI_TIMEOUT]
+    done = subprocess.run([COTERIE, *timeout, *words], env=os.environ | variables, capture_output=True, text=True, timeout=90)
     return done.returncode, done.stdout, done.stderr
 
 
@@ -55,7 +58,7 @@ def refuses(what: str, result: tuple[int, str, str], status: int, *words: str) -
 def starting(c: api_cluster) -> None:
     ready = background(c, "a", "status", "--ready", "--wait", "90s")
     c.launch("a")
-    eventually(lambda: c.json("a", "status"), 60)
+    eventually(lambda: c.json("a", "status"))
     refuses("status --ready --wait says why the node is not ready", c.run("a", "status", "--ready", "--wait", "100ms"), 1, "a is not ready", "a warns")
     refuses("members --wait reports the warnings", c.run("a", "members", "--wait", "3", "--timeout", "1s"), 5, "1 of 3 members", "a warns")
     c.launch("b")
@@ -69,20 +72,19 @@ def starting(c: api_cluster) -> None:
 
 def filters(c: api_cluster) -> None:
     same("--wait counts the members that pass a filter", c.names("a", "--wait", "3", "--role", "voter", "--timeout", "60s"), "abc")
-    c.run("a", "cluster", "transfer", "c", "--timeout", "30s")
+    c.must("a", "cluster", "transfer", "c")
     for words in (["members"], ["cluster", "voters"]):
-        check(f"{words[-1]} shows the leader on a follower",
-              eventually(lambda: re.findall(r"^(\w) .* leader ", c.run("a", *words)[1], re.M) == ["c"], 30), c.run("a", *words))
+        check(f"{words[-1]} shows the leader on a follower", eventually(lambda: re.findall(r"^(\w) .* leader ", c.run("a", *words)[1], re.M) == ["c"]))
     for options, wanted in {"--role leader": "c", "--role standby,observer": "", "--state failed --state alive": "abc", "--tag rack": "a",
                             "--tag zone=1": "ab", "--tag zone=1 --tag rack=8": "", "--tag zone=2 --role voter": "c"}.items():
         same(f"members {options}", c.names("a", *options.split()), wanted)
     refuses("a filtered wait times out", c.run("a", "members", "--wait", "3", "--tag", "zone=1", "--timeout", "1s"), 5, "2 of 3 members match")
     for option, value, advice in (("--state", "dead", "unreachable"), ("--role", "follower", "voter"), ("--tag", "=1", "KEY=VALUE")):
         refuses(f"{option} {value} is refused", c.run("a", "members", option, value), 2, value, advice)
-    c.run("b", "passivate", "--timeout", "30s")
+    c.must("b", "passivate")
     same("a passive node does not block --wait", c.names("b", "--wait", "3", "--timeout", "30s"), "abc")
     same("members --state passive", c.names("b", "--state", "passive"), "b")
-    c.run("b", "activate", "--timeout", "30s")
+    c.must("b", "activate")
 
 
 def over_https(c: api_cluster) -> None:
@@ -111,31 +113,31 @@ def precedence(c: api_cluster) -> None:
 def outages(c: api_cluster) -> None:
     watch = background(c, "a", "members", "--watch", "--json", "--tag", "rack")
     events = background(c, "api:ab", "events", "--json", "--timeout", "30s")
-    check("the streams start", eventually(lambda: watch.out() and '"member.joined"' in events.out(), 60), (watch.errors(), events.errors()))
+    check("the streams start", eventually(lambda: watch.out() and '"member.joined"' in events.out()))
     c.kill("a")
     status, out, errors = c.run("api:ab", "status", "--timeout", "30s")
     check("a request fails over to the next address", status == 0 and "node b of" in out and f"using {c.urls['b']}" in errors, errors)
     same("--wait can wait for a state", c.names("api:b", "--wait", "1", "--state", "unreachable,failed", "--timeout", "50s"), "a")
-    check("events continues on the next node", eventually(lambda: '"member.unreachable"' in events.out(), 60), events.errors())
+    check("events continues on the next node", eventually(lambda: '"member.unreachable"' in events.out()))
     times = [json.loads(line)["time"] for line in events.out().splitlines()]
     check("events does not replay that node's history", times == sorted(times), events.out())
     before = len(watch.out())
     c.launch("a")
-    check("members --watch survives a restart", eventually(lambda: "connected again" in watch.errors() and len(watch.out()) > before, 60), watch.errors())
+    check("members --watch survives a restart", eventually(lambda: "connected again" in watch.errors() and len(watch.out()) > before))
     watch.end()
     same("members --watch applies its filter", {m["name"] for line in watch.out().splitlines() for m in json.loads(line)}, {"a"})
-    c.run("b", "token", "remove", "ops", "--timeout", "30s")
+    c.must("b", "token", "remove", "ops")
     check("events fails when its token is revoked", events.process.wait(60) == 1 and "revoked" in events.errors(), events.errors())
 
 
 def main() -> None:
     for variable in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA"):
         os.environ.pop(variable, None)
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         c = api_cluster(folder)
         try:
             starting(c)
-            c.token_file.write_text(c.run("a", "token", "add", "ops", "--role", "read", "--timeout", "30s")[1])
+            c.token_file.write_text(c.must("a", "token", "add", "ops", "--role", "read"))
             filters(c)
             over_https(c)
             outages(c)

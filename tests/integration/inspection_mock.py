@@ -14,9 +14,10 @@ import subprocess
 import tempfile
 import termios
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 from inspection import cli, refuses
-from nodes import COTERIE, check, eventually, finish, same, skip
+from nodes import COTERIE, TIMING, check, eventually, finish, same, skip
 
 TOKEN = "cot_ops_" + "s" * 43
 ESCAPE = "\x1b]0;title\x07"
@@ -37,7 +38,7 @@ class mock_api(http.server.ThreadingHTTPServer):
         self.responses[path] = f"HTTP/1.1 {head}\r\n\r\n".encode() + (body if isinstance(body, bytes) else json.dumps(body).encode())
 
     def run(self, *words: str) -> tuple[int, str, str]:
-        return cli("--node", self.url, "--timeout", "30s", *words)
+        return cli("--node", self.url, *words)
 
 
 class mock_handler(http.server.BaseHTTPRequestHandler):
@@ -73,9 +74,7 @@ def tables(api: mock_api) -> None:
     same("a filter keeps the links of its members",
          api.run("members", "--tag", "zone")[1].splitlines()[2:], ["", "Broken links:", "  UDP from a to c is blocked"])
     same("the JSON is unchanged", json.loads(api.run("members", "--json")[1]), MEMBERS)
-    api.serve("/v1/status", {**STATUS, "ready": False, "warnings": ["the disk is nearly full", "UDP is blocked"]})
-    refuses("--wait requires readiness, and reports every warning",
-            cli("--node", api.url, "members", "--wait", "4", "--timeout", "2s"), 5, "a is not ready", "the disk is nearly full", "UDP is blocked")
+    api.serve("/v1/status", {**STATUS, "ready": False, "warnings": ["the disk is nearly full"]})
     same("status --ready prints nothing", api.run("status", "--ready"), (1, "", ""))
     api.serve("/v1/replaceable", {"code": "not_found"}, "404 Not Found")
     refuses("an older node cannot approve a stop", api.run("status", "--replaceable"), 1, "version does not support")
@@ -83,6 +82,14 @@ def tables(api: mock_api) -> None:
     refuses("a lost quorum has its exit status", api.run("status", "--replaceable"), 4, "no majority")
     api.serve("/coterie/v1/status", STATUS)
     same("an address may have a path", cli("--node", f"{api.url}/coterie/", "status", "--ready")[0], 0)
+
+
+def wait_deadline(api: mock_api) -> None:
+    """The CLI knows the warnings only if its last requests finish within a second."""
+    api.serve("/v1/members", {"items": MEMBERS})
+    api.serve("/v1/status", {**STATUS, "ready": False, "warnings": ["the disk is nearly full", "UDP is blocked"]})
+    refuses("--wait requires readiness, and reports every warning",
+            cli("--node", api.url, "members", "--wait", "4", "--timeout", "1s"), 5, "a is not ready", "the disk is nearly full", "UDP is blocked")
 
 
 def partitioned_address(api: mock_api) -> None:
@@ -108,7 +115,7 @@ def terminal(api: mock_api) -> None:
             if select.select([ours], [], [], 0)[0]:
                 received.extend(os.read(ours, 65536))
             return next((f for f in received.decode(errors="replace").split("\x1b[J")[:-1] if text in f), "")
-        found = str(eventually(frame, 60, closely=True))
+        found = eventually(frame, closely=True)
         received.clear()
         return found
 
@@ -131,17 +138,24 @@ def terminal(api: mock_api) -> None:
 
 
 def waiting_for_votes(api: mock_api) -> None:
-    def checks(third: dict[str, object], wait: str) -> int:
+    def ask(third: dict[str, object]) -> int:
         api.serve("/v1/members", {"items": [member("a"), member("b", role="standby"), third]})
-        api.requests.clear()
-        api.run("status", "--replaceable", "--wait", wait)
+        return api.run("status", "--replaceable", "--wait", "60s")[0]
+
+    def checks() -> int:
         return sum(path.startswith("/v1/replaceable") for path in api.requests)
 
     api.serve("/v1/status", {**STATUS, "voters": 1})
     api.serve("/v1/replaceable", {"replaceable": False, "why": "three machines or more are needed"})
-    check("--replaceable waits for the votes of a new third member", checks(member("c", role="standby"), "3s") > 1)
     for third in (member("c", state="left"), member("c", tags={"coterie.non-voter": "true"})):
-        check("but not if there is none that may vote", checks(third, "60s") == 1, third)
+        api.requests.clear()
+        same("--replaceable does not wait if no third member may vote", (ask(third), checks()), (1, 1))
+    api.requests.clear()
+    with ThreadPoolExecutor() as pool:
+        status = pool.submit(ask, member("c", role="standby"))
+        eventually(lambda: checks() > 1)
+        api.serve("/v1/replaceable", {"replaceable": True})
+        same("--replaceable waits for the votes of a new third member", status.result(), 0)
     api.serve("/v1/status", STATUS)
 
 
@@ -199,7 +213,7 @@ def without_local_node(api: mock_api) -> None:
     if laptop("--version")[0] != 0:
         skip("COTERIE_API without a local node", "user namespaces are not available")
         return
-    check("COTERIE_API applies without a local node", laptop("status")[1].startswith("Healthy: node a"), laptop("status"))
+    check("COTERIE_API applies without a local node", laptop("status", "--timeout", "60s")[1].startswith("Healthy: node a"), laptop("status"))
     for words in ("status --ready", "status --replaceable", "members --wait 1 --timeout 100ms"):
         refuses(f"{words} does not fall back to it", laptop(*words.split()), 3, '--node "$COTERIE_API"')
     refuses("other commands cannot use it", laptop("kv", "get", "x"), 3, "control socket or the cluster key")
@@ -215,6 +229,9 @@ def main() -> None:
             os.environ.pop(variable, None)
         os.environ.update(COTERIE_TOKEN=TOKEN, XDG_RUNTIME_DIR=folder)
         api = mock_api()
+        if TIMING:
+            wait_deadline(api)
+            finish()
         tables(api)
         partitioned_address(api)
         terminal(api)

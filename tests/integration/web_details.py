@@ -8,11 +8,9 @@ import re
 import socket
 import subprocess
 import sys
-import tempfile
-import urllib.request
 
-from api import door
-from nodes import check, cluster, eventually, finish, same
+from api import door, monitoring
+from nodes import check, cluster, eventually, finish, same, workspace
 from page import browser, mock
 from page.operator_ui import operator_ui
 from ports import free_ports
@@ -38,7 +36,7 @@ def nginx(folder, port, api_port):
             return s.connect_ex(("127.0.0.1", port)) == 0
     with subprocess.Popen([programs["nginx"], "-e", "stderr", "-c", folder / "nginx.conf"], env=environment) as process:
         try:
-            check("nginx starts", eventually(listens, 30))
+            check("nginx starts", eventually(listens))
             yield f"http://127.0.0.1:{port}/coterie/"
         finally:
             process.kill()
@@ -55,9 +53,9 @@ def finish_one(api, queue, outcome, message):
     with contextlib.closing(api("POST", f"work/queues/{queue}")) as worker:
         worker.line()
         delivery = worker.line()
-        api("PATCH", f"queues/{queue}", {"paused": True})
-        api("POST", "results", {"ticket": delivery["ticket"], "what": outcome, "message": message})
-        eventually(lambda: api("GET", f"queues/{queue}").body["taken"] == 0, 30)
+        api.must("PATCH", f"queues/{queue}", {"paused": True})
+        api.must("POST", "results", {"ticket": delivery["ticket"], "what": outcome, "message": message})
+        eventually(lambda: api("GET", f"queues/{queue}").body["taken"] == 0)
     return delivery["entry"]["id"]
 
 
@@ -85,15 +83,15 @@ def failing_entry(ui, api):
     ui.shows("a retry makes it ready, and keeps its history", "#view .tag", ["ready", "rejected"])
     ui.click("mail", "#view")
     ui.click("Set controls")
-    api("PATCH", "queues/mail", {"max_concurrency": 7})
+    api.must("PATCH", "queues/mail", {"max_concurrency": 7})
     ui.submit("[name=result_ttl_ms]", "3600")
     ui.shows("a control is set", ".properties", "Result TTL 1 h")
     same("a concurrent change to another control is kept", api("GET", "queues/mail").body["controls"]["max_concurrency"], 7)
     ui.click("Set controls")
     ui.submit("[name=on_failure]", "mail.failures")
     ui.shows("a failure target is set", ".properties", "Failure notices to mail.failures")
-    api("PATCH", "queues/mail", {"on_failure": ""})
-    api("DELETE", "queues/mail.failures")
+    api.must("PATCH", "queues/mail", {"on_failure": ""})
+    api.must("DELETE", "queues/mail.failures")
     ui.click("Resume queue")
     same("the entry is delivered again", str(finish_one(api, "mail", "done", "sent")), failing)
     ui.submit("[name=id]", failing)
@@ -150,8 +148,8 @@ def dead_letters(ui: operator_ui, api: door) -> None:
                        {"what": "retry", "pause_ms": 1, "message": "busy", "failure": {"type": "Busy", "stack": "at reserve (pool.js:7:3)"}},
                        {"what": "retry", "pause_ms": 1, "message": "declined"},
                        {"what": "retry", "message": "fetch failed", "failure": failure}, {"what": "reject", "message": "unknown card"}):
-            api("POST", "results", {"ticket": worker.line()["ticket"], **result})
-        eventually(lambda: api("GET", "queues/payments").body["aside"] == 2, 30)
+            api.must("POST", "results", {"ticket": worker.line()["ticket"], **result})
+        eventually(lambda: api("GET", "queues/payments").body["aside"] == 2)
     ui.go("")
     ui.shows("dead letters need attention", "#warnings li", "the queue payments has 2 dead letters")
     ui.click("payments", "#warnings")
@@ -209,14 +207,14 @@ def payloads(ui, api):
 
 
 def jobs(ui, api):
-    api("PUT", "jobs/audit", {"runner": "report", "cron": "0 0 3 29 2 ?", "on_failure": "alert"})
+    api.must("PUT", "jobs/audit", {"runner": "report", "cron": "0 0 3 29 2 ?", "on_failure": "alert"})
     ui.go("/job/audit")
     ui.shows("the failure handler is named", ".properties", "On failure alert")
     same("it is a runner, so it does not link to a job", ui.texts(".properties a[href^='#/job/']"), [])
     ui.shows("a new job has no runs", ".columns", "There are no runs")
     same("no empty column precedes them", ui.browser.run("document.querySelector('.columns h3').offsetLeft"),
          ui.browser.run("document.querySelector('.columns').offsetLeft"))
-    api("PUT", "jobs/shop.report", {"runner": "report", "cron": "0 0 3 29 2 ?", "params": {"tenant": 2**53 + 1}})
+    api.must("PUT", "jobs/shop.report", {"runner": "report", "cron": "0 0 3 29 2 ?", "params": {"tenant": 2**53 + 1}})
     ui.go("/job/shop.report")
     ui.shows("large parameters are exact", "pre.params", "9007199254740993")
     ui.click("Run now")
@@ -232,7 +230,7 @@ def locks_and_instances(ui, api):
     with contextlib.closing(api("POST", "locks/shop.deploy", label=MARKUP)) as holder:
         fence = holder.line()["fence"]
         session = api("POST", "sessions", {"key": "ab" * 16, "application": "shop", "instance": "web-1", "address": address, "ttl_ms": 300_000}).body
-        api("POST", "session/locks/shop.deploy", headers={"Coterie-Session": session["handle"], "Coterie-Sequence": "1 0 0"}, label="next")
+        api.must("POST", "session/locks/shop.deploy", headers={"Coterie-Session": session["handle"], "Coterie-Sequence": "1 0 0"}, label="next")
         ui.go("locks")
         ui.shows("the overview has the instance's address", "#instances", address)
         ui.click("shop.deploy", "#locks")
@@ -250,8 +248,8 @@ def locks_and_instances(ui, api):
 
 def keys_and_search(ui, api):
     for start in range(0, 120, 40):
-        api("POST", "transactions", {"then": [{"op": "put", "key": f"app/cart/{i:03}", "value": "1"} for i in range(start, start + 40)]})
-    api("PUT", "values/app/shop-banner", MARKUP)
+        api.must("POST", "transactions", {"then": [{"op": "put", "key": f"app/cart/{i:03}", "value": "1"} for i in range(start, start + 40)]})
+    api.must("PUT", "values/app/shop-banner", MARKUP)
     ui.click("Keys", ".bar")
     ui.click("app/")
     ui.shows("keys are grouped in folders", "#view tbody th", ["app/cart/", "app/shop-banner"])
@@ -261,14 +259,14 @@ def keys_and_search(ui, api):
     ui.shows("a folder has pages", "#view tbody th", [f"app/cart/{i:03}" for i in range(50, 100)])
     ui.click("app/cart/050")
     ui.click("Delete key")
-    api("PUT", "values/app/cart/050", "2")
+    api.must("PUT", "values/app/cart/050", "2")
     ui.confirm("app/cart/050")
     ui.shows("a key that has changed is not deleted", "#done", "revision mismatch")
     ui.shows("its new value appears", "pre", ["2"])
     ui.click("Delete key")
     ui.confirm("app/cart/050")
     ui.shows("an unchanged key is deleted", "[role=alert]", "there is no key")
-    api("PUT", f"values/?a#b%+ {MARKUP}", "3")
+    api.must("PUT", f"values/?a#b%+ {MARKUP}", "3")
     ui.click("Keys", ".bar")
     ui.click("?a#b%+")
     ui.shows("a link works for any name", "#view h2, pre", [f"?a#b%+ {MARKUP}", "3"])
@@ -289,14 +287,14 @@ def read_role(ui, api):
     ui.shows("a link survives signing in", "pre", [MARKUP])
     ui.browser.events.clear()
     ui.browser.call("Page.reload")
-    eventually(lambda: ui.browser.call("Page.enable") == {} and any(e["method"] == "Page.loadEventFired" for e in ui.browser.events), 60)
+    eventually(lambda: ui.browser.call("Page.enable") == {} and any(e["method"] == "Page.loadEventFired" for e in ui.browser.events))
     for view, text in (("key/app/shop-banner", MARKUP), ("job/shop.report", "disk full"), ("lock/shop.deploy", "Fencing token"),
                        ("instance/shop/web-1", "Opened"), ("queue/mail", '{"order":')):
         ui.go(f"/{view}")
         ui.shows(f"the read role sees {view} after a reload", "#view", text)
         same(f"it has no actions in {view}", ui.texts("[data-act]"), [])
     same("the node refuses its actions too", ui.browser.run("actions['Pause queue']('mail').catch(e => e.code)"), "not_allowed")
-    api("DELETE", "tokens/reader")
+    api.must("DELETE", "tokens/reader")
     ui.shows("revoking the token closes the view", "#view > *", [])
     same("and removes the stored token", ui.browser.run("sessionStorage.length"), 0)
 
@@ -323,9 +321,9 @@ def check_console(ui):
 
 def monitoring_listener(ui, port):
     address = f"http://127.0.0.1:{port}/"
-    with urllib.request.urlopen(address, timeout=60) as page, urllib.request.urlopen(address + "cluster", timeout=60) as status:
-        check("the node and the mock serve the same page", page.read() == mock.page())
-        same("the public status has no payloads", re.findall(f"{ERROR}|shop-banner", status.read().decode()), [])
+    check("the node and the mock serve the same page", monitoring(port, "/")[1].encode() == mock.page())
+    status, text, _ = monitoring(port, "/cluster")
+    same("the public status has no payloads", (status, re.findall(f"{ERROR}|shop-banner", text)), (200, []))
     with contextlib.closing(door(port).connect()) as connection:
         connection.request("GET", "/v1/entries/mail")
         same("the monitoring listener has no API", connection.getresponse().status, 404)
@@ -344,14 +342,14 @@ def main():
         except OSError as e:
             print(f"Chromium does not start: {e}")
             sys.exit(77)
-        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        folder = pathlib.Path(stack.enter_context(workspace()))
         proxy_port, api_port, http_port = free_ports(3)
         address = stack.enter_context(nginx(folder, proxy_port, api_port))
         (folder / "node.toml").write_text(RUNNER)
         nodes = cluster(folder, "a", folder / "node.toml")
         stack.callback(nodes.end)
         nodes.start("a", "--bootstrap", "single", "--api", f"127.0.0.1:{api_port}", "--http", f"127.0.0.1:{http_port}")
-        nodes.wait(1, seconds="60s")
+        nodes.wait(1)
         api = door(folder / "a/api.sock")
         token = api("POST", "tokens/admin", {"role": "operate"}).body["token"]
         ui.browser.look(1400)

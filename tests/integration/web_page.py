@@ -1,16 +1,16 @@
 #!/usr/bin/env python3
 """What people see on the page of a node, in a headless Chromium.
 
-usage: web_page.py [ADDRESS]
+usage: web_page.py [ADDRESS | --timing]
 With the address of a running node, as http://127.0.0.1:8400/, its page is checked against what it says of its cluster;
-without, the page is shown invented clusters, with all that can happen to them, and a real one that loses a node.
+without, the page is shown invented clusters, with all that can happen to them.
+With --timing, it shows a real cluster that loses its leader. A pause would change the leader, and cause errors in the console.
 """
 
 import json
 import os
 import pathlib
 import sys
-import tempfile
 import time
 import urllib.parse
 import urllib.request
@@ -20,7 +20,7 @@ os.environ.setdefault("COTERIE", "coterie")  # no node is started here
 
 import browser  # noqa: E402
 import mock  # noqa: E402
-from nodes import check, cluster, eventually, finish, same  # noqa: E402
+from nodes import TIMEOUT, TIMING, check, cluster, eventually, finish, same, workspace  # noqa: E402
 from operator_ui import operator_ui  # noqa: E402
 from ports import free_ports  # noqa: E402
 
@@ -44,7 +44,7 @@ def show(b, address, width=1400, height=900):
     """Opens the page and waits for its first document."""
     b.look(width, height)
     b.open(address)
-    return eventually(lambda: b.run("document.querySelectorAll('#members tbody tr').length"), 20)
+    return eventually(lambda: b.run("document.querySelectorAll('#members tbody tr').length"))
 
 
 def press(b, words):
@@ -53,9 +53,8 @@ def press(b, words):
 
 def any_cluster(b, address, what):
     """What holds for each cluster, invented or not."""
-    if not check(f"{what}: the page shows members", show(b, address), text(b, "body")):
-        return
-    with urllib.request.urlopen(urllib.parse.urljoin(address, "cluster"), timeout=10) as answer:
+    check(f"{what}: the page shows members", show(b, address))
+    with urllib.request.urlopen(urllib.parse.urljoin(address, "cluster"), timeout=TIMEOUT) as answer:
         said = json.load(answer)
     names = {" ".join(m["name"].split()) for m in said["members"]}
     shown = {" ".join(n.split()) for n in rows(b, "members")}
@@ -150,27 +149,27 @@ def broken_links(b: browser.browser, at: str) -> None:
     links = text(b, ".links")
     check("the first links are listed", links.startswith("Broken links UDP between a and b is blocked UDP from a to e") and "e to d" not in links, links)
     press(b, "Show 1 more")
-    check("the other links are listed on request", eventually(lambda: "UDP from e to d is blocked" in text(b, ".links")), text(b, ".links"))
+    check("the other links are listed on request", eventually(lambda: "UDP from e to d is blocked" in text(b, ".links")))
 
 
 def silent(b, server):
     """The node of the page itself goes, and comes back."""
     show(b, f"{server.address}/calm/")
     server.silent = True
-    check("a node that is gone is named", eventually(lambda: text(b, "#verdict") == "a is not responding"), text(b, "#verdict"))
+    check("a node that is gone is named", eventually(lambda: text(b, "#verdict") == "a is not responding"))
     check("with the time of its last word", text(b, "#more").startswith("Since ") and "no connection" in text(b, "#more"), text(b, "#more"))
     check("what it said stays, in grey", len(rows(b, "members")) == 5 and "grayscale" in b.run("getComputedStyle(document.querySelector('main')).filter"))
     asked = server.asked
-    check("it is asked again", eventually(lambda: server.asked > asked + 1), server.asked - asked)
+    check("it is asked again", eventually(lambda: server.asked > asked + 1))
     server.silent = False
-    check("and shown when it is back", eventually(lambda: text(b, "#verdict") == "All 5 members are alive"), text(b, "#verdict"))
+    check("and shown when it is back", eventually(lambda: text(b, "#verdict") == "All 5 members are alive"))
     b.run("Object.defineProperty(document, 'hidden', {get: () => true, configurable: true}); document.dispatchEvent(new Event('visibilitychange'))")
     asked = server.asked
     b.run("new Promise(done => setTimeout(done, 3000))")
     check("a page that nobody sees asks nothing", server.asked <= asked + 1, server.asked - asked)  # one may have been under way
     asked = server.asked
     b.run("delete document.hidden; document.dispatchEvent(new Event('visibilitychange'))")
-    check("until it is looked at", eventually(lambda: server.asked > asked), server.asked)
+    check("until it is looked at", eventually(lambda: server.asked > asked))
 
 
 def much_and_nothing(b, at):
@@ -221,9 +220,9 @@ def incomplete(b, server):
     check("a document with missing or new parts is shown", not wrong, wrong)
     server.document = None
     b.open(f"{server.address}/given/")
-    check("an answer that is none is named", eventually(lambda: "not a valid cluster status" in text(b, "#more")), text(b, "#more"))
+    check("an answer that is none is named", eventually(lambda: "not a valid cluster status" in text(b, "#more")))
     server.document = whole
-    check("until there is one", eventually(lambda: text(b, "#verdict") == "All 5 members are alive"), text(b, "#verdict"))
+    check("until there is one", eventually(lambda: text(b, "#verdict") == "All 5 members are alive"))
 
 
 def keyboard(b, at):
@@ -240,7 +239,7 @@ def keyboard(b, at):
     check("what is chosen can be heard", b.run("[...document.querySelectorAll('#jobs [role=group] button')].map(b => b.ariaPressed)").count("false") == 6)
     check("one sees where one is", b.run("getComputedStyle(document.activeElement).outlineStyle") == "solid")
     b.press("Enter")
-    check("Enter presses a button", eventually(lambda: "a" in rows(b, "jobs")), rows(b, "jobs"))
+    check("Enter presses a button", eventually(lambda: "a" in rows(b, "jobs")))
     clock = text(b, "#clock")
     eventually(lambda: text(b, "#clock") != clock)
     check("the focus stays when news come", b.run(focus) == "By node", b.run(focus))
@@ -268,45 +267,43 @@ def actions(b, server):
     place = b.run("""{ const e = document.querySelector('[data-act=Pause]'); e.scrollIntoView({block: 'center'});
         const r = e.getBoundingClientRect(); ({x: r.x + r.width / 2, y: r.y + r.height / 2}) }""")
     mouse("mouseMoved", **place)
-    check("rows keep their order under the pointer", eventually(report(ids[::-1]), 30) and shown() == ids[:12], shown())
+    check("rows keep their order under the pointer", eventually(report(ids[::-1])) and shown() == ids[:12], shown())
     mouse("mousePressed", "mouseReleased", **place)
     check("a click pauses the intended job", b.run("[paused, asked]") == [ids[:1], []], b.run("[paused, asked]"))
-    eventually(report(ids[:0:-1]), 30)
+    eventually(report(ids[:0:-1]))
     mouse("mousePressed", "mouseReleased", **place)
     check("a job that replaces a removed one needs a confirmation",
           b.run("[paused, asked]") == [ids[:1], [f"The rows have moved. Pause: {ids[1]}?"]], b.run("[paused, asked]"))
     mouse("mouseMoved", x=0, y=0)
-    check("rows change again when the pointer leaves", eventually(lambda: set(shown()) == set(ids[-12:]), 30), shown())
+    check("rows change again when the pointer leaves", eventually(lambda: set(shown()) == set(ids[-12:])))
     b.press("Tab")
     focused = b.run("document.activeElement.dataset.of")
-    check("the keyboard focus stays with its job", focused and eventually(report(ids), 30) and b.run("document.activeElement.dataset.of") == focused, focused)
+    check("the keyboard focus stays with its job", focused and eventually(report(ids)) and b.run("document.activeElement.dataset.of") == focused, focused)
 
 
 def a_real_one(b):
     """Five nodes; the leader is killed while somebody looks at another one's page."""
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         c = cluster(folder, "abcde")
         try:
             http = dict(zip("abcde", free_ports(5)))
             for n in "abcde":
                 c.start(n, "--http", f"127.0.0.1:{http[n]}")
-            if not check("five nodes form a cluster", set(c.wait(5)) == {0}, c.wait(5, "a")):
-                return
-            leader = c.leader()
+            check("five nodes form a cluster", c.wait(5))
+            leader = eventually(c.leader)
             seen_by, other, *_ = [n for n in "abcde" if n != leader]
             for node, entries in ((other, 2), (leader, 1)):
-                c.run(node, "journal", "append", "shop.orders", "order", "-", text="1\n2\n3\n")
-                c.run(node, "journal", "process", "shop.orders", "--max", str(entries), "--", "cat")
+                c.must(node, "journal", "append", "shop.orders", "order", "-", text="1\n2\n3\n")
+                c.must(node, "journal", "process", "shop.orders", "--max", str(entries), "--", "cat")
             at = f"http://127.0.0.1:{http[seen_by]}/"
             any_cluster(b, at, "a real cluster")
             show(b, at)
-            check("it is well", eventually(lambda: text(b, "#verdict") == "All 5 members are alive", 20), text(b, "#verdict"))
-            check("another node's lag is shown", eventually(lambda: "4" in rows(b, "journals").get("shop.orders", []), 20), rows(b, "journals"))
+            check("it is well", eventually(lambda: text(b, "#verdict") == "All 5 members are alive"))
+            check("another node's lag is shown", eventually(lambda: "4" in rows(b, "journals").get("shop.orders", [])))
             c.kill(leader)
-            check("a kill is seen on the page", eventually(lambda: text(b, "#verdict") == f"{leader} cannot be reached", 20),
-                  text(b, "#verdict"))
+            check("a kill is seen on the page", eventually(lambda: text(b, "#verdict") == f"{leader} cannot be reached"))
             check("with the new leader", eventually(lambda: (new := c.leader()) not in (None, leader)
-                                                    and text(b, "#more").split("attention. ")[-1].startswith(f"{new} "), 20), (c.leader(), text(b, "#more")))
+                                                    and text(b, "#more").split("attention. ")[-1].startswith(f"{new} ")))
         finally:
             c.end()
 
@@ -321,6 +318,9 @@ def main():
         print(f"Chromium does not start here: {e}")
         sys.exit(77)
     with b:
+        if TIMING:
+            a_real_one(b)
+            return finish()
         if len(sys.argv) > 1:
             any_cluster(b, sys.argv[1], "this cluster")
             return finish()
@@ -339,7 +339,6 @@ def main():
         incomplete(b, server)
         keyboard(b, server.address)
         actions(b, server)
-        a_real_one(b)
     return finish()
 
 

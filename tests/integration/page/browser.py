@@ -10,6 +10,8 @@ import sys
 import tempfile
 import time
 
+from waiting import TIMEOUT
+
 NAMES = ("chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
 # The protocol wants its pipes at 3 and 4, which may be taken by others until then.
 LAUNCH = """import fcntl, os, sys
@@ -29,7 +31,7 @@ class browser:
         self.back, to_write = os.pipe()
         words = [find(), "--headless=new", "--remote-debugging-pipe", f"--user-data-dir={self.home.name}", "--no-sandbox", "--no-first-run",
                  "--disable-gpu", "--disable-dev-shm-usage", "--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-extensions",
-                 "--force-color-profile=srgb"]
+                 "--force-color-profile=srgb", "--disable-gpu-watchdog", "--disable-hang-monitor", "--disable-renderer-backgrounding"]
         self.process = subprocess.Popen([sys.executable, "-c", LAUNCH, str(to_read), str(to_write), *words], pass_fds=(to_read, to_write),
                                         stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         os.close(to_read)
@@ -39,6 +41,8 @@ class browser:
         self.session = self.call("Target.attachToTarget", targetId=target, flatten=True)["sessionId"]
         for domain in ("Page", "Runtime", "Log"):
             self.call(f"{domain}.enable")
+        # The dashboard reports an outage if a request takes 3 s, which can happen on a busy machine.
+        self.call("Page.addScriptToEvaluateOnNewDocument", source="AbortSignal.timeout = AbortSignal.timeout.bind(AbortSignal, 60000)")
 
     def __enter__(self):
         return self
@@ -46,7 +50,7 @@ class browser:
     def __exit__(self, *_):
         os.close(self.to)
         self.process.terminate()
-        self.process.wait(10)
+        self.process.wait(TIMEOUT)
         os.close(self.back)
         self.home.cleanup()
 
@@ -67,7 +71,7 @@ class browser:
         if self.session:
             request["sessionId"] = self.session
         os.write(self.to, json.dumps(request).encode() + b"\0")
-        end = time.monotonic() + 30
+        end = time.monotonic() + TIMEOUT
         while True:
             m = self.message(end)
             if m.get("id") == self.number:

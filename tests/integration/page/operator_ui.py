@@ -15,17 +15,16 @@ class operator_ui:
 
     def shows(self, what, selector, wanted):
         """Checks that the elements have exactly the texts in a list, or that one of them contains a string."""
-        def matches():
-            found = self.texts(selector)
+        def matches(found):
             return found == wanted if isinstance(wanted, list) else any(wanted in text for text in found)
-        return check(what, eventually(matches, 60, closely=True), self.texts(selector) or self.texts("body"))
+        eventually(lambda: self.texts(selector), matches, closely=True)
+        return check(what, True)
 
     def use(self, selector, label, script):
         script = f"""{{ const e = [...document.querySelectorAll({json.dumps(selector)})]
             .find(e => e.checkVisibility() && e.textContent.replace(/\\s+/g, ' ').trim().startsWith({json.dumps(label)}));
-            if (e) {{ {script} }} Boolean(e) }}"""
-        if not eventually(lambda: self.browser.run(script), 60, closely=True):
-            raise AssertionError(f"there is no {selector} '{label}' in {self.texts('body')}")
+            if (e) {{ {script} }} Boolean(e) || document.body?.innerText }}"""
+        eventually(lambda: self.browser.run(script), lambda found: found is True, closely=True)
 
     def settle(self):
         """Waits until the dashboard has handled a change of its URL."""
