@@ -61,15 +61,6 @@ def bounded_batches(node):
     assert len(node.connections) <= 17, len(node.connections)
 
 
-# This scenario keeps the driver busy, so it runs well before those that measure a timeout.
-@rule("Schedule calls", "put_many stops at the first error", timing=True)
-def put_many_stops(node):
-    node.on(PUT, refuse("not_allowed"))
-    with fails("not_allowed"):
-        node.connect().put_many(puts={str(number): "" for number in range(5000)})
-    assert len(node.distinct(PUT, "name")) < 2500
-
-
 @rule("Schedule calls", "Each frame settles its own call, and a read without a frame is retried", timing=True)
 def read_frames(node):
     items, calls = form_batch(node, node.connect(asynchronous=True), "get")
@@ -137,6 +128,15 @@ def full_lane(node, lane):
     node.wait("POST session/renew", count=len(node.seen("POST session/renew")) + 1)
     eventually(lambda: len(node.seen(ACCEPT[operation][0], lambda request: request.name.startswith("slow"), is_connected=True)), equals(in_flight))
     assert all(call.empty() for call in slow)
+
+
+# This scenario keeps the driver busy, so it runs apart from `bounded_batches` and `timeouts`.
+@rule("Schedule calls", "put_many stops at the first error", timing=True)
+def put_many_stops(node):
+    node.on(PUT, refuse("not_allowed"))
+    with fails("not_allowed"):
+        node.connect().put_many(puts={str(number): "" for number in range(5000)})
+    assert len(node.distinct(PUT, "name")) < 2500
 
 
 @rule("Schedule calls", "A node's no_quorum moves no call out of the local lane", timing=True)
