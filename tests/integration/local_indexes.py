@@ -12,7 +12,7 @@ import subprocess
 import sys
 
 from api import door
-from managed_apps import PATIENCE, Application, Machines, next_node, node_pid, run_parts, single, told, version_0_5
+from managed_apps import Application, Machines, next_node, node_pid, run_parts, single, told, version_0_5
 from nodes import check, eventually, same
 from session_routes import session
 
@@ -26,7 +26,7 @@ def append(node: door, message: str = "page") -> int:
 def crash(data: pathlib.Path) -> None:
     pid = node_pid(data)
     os.kill(pid, signal.SIGKILL)
-    assert next_node(data, pid)
+    next_node(data, pid)
 
 
 def lost_disk(folder: pathlib.Path) -> None:
@@ -35,15 +35,15 @@ def lost_disk(folder: pathlib.Path) -> None:
     a, c = (door(folder / name / "api.sock") for name in "ac")
     ids = [append(a) for _ in range(3)]
     old = session(c, instance="c", named=True)
-    old.write(c, "POST", CURSOR, rewind=True)
-    old.write(c, "PUT", CURSOR, position=ids[2], rewind=True)
-    old.close(c)
+    assert old.write(c, "POST", CURSOR, rewind=True).code is None
+    assert old.write(c, "PUT", CURSOR, position=ids[2], rewind=True).code is None
+    assert old.close(c).code is None
     processes["c"].close()
     shutil.rmtree(folder / "c")
 
     outcomes = [process.outcome() for process in [machines.application("c") for _ in range(3)]]
     same("all processes that start in a new directory are told to rewind", [one.get("rewind") for one in outcomes], [True] * 3)
-    assert eventually(lambda: told(folder / "c", "status").get("ready"), PATIENCE)
+    eventually(lambda: told(folder / "c", "status").get("ready"))
     first, second = (session(c, instance="c", named=True) for _ in range(2))
     same("a read starts at the oldest entry", c("GET", CURSOR, None, first.header, rewind=True).body["position"], 0)
     same("so does one that needs no quorum", c("GET", "instance-cursors/pages", instance="default/c", rewind=True).body["position"], 0)
@@ -54,7 +54,7 @@ def lost_disk(folder: pathlib.Path) -> None:
          {"position": 0, "trimmed": 0, "rewinding": True})
     crash(folder / "c")
     same("a crash does not lose the rewind", first.write(c, "POST", CURSOR, rewind=True).body["position"], 0)
-    first.write(c, "PUT", CURSOR, position=ids[0], release=True, rewind=True)
+    assert first.write(c, "PUT", CURSOR, position=ids[0], release=True, rewind=True).code is None
     same("another process does not rewind again", second.write(c, "POST", CURSOR, rewind=True).body, {"position": ids[0], "trimmed": 0, "rewinding": False})
     crash(folder / "c")
     same("nor does a crash", second.write(c, "POST", CURSOR, rewind=True).body["position"], ids[0])
@@ -65,24 +65,24 @@ def upgraded_directory(folder: pathlib.Path) -> None:
     if not (old_program := version_0_5(folder)):
         return
     old = Application(single(folder / "data"), command=(old_program,))
-    assert old.outcome().get("type") == "ready", old.lines
+    old.ready()
     old.close()
     same("a directory of version 0.5.0 is not rewound", Application(single(folder / "data")).outcome().get("rewind"), False)
 
 
 def shared_cursor(folder: pathlib.Path) -> None:
     def take_turn(client: session) -> None:
-        client.write(node, "POST", CURSOR)
-        client.write(node, "PUT", CURSOR, position=0, release=True)
+        assert client.write(node, "POST", CURSOR).code is None
+        assert client.write(node, "PUT", CURSOR, position=0, release=True).code is None
 
     def is_warned() -> bool:
         return any("share the cursor" in warning for warning in told(folder, "status")["warnings"])
 
-    Application(single(folder)).outcome()
+    Application(single(folder)).ready()
     node = door(folder / "api.sock")
     first, second = (session(node, instance="web", named=True) for _ in range(2))
     worker = (f"from api import door; from session_routes import session; node = door({str(folder / 'api.sock')!r});"
-              f"me = session(node, instance='web', named=True); me.write(node, 'POST', {CURSOR!r});"
+              f"me = session(node, instance='web', named=True); assert me.write(node, 'POST', {CURSOR!r}).code is None;"
               f"assert me.write(node, 'PUT', {CURSOR!r}, position=0, release=True).code is None")
     take_turn(first)
     subprocess.run([sys.executable, "-B", "-c", worker], env={**os.environ, "PYTHONPATH": sys.path[0]}, check=True)
@@ -91,9 +91,9 @@ def shared_cursor(folder: pathlib.Path) -> None:
     take_turn(second)
     check("nor does a client that succeeds another", not is_warned())
     take_turn(first)
-    check("two clients of one process do", eventually(is_warned, PATIENCE))
-    first.close(node)
-    check("the warning ends with one of their sessions", eventually(lambda: not is_warned(), PATIENCE))
+    check("two clients of one process do", eventually(is_warned))
+    assert first.close(node).code is None
+    check("the warning ends with one of their sessions", eventually(lambda: not is_warned()))
 
 
 if __name__ == "__main__":

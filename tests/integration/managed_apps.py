@@ -9,22 +9,21 @@ import socket
 import struct
 import subprocess
 import sys
-import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from nodes import COTERIE, alive, eventually, finish, skip
+from nodes import CLI_TIMEOUT, COTERIE, LONG_TIMERS, TIMEOUT, alive, eventually, finish, skip, workspace
 from ports import free_ports
 from released import COMMITS, released
 
-PATIENCE = 60
+TIMERS = {setting.replace("-", "_"): value for setting, value in LONG_TIMERS.items()}
 attached = []
 
 
 class Application:
     def __init__(self, settings, *, environment=None, command=(COTERIE,), **options):
         self.lines = []
-        self.process = subprocess.Popen([*command, "attach", "--timeout", f"{PATIENCE}s"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+        self.process = subprocess.Popen([*command, "attach", "--timeout", CLI_TIMEOUT], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         text=True, env={**os.environ, **(environment or {})}, **options)
         attached.append(self)
         line = settings if isinstance(settings, str) else json.dumps({"wait_for_stop": True, **settings}, default=str)
@@ -33,14 +32,20 @@ class Application:
         self.reader.start()
 
     def outcome(self):
-        return eventually(lambda: next((line for line in self.lines if line["type"] != "log"), None), 2 * PATIENCE, closely=True) or {}
+        return eventually(lambda: next((line for line in self.lines if line["type"] != "log"), None), closely=True)
+
+    def ready(self):
+        """Returns the outcome of a start that has to succeed."""
+        outcome = self.outcome()
+        assert outcome["type"] == "ready", self.lines
+        return outcome
 
     def logged(self, text):
         return any(text in line["message"] for line in self.lines if line["type"] == "log")
 
     def close(self):
         self.process.stdin.close()
-        self.process.wait(PATIENCE)
+        self.process.wait(TIMEOUT)
         self.reader.join()
 
 
@@ -53,30 +58,30 @@ class Machines:
 
     def application(self, name, command=(COTERIE,), cwd=None, **more):
         own = {"data": self.folder / name, "name": name, "bind": self.binds[name], "seeds": list(self.binds.values())}
-        return Application({**own, **self.settings, **more}, command=command, cwd=cwd)
+        return Application({**own, **TIMERS, **self.settings, **more}, command=command, cwd=cwd)
 
     def start(self, **options):
         processes = {name: self.application(name, **options) for name in self.binds}
-        outcomes = [process.outcome() for process in processes.values()]
-        assert all(outcome.get("type") == "ready" for outcome in outcomes), outcomes
-        assert eventually(lambda: all(told(self.folder / name, "status").get("ready") for name in self.binds), PATIENCE)
+        for process in processes.values():
+            process.ready()
+        eventually(lambda: all(told(self.folder / name, "status").get("ready") for name in self.binds))
         return processes
 
     def leader(self):
-        return told(self.folder / "a", "status")["leader"]
+        return eventually(lambda: told(self.folder / "a", "status")["leader"])
 
     def all_healthy(self):
         return all(s.get("ready") and not s["warnings"] for s in (told(self.folder / name, "status") for name in self.binds))
 
 
 def single(data, **more):
-    return {"data": data, "bind": "127.0.0.1:0", "bootstrap": "single", **more}
+    return {"data": data, "bind": "127.0.0.1:0", "bootstrap": "single", **TIMERS, **more}
 
 
 def released_program(folder, version):
     """Returns the program of that version, or reports a skipped check and returns None."""
     if COMMITS[version] in os.environ.get("COTERIE_RELEASED", ""):
-        return released(folder / "released", "coterie")[COMMITS[version]]
+        return released(folder / "released", "coterie", only=COMMITS[version])[COMMITS[version]]
     return skip(f"managed nodes beside version {version}", "COTERIE_RELEASED does not name it")
 
 
@@ -91,7 +96,12 @@ def install(program, folder):
 
 
 def cli(data, *words):
-    return subprocess.run([COTERIE, "--node", data, "--timeout", "30s", *words], capture_output=True, text=True).stdout.strip()
+    return subprocess.run([COTERIE, "--node", data, "--timeout", CLI_TIMEOUT, *words], capture_output=True, text=True).stdout.strip()
+
+
+def must(data, *words):
+    """Runs a command that has to succeed."""
+    subprocess.run([COTERIE, "--node", data, "--timeout", CLI_TIMEOUT, *words], stdout=subprocess.DEVNULL, check=True)
 
 
 def told(data, *words):
@@ -106,13 +116,14 @@ def node_pid(data):
 
 def next_node(data, before):
     """Waits until another process than `before` is the node and is ready, and returns its id."""
-    return eventually(lambda: (pid := node_pid(data)) != before and pid and told(data, "status").get("ready") and pid, PATIENCE)
+    return eventually(lambda: (pid := node_pid(data)) != before and pid and told(data, "status").get("ready") and pid)
 
 
 def run_parts(*parts):
     """Runs the functions side by side, each with a folder of its own. Arguments on the command line select some of them."""
-    parts = [part for part in parts if part.__name__ in sys.argv[1:] or not sys.argv[1:]]
-    with tempfile.TemporaryDirectory(prefix="coterie-managed-") as folder:
+    selected = set(sys.argv[1:]) - {"--timing"}
+    parts = [part for part in parts if part.__name__ in selected or not selected]
+    with workspace(prefix="coterie-managed-") as folder:
         os.chdir(folder)  # The repository must not become a project that runs in production.
         os.environ["XDG_RUNTIME_DIR"] = folder  # Nor must other tests discover these nodes.
         try:

@@ -8,18 +8,18 @@ import os
 import signal
 import subprocess
 
-from managed_apps import PATIENCE, Application, cli, next_node, run_parts, single, told, version_0_5
-from nodes import COTERIE, alive, check, eventually
+from managed_apps import Application, cli, must, next_node, run_parts, single, told, version_0_5
+from nodes import COTERIE, alive, check, eventually, never
 
 LONGER_THAN_A_FREEZE = 36
 
 
 def frozen(folder):
     application = Application(single(folder))
-    pid = application.outcome()["pid"]
-    cli(folder, "kv", "put", "k", "kept")
+    pid = application.ready()["pid"]
+    must(folder, "kv", "put", "k", "kept")
     os.kill(pid, signal.SIGSTOP)
-    check("a frozen node is killed", eventually(lambda: not alive(pid), PATIENCE), application.lines)
+    check("a frozen node is killed", eventually(lambda: not alive(pid)))
     check("and restarted with its data", next_node(folder, pid) and cli(folder, "kv", "get", "k") == "kept", application.lines)
     check("the log says why", application.logged("has not responded for 30"), application.lines)
 
@@ -27,30 +27,30 @@ def frozen(folder):
 def survives_a_pause(what, folder, node, *others):
     for pid in (node, *others):
         os.kill(pid, signal.SIGSTOP)
-    eventually(lambda: not alive(node), LONGER_THAN_A_FREEZE)
+    never(lambda: not alive(node), LONGER_THAN_A_FREEZE)
     for pid in others:
         os.kill(pid, signal.SIGCONT)
-    if check(f"{what} is not killed", not eventually(lambda: not alive(node), 2)):
-        os.kill(node, signal.SIGCONT)
-        check("and it resumes", eventually(lambda: told(folder, "status").get("ready"), PATIENCE) and alive(node))
+    check(f"{what} is not killed", never(lambda: not alive(node), 2))
+    os.kill(node, signal.SIGCONT)
+    check("and it resumes", eventually(lambda: told(folder, "status").get("ready")) and alive(node))
 
 
 def paused_container(folder):
     application = Application(single(folder))
-    survives_a_pause("a node that was paused with its application", folder, application.outcome()["pid"], application.process.pid)
+    survives_a_pause("a node that was paused with its application", folder, application.ready()["pid"], application.process.pid)
 
 
 def external(folder):
     node = subprocess.Popen([COTERIE, "run", "--data", folder, "--bind", "127.0.0.1:0", "--bootstrap", "single"], stderr=subprocess.DEVNULL)
-    cli(folder, "status", "--ready", "--wait", "60s")
-    Application(single(folder)).outcome()
+    must(folder, "status", "--ready", "--wait", "60s")
+    Application(single(folder)).ready()
     survives_a_pause("an external node", folder, node.pid)
 
 
 def released(folder):
     if old := version_0_5(folder):
-        pid = Application(single(folder / "data"), command=[old]).outcome()["pid"]
-        Application(single(folder / "data")).outcome()
+        pid = Application(single(folder / "data"), command=[old]).ready()["pid"]
+        Application(single(folder / "data")).ready()
         survives_a_pause("a node of version 0.5.0", folder / "data", pid)
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """`coterie attach` launches, shares, restarts and stops a managed node (docs/reference/managed-node.md).
 
-usage: COTERIE=path/to/coterie managed_node.py
+usage: COTERIE=path/to/coterie managed_node.py [--timing] [PART...]
 """
 
 import contextlib
@@ -12,8 +12,8 @@ import shutil
 import signal
 import subprocess
 
-from managed_apps import PATIENCE, Application, Machines, cli, install, next_node, node_pid, run_parts, single, told
-from nodes import COTERIE, alive, check, eventually, same, skip
+from managed_apps import TIMERS, Application, Machines, cli, install, must, next_node, node_pid, run_parts, single, told
+from nodes import COTERIE, TIMING, alive, check, eventually, never, same, skip
 from ports import free_ports
 
 USER = 54322
@@ -22,7 +22,8 @@ USER = 54322
 def development(folder):
     (folder / "shop/src").mkdir(parents=True)
     (folder / "shop/package.json").touch()
-    first, second = (Application({}, environment={"XDG_STATE_HOME": str(folder / "state")}, cwd=folder / d) for d in ("shop", "shop/src"))
+    environment = {"XDG_STATE_HOME": str(folder / "state"), "COTERIE_NODE_SESSION_TTL": TIMERS["session_ttl"]}
+    first, second = (Application({}, environment=environment, cwd=folder / d) for d in ("shop", "shop/src"))
     ready = first.outcome()
     check("a project has one development node", ready.get("development") and ready == second.outcome(), [first.lines, second.lines])
     check("its data is outside the project", ready["data"].startswith(f"{folder}/state/coterie/shop-"), ready)
@@ -38,9 +39,9 @@ def racing_and_crashing(folder):
     all_ = [Application(single(folder)) for _ in range(8)]
     pids = {a.outcome().get("pid") for a in all_}
     check("racing processes share one node", len(pids) == 1 and None not in pids, [a.lines for a in all_])
-    check("its log reaches one of them", eventually(lambda: sum(a.logged(" epoch 1, ") for a in all_) == 1, PATIENCE), [a.lines for a in all_])
+    check("its log reaches one of them", eventually(lambda: sum(a.logged(" epoch 1, ") for a in all_) == 1))
     pid, = pids
-    cli(folder, "kv", "put", "k", "kept")
+    must(folder, "kv", "put", "k", "kept")
     for target in (pid, *(a.process.pid for a in all_)):
         os.kill(target, signal.SIGTERM)
     late = Application(single(folder, session_ttl="7s"))
@@ -49,18 +50,18 @@ def racing_and_crashing(folder):
     for a in all_:
         a.process.kill()
     os.kill(pid, signal.SIGKILL)
-    check("a crashed node is restarted with its data", eventually(lambda: cli(folder, "kv", "get", "k") == "kept", PATIENCE), late.lines)
-    check("the restart is logged", eventually(lambda: late.logged("being restarted") and late.logged(" epoch 2, "), PATIENCE), late.lines)
-    check("it has the surviving process's settings", eventually(lambda: " 7s " in cli(folder, "config"), PATIENCE), cli(folder, "config"))
+    check("a crashed node is restarted with its data", eventually(lambda: cli(folder, "kv", "get", "k") == "kept"))
+    check("the restart is logged", eventually(lambda: late.logged("being restarted") and late.logged(" epoch 2, ")))
+    check("it has the surviving process's settings", eventually(lambda: " 7s " in cli(folder, "config")))
 
 
 def lingering(folder):
     folder /= "a name that is too long for the path of a socket" * 3
     first = Application(single(folder, linger="10m", wait_for_stop=False))
-    pid = first.outcome()["pid"]
+    pid = first.ready()["pid"]
     first.close()
     second = Application(single(folder, linger="10m", wait_for_stop=False))
-    same("a worker that restarts finds the same node", second.outcome()["pid"], pid)
+    same("a worker that restarts finds the same node", second.ready()["pid"], pid)
     second.close()
     (folder.parent / "shared/plugins").mkdir(parents=True)
     for change, version in (("settings", "1"), ("manifests", "2")):
@@ -73,11 +74,11 @@ def lingering(folder):
         for worker in workers:
             worker.close()
     os.kill(pid, signal.SIGTERM)
-    check("a signal ends the linger time", eventually(lambda: not alive(pid), PATIENCE))
+    check("a signal ends the linger time", eventually(lambda: not alive(pid)))
     third = Application(single(folder, linger="100ms"))
-    pid = third.outcome()["pid"]
+    pid = third.ready()["pid"]
     third.process.kill()
-    check("a killed process leaves no node behind", eventually(lambda: not alive(pid), PATIENCE))
+    check("a killed process leaves no node behind", eventually(lambda: not alive(pid)))
 
 
 def refusals(folder):
@@ -95,31 +96,31 @@ def three_machines(folder):
     stranger = seeds.pop()
 
     def machine(name, bind, **more):
-        return Application({"data": folder / name, "name": name, "bind": bind, **more})
+        return Application({"data": folder / name, "name": name, "bind": bind, **TIMERS, **more})
 
     alone = machine("d", stranger, bootstrap="single")
     a = machine("a", seeds[0], seeds=seeds)
     same("a node that waits for its seeds is admitted", a.outcome().get("type"), "ready")
-    machine("b", seeds[1], seeds=seeds).outcome()
+    machine("b", seeds[1], seeds=seeds).ready()
     Application({}, environment={"COTERIE_NODE_DATA": str(folder / "c"), "COTERIE_NODE_NAME": "c", "COTERIE_NODE_BIND": seeds[2],
-                                 "COTERIE_NODE_SEEDS": ",".join(seeds)}).outcome()
-    check("three managed nodes form a cluster", eventually(lambda: cli(folder / "a", "kv", "put", "k", "v", "--json"), PATIENCE), a.lines)
+                                 "COTERIE_NODE_SEEDS": ",".join(seeds)}).ready()
+    check("three managed nodes form a cluster", eventually(lambda: cli(folder / "a", "kv", "put", "k", "v", "--json")))
 
-    alone.outcome()
-    cli(folder / "d", "kv", "put", "k", "own")
+    alone.ready()
+    must(folder / "d", "kv", "put", "k", "own")
     check("a running single node refuses foreign seeds", "not among the seeds" in machine("d", stranger, seeds=seeds).outcome().get("message", ""))
     alone.close()
     refused = machine("d", stranger, seeds=seeds).outcome()
     check("so does a stopped one", "holds the data of a single-node cluster" in refused.get("message", ""), refused)
     check("and it is stopped again", not cli(folder / "d", "status"))
-    machine("d", stranger, seeds=seeds, rejoin=True).outcome()
-    check("with rejoin, it joins them", eventually(lambda: cli(folder / "d", "kv", "get", "k") == "v", PATIENCE))
+    machine("d", stranger, seeds=seeds, rejoin=True).ready()
+    check("with rejoin, it joins them", eventually(lambda: cli(folder / "d", "kv", "get", "k") == "v"))
 
 
 def external(folder):
     node = subprocess.Popen([COTERIE, "run", "--data", folder, "--bind", "127.0.0.1:0", "--bootstrap", "single"], stderr=subprocess.DEVNULL)
     try:
-        cli(folder, "status", "--ready", "--wait", "60s")
+        must(folder, "status", "--ready", "--wait", "60s")
         user = Application(single(folder))
         check("a node that was started by hand is used", user.outcome().get("pid") == node.pid and user.logged("not a managed node"), user.lines)
         user.close()
@@ -136,7 +137,7 @@ def production_and_development(folder):
     (folder / "blog").mkdir()
     home = {"HOME": str(folder), "XDG_STATE_HOME": ""}
     web = Application(single(folder / "data"), cwd=folder / "shop")
-    web.outcome()
+    web.ready()
     check("a node without a key gets a warning", web.logged("has no cluster key"), web.lines)
     caller = f"COTERIE_CALLER={folder}/shop/scripts/import.py"
     for how, options in {"in the project": {"cwd": folder / "shop/scripts", "environment": home},
@@ -150,7 +151,7 @@ def production_and_development(folder):
     check("development can be requested", ready.get("development") and not explicit.logged("has no cluster key"), explicit.lines)
     address = told(ready["data"], "members")[0]["address"]
     stranger = Application({"data": folder / "stranger", "name": "stranger", "bind": "127.0.0.1:0", "seeds": [address]})
-    check("a node without its key cannot join it", eventually(lambda: explicit.logged("without encryption"), PATIENCE), explicit.lines)
+    check("a node without its key cannot join it", eventually(lambda: explicit.logged("without encryption")))
     same("and it stays alone", len(told(ready["data"], "members")), 1)
     stranger.close()
     web.close()
@@ -161,7 +162,7 @@ def context(folder):
     folder.mkdir()
     with open(folder / "cron.lock", "w") as held:
         application = Application(single(folder / "data"), pass_fds=[held.fileno()])
-    pid = application.outcome()["pid"]
+    pid = application.ready()["pid"]
     check("the node inherits no descriptor", folder / "cron.lock" not in [fd.resolve() for fd in pathlib.Path(f"/proc/{pid}/fd").iterdir()])
     parent = int(pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1])
     check("it is no descendant of the application", parent not in (application.process.pid, os.getpid()), parent)
@@ -191,48 +192,48 @@ def root(folder):
 
 def reinstalled(folder):
     program = install(COTERIE, folder / "package")
-    pid = Application(single(folder / "data"), command=[program]).outcome()["pid"]
+    pid = Application(single(folder / "data"), command=[program]).ready()["pid"]
     for state, expected in (("replaced", str(program)), ("deleted", f"{folder}/old/coterie (deleted)")):
         if state == "replaced":
             install((folder / "package").rename(folder / "old") / "coterie", folder / "package")
         shutil.rmtree(folder / ("old" if state == "replaced" else "package"))
         os.kill(pid, signal.SIGKILL)
         pid = next_node(folder / "data", pid)
-        check(f"a crashed node returns after its package was {state}", pid and os.readlink(f"/proc/{pid}/exe") == expected, pid)
+        check(f"a crashed node returns after its package was {state}", os.readlink(f"/proc/{pid}/exe") == expected, pid)
 
 
 def two_services(folder):
     web = Application(single(folder, wait_for_stop=None), environment={"SERVICE": "web"})
-    first = web.outcome()["pid"]
+    first = web.ready()["pid"]
     worker = Application(single(folder, wait_for_stop=None), environment={"SERVICE": "worker"})
-    worker.outcome()
+    worker.ready()
     for target in (first, web.process.pid):
         os.kill(target, signal.SIGTERM)
-    check("a signalled node serves while its service drains", not eventually(lambda: not alive(first), 2) and cli(folder, "kv", "put", "k", "v", "--json"))
+    check("a signalled node serves while its service drains", never(lambda: not alive(first), 2) and cli(folder, "kv", "put", "k", "v", "--json"))
     web.close()
     second = next_node(folder, first)
-    check("it stops with that service, and the other one restarts it", second and b"SERVICE=worker" in pathlib.Path(f"/proc/{second}/environ").read_bytes())
+    check("it stops with that service, and the other one restarts it", b"SERVICE=worker" in pathlib.Path(f"/proc/{second}/environ").read_bytes())
     os.kill(second, signal.SIGTERM)
     third = next_node(folder, second)
     check("a signal to the node alone restarts it", third)
     same("both stops were graceful", (folder / "run/log").read_text().count("stopping: received a signal"), 2)
     os.kill(worker.process.pid, signal.SIGTERM)
     os.kill(third, signal.SIGKILL)
-    check("a signalled process launches no node", not eventually(lambda: node_pid(folder) not in (None, third), 3), worker.lines)
+    check("a signalled process launches no node", never(lambda: node_pid(folder) not in (None, third), 3))
 
 
 def reloading(folder):
     machines = Machines(folder, wait_for_stop=None, linger="10m")
     processes = machines.start()
-    pids = {name: process.outcome()["pid"] for name, process in processes.items()}
+    pids = {name: process.ready()["pid"] for name, process in processes.items()}
     leader = machines.leader()
     other = next(name for name in pids if name != leader)
     processes[leader].close()
     status = told(folder / leader, "status")
     check("the last process exits after the node has handed over", status["state"] == "stopping" and status["leader"] != leader, status)
-    check("a node that lingers for long serves again", eventually(lambda: told(folder / leader, "status").get("ready"), PATIENCE))
+    check("a node that lingers for long serves again", eventually(lambda: told(folder / leader, "status").get("ready")))
     processes[leader] = machines.application(leader)
-    processes[leader].outcome()
+    processes[leader].ready()
     for process in processes.values():
         process.close()
     processes[other] = machines.application(other)
@@ -240,12 +241,12 @@ def reloading(folder):
     check("and the quorum", cli(folder / other, "kv", "put", "k", "v", "--json"))
     for name in pids.keys() - {other}:
         machines.application(name)
-    check("new processes reverse the announcements", eventually(lambda: machines.all_healthy(), PATIENCE), told(folder / other, "status"))
+    check("new processes reverse the announcements", eventually(lambda: machines.all_healthy()))
     processes[other].close()
     os.kill(pids[other], signal.SIGKILL)
     witness = folder / next(name for name in pids if name != other)
     check("a node that dies with its container has not failed",
-          eventually(lambda: f"{other} stopped but can still vote" in str(told(witness, "status")), PATIENCE), told(witness, "status"))
+          eventually(lambda: f"{other} stopped but can still vote" in str(told(witness, "status"))))
 
 
 def exiting(folder):
@@ -254,18 +255,17 @@ def exiting(folder):
     leader = machines.leader()
 
     def handovers():
-        """A stall can also change the leader, by an election or by a transfer that is counted separately."""
-        counters = told(folder / leader, "status")["counters"]
-        return counters.get("raft_transfers_started", 0) - counters.get("raft_stalled", 0)
+        return told(folder / leader, "status")["counters"].get("raft_transfers_started", 0)
 
     def announce_exit(process):
         print(f"exiting{'!' * 1000}\nexiting", file=process.process.stdin, flush=True)
-        check("the command answers an exiting process", eventually(lambda: {"type": "exiting"} in process.lines, PATIENCE), process.lines)
+        check("the command answers an exiting process", eventually(lambda: {"type": "exiting"} in process.lines))
 
     staying = machines.application(leader)
     check("the command says that it accepts that line", staying.outcome().get("exiting"))
+    earlier = handovers()
     announce_exit(processes[leader])
-    check("the node does not hand over while another process stays", handovers() <= 0, told(folder / leader, "status"))
+    check("the node does not hand over while another process stays", handovers() == earlier, told(folder / leader, "status"))
     staying.close()
     status = told(folder / leader, "status")
     check("it has handed over when that process has left", status["leader"] != leader, status)
@@ -283,42 +283,42 @@ def last_copy(folder):
 
     def started(name):
         application = Application(single(folder / name, name=name, linger="100ms", wait_for_stop=None))
-        pid = application.outcome()["pid"]
-        cli(folder / name, "kv", "put", "k", "kept")
+        pid = application.ready()["pid"]
+        must(folder / name, "kv", "put", "k", "kept")
         return application, pid
 
     application, pid = started("last-copy")
     try:
         shutil.rmtree(folder / "last-copy", ignore_errors=True)  # The running node may create a file meanwhile.
-        check("a node reports that its files were deleted", eventually(lambda: has_condition("last-copy"), PATIENCE), application.lines)
-        check("the application's log says so", eventually(lambda: application.logged("were deleted"), PATIENCE), application.lines)
+        check("a node reports that its files were deleted", eventually(lambda: has_condition("last-copy")))
+        check("the application's log says so", eventually(lambda: application.logged("were deleted")))
         application.close()
-        check("the node outlives its last process", not eventually(lambda: not alive(pid), 2))
-        cli("last-copy", "cluster", "snapshot", "--stale", folder / "last.snapshot")
+        check("the node outlives its last process", never(lambda: not alive(pid), 2))
+        must("last-copy", "cluster", "snapshot", "--stale", folder / "last.snapshot")
     finally:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGTERM)
-    check("a signal stops it", eventually(lambda: not alive(pid), PATIENCE))
+    check("a signal stops it", eventually(lambda: not alive(pid)))
     bind = f"127.0.0.1:{free_ports(1)[0]}"
     subprocess.run([COTERIE, "cluster", "restore", folder / "last.snapshot", "--data", folder / "restored", "--name", "restored", "--bind", bind],
-                   capture_output=True)
-    Application(single(folder / "restored", name="restored", bind=bind)).outcome()
+                   capture_output=True, check=True)
+    Application(single(folder / "restored", name="restored", bind=bind)).ready()
     same("its snapshot has the data", cli(folder / "restored", "kv", "get", "k"), "kept")
 
     application, pid = started("outdated-copy")
     data = folder / "outdated-copy"
     newer = Application(single(data, name=data.name, tag={"release": "2"}))
-    newer.outcome()
+    newer.ready()
     shutil.rmtree(data / "db", ignore_errors=True)
     refusal = subprocess.run([COTERIE, "--node", data, "--timeout", "5s", "stop"], capture_output=True, text=True).stderr
     check("coterie stop says how to end a last copy", "SIGTERM" in refusal, refusal)
-    assert eventually(lambda: has_condition(data), PATIENCE)
+    eventually(lambda: has_condition(data))
     application.process.kill()
-    check("no update replaces the last copy", eventually(lambda: newer.logged("an operator to stop it"), PATIENCE) and node_pid(data) == pid, newer.lines)
+    check("no update replaces the last copy", eventually(lambda: newer.logged("an operator to stop it")) and node_pid(data) == pid, newer.lines)
     shutil.rmtree(data / "run", ignore_errors=True)
     os.kill(pid, signal.SIGKILL)
-    check("a process launches no node in a deleted directory", eventually(lambda: newer.process.poll() is not None, PATIENCE)
-          and eventually(lambda: "was deleted while it was in use" in newer.lines[-1].get("message", "")), newer.lines)
+    check("a process launches no node in a deleted directory", eventually(lambda: newer.process.poll() is not None)
+          and eventually(lambda: "was deleted while it was in use" in newer.lines[-1].get("message", "")))
 
 
 def identity(folder):
@@ -341,12 +341,15 @@ def identity(folder):
 def non_voter(folder):
     voter, worker = (f"127.0.0.1:{port}" for port in free_ports(2))
     web = Application(single(folder / "a", name="a", bind=voter))
-    web.outcome()
-    Application({"data": folder / "b", "name": "b", "bind": worker, "seeds": [voter], "non_voter": True}).outcome()
+    web.ready()
+    Application({"data": folder / "b", "name": "b", "bind": worker, "seeds": [voter], "non_voter": True}).ready()
     check("a managed non-voter is transient",
-          eventually(lambda: any(m["tags"].get("coterie.transient") == "true" for m in told(folder / "a", "members")), PATIENCE))
+          eventually(lambda: any(m["tags"].get("coterie.transient") == "true" for m in told(folder / "a", "members"))))
 
 
 if __name__ == "__main__":
-    run_parts(development, racing_and_crashing, lingering, refusals, three_machines, external, production_and_development, context, root, reinstalled,
-              two_services, reloading, exiting, last_copy, identity, non_voter)
+    if TIMING:  # A node waits only 500 ms for its processes to report a signal, and a process waits only 5 s for a handover.
+        run_parts(racing_and_crashing, two_services, reloading, exiting)
+    else:
+        run_parts(development, lingering, refusals, three_machines, external, production_and_development, context, root, reinstalled,
+                  last_copy, identity, non_voter)

@@ -8,28 +8,28 @@ import pathlib
 import shlex
 import subprocess
 
-from managed_apps import PATIENCE, Application, cli, node_pid, run_parts, single, told
-from nodes import COTERIE, check, eventually, same
+from managed_apps import TIMERS, Application, cli, must, node_pid, run_parts, single, told
+from nodes import CLI_TIMEOUT, COTERIE, TIMEOUT, check, eventually, never, same
 from ports import free_ports
 
 
 def run(*words: object) -> tuple[int, str]:
-    done = subprocess.run([COTERIE, *map(str, words)], capture_output=True, text=True, timeout=2 * PATIENCE)
+    done = subprocess.run([COTERIE, *map(str, words)], capture_output=True, text=True, timeout=TIMEOUT)
     return done.returncode, done.stdout + done.stderr
 
 
 def stopping(folder: pathlib.Path) -> None:
     application = Application(single(folder, linger="10m", wait_for_stop=False))
-    pid = application.outcome()["pid"]
+    pid = application.ready()["pid"]
     status, text = run("--node", folder, "--timeout", "300ms", "stop")
     check("stop fails while a process uses the node", status != 0 and "stop all processes that use it" in text, (status, text))
     application.close()
-    check("that attempt does not cancel the linger time", not eventually(lambda: node_pid(folder) != pid, 1))
-    same("stop ends the linger time, and waits", (run("--node", folder, "--timeout", f"{PATIENCE}s", "stop")[0], node_pid(folder)), (0, None))
+    check("that attempt does not cancel the linger time", never(lambda: node_pid(folder) != pid, 1))
+    same("stop ends the linger time, and waits", (run("--node", folder, "--timeout", CLI_TIMEOUT, "stop")[0], node_pid(folder)), (0, None))
     check("the node has stopped gracefully", '"message":"stopped' in (folder / "run/log").read_text())
     same("stop succeeds if the node has stopped already", told(folder, "stop").get("state"), "stopped")
     with subprocess.Popen([COTERIE, "run", "--data", folder, "--bind", "127.0.0.1:0", "--bootstrap", "single"], stderr=subprocess.DEVNULL) as node:
-        eventually(lambda: node_pid(folder), PATIENCE)
+        eventually(lambda: node_pid(folder))
         status, text = run("--node", folder, "stop")
         check("it leaves a standalone node alone", status == 1 and "not a managed node" in text and node.poll() is None, (status, text))
         node.terminate()
@@ -41,19 +41,19 @@ def restoring(folder: pathlib.Path) -> None:
     folder.mkdir()
     data, config, snapshot, address = folder / "node", folder / "the shop.toml", folder / "snapshot", f"127.0.0.1:{free_ports(1)[0]}"
     config.write_text(f'data = "{data}"\ncluster = "shop"\nbind = "{address}"\nseeds = ["{address}"]\nbootstrap = "single"\n')
-    application = Application({"config": config})
-    application.outcome()
-    cli(data, "kv", "put", "k", "saved")
-    cli(data, "cluster", "snapshot", snapshot)
-    cli(data, "kv", "put", "k", "later")
+    application = Application({"config": config, **TIMERS})
+    application.ready()
+    must(data, "kv", "put", "k", "saved")
+    must(data, "cluster", "snapshot", snapshot)
+    must(data, "kv", "put", "k", "later")
     application.close()
     data.rename(folder / "old")
     for how, value in ((["restore", snapshot], "saved"), (["recover", "--from", folder / "old"], "later")):
         status, text = run("cluster", *how, "--config", config)
         check(f"{how[0]} says how to start either kind of node", status == 0 and "start the application with its settings unchanged" in text
               and f"coterie run --config {shlex.quote(str(config))}\n" in text, (status, text))
-        application = Application({"config": config})
-        application.outcome()
+        application = Application({"config": config, **TIMERS})
+        application.ready()
         same(f"the application starts with the data after {how[0]}", cli(data, "kv", "get", "k"), value)
         application.close()
         data.rename(folder / how[0])

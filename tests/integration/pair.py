@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
 """Two nodes with --transfer-vote-on-stop change places without an outage, and recover from a crash as the status says.
 
-usage: COTERIE=path/to/coterie pair.py [PART...]
+usage: COTERIE=path/to/coterie pair.py [--timing] [PART...]
 """
 
-import os
 import pathlib
 import re
 import shlex
@@ -12,9 +11,8 @@ import shutil
 import subprocess
 
 from load import load, messages
-from managed_apps import PATIENCE, Machines, cli, node_pid, run_parts, told, version_0_5
-from nodes import COTERIE, check, cluster, eventually, same, skip
-from released import COMMITS, released
+from managed_apps import Machines, cli, must, node_pid, released_program, run_parts, told, version_0_5
+from nodes import COTERIE, TIMING, check, cluster, eventually, same
 
 SETTING = "--transfer-vote-on-stop"
 
@@ -34,16 +32,16 @@ def restart_in_turn(c: cluster) -> list[str]:
     work.start()
     try:
         for _ in range(2):
-            voter = c.leader()
-            same(f"{voter} may stop", c.run(voter, "status", "--replaceable", "--wait", "60s", seconds=90)[0], 0)
+            voter = eventually(c.leader)
+            same(f"{voter} may stop", c.run(voter, "status", "--replaceable", "--wait", "60s")[0], 0)
             work.avoid(voter)
             same(f"{voter} stops", c.stop(voter), 0)
             count = len(work.appended)
-            check("its partner keeps writing", eventually(lambda: len(work.appended) > count + 1, PATIENCE), work.refused)
+            check("its partner keeps writing", eventually(lambda: len(work.appended) > count + 1))
             same("without a warning", c.json(partner(voter), "status")["warnings"], [])
             same("and a service manager would not wait to stop it", c.run(partner(voter), "status", "--replaceable", "--wait", "1h")[0], 1)
             c.start(voter, SETTING)
-            check(f"{voter} is back", c.all_ready("ab", PATIENCE))
+            check(f"{voter} is back", c.all_ready("ab"))
             work.away = None
         work.settle()
     finally:
@@ -52,13 +50,13 @@ def restart_in_turn(c: cluster) -> list[str]:
 
 
 def recover_from_crash(c: cluster, acknowledged: list[str]) -> None:
-    voter = c.leader()
+    voter = eventually(c.leader)
     survivor = partner(voter)
     c.kill(voter)
-    down = eventually(lambda: condition(c, survivor, "sole_voter_down"), PATIENCE)
+    down = eventually(lambda: condition(c, survivor, "sole_voter_down"))
     same("the survivor names the voter", down.get("subjects"), [voter])
     command = shlex.split(re.search("`coterie (.*)`", down["remedy"])[1])
-    c.stop(survivor)
+    assert c.stop(survivor) == 0
     pathlib.Path(command[command.index("--data") + 1]).mkdir(mode=0o700)  # The node's user often cannot create it.
     done = subprocess.run([COTERIE, *command], capture_output=True, text=True)
     check("the printed command works as it is", done.returncode == 0, done)
@@ -67,7 +65,7 @@ def recover_from_crash(c: cluster, acknowledged: list[str]) -> None:
     pathlib.Path(command[command.index("--data") + 1]).rename(c.folder / survivor)
     for name in (survivor, voter):
         c.start(name, SETTING)
-        check(f"{name} runs in the new cluster", c.all_ready(name, PATIENCE), c.run(name, "status"))
+        check(f"{name} runs in the new cluster", c.all_ready(name))
         same("with the data", messages(c, name), acknowledged)
 
 
@@ -77,7 +75,7 @@ def switchover(folder: pathlib.Path) -> None:
     try:
         for name in "ab":
             c.start(name, SETTING)
-        check("two nodes form a cluster", c.all_ready("ab", PATIENCE))
+        check("two nodes form a cluster", c.all_ready("ab"))
         recover_from_crash(c, restart_in_turn(c))
     finally:
         c.end()
@@ -96,13 +94,14 @@ def managed(folder: pathlib.Path) -> None:
         running.add(sum(node_pid(folder / name) is not None for name in "ab"))
         return all(process.logged("restarting the node") for process in new.values()) and machines.all_healthy()
 
-    check("a deploy to both machines updates both nodes", eventually(is_updated, PATIENCE, closely=True), [p.lines for p in new.values()])
+    check("a deploy to both machines updates both nodes", eventually(is_updated, closely=True))
     check("one at a time", min(running) >= 1, running)
-    check("the reservation is released", eventually(lambda: not cli(folder / "a", "kv", "get", "coterie/restart"), PATIENCE))
+    # The reservation would expire by itself after two minutes.
+    check("the reservation is released", eventually(lambda: not cli(folder / "a", "kv", "get", "coterie/restart"), within=60))
     voter = machines.leader()
     new[voter].close()
     check("the vote moves when the voter's application exits",
-          eventually(lambda: told(folder / partner(voter), "status")["leader"] == partner(voter), PATIENCE))
+          eventually(lambda: told(folder / partner(voter), "status")["leader"] == partner(voter)))
 
 
 def passive_voter(folder: pathlib.Path) -> None:
@@ -111,8 +110,8 @@ def passive_voter(folder: pathlib.Path) -> None:
     machines.start()
     first = machines.leader()
     second = partner(first)
-    cli(folder / first, "passivate")
-    check("the vote leaves a passive node", eventually(lambda: told(folder / second, "status")["leader"] == second, PATIENCE))
+    must(folder / first, "passivate")
+    check("the vote leaves a passive node", eventually(lambda: told(folder / second, "status")["leader"] == second))
     same("cluster transfer moves it", told(folder / second, "cluster", "transfer", first), {"leader": first})
     same("and the partner has become a standby", told(folder / first, "status")["leader"], first)
 
@@ -139,33 +138,33 @@ def old_voter_returns(folder: pathlib.Path) -> None:
 
     only_the_voter = {"seeds": [machines.binds[voter]]}
     check("the survivor starts, although it is not among its seeds", starts(survivor, **only_the_voter))
-    cli(folder / survivor, "kv", "put", "order", "new")
+    must(folder / survivor, "kv", "put", "order", "new")
     stale = machines.application(voter)
     same("the old voter starts too, because the recovery might be a drill", stale.outcome().get("type"), "ready")
     for name, side in ((survivor, "recovered"), (voter, "old")):
-        found = eventually(lambda: conflict(name), PATIENCE)
+        found = eventually(lambda: conflict(name))
         check(f"{name} says that it is in the {side} cluster", f"the node is in the {side} one" in found["summary"], found)
         abandoned = re.search(r"--rejoin=(\w+)", found["remedy"])[1]
         check("and that the old cluster is to be abandoned", old.startswith(abandoned), found)
-        check("and stays ready", eventually(lambda: told(folder / name, "status")["ready"], PATIENCE))
+        check("and stays ready", eventually(lambda: told(folder / name, "status")["ready"]))
     check("another process starts on the survivor", starts(survivor, **only_the_voter))
     stale.close()
     check("the old voter rejoins as advised", starts(voter, rejoin=abandoned))
-    check("and has the survivor's data", eventually(lambda: cli(folder / voter, "kv", "get", "order") == "new", PATIENCE))
-    check("the conflict is over", eventually(lambda: not conflict(survivor), PATIENCE))
+    check("and has the survivor's data", eventually(lambda: cli(folder / voter, "kv", "get", "order") == "new"))
+    check("the conflict is over", eventually(lambda: not conflict(survivor)))
 
 
 def drill(folder: pathlib.Path) -> None:
     machines = Machines(folder)
     production = {"seeds": [machines.binds["a"]], "bootstrap": "single"}
-    machines.application("a", **production).outcome()
-    check("a single node is in production", eventually(lambda: cli(folder / "a", "kv", "put", "k", "v", "--json"), PATIENCE))
-    cli(folder / "a", "cluster", "snapshot", folder / "backup")
+    machines.application("a", **production).ready()
+    check("a single node is in production", eventually(lambda: cli(folder / "a", "kv", "put", "k", "v", "--json")))
+    must(folder / "a", "cluster", "snapshot", folder / "backup")
     subprocess.run([COTERIE, "cluster", "restore", folder / "backup", "--data", folder / "b", "--name", "b", "--bind", machines.binds["b"]],
                    check=True, capture_output=True)
-    machines.application("b", seeds=production["seeds"]).outcome()
+    machines.application("b", seeds=production["seeds"]).ready()
     check("production reports a restored copy that contacts it",
-          eventually(lambda: any("the node is in the old one" in w for w in told(folder / "a", "status")["warnings"]), PATIENCE))
+          eventually(lambda: any("the node is in the old one" in w for w in told(folder / "a", "status")["warnings"])))
     same("and still admits processes", machines.application("a", **production).outcome().get("type"), "ready")
     same("and stays active", told(folder / "a", "status")["state"], "active")
 
@@ -178,27 +177,26 @@ def older_partner(folder: pathlib.Path) -> None:
     try:
         c.program = program
         c.start("a", "--bootstrap", "single")
-        c.all_ready("a", PATIENCE)
+        c.all_ready("a")
         c.start("b")
-        c.all_ready("ab", PATIENCE)
-        c.stop("a")
+        c.all_ready("ab")
+        assert c.stop("a") == 0
         c.program = None
         c.start("a", SETTING)
-        check("the voter is upgraded beside a node of version 0.5.0", c.all_ready("ab", PATIENCE) and c.leader() == "a")
-        c.stop("a")
+        check("the voter is upgraded beside a node of version 0.5.0", c.all_ready("ab") and eventually(c.leader) == "a")
+        assert c.stop("a") == 0
         same("it takes the vote", c.run("b", "kv", "put", "k", "v")[0], 0)
         c.start("a", SETTING)
-        check("and feeds the old voter again", c.all_ready("ab", PATIENCE) and c.leader() == "b")
+        check("and feeds the old voter again", c.all_ready("ab") and eventually(c.leader) == "b")
     finally:
         c.end()
 
 
 def partner_of_0_6(folder: pathlib.Path) -> None:
     folder.mkdir()
-    if COMMITS["0.6.0"] not in os.environ.get("COTERIE_RELEASED", ""):
-        return skip("a pair with version 0.6.0", "COTERIE_RELEASED does not name it")
+    if not (old := released_program(folder, "0.6.0")):
+        return
     c = cluster(folder, "a")
-    old = released(folder / "released", "coterie")[COMMITS["0.6.0"]]
 
     def start(name: str, program: str | None, *more: str) -> None:
         c.program = program
@@ -207,18 +205,21 @@ def partner_of_0_6(folder: pathlib.Path) -> None:
 
     try:
         start("a", old, "--bootstrap", "single")
-        c.all_ready("a", PATIENCE)
+        c.all_ready("a")
         start("b", None)
-        check("a pair forms with a voter of version 0.6.0", c.all_ready("ab", PATIENCE))
-        check("a request for its vote says what to do", eventually(lambda: "restart a" in c.run("b", "cluster", "transfer", "b")[2], PATIENCE))
-        c.stop("a")
+        check("a pair forms with a voter of version 0.6.0", c.all_ready("ab"))
+        check("a request for its vote says what to do", eventually(lambda: "restart a" in c.run("b", "cluster", "transfer", "b")[2]))
+        assert c.stop("a") == 0
         start("a", old)
-        check("and that helps", c.all_ready("ab", PATIENCE) and c.leader() == "b")
-        same("that version takes the vote on request", c.run("b", "--timeout", "50s", "cluster", "transfer", "a")[0], 0)
+        check("and that helps", c.all_ready("ab") and eventually(c.leader) == "b")
+        same("that version takes the vote on request", c.run("b", "cluster", "transfer", "a")[0], 0)
         c.kill("b")
-        check("and writes alone", eventually(lambda: c.run("a", "kv", "put", "k", "v")[0] == 0, PATIENCE))
+        check("and writes alone", eventually(lambda: c.run("a", "kv", "put", "k", "v")[0] == 0))
     finally:
         c.end()
 
 
-run_parts(switchover, managed, passive_voter, old_voter_returns, drill, older_partner, partner_of_0_6)
+if TIMING:  # An update gives the voter only 2.5 s to transfer its vote.
+    run_parts(managed)
+else:
+    run_parts(switchover, passive_voter, old_voter_returns, drill, older_partner, partner_of_0_6)

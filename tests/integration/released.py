@@ -15,10 +15,15 @@ def version_of(command: str) -> list[int]:
     return [int(part) for part in subprocess.check_output([command, "--version"], text=True).split()[1].split(".")]
 
 
-def released(folder, program):
-    """That program of each version that has it, by the version's name; what is packed is unpacked in `folder`. Without any the test is skipped."""
+def released(folder, program, only=None):
+    """Returns that program of each version that has it, by the version's name, and skips the test if there is none.
+
+    Archives are unpacked in `folder`. That takes time, so `only` can name the one commit that is needed.
+    """
     found = {}
     for given in filter(None, os.environ.get("COTERIE_RELEASED", "").split(":")):
+        if only and only not in given:
+            continue
         place = pathlib.Path(given).absolute()
         name = place.name.split(".")[0]
         if place.is_file() and ".tar" in place.name:
