@@ -3,13 +3,12 @@
 
 import pathlib
 import subprocess
-import tempfile
 
 import nodes
 from keys import new_key, troubles
 from leader_watch import LeaderWatch
 from load import load
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, workspace
 from ports import free_ports
 
 
@@ -41,7 +40,7 @@ def rotation(c, work, files, control):
     link.symlink_to(files["c"])
     for n in "abc":
         c.start(n, "--key", str(link if n == "c" else files[n]), *(["--control", control] if n == "a" else []))
-    check("a cluster forms", c.wait(3) == [0, 0, 0])
+    check("a cluster forms", c.wait(3))
     c.all_ready()
     work.start()
     eventually(lambda: len(work.appended) > 5)
@@ -49,7 +48,7 @@ def rotation(c, work, files, control):
 
     def goes_on():
         done = len(work.appended)
-        return eventually(lambda: len(work.appended) > done + 5, 30)
+        return eventually(lambda: len(work.appended) > done + 5)
 
     done = changed(c, "b", "install", str(folder / "second.key"))
     check("install reaches all", done == (0, dict.fromkeys("abc", "done"), ""), done)
@@ -91,11 +90,11 @@ def rotation(c, work, files, control):
 
 def one_is_away(c, files):
     third = new_key(c.folder / "third.key")
-    c.stop("c")
+    assert c.stop("c") == 0
     status, told, _ = changed(c, "a", "install", str(c.folder / "third.key"))
     check("who is away is named", status == 1 and told["a"] == told["b"] == "done" and "it is offline" in told["c"], told)
     c.start("c", "--key", str(files["c"]))
-    check("it comes back", c.wait(3, "a") == [0])
+    check("it comes back", c.wait(3))
     status, _, err = changed(c, "b", "use", third)
     check("a key that it lacks is not used", status != 0 and "c cannot decrypt" in err, err)
     done = changed(c, "a", "install", str(c.folder / "third.key"))
@@ -146,7 +145,7 @@ def doors(folder):
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="coterie-key-commands-") as name:
+    with workspace(prefix="coterie-key-commands-") as name:
         folder = pathlib.Path(name)
         doors(folder / "doors")
         (folder / "files").mkdir()

@@ -10,13 +10,12 @@ import socket
 import struct
 import subprocess
 import tarfile
-import tempfile
 import threading
 
 import nodes
 from leader_watch import LeaderWatch
 from load import load, messages
-from nodes import check, cluster, eventually, finish, skip
+from nodes import CLI_TIMEOUT, TIMEOUT, TIMING, check, cluster, eventually, finish, same, skip, workspace
 from ports import free_ports
 
 ETHERNET_IP, SO_ATTACH_FILTER, SO_RCVBUFFORCE, SOL_PACKET, PACKET_STATISTICS = 0x800, 26, 33, 263, 6
@@ -77,8 +76,8 @@ class capture(threading.Thread):
 
 
 def talk(c, name):
-    c.run(name, "journal", "append", "orders_journal", "t", "a-secret-message")
-    c.run(name, "lock", "exec", "the-lock", "--", "true")
+    c.must(name, "journal", "append", "orders_journal", "t", "a-secret-message")
+    c.must(name, "lock", "exec", "the-lock", "--", "true")
 
 
 def what_passes(folder):
@@ -96,7 +95,7 @@ def what_passes(folder):
         try:
             for n in c.ports:
                 c.start(n, *more)
-            check("a cluster forms " + ("with a key" if keyed else "without one"), c.wait(3) == [0, 0, 0])
+            check("a cluster forms " + ("with a key" if keyed else "without one"), c.wait(3))
             for n in c.ports:
                 talk(c, n)
             eventually(lambda: len(messages(c, "two")) == 0 and len(c.json("two", "journal", "peek", "orders_journal") or []) == 3)
@@ -120,11 +119,11 @@ def strangers(c, folder):
     try:
         def warnings():
             return " ".join(w for n in "abc" for w in (c.json(n, "status") or {"warnings": []})["warnings"])
-        named = eventually(lambda: theirs in warnings() and "without encryption" in warnings(), 20)
-        check("status names the key that a stranger uses, and that another has none", named, warnings())
+        check("status names the key that a stranger uses, and that another has none",
+              eventually(warnings, lambda text: theirs in text and "without encryption" in text))
         check("neither is a member", len(c.json("a", "members")) == 3, c.json("a", "members"))
         for n, why in (("x", "does not accept our key " + theirs), ("y", "it uses encryption: start this node with --key")):
-            check(f"{n} can say why it is a stranger", eventually(lambda: why in " ".join(s.json(n, "status")["warnings"])), s.json(n, "status"))
+            check(f"{n} can say why it is a stranger", eventually(lambda: why in " ".join(s.json(n, "status")["warnings"])))
     finally:
         s.end()
 
@@ -144,7 +143,41 @@ def troubles(c):
     return lost | {(n, *count) for n in "abc" for count in c.json(n, "status")["counters"].items() if count[0] in refusals}
 
 
+def settled_warnings(c):
+    """Returns the warnings of node a, once it has none of those that a pause of the machine can cause."""
+    transient = {"no_quorum", "cannot_commit", "replication_lag", "link_packet_loss", "disk_slow"}
+    return eventually(lambda: c.json("a", "status"), lambda status: not transient & {x["code"] for x in status["conditions"]})["warnings"]
+
+
+def enabling(c, work, paths):
+    for n in "abc":
+        c.start(n)
+    check("a cluster without keys forms", c.wait(3))
+    work.start()
+    for more in (["--accept-unencrypted"], []):
+        for n in "abc":
+            done = len(work.appended)
+            work.avoid(n)
+            check(f"{n} stops in order", c.stop(n) == 0)
+            c.start(n, "--key", str(paths[n]), *more)
+            check(f"{n} is back " + " ".join(["with its key", *more]), c.wait(3, n))
+            check(f"{n} is ready", c.all_ready(n))
+            work.away = None
+            eventually(lambda: len(work.appended) > done + 5)
+            if more and n == "b":
+                named = eventually(lambda: [w for w in c.json("a", "status")["warnings"] if "communicates without encryption" in w])
+                check("status names who has no key yet", len(named) == 1, named)
+        if more:
+            check("status reminds of the second step", any("--accept-unencrypted" in w for w in c.json("a", "status")["warnings"]))
+    same("all is well then", settled_warnings(c), [])
+
+
 def rotation(c, work, paths, first):
+    for n in "abc":
+        c.start(n, "--key", str(paths[n]))
+    c.wait(3)
+    c.all_ready()
+    work.start()
     leader, seen = LeaderWatch(c), troubles(c)
     second = new_key(c.folder / "second.key")
     old, new = paths["a"].read_text(), (c.folder / "second.key").read_text()
@@ -157,24 +190,28 @@ def rotation(c, work, paths, first):
             eventually(lambda: len(work.appended) > done + 2)
         def listed():
             return {k["node"]: k["sends"] for k in c.json("a", "key", "list")}
-        check("key list shows it", eventually(lambda: listed() == dict.fromkeys("abc", said.split("key ")[1][:6])), listed())
-        check("each node " + said.strip(), eventually(lambda: logged(c, said)), (c.folder / "a.log").read_text()[-600:])
+        check("key list shows it", eventually(lambda: listed() == dict.fromkeys("abc", said.split("key ")[1][:6])))
+        check("each node " + said.strip(), eventually(lambda: logged(c, said)))
     check("no node refused a message or lost a member", troubles(c) == seen, troubles(c) - seen)
     leader.check_that_it_stayed()
+
+
+def broken_file(c, paths):
+    good = paths["b"].read_text()
     paths["b"].write_text("no key at all\n")
     check("a broken file changes nothing, and is told",
           eventually(lambda: "keeps using its previous keys" in " ".join(c.json("b", "status")["warnings"])))
-    paths["b"].write_text(new)
+    paths["b"].write_text(good)
     check("as long as it lasts", eventually(lambda: "previous keys" not in " ".join(c.json("b", "status")["warnings"])))
 
 
 def where_keys_are(c, paths):
     """In the key files alone: not in logs, data, archives for support, or what the nodes tell."""
     text = next(line for line in paths["a"].read_text().split("\n") if not line.startswith("#"))
-    c.run("a", "debug", str(c.folder / "support.tar.gz"))
+    c.must("a", "debug", str(c.folder / "support.tar.gz"))
     with tarfile.open(c.folder / "support.tar.gz") as archive:
         told = {m.name: archive.extractfile(m).read() for m in archive if m.isfile()}
-    told |= {what: c.run("a", what, "--json")[1].encode() for what in ("status", "config", "members")}
+    told |= {what: c.must("a", what, "--json").encode() for what in ("status", "config", "members")}
     told |= {str(f): f.read_bytes() for f in c.folder.rglob("*") if f.is_file() and f.suffix not in (".key", ".gz")}
     found = [name for name, content in told.items() if text.encode() in content or bytes.fromhex(text) in content]
     check("keys are in their files alone", not found and len(told) > 20, found or len(told))
@@ -190,8 +227,8 @@ def doors(folder):
     control, reads = f"127.0.0.1:{free_ports(1)[0]}", str(home / "reads.sock")
 
     def ask(node, *words, key=None):
-        words = [nodes.COTERIE, "--node", node, *(["--cluster-key", str(home / key)] if key else []), *words]
-        done = subprocess.run(words, capture_output=True, text=True, timeout=30)
+        words = [nodes.COTERIE, "--node", node, "--timeout", CLI_TIMEOUT, *(["--cluster-key", str(home / key)] if key else []), *words]
+        done = subprocess.run(words, capture_output=True, text=True, timeout=TIMEOUT)
         return done.returncode, done.stdout, done.stderr
 
     try:
@@ -204,30 +241,27 @@ def doors(folder):
         check("and long answers come whole", status == 0 and [e["message"] for e in json.loads(out)][1:] == [big] * 40, (sent, len(out)))
         status, _, err = ask(control, "lock", "exec", "l", "--", "true", key="key")
         check("locks are held where the node is", status == 102 and "on this machine" in err, (status, err))
-        with subprocess.Popen([nodes.COTERIE, "--node", control, "--cluster-key", str(home / "key"), "events"],
+        with subprocess.Popen([nodes.COTERIE, "--node", control, "--cluster-key", str(home / "key"), "--timeout", CLI_TIMEOUT, "events"],
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as watcher:
             def tells_an_event():
-                c.run("a", "journal", "append", "j", "t", "m")
+                c.must("a", "journal", "append", "j", "t", "m")
                 return select.select([watcher.stdout], [], [], 0.1)[0] and watcher.poll() is None
 
-            connected = eventually(tells_an_event)  # it has read the key file, and got in
-            new = (home / "other").read_text()
-            (home / "key2").write_text((home / "key").read_text())
-            (home / "key").write_text(new)
+            own = (home / "key").read_text()
             try:
-                check("who got in by a key that is gone is hung up on", connected and watcher.wait(15) == 3)
-            except subprocess.TimeoutExpired:
-                check("who got in by a key that is gone is hung up on", False)
+                eventually(tells_an_event)  # it has read the key file, and got in
+                (home / "key").write_text((home / "other").read_text())
+                check("who got in by a key that is gone is hung up on", watcher.wait(TIMEOUT) == 3)
+            finally:
                 watcher.kill()
-            (home / "key").write_text((home / "key2").read_text())
+            (home / "key").write_text(own)
         eventually(lambda: ask(control, "status", key="key")[0] == 0)
         status, _, err = ask(control, "status", key="other")
         check("not with another one", status == 3 and f"does not accept our key {theirs}" in err, err)
         status, _, err = ask(f"127.0.0.1:{c.ports['a']}", "status", key="key")
         check("nor by the port of the nodes", status == 3, err)
-        with socket.create_connection(("127.0.0.1", int(control.split(":")[1])), 5) as s:
+        with socket.create_connection(("127.0.0.1", int(control.split(":")[1])), TIMEOUT) as s:
             s.sendall(b"GET / HTTP/1.1\r\n\r\n")
-            s.settimeout(5)
             try:
                 said = s.recv(100)
             except ConnectionResetError:
@@ -243,17 +277,17 @@ def doors(folder):
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="coterie-keys-") as name:
+    with workspace(prefix="coterie-keys-") as name:
         folder = pathlib.Path(name)
         (folder / "strangers").mkdir()
         first = new_key(folder / "first.key")
-        check("a key file is for its owner alone", (folder / "first.key").stat().st_mode & 0o777 == 0o600)
-        if os.geteuid() == 0:
-            what_passes(folder)
-        else:
-            skip("traffic is encrypted", "only root can capture packets")
-
-        doors(folder)
+        if not TIMING:
+            check("a key file is for its owner alone", (folder / "first.key").stat().st_mode & 0o777 == 0o600)
+            if os.geteuid() == 0:
+                what_passes(folder)
+            else:
+                skip("traffic is encrypted", "only root can capture packets")
+            doors(folder)
         (folder / "nodes").mkdir()
         c = cluster(folder / "nodes")
         work = load(c)
@@ -262,28 +296,12 @@ def main():
             p.write_text((folder / "first.key").read_text())
             p.chmod(0o600)
         try:
-            for n in "abc":
-                c.start(n)
-            check("a cluster without keys forms", c.wait(3) == [0, 0, 0])
-            work.start()
-            for more in (["--accept-unencrypted"], []):
-                for n in "abc":
-                    done = len(work.appended)
-                    work.avoid(n)
-                    check(f"{n} stops in order", c.stop(n) == 0)
-                    c.start(n, "--key", str(paths[n]), *more)
-                    check(f"{n} is back " + " ".join(["with its key", *more]), c.wait(3, n, "60s") == [0], c.run(n, "status"))
-                    check(f"{n} is ready", eventually(lambda: (c.json(n, "status") or {}).get("ready"), 30), c.run(n, "status"))
-                    work.away = None
-                    eventually(lambda: len(work.appended) > done + 5)
-                    if more and n == "b":
-                        named = [w for w in c.json("a", "status")["warnings"] if "communicates without encryption" in w]
-                        check("status names who has no key yet", len(named) == 1, named)
-                if more:
-                    check("status reminds of the second step", any("--accept-unencrypted" in w for w in c.json("a", "status")["warnings"]))
-            check("all is well then", c.json("a", "status")["warnings"] == [], c.json("a", "status")["warnings"])
-            strangers(c, folder)
-            rotation(c, work, paths, first)
+            if TIMING:
+                rotation(c, work, paths, first)
+            else:
+                enabling(c, work, paths)
+                strangers(c, folder)
+                broken_file(c, paths)
             where_keys_are(c, paths)
             work.settle()
         finally:

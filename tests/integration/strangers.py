@@ -10,12 +10,12 @@ import resource
 import socket
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 
 import nodes
-from nodes import check, cluster, eventually, finish
+from leader_watch import LeaderWatch
+from nodes import check, cluster, eventually, finish, workspace
 from ports import free_ports
 
 LASTS = 5.0
@@ -142,7 +142,7 @@ def appends(c, name):
     end = time.monotonic() + LASTS
     while time.monotonic() < end:
         begun = time.monotonic()
-        status, _, err = c.run(name, "journal", "append", "orders", "t", "m")
+        status, _, err = c.run(name, "--timeout", "5s", "journal", "append", "orders", "t", "m")
         took.append((time.monotonic() - begun) * 1000)
         if status != 0:
             refused.append(err)
@@ -157,7 +157,7 @@ def resident(c, name):
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="coterie-strangers-") as name:
+    with workspace(prefix="coterie-strangers-") as name:
         folder = pathlib.Path(name)
         new_key(folder / "key")
         new_key(folder / "other")
@@ -167,31 +167,29 @@ def main():
                                           text=True, check=True).stdout)[0]["key"]
         # Looks like one of the cluster's own until it is decrypted.
         words = [first_words(folder / "x", folder / "other"), b"\xd1" + bytes.fromhex(known) + random.Random(3).randbytes(300)]
-        c = cluster(folder / "nodes")
+        c = cluster(folder / "nodes", timers={})
         try:
             for n in "abc":
                 c.start(n, "--key", str(folder / "key"))
-            check("a cluster forms", c.wait(3) == [0, 0, 0])
+            check("a cluster forms", c.wait(3))
             away = sink()
             load = flood([away.port] * 3, words)
             beside, _ = appends(c, "a")
             print("on a sink:", load.end())
             away.end()
             memory = max(resident(c, n) for n in "abc")
-            before = eventually(lambda: (s := c.json("a", "status"))["quorum"] and s)
+            leader = LeaderWatch(c, ("leader", "term"))  # The restart below changes the view.
             load = flood(c.ports.values(), words)
             under, refused = appends(c, "a")
-            other = next(n for n in "bc" if n != before["leader"])
-            c.stop(other)
+            other = next(n for n in "bc" if n != leader.before["leader"])
+            assert c.stop(other) == 0
             c.start(other, "--key", str(folder / "key"))
-            back = eventually(lambda: (c.json(other, "status") or {}).get("ready"), 30)
-            check("a member comes back meanwhile", back, c.run(other, "status"))
-            warned = eventually(lambda: any("is refused" in w for w in (c.json("a", "status") or {"warnings": []})["warnings"]))
+            check("a member comes back meanwhile", eventually(lambda: (c.json(other, "status") or {}).get("ready"), within=30))
+            check("status says that strangers come", eventually(lambda: any("is refused" in w for w in c.json("a", "status")["warnings"])))
+            leader.check_that_it_stayed()
             after = c.json("a", "status")
             print("on the cluster:", load.end())
             check("no append failed", not refused, refused[:3])
-            check("the leader stays", all(after[k] == before[k] for k in ("leader", "term")), (before, after))
-            check("status says that strangers come", warned, after["warnings"])
             check("and nobody joined", len(c.json("a", "members")) == 3)
             grown = max(resident(c, n) for n in "abc") - memory
             check("memory is bounded", grown < 200, grown)
