@@ -1,9 +1,7 @@
 #!/usr/bin/env python3
 """Nodes beyond voters and standbys, as real processes: what they are told, write, read, and how they come back."""
 
-import tempfile
-
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, workspace
 
 NAMES = "abcdefgh"  # five vote, two are ready to, one observes
 
@@ -28,35 +26,34 @@ def listed_parent(c, observer):
 
 
 def main():
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         c = cluster(folder, NAMES)
         try:
             for n in NAMES:
                 c.start(n)
             settled = lambda: len(of(c, "voter")) == 5 and len(of(c, "standby")) == 2 and len(of(c, "observer")) == 1
-            check("five vote, two are ready to, one observes", eventually(settled, 60), roles(c))
+            check("five vote, two are ready to, one observes", eventually(settled))
             o = of(c, "observer")[0]
-            status = eventually(lambda: (s := c.json(o, "status")) and s["ready"] and s["parent"] and s, 30) or {}
+            status = eventually(lambda: (s := c.json(o, "status")) and s["ready"] and s["parent"] and s)
             check("the observer is ready, and says who feeds it", status.get("role") == "observer" and status.get("depth") == 1, status)
             parent = eventually(lambda: listed_parent(c, o))
-            check("so does the list of voters, also for people", parent, c.run(o, "cluster", "voters"))
+            check("so does the list of voters, also for people", parent)
             check("it writes", all(c.run(o, "journal", "append", "orders", "t", f"m{i}")[0] == 0 for i in range(5)))
-            check("and has what was written", eventually(lambda: retained(c, o) == 5), retained(c, o))
+            check("and has what was written", eventually(lambda: retained(c, o) == 5))
             check("and takes a lock", c.run(o, "lock", "exec", "l", "--", "true")[0] == 0)
             other = next(n for n in of(c, "voter") if n != parent)
             c.kill(parent)
             check("without its parent it is fed by another one",
                   c.run(other, "journal", "append", "orders", "t", "m5")[0] == 0 and eventually(lambda: retained(c, o) == 6), retained(c, o))
-            status = eventually(lambda: (s := c.json(o, "status")) and s["parent"] not in (None, parent) and s) or {}
-            check("and says so", status.get("parent") not in (None, parent), status)
+            check("and says so", eventually(lambda: c.json(o, "status")["parent"] not in (None, parent)))
             c.kill(o)
             done = c.run(other, "journal", "append", "orders", "t", "m6")
             check("others go on writing", done[0] == 0, done)
             c.start(o)
-            check("after a crash it catches up", eventually(lambda: retained(c, o) == 7, 30), retained(c, o))
+            check("after a crash it catches up", eventually(lambda: retained(c, o) == 7))
             c.start(parent)
-            check("it leaves", eventually(lambda: c.run(o, "leave")[0] == 0, 30))
-            check("and is gone", eventually(lambda: o not in roles(c, other), 30), roles(c, other))
+            check("it leaves", eventually(lambda: c.run(o, "leave")[0] == 0))
+            check("and is gone", eventually(lambda: o not in roles(c, other)))
         finally:
             c.end()
     finish()

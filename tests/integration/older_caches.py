@@ -3,10 +3,9 @@
 
 import contextlib
 import signal
-import tempfile
 
 from api import door, over_socket
-from nodes import COTERIE, check, cluster, eventually, finish, same
+from nodes import COTERIE, check, cluster, eventually, finish, same, workspace
 from released import released, version_of
 
 
@@ -32,21 +31,21 @@ def receives(watch, key, or_reset=False):
 
 
 def main():
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         old = max(released(folder, "coterie").values(), key=version_of)
         nodes = cluster(folder)
         try:
             for name, nodes.program in zip("abc", (COTERIE, COTERIE, old)):
                 nodes.start(name)
-            check("the cluster forms", nodes.wait(3, seconds="60s") == [0] * 3 and nodes.all_ready())
+            check("the cluster forms", nodes.wait(3) and nodes.all_ready())
             nodes.program = COTERIE
             a, b, c = (door(nodes.folder / name / "api.sock") for name in "abc")
-            a("GET", "status")
+            a.must("GET", "status")
             caches = ["first", "late", "x" * 255]
             watches = {cache: [peer("GET", f"caches/{cache}") for peer in (b, c)] for cache in caches}
             for watch in sum(watches.values(), []):
                 watch.line()
-            a("DELETE", "caches/first", key="0")
+            a.must("DELETE", "caches/first", key="0")
             for key in "12":
                 same("new names are not refused", use_names(a, f"round{key}."), {204})
                 for cache in caches:
@@ -55,8 +54,8 @@ def main():
 
             nodes.signal("c", signal.SIGSTOP)
             check("the released node becomes unreachable",
-                  eventually(lambda: any(m["name"] == "c" and m["state"] in ("unreachable", "failed") for m in nodes.json("a", "members")), 60))
-            a("DELETE", "caches/late", key="missed")
+                  eventually(lambda: any(m["name"] == "c" and m["state"] in ("unreachable", "failed") for m in nodes.json("a", "members"))))
+            a.must("DELETE", "caches/late", key="missed")
             same("new names are not refused meanwhile", use_names(a, "away."), {204})
             nodes.signal("c", signal.SIGCONT)
             check("it learns what it has missed", receives(watches["late"][1], "missed", or_reset=True))

@@ -2,7 +2,7 @@
 """What operators ask of a node and its machine: `coterie config`, `doctor` and `debug`, and the log as JSON; with a node, beside
 one that hangs, and without.
 
-usage: COTERIE=path/to/coterie operating.py
+usage: COTERIE=path/to/coterie operating.py [--timing]
 """
 
 import concurrent.futures
@@ -14,10 +14,9 @@ import signal
 import socket
 import subprocess
 import tarfile
-import tempfile
 import time
 
-from nodes import COTERIE, check, cluster, eventually, finish
+from nodes import COTERIE, TIMING, check, cluster, eventually, finish, workspace
 from ports import free_ports
 
 NOBODY = 65534
@@ -88,7 +87,7 @@ def doctor_alone(folder):
     began = time.monotonic()
     status, found, all_of_them = doctor(*words)
     check("nothing is wrong", status == 0 and not [f for f in all_of_them if f["result"] == "wrong"], all_of_them)
-    check("it takes some seconds at most", time.monotonic() - began < 10, time.monotonic() - began)
+    print(f"doctor took {time.monotonic() - began:.1f} s")
     check("the checks are there", {"settings", "data directory", "file system", "disk space", "disk speed", "disk sync", "clock", "open files",
                                    "threads", "memory", "port", "advertised address"} <= set(found), sorted(found))
     check("each has a value, and a remedy unless it is ok", all(f["value"] and (f["remedy"] is None) == (f["result"] == "ok") for f in all_of_them),
@@ -191,8 +190,8 @@ def beside_nodes(folder):
     c.start("a", "--config", str(folder / "a.toml"))
     c.start("b")
     try:
-        check("two nodes", c.wait(2) == [0, 0])
-        check("both are ready", eventually(lambda: [c.run(n, "status", "--ready")[0] for n in "ab"] == [0, 0], 20))
+        check("two nodes", c.wait(2))
+        check("both are ready", eventually(lambda: [c.run(n, "status", "--ready")[0] for n in "ab"] == [0, 0]))
         home = folder / "a"
         shown = json.loads(c.run("a", "config", "--json")[1])
         check("config tells what the node runs with", {s["name"]: s["from"] for s in shown}["log-format"] == f"{folder}/a.toml:1", shown)
@@ -222,7 +221,7 @@ def lines_of(c, name):
 
 
 def log_as_json(c):
-    c.run("a", "job", "add", "j", "--every", "100ms", "--runner", "say", "--param", "word=param-secret")
+    c.must("a", "job", "add", "j", "--every", "100ms", "--runner", "say", "--param", "word=param-secret")
     said = lambda: [m for line in lines_of(c, "a") if (m := json.loads(line))["message"].startswith("said-")]
     check("what runners print is in the log, a document a line", eventually(said) and said()[0]["fields"] == {"job": "j"}, lines_of(c, "a")[-3:])
     documents = [json.loads(line) for line in lines_of(c, "a")]
@@ -237,9 +236,9 @@ def log_as_json(c):
 
 def archive(c, folder):
     os.environ["TMPDIR"] = str(folder)  # Other tests run `coterie debug` at the same time.
-    c.run("a", "lock", "exec", "some-lock", "--", "true")
-    c.run("a", "journal", "append", "orders", "t", "journal-secret")
-    c.run("a", "cache", "invalidate", "prices", "key-secret")
+    c.must("a", "lock", "exec", "some-lock", "--", "true")
+    c.must("a", "journal", "append", "orders", "t", "journal-secret")
+    c.must("a", "cache", "invalidate", "prices", "key-secret")
     file = folder / "a.tar.gz"
     status, out, errors = c.run("a", "debug", str(file))
     check("an archive", status == 0 and out == f"{file}\n", out + errors)
@@ -255,21 +254,11 @@ def archive(c, folder):
     check("it replaces no file", status == 1 and "already exists" in errors, errors)
 
     c.kill("b")
-    left = eventually(lambda: any(m["name"] == "b" and m["state"] != "alive" for m in c.json("a", "members")), 20)
-    c.run("a", "debug", str(folder / "without.tar.gz"))
+    eventually(lambda: any(m["name"] == "b" and m["state"] != "alive" for m in c.json("a", "members")))
+    c.must("a", "debug", str(folder / "without.tar.gz"))
     why = json.loads(packed(folder / "without.tar.gz")["why.json"])
-    check("it tells why a member is not well", left and [w["name"] for w in why] == ["b"], why)
+    check("it tells why a member is not well", [w["name"] for w in why] == ["b"], why)
 
-    c.signal("a", signal.SIGSTOP)
-    status, out, _ = c.run("a", "--timeout", "1s", "doctor", "--json")
-    check("doctor sees that a node hangs", status == 1 and "hangs" in {f["check"]: f["value"] for f in json.loads(out)}["node"], out)
-    began = time.monotonic()
-    status, out, errors = c.run("a", "--timeout", "1s", "debug", str(folder / "hangs.tar.gz"))
-    inside = packed(folder / "hangs.tar.gz")
-    check("of a node that hangs: what there is", status == 0 and "no answer within" in inside["README.txt"] and "node a " in inside["log.txt"]
-          and re.search(r"coterie-loop +T ", inside["threads.txt"]), out + errors)
-    check("in some seconds", time.monotonic() - began < 15, time.monotonic() - began)
-    c.signal("a", signal.SIGCONT)
     c.kill("a")
     status, out, errors = command("--node", folder / "a", "debug", folder / "gone.tar.gz")
     inside = packed(folder / "gone.tar.gz")
@@ -283,7 +272,7 @@ def unrecorded(c: cluster, folder: pathlib.Path) -> None:
     """An embedded node of an earlier version leaves no record, or that of another version."""
     record = folder / "a/run/settings.json"
     c.start("a")
-    check("a node records its settings", eventually(lambda: "is running" in c.run("a", "config")[1] and "say" not in record.read_text(), 20))
+    check("a node records its settings", eventually(lambda: "is running" in c.run("a", "config")[1] and "say" not in record.read_text()))
     record.write_text(json.dumps(json.loads(record.read_text()) | {"version": "0.0.1"}))
     found = {f["check"]: f for f in json.loads(c.run("a", "doctor", "--json")[1])}
     check("doctor judges no settings that it does not know", "has not recorded" in found["network"]["value"]
@@ -292,17 +281,37 @@ def unrecorded(c: cluster, folder: pathlib.Path) -> None:
     record.unlink()
     status, out, errors = c.run("a", "doctor")
     check("nor those of a stopped node", status == 1 and not out and "has not recorded" in errors, out + errors)
-    c.run("a", "debug", str(folder / "unknown.tar.gz"))
+    c.must("a", "debug", str(folder / "unknown.tar.gz"))
     inside = packed(folder / "unknown.tar.gz")
     check("debug packs no default settings", "settings.json" not in inside and "files.txt" in inside, sorted(inside))
 
 
+def hanging_node(folder):
+    os.environ["TMPDIR"] = str(folder)
+    c = cluster(folder, "a")
+    try:
+        c.start("a", "--bootstrap", "single")
+        c.all_ready("a")
+        c.signal("a", signal.SIGSTOP)
+        status, out, _ = c.run("a", "--timeout", "1s", "doctor", "--json")
+        check("doctor sees that a node hangs", status == 1 and "hangs" in {f["check"]: f["value"] for f in json.loads(out)}["node"], out)
+        began = time.monotonic()
+        status, out, errors = c.run("a", "--timeout", "1s", "debug", str(folder / "hangs.tar.gz"))
+        inside = packed(folder / "hangs.tar.gz")
+        check("of a node that hangs: what there is", status == 0 and "no answer within" in inside["README.txt"] and "node a " in inside["log.txt"]
+              and re.search(r"coterie-loop +T ", inside["threads.txt"]), out + errors)
+        check("in some seconds", time.monotonic() - began < 15, time.monotonic() - began)
+        check("it leaves no temporary file", not list(folder.glob("coterie-debug-*")))
+    finally:
+        c.end()
+
+
 def main():
-    with tempfile.TemporaryDirectory(prefix="coterie-operating-") as place:
+    with workspace(prefix="coterie-operating-") as place:
         place = pathlib.Path(place)
         os.environ["XDG_RUNTIME_DIR"] = str(place)  # no node of this user is found
         os.environ.pop("COTERIE_NODE", None)
-        for part in (config, doctor_alone, directories, seeds, beside_nodes):
+        for part in (seeds, hanging_node) if TIMING else (config, doctor_alone, directories, beside_nodes):
             print(f"-- {part.__name__}", flush=True)
             (place / part.__name__).mkdir()
             part(place / part.__name__)

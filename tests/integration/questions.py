@@ -5,9 +5,8 @@ import json
 import pathlib
 import signal
 import subprocess
-import tempfile
 
-from nodes import check, cluster, eventually, finish
+from nodes import TIMEOUT, check, cluster, eventually, finish, workspace
 
 
 def asked(c, node, *words):
@@ -21,21 +20,15 @@ def questions(c):
     running = {n: subprocess.Popen(c.command(n, "answer", "load", "--", "sh", "-c", s)) for n, s in commands.items()}
 
     wanted = {"a": ("answered", "load of b: two\nlines"), "b": ("failed", "sh exited with 3"), "c": ("late", "no answer within 1000 ms")}
-    seen = []
-
-    def has_wanted_results():
-        """A node has another result until its command has registered, and whenever that command takes more than a second."""
-        seen.append(asked(c, "b", "load", "two\nlines", "--timeout", "1s"))
-        return seen[-1] == (1, wanted)
-
     try:
-        check("of each node there is an answer, or why not", eventually(has_wanted_results, 30), seen[-1])
+        # A node has another result until its command has registered, and whenever that command takes more than a second.
+        check("of each node there is an answer, or why not", eventually(lambda: asked(c, "b", "load", "two\nlines", "--timeout", "1s") == (1, wanted)))
         check("one node's answer stands alone", c.run("b", "ask", "load", "x", "--of", "a")[:2] == (0, "load of b: x\n"))
         status, _, errors = c.run("b", "ask", "load", "x", "--of", "nobody")
         check("a node that is not there", status == 1 and "nobody" in errors, errors)
         check("a channel has one who answers", "already" in c.run("a", "answer", "load", "--", "true")[2])
         running["a"].send_signal(signal.SIGTERM)
-        check("it ends by a signal", running["a"].wait(10) == 128 + signal.SIGTERM)
+        check("it ends by a signal", running["a"].wait(TIMEOUT) == 128 + signal.SIGTERM)
         check("and is gone", eventually(lambda: asked(c, "b", "load", "", "--of", "a")[1]["a"][0] == "nobody"))
     finally:
         for p in running.values():
@@ -58,7 +51,7 @@ def limits(c):
 
 
 def main():
-    with tempfile.TemporaryDirectory() as d:
+    with workspace() as d:
         c = cluster(pathlib.Path(d))
         config = c.folder / "rate.toml"
         config.write_text("messages-per-second = 1\n")
@@ -66,11 +59,11 @@ def main():
             c.start("a", "--message-profile", "jira")
             c.start("b", "--config", str(config))
             c.start("c")
-            check("a cluster forms", c.wait(3) == [0, 0, 0])
+            check("a cluster forms", c.wait(3))
             limits(c)
-            c.stop("b")
+            assert c.stop("b") == 0
             c.start("b")
-            check("b is back", c.wait(3) == [0, 0, 0])
+            check("b is back", c.wait(3))
             questions(c)
         finally:
             c.end()

@@ -7,23 +7,21 @@ import os
 import pathlib
 import pty
 import subprocess
-import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
 from api import door
 from background import background
-from nodes import check, cluster, eventually, finish, same, skip
+from nodes import TIMEOUT, check, cluster, eventually, finish, same, skip, workspace
 from ports import free_ports
-from released import released
+from released import COMMITS, released
 
-PATIENCE = 60
 TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
 
 class Node:
-    """A cluster of one node. Its long session TTL keeps a slow machine from losing deliveries."""
+    """A cluster of one node."""
 
     def __init__(self, folder: pathlib.Path) -> None:
         folder.mkdir()
@@ -35,12 +33,12 @@ class Node:
             status = self.cluster.json("a", "status")
             return bool(status and status["ready"] and status["level"] >= level)
 
-        self.cluster.start("a", "--bootstrap", "single", "--session-ttl", "60s", "--gate-delay", "0s", "--api", f"127.0.0.1:{self.port}")
-        check("the node is ready", eventually(is_ready, PATIENCE))
+        self.cluster.start("a", "--bootstrap", "single", "--gate-delay", "0s", "--api", f"127.0.0.1:{self.port}")
+        check("the node is ready", eventually(is_ready))
 
     def run(self, line: str, *more: str, data: bytes = b"", **environment: str) -> tuple[int, str, str]:
-        done = subprocess.run(self.cluster.command("a", "--timeout", "30s", *line.split(), *more), input=data, capture_output=True,
-                              env={**os.environ, **environment}, timeout=PATIENCE)
+        done = subprocess.run(self.cluster.command("a", *line.split(), *more), input=data, capture_output=True,
+                              env={**os.environ, **environment}, timeout=TIMEOUT)
         return done.returncode, done.stdout.decode("latin-1"), done.stderr.decode()
 
     def out(self, line: str, *more: str, data: bytes = b"", **environment: str) -> str:
@@ -81,7 +79,7 @@ def controls(n: Node) -> None:
               "on_failure": ""}])
     entry, = n.add("mail t m")
     worker = n.work("mail --concurrency 3", "echo log line")
-    same("a paused queue has idle workers", eventually(lambda: n.json("queue show mail")["workers"], PATIENCE),
+    same("a paused queue has idle workers", eventually(lambda: n.json("queue show mail")["workers"]),
          [{"name": "a", "concurrency": 3, "active": 0, "stopping": 0}])
     for line in ("queue list", "queue show mail"):
         text = n.out(line)
@@ -165,8 +163,8 @@ def bulk(n: Node) -> None:
     for typed, status, left in [(b"yes\n", 1, kept), (b"bulk\n", 0, [])]:
         keyboard, terminal = pty.openpty()
         os.write(keyboard, typed)
-        done = subprocess.run(n.cluster.command("a", "--timeout", "30s", "queue", "purge", "bulk"), stdin=terminal, stdout=terminal, stderr=terminal,
-                              timeout=PATIENCE)
+        done = subprocess.run(n.cluster.command("a", "queue", "purge", "bulk"), stdin=terminal, stdout=terminal, stderr=terminal,
+                              timeout=TIMEOUT)
         os.close(keyboard)
         os.close(terminal)
         same(f"a purge at a terminal is answered with {typed!r}", [done.returncode, n.entries("bulk")], [status, left])
@@ -236,10 +234,10 @@ def stopping(n: Node) -> None:
     other, = n.add("slow t 3")
     worker = n.work("slow --concurrency 3 --result", """grep -q hang && exec sleep 600
         trap 'echo stop $COTERIE_ENTRY' TERM; echo begun; until [ -e "$0/finish" ]; do sleep 0.1; done; exit 0""")
-    eventually(lambda: worker.out().count("begun") == 2, PATIENCE)
+    eventually(lambda: worker.out().count("begun") == 2)
     n.fails(f"queue remove slow {first} --release-key", 6, "queue cancel")
     n.out(f"queue cancel slow {first}")
-    check("a cancelled command receives SIGTERM", eventually(lambda: f"stop {first}" in worker.out(), PATIENCE), worker.out())
+    check("a cancelled command receives SIGTERM", eventually(lambda: f"stop {first}" in worker.out()))
     same("its group stays blocked while it runs", [n.entry("slow", e, "state", "stopping") for e in (first, second, other)],
          [["active", True], ["blocked", False], ["active", False]])
     (n.cluster.folder / "finish").touch()
@@ -248,22 +246,22 @@ def stopping(n: Node) -> None:
     n.fails("queue add slow hang m --handler-timeout 100ms --wait", 1, "timed out")
     same("each timeout counts as an attempt", n.entries("slow --state dead", "attempt"), [2])
     check("the worker has all its slots again",
-          eventually(lambda: n.json("queue show slow")["workers"] == [{"name": "a", "concurrency": 3, "active": 0, "stopping": 0}], PATIENCE))
+          eventually(lambda: n.json("queue show slow")["workers"] == [{"name": "a", "concurrency": 3, "active": 0, "stopping": 0}]))
     worker.end()
 
 
 def transactions(n: Node) -> None:
     n.out("queue set pay --result-ttl 1h")
     entry, = n.add(f"pay t m --traceparent {TRACE}")
-    worker = n.work("pay", """cli() { "$COTERIE" --timeout 30s "$@"; }
+    worker = n.work("pay", """cli() { "$COTERIE" --timeout 60s "$@"; }
         cli queue progress 40%; cli kv txn --if-current --add balance 1 >&2
         for twice in 1 2; do
-            printf paid | cli lock exec account -- "$COTERIE" --timeout 30s kv txn --add balance 5 --append ledger paid 5 --complete --result - \\
+            printf paid | cli lock exec account -- "$COTERIE" --timeout 60s kv txn --add balance 5 --append ledger paid 5 --complete --result - \\
                 --enqueue receipts t '[1,2]' --enqueue receipts '' '' --group ann >&2; echo $?
         done
         cli kv txn --if-current --add balance 100; echo $?; exit 1""")
     same("a command completes its entry in a transaction", n.out(f"queue wait pay {entry}"), "paid")
-    eventually(lambda: len(worker.out().split()) == 3, PATIENCE)
+    eventually(lambda: len(worker.out().split()) == 3)
     worker.end()
     same("later transactions of the delivery fail", worker.out().split(), ["0", "1", "1"])
     same("the exit status is then ignored", n.entry("pay", entry, "state", "attempt", "progress"), ["completed", 1, "40%"])
@@ -280,8 +278,8 @@ def limits_and_backoff(n: Node) -> None:
         response = n.api("POST", path, body)
         return response.status, "Retry-After" in response.headers
 
-    n.api("PUT", "queues/full", {"most_entries": 1})
-    n.api("POST", "queues/full", b"first")
+    n.api.must("PUT", "queues/full", {"most_entries": 1})
+    n.api.must("POST", "queues/full", b"first")
     same("a full queue is a temporary limit, also in a transaction",
          [limit("queues/full", b"m"), limit("transactions", {"enqueue": [{"queue": "full", "message": "m"}]})], [(429, True)] * 2)
     same("an oversized journal message is final, also in a transaction",
@@ -295,16 +293,16 @@ def limits_and_backoff(n: Node) -> None:
 
 def absolute_times(n: Node) -> None:
     future = "2100-01-01T00:00:00.000Z"
-    n.api("POST", "queues/timed", b"m", not_before=future)
-    n.api("POST", "queues/timed", {"entries": [{"message": "m", "not_before": future}]}, batch="true")
-    n.api("POST", "transactions", {"then": [], "enqueue": [{"queue": "timed", "message": "m", "not_before": future}]})
+    n.api.must("POST", "queues/timed", b"m", not_before=future)
+    n.api.must("POST", "queues/timed", {"entries": [{"message": "m", "not_before": future}]}, batch="true")
+    n.api.must("POST", "transactions", {"then": [], "enqueue": [{"queue": "timed", "message": "m", "not_before": future}]})
     n.add(f"timed t m --not-before {future}")
     same("each interface schedules an entry", [due[:19] for due in n.entries("timed --state delayed", "due")], [future[:19]] * 4)
     same("a time excludes a delay", n.api("POST", "queues/timed", b"m", not_before=future, delay_ms=1).code, "bad_argument")
     n.out("queue set timed --result-ttl 1h")
     soon = (datetime.now(timezone.utc) + timedelta(milliseconds=300)).isoformat(timespec="milliseconds")
     entry = n.api("POST", "queues/timed", b"m", not_before=soon).body["ids"][0]
-    check("a scheduled entry becomes ready", eventually(lambda: n.entry("timed", entry, "state") == ["ready"], PATIENCE))
+    check("a scheduled entry becomes ready", eventually(lambda: n.entry("timed", entry, "state") == ["ready"]))
 
 
 def resends(n: Node) -> None:
@@ -356,16 +354,15 @@ def older_node(n: Node, program: str) -> None:
 def main() -> None:
     os.environ.pop("TRACEPARENT", None)
     os.environ.pop("TRACESTATE", None)
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         old, new = (Node(pathlib.Path(folder) / name) for name in ("old", "new"))
         try:
             new.start(level=7)
             for part in (controls, dead_letters, failure_notices, filters, bulk, concurrent_retries, mistakes, results, stopping,
                          transactions, limits_and_backoff, absolute_times, resends, permissions):
                 part(new)
-            programs = released(folder, "coterie").values() if os.environ.get("COTERIE_RELEASED") else []
-            if program := next((p for p in programs if b" 0.3." in subprocess.check_output([p, "--version"])), None):
-                older_node(old, program)
+            if (commit := COMMITS["0.3.0"]) in os.environ.get("COTERIE_RELEASED", ""):
+                older_node(old, released(folder, "coterie", only=commit)[commit])
             else:
                 skip("the CLI with an older node", "COTERIE_RELEASED does not name version 0.3")
         finally:

@@ -4,16 +4,14 @@
 import json
 import signal
 import subprocess
-import tempfile
-import urllib.request
 from typing import Any, Callable
 
+from api import monitoring
 from background import background
-from nodes import alive, check, cluster, eventually, finish, same
+from nodes import LONG_TIMERS, TIMEOUT, TIMING, alive, check, cluster, eventually, finish, same, workspace
 from ports import free_ports
 
 HTTP = dict(zip("abc", free_ports(3)))
-PATIENCE = 60
 # The kernel's lock on a file ends with the process: a second command for the entry would not get it. It bears SIGTERM, and
 # ends only when it is told so through the file.
 HOLD = """trap '' TERM; exec 9>>"$0/$COTERIE_ENTRY"; flock -n 9 || echo overlap >&9
@@ -21,16 +19,15 @@ HOLD = """trap '' TERM; exec 9>>"$0/$COTERIE_ENTRY"; flock -n 9 || echo overlap 
 
 
 def start(c: cluster, name: str) -> None:
-    c.start(name, "--session-ttl", "3s", "--gate-delay", "0s", "--http", f"127.0.0.1:{HTTP[name]}")
+    c.start(name, "--gate-delay", "0s", "--http", f"127.0.0.1:{HTTP[name]}")
 
 
 def queue(c: cluster, *words: str, text: str | None = None, at: str = "a") -> tuple[int, str, str]:
-    status, out, errors = c.run(at, "--timeout", "30s", "queue", *words, text=text, seconds=2 * PATIENCE)
-    return status, out, errors
+    return c.run(at, "queue", *words, text=text)
 
 
 def add(c: cluster, name: str, *words: str, text: str | None = None) -> list[int]:
-    return [int(line) for line in queue(c, "add", name, "t", *words, text=text)[1].split()]
+    return [int(line) for line in c.must("a", "queue", "add", name, "t", *words, text=text).split()]
 
 
 def shown(c: cluster, name: str, at: str = "a") -> dict[str, Any]:
@@ -38,14 +35,14 @@ def shown(c: cluster, name: str, at: str = "a") -> dict[str, Any]:
 
 
 def comes_to(c: cluster, name: str, **numbers: int) -> bool:
-    return bool(eventually(lambda: numbers.items() <= shown(c, name).items(), PATIENCE))
+    return eventually(lambda: numbers.items() <= shown(c, name).items())
 
 
 def drained(c: cluster, name: str, *words: str) -> list[dict[str, Any]]:
-    """What `cat` was given, each entry once: a machine that stands still for a lease repeats some."""
+    """Returns the entries that `cat` received."""
     status, out, errors = queue(c, "work", name, "--drain", *words, "--", "cat", at="b")
     check(f"{name} is drained", status == 0, errors)
-    return list({e["id"]: e for e in map(json.loads, out.splitlines())}.values())
+    return [json.loads(line) for line in out.splitlines()]
 
 
 def adding(c: cluster) -> None:
@@ -57,7 +54,7 @@ def adding(c: cluster) -> None:
     add(c, "mail", "urgent", "--priority", "9")
     later = json.loads(queue(c, "add", "mail", "t", "later", "--delay", "1h", "--expires", "2d", "--json")[1])["id"]
     check("no line, no entry", queue(c, "add", "mail", "t", "-", text="")[:2] == (0, ""))
-    check("show counts them", comes_to(c, "mail", length=6, due=3, behind=2, later=1, places=0), shown(c, "mail"))
+    check("show counts them", comes_to(c, "mail", length=6, due=3, behind=2, later=1, places=0))
     check("list has a line for the queue", queue(c, "list")[1].splitlines()[1].split()[:4] == ["mail", "6", "3", "1"], queue(c, "list"))
     got = drained(c, "mail")
     check("urgent first, a group in order, lines as saved", [e["message"] for e in got] == ["urgent", "grüße 🦊", "one", "", "-3"], got)
@@ -84,10 +81,10 @@ def slips(c: cluster) -> None:
 
 
 def failing(c: cluster) -> None:
-    queue(c, "set", "hooks", "--attempts", "2", "--most-bytes", "2MiB")
-    queue(c, "set", "hooks", "--pause", "6h")
+    c.must("a", "queue", "set", "hooks", "--attempts", "2", "--most-bytes", "2MiB")
+    c.must("a", "queue", "set", "hooks", "--pause", "6h")
     check("a long pause raises the longest one", shown(c, "hooks")["options"]["longest_pause_ms"] == 6 * 3_600_000)
-    queue(c, "set", "hooks", "--pause", "10ms", "--most-entries", "3")
+    c.must("a", "queue", "set", "hooks", "--pause", "10ms", "--most-entries", "3")
     check("set keeps what is not named", {"attempts": 2, "pause_ms": 10, "most_bytes": 2 << 20}.items() <= shown(c, "hooks")["options"].items())
     ids = add(c, "hooks", "-", text="refuse\nfail\nsilent\n")
     check("a full queue refuses", queue(c, "add", "hooks", "t", "more")[0] == 1)
@@ -99,36 +96,32 @@ def failing(c: cluster) -> None:
         *'"message":"refuse"'*) printf 'first\n<b>no\033[2J\377\n\n'; exit 65;;
         *'"message":"fail"'*) echo "$COTERIE_QUEUE $COTERIE_ENTRY $COTERIE_ATTEMPT" >&2; echo other; exit 1;;
         esac; exit 3""")
-    check("what fails for good is put aside", comes_to(c, "hooks", aside=3), shown(c, "hooks"))
+    check("what fails for good is put aside", comes_to(c, "hooks", aside=3))
     aside = [(e["id"], e["attempt"], e["error"]) for e in shown(c, "hooks")["entries_aside"]]
     check("with its last line", aside == [(ids[0], 1, "<b>no\x1b[2J\ufffd"), (ids[1], 2, f"hooks {ids[1]} 2"), (ids[2], 2, "exit status 3")], aside)
-    text = subprocess.run(c.command("a", "queue", "show", "hooks"), capture_output=True, timeout=PATIENCE).stdout
+    text = subprocess.run(c.command("a", "queue", "show", "hooks"), capture_output=True, timeout=TIMEOUT).stdout
     check("which can do nothing to a terminal", rb"<b>no\x1b[2J" in text and b"\x1b" not in text, text)
     check("a queue with a worker stays", queue(c, "remove", "hooks", "--whole-queue")[0] == 6)
     check("a signal ends the work", worker.end() == 143)
     pages(c, ids[0])
     check("retry makes one due", queue(c, "retry", "hooks", str(ids[1]))[0] == 0 and [e["id"] for e in drained(c, "hooks")] == ids[1:2])
     check("or all", json.loads(queue(c, "retry", "hooks", "--all", "--json")[1])["retried"] == ids[::2])
-    queue(c, "work", "hooks", "--drain", "--", "sh", "-c", "exit 65")
+    c.must("a", "queue", "work", "hooks", "--drain", "--", "sh", "-c", "exit 65")
     check("all that are aside can be removed", queue(c, "remove", "hooks", "--aside")[1] == "2 entries are removed\n" and comes_to(c, "hooks", aside=0))
     check("and the queue", comes_to(c, "hooks", places=0) and queue(c, "remove", "hooks", "--whole-queue")[0] == 0 and not shown(c, "hooks"))
 
 
 def pages(c: cluster, aside: int) -> None:
-    def page(path: str) -> str:
-        with urllib.request.urlopen(f"http://127.0.0.1:{HTTP['a']}/{path}", timeout=PATIENCE) as answer:
-            return str(answer.read().decode())
-
-    queue(c, "set", "long", "--warn-length", "1")
+    c.must("a", "queue", "set", "long", "--warn-length", "1")
     add(c, "long", "-", text="1\n2\n")
-    check("a long queue is a warning", eventually(lambda: any("long" in w for w in c.json("a", "status")["warnings"]), PATIENCE), c.json("a", "status"))
+    check("a long queue is a warning", eventually(lambda: any("long" in w for w in c.json("a", "status")["warnings"])))
     check("in the list, too", "warning: " in queue(c, "list")[1], queue(c, "list"))
-    said = json.loads(page("cluster"))
+    said = json.loads(monitoring(HTTP["a"], "/cluster")[1])
     rows = [(q["name"], q["length"], q["aside"], bool(q["warning"])) for q in said["queues"]["shown"]]
     check("the page has all, the odd ones first", rows == [("long", 2, 0, True), ("hooks", 0, 3, False), ("mail", 0, 0, False)], rows)
     events = [e for e in said["events"] if e["kind"] == "queue.aside" and e["id"] == str(aside)]
     check("and what was put aside, without its error", [e["queue"] for e in events] == ["hooks"] and "error" not in events[0], said["events"])
-    metrics = page("metrics").splitlines()
+    metrics = monitoring(HTTP["a"], "/metrics")[1].splitlines()
     wanted = ['length{queue="long"} 2', 'warning{queue="long"} 1', 'aside{queue="hooks"} 3', 'done_total{queue="mail"} 5']
     check("metrics by queue", all(f"coterie_queue_{w}" in metrics for w in wanted), [m for m in metrics if m.startswith("coterie_queue")])
 
@@ -138,7 +131,7 @@ def large(c: cluster) -> None:
     count, size = 70, 2**20
     ids = add(c, "large", "-", text=("x" * size + "\n") * count)
     status, out, errors = queue(c, "work", "large", "--drain", "--at-a-time", "100", "--", "wc", "-c")
-    check("many entries of 1 MiB at a time", len(ids) == count and status == 0 and sum(int(n) > size for n in out.split()) >= count
+    check("many entries of 1 MiB at a time", len(ids) == count and status == 0 and sum(int(n) > size for n in out.split()) == count
           and "was lost" not in errors, (status, out, errors))
     add(c, "wide", "-", text="".join(letter * 200_000 + "\n" for letter in "abcd"))
     check("lines of commands are not mixed", sorted(e["message"] for e in drained(c, "wide", "--at-a-time", "4")) == [x * 200_000 for x in "abcd"])
@@ -147,15 +140,15 @@ def large(c: cluster) -> None:
 def signals(c: cluster) -> None:
     (entry,) = add(c, "slow", "m")
     worker = background(c, "a", "queue", "work", "slow", "--", "sh", "-c", "echo begun; exec sleep 600")
-    eventually(worker.out, PATIENCE)
+    eventually(worker.out)
     check("show has what runs on its node", [[r["id"] for r in shown(c, "slow", n)["running_here"]] for n in "ab"] == [[entry], []], shown(c, "slow"))
     check("what is taken can't be removed", queue(c, "remove", "slow", str(entry))[0] == 6)
     worker.process.send_signal(signal.SIGINT)
-    check("Ctrl-C ends it", worker.process.wait(PATIENCE) == 130, worker.errors())
+    check("Ctrl-C ends it", worker.process.wait(TIMEOUT) == 130, worker.errors())
     worker = background(c, "a", "queue", "work", "slow", "--", "sh", "-c", "trap 'echo asked' TERM; echo $COTERIE_ATTEMPT; while :; do sleep 1; done")
-    check("what was cut off is no attempt", eventually(worker.out, PATIENCE) == "1\n", worker.out())
+    check("what was cut off is no attempt", eventually(worker.out) == "1\n", worker.out())
     worker.process.terminate()
-    check("a command is asked to end", eventually(lambda: "asked" in worker.out(), PATIENCE), worker.out())
+    check("a command is asked to end", eventually(lambda: "asked" in worker.out()))
     check("and killed by a second signal", worker.end() == 143 and comes_to(c, "slow", due=1, taken=0), shown(c, "slow"))
 
 
@@ -175,10 +168,6 @@ def troubles(c: cluster) -> None:
         return [line.split() for line in file.read_text().splitlines() if line != "overlap"]
 
     def has_left(node: str) -> bool:
-        """A machine that stands still may lose the entry so often that it is put aside."""
-        other = "b" if node == "a" else "a"
-        if shown(c, "held", other).get("aside"):
-            queue(c, "retry", "held", "--all", at=other)
         return bool(takings()) and takings()[-1][1] != node
 
     def all_work() -> bool:
@@ -189,19 +178,18 @@ def troubles(c: cluster) -> None:
         "node is killed": (c.kill, lambda n: start(c, n)),
         "node is paused": (lambda n: c.signal(n, signal.SIGSTOP), lambda n: c.signal(n, signal.SIGCONT)),
         "command is killed": (lambda n: workers[n].process.kill(), work),
-        "node is passivated": (lambda n: c.run(n, "passivate", "--drain", "0s"), lambda n: c.run(n, "activate")),
+        "node is passivated": (lambda n: c.must(n, "passivate", "--drain", "0s"), lambda n: c.must(n, "activate")),
         "node is stopped": (c.stop, lambda n: start(c, n)),
     }
     for name in "abc":
         work(name)
     for what, (begin, end) in each.items():
-        if not check("three work, and one has the entry", eventually(all_work, PATIENCE), (shown(c, "held"), [w.errors() for w in workers.values()])):
-            return
+        check("three work, and one has the entry", eventually(all_work))
         _, node, pid, _ = takings()[-1]
         begin(node)
-        check(f"another gets it when a worker's {what}", eventually(lambda: has_left(node), PATIENCE) and not alive(pid), takings())
+        check(f"another gets it when a worker's {what}", eventually(lambda: has_left(node)) and not alive(pid), takings())
         end(node)
-    check("all work again", eventually(all_work, PATIENCE), [w.errors() for w in workers.values()])
+    check("all work again", eventually(all_work))
     fences = [int(t[0]) for t in takings()]
     check("never two at a time, and fences rose", "overlap" not in file.read_text() and fences == sorted(set(fences)), file.read_text())
     (folder / "enough").touch()
@@ -212,13 +200,13 @@ def troubles(c: cluster) -> None:
     check("no entry is lost", all(i in rest or (folder / str(i)).exists() for i in more) and shown(c, "held")["totals"]["done"] == 21, shown(c, "held"))
 
 
-with tempfile.TemporaryDirectory(prefix="coterie-queues-") as home:
-    nodes = cluster(home)
+with workspace(prefix="coterie-queues-") as home:
+    nodes = cluster(home, timers={"session-ttl": "3s"} if TIMING else LONG_TIMERS)
     try:
         for one in "abc":
             start(nodes, one)
-        check("a cluster", nodes.wait(3) == [0, 0, 0] and eventually(lambda: queue(nodes, "set", "mail")[0] == 0, PATIENCE))
-        for part in (adding, slips, failing, large, signals, troubles):
+        check("a cluster", nodes.wait(3) and eventually(lambda: queue(nodes, "set", "mail")[0] == 0))
+        for part in [troubles] if TIMING else [adding, slips, failing, large, signals]:
             part(nodes)
     finally:
         nodes.end()

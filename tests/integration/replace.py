@@ -3,16 +3,17 @@
 `coterie status --replaceable` says so. Work goes on meanwhile, and no call fails."""
 
 import subprocess
-import tempfile
 
 from load import load
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, workspace
 from ports import free_ports
+
+NO_QUORUM = 4  # The exit status during an election, which a pause can cause.
 
 
 def may_go(c, asked):
     """As an operator's script waits for it."""
-    return c.run(asked, "status", "--replaceable", "--wait", "90s", seconds=120)[0] == 0
+    return c.run(asked, "status", "--replaceable", "--wait", "90s")[0] == 0
 
 
 def replace(c, work, old, new):
@@ -20,25 +21,27 @@ def replace(c, work, old, new):
     others = [n for n in work.names if n != old]
     check(f"{old} may go", may_go(c, others[0]), c.run(others[0], "status", "--replaceable"))
     work.avoid(old)
-    check(f"{old} stops in order", c.stop(old, 30) == 0, c.nodes[old].returncode)
-    status, said, error = c.run(others[0], "status", "--replaceable", "--wait", "1s")
+    check(f"{old} stops in order", c.stop(old) == 0, c.nodes[old].returncode)
+    status, said, error = eventually(lambda: c.run(others[0], "status", "--replaceable", "--wait", "1s"), lambda done: done[0] != NO_QUORUM)
     check("then no other one may", status == 1 and "not now" in said, (status, said, error))
     c.seeds = ",".join(f"127.0.0.1:{c.ports[n]}" for n in others)
     c.start(new)
-    check(f"{new} is ready", eventually(lambda: c.run(new, "status", "--ready")[0] == 0, 60), c.run(new, "status"))
+    check(f"{new} is ready", eventually(lambda: c.run(new, "status", "--ready")[0] == 0))
     work.names = [*others, new]
     work.away = None
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="coterie-replace-") as folder:
-        c = cluster(folder)
+    with workspace(prefix="coterie-replace-") as folder:
+        # A node that stops during an election cannot close its session, and no other node may stop until that has expired.
+        # It also waits half of its call timeout for h to take its vote, which must fit into the 5 s that a stop may take.
+        c = cluster(folder, timers={"session-ttl": "10s"})
         work = load(c)
         try:
             for n in "abc":
                 c.start(n)
-            check("three machines form a cluster", c.wait(3) == [0, 0, 0])
-            check("and all vote", eventually(lambda: c.json("a", "status")["voters"] == 3, 60))
+            check("three machines form a cluster", c.wait(3))
+            check("and all vote", eventually(lambda: c.json("a", "status")["voters"] == 3))
             wrong = f"127.0.0.1:{free_ports(1)[0]}"
             c.start("h", "--advertise", wrong)
             work.start()
@@ -46,8 +49,8 @@ def main():
             for old, new in zip("abc", "xyz"):
                 replace(c, work, old, new)
             # The warning about broken links also names that address, and can appear first.
-            warned = eventually(lambda: any(f"h advertises {wrong}" in w for w in c.json("x", "status")["warnings"]), 20)
-            check("all say whose address nobody reaches", warned, c.json("x", "status")["warnings"])
+            warned = eventually(lambda: any(f"h advertises {wrong}" in w for w in c.json("x", "status")["warnings"]))
+            check("all say whose address nobody reaches", warned)
             check("any one may go again", may_go(c, "x"), c.run("x", "status", "--replaceable"))
             votes = {m["name"] for m in c.json("x", "members") if m["role"] == "voter"}
             check("only who is there has a vote", votes == set("xyz"), votes)
@@ -55,7 +58,7 @@ def main():
             work.avoid("y")
             c.kill("y")
             check("its death is known at once", c.run("x", "status", "--replaceable")[0] != 0)
-            check("two of three go on", eventually(lambda: c.run("x", "kv", "put", "k", "v")[0] == 0, 20))
+            check("two of three go on", eventually(lambda: c.run("x", "kv", "put", "k", "v")[0] == 0))
             work.names = ["x", "z"]
             work.settle()
         except subprocess.TimeoutExpired as e:

@@ -4,10 +4,9 @@
 import contextlib
 import pathlib
 import sys
-import tempfile
 
 from api import door
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, workspace
 
 BATCHES, BATCH_SIZE = 150, 1000
 
@@ -21,8 +20,8 @@ def peak_mib(nodes):
 
 
 def start(nodes):
-    nodes.start("a", "--bootstrap", "single", "--session-ttl", "60s")
-    assert eventually(lambda: nodes.run("a", "queue", "set", "mail", "--key-window", "1h")[0] == 0, 120)
+    nodes.start("a", "--bootstrap", "single")
+    eventually(lambda: nodes.run("a", "queue", "set", "mail", "--key-window", "1h")[0] == 0)
 
 
 def add(nodes, batch):
@@ -42,7 +41,7 @@ def is_idle(nodes):
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="coterie-restart-") as folder:
+    with workspace(prefix="coterie-restart-") as folder:
         nodes = cluster(folder, "a")
         try:
             start(nodes)
@@ -53,12 +52,12 @@ def main():
             # A restart also replays the log since RocksDB's last flush. That memory is bounded by the write buffers, but
             # varies by 40 MiB between two flushes, and does not depend on the number of keys.
             # A flush runs in the background, so it must finish before the next batch.
-            eventually(lambda: is_idle(nodes), 60)
+            eventually(lambda: is_idle(nodes))
             unflushed = manifest_size(nodes)
-            while eventually(lambda: is_idle(nodes), 60) and manifest_size(nodes) == unflushed:
+            while eventually(lambda: is_idle(nodes)) and manifest_size(nodes) == unflushed:
                 ids.append(add(nodes, len(ids)))
             running = peak_mib(nodes)
-            nodes.stop("a", 120)
+            assert nodes.stop("a") == 0
             start(nodes)
             starting = peak_mib(nodes)
             check("a restart needs about the memory that running needed", starting <= 1.1 * running, f"{starting} and {running} MiB")

@@ -5,11 +5,10 @@ import contextlib
 import pathlib
 import re
 import socket
-import tempfile
 import time
 
 from api import door
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, workspace
 
 BUDGET_MIB, ALLOWED_MIB = 32, 100
 NAME = "subject"
@@ -20,15 +19,15 @@ def fill(node):
     """Makes the responses large."""
     padding = "x" * 200
     for i in range(200):
-        node("POST", f"queues/{padding}{i}", "entry")
-        node("PUT", f"jobs/{padding}{i}", {"runner": padding, "at": "2099-01-01T00:00:00Z", "params": {"text": "p" * 60_000}})
-        node("POST", f"tokens/token{i}", {"role": "read", "names": [f"{padding}{n}" for n in range(8)]})
-        node("PUT", f"values/{padding}{i}", "v" * 2000)
-        node("POST", f"journals/{NAME}", "j" * 2000)
-        node("POST", f"cursors/{NAME}", consumer=f"{padding}{i}")
-        node("POST", f"queues/{NAME}", "q" * (500_000 if i == 0 else 2000))
-    node("PUT", f"values/{NAME}", "v" * 500_000)
-    node("PUT", f"jobs/{NAME}", {"runner": NAME, "at": "2099-01-01T00:00:00Z", "params": {"text": "p" * 60_000}})
+        node.must("POST", f"queues/{padding}{i}", "entry")
+        node.must("PUT", f"jobs/{padding}{i}", {"runner": padding, "at": "2099-01-01T00:00:00Z", "params": {"text": "p" * 60_000}})
+        node.must("POST", f"tokens/token{i}", {"role": "read", "names": [f"{padding}{n}" for n in range(8)]})
+        node.must("PUT", f"values/{padding}{i}", "v" * 2000)
+        node.must("POST", f"journals/{NAME}", "j" * 2000)
+        node.must("POST", f"cursors/{NAME}", consumer=f"{padding}{i}")
+        node.must("POST", f"queues/{NAME}", "q" * (500_000 if i == 0 else 2000))
+    node.must("PUT", f"values/{NAME}", "v" * 500_000)
+    node.must("PUT", f"jobs/{NAME}", {"runner": NAME, "at": "2099-01-01T00:00:00Z", "params": {"text": "p" * 60_000}})
 
 
 def targets(document):
@@ -58,11 +57,11 @@ def peak_with(nodes, request, connections):
 
 
 def main():
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         nodes = cluster(folder, "a")
         try:
             nodes.start("a", "--bootstrap", "single", "--memory-budget", str(BUDGET_MIB))
-            check("the node has its level", eventually(lambda: (nodes.json("a", "status") or {}).get("level", 0) >= 7, 60))
+            check("the node has its level", eventually(lambda: (nodes.json("a", "status") or {}).get("level", 0) >= 7))
             node = door(nodes.folder / "a" / "api.sock")
             fill(node)
             for target in targets(node("GET", "openapi.json").body):

@@ -9,9 +9,8 @@ import pathlib
 import signal
 import subprocess
 import sys
-import tempfile
 
-from nodes import COTERIE, alive, check, cluster, eventually, finish
+from nodes import COTERIE, TIMEOUT, alive, check, cluster, eventually, finish, workspace
 
 NOBODY = 65534
 
@@ -44,11 +43,11 @@ command = ["true"]
 user = "nobody"
 directory = "FOLDER/closed"
 [runner.late]
-command = ["sleep", "100"]
+command = ["sleep", "600"]
 user = "nobody"
 timeout = "200ms"
 [runner.long]
-command = ["sh", "-c", "sleep 100 & echo $$ $! > FOLDER/there/long; wait"]
+command = ["sh", "-c", "sleep 600 & echo $$ $! > FOLDER/there/long; wait"]
 user = "nobody"
 """
 
@@ -65,11 +64,11 @@ def prepare(folder):
 
 def result_of(c, runner):
     """Outcome and message of a job's first run."""
-    c.run("a", "job", "add", runner, "--every", "100ms", "--runner", runner)
+    c.must("a", "job", "add", runner, "--every", "100ms", "--runner", runner)
     ended = lambda: [r for r in c.json("a", "job", "history", runner, "--max", "1000") or [] if r["outcome"] in ("success", "failed", "unavailable")]
-    runs = eventually(ended, 20)
-    c.run("a", "job", "remove", runner)
-    return (runs[-1]["outcome"], runs[-1]["message"]) if runs else None
+    runs = eventually(ended)
+    c.must("a", "job", "remove", runner)
+    return runs[-1]["outcome"], runs[-1]["message"]
 
 
 def results(c, folder):
@@ -88,17 +87,17 @@ def results(c, folder):
     for runner, why in {"gone": "No such file or directory", "closed": "Permission denied"}.items():
         seen = result_of(c, runner)
         check(f"a directory that is {runner} hands the run back, and is named",
-              seen and seen[0] == "unavailable" and f"{folder}/{runner} ({why})" in seen[1], seen)
+              seen[0] == "unavailable" and f"{folder}/{runner} ({why})" in seen[1], seen)
 
 
 def killed(c, folder):
-    c.run("a", "job", "add", "long", "--every", "100ms", "--runner", "long")
+    c.must("a", "job", "add", "long", "--every", "100ms", "--runner", "long")
     file = folder / "there/long"
     check("a long run begins", eventually(lambda: file.exists() and len(file.read_text().split()) == 2))
     pids = [int(p) for p in file.read_text().split()]
     check("as its user", all(pathlib.Path(f"/proc/{p}").stat().st_uid == NOBODY for p in pids))
     c.kill("a")
-    check("it ends with a killed node, and so does what it started", eventually(lambda: not any(map(alive, pids))), pids)
+    check("it ends with a killed node, and so does what it started", eventually(lambda: not any(map(alive, pids))))
 
 
 def watcher_ended(c):
@@ -110,7 +109,7 @@ def watcher_ended(c):
     for pid in beside():
         os.kill(pid, signal.SIGKILL)
     check("a job runs without its watcher", result_of(c, "where")[0] == "success")
-    check("which is started again", eventually(lambda: len(beside()) == 1), beside())
+    check("which is started again", eventually(lambda: len(beside()) == 1))
 
 
 def refusals(folder):
@@ -120,13 +119,13 @@ def refusals(folder):
         file.write_text(f'bootstrap = "single"\nbind = "127.0.0.1:0"\ndata = "{folder}/there/data"\n'
                         f'[runner.x]\ncommand = ["true"]\nuser = "{name}"\n')
         file.chmod(0o644)
-        return subprocess.run([COTERIE, "config", "--config", file], capture_output=True, text=True, timeout=20, **more), \
+        return subprocess.run([COTERIE, "config", "--config", file], capture_output=True, text=True, timeout=TIMEOUT, **more), \
             subprocess.Popen([COTERIE, "run", "--config", file], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **more)
 
     def refused(what, said, name, **more):
         shown, node = run(name, **more)
         try:
-            out = node.communicate(timeout=20)[0]
+            out = node.communicate(timeout=TIMEOUT)[0]
         except subprocess.TimeoutExpired:
             node.kill()
             out = node.communicate()[0]
@@ -140,7 +139,7 @@ def refusals(folder):
         if " node " in line:
             break
     node.terminate()
-    check("but the node's own user is fine", shown.returncode == 0 and node.wait(20) == 0, shown)
+    check("but the node's own user is fine", shown.returncode == 0 and node.wait(TIMEOUT) == 0, shown)
     node.stdout.close()
 
 
@@ -148,12 +147,12 @@ def main():
     if os.geteuid() != 0:
         print("only root can start commands as another user")
         sys.exit(77)
-    with tempfile.TemporaryDirectory(prefix="coterie-runners-") as folder:
+    with workspace(prefix="coterie-runners-") as folder:
         folder = pathlib.Path(folder)
         c = cluster(folder, "a", prepare(folder))
         c.start("a", "--bootstrap", "single")
         try:
-            check("a node", eventually(lambda: c.run("a", "status", "--ready")[0] == 0, 20))
+            check("a node", eventually(lambda: c.run("a", "status", "--ready")[0] == 0))
             results(c, folder)
             file = folder / "node.toml"
             file.write_text(file.read_text() + '[runner.new]\ncommand = ["true"]\nuser = "frodo"\n')

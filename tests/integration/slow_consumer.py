@@ -7,9 +7,8 @@ import concurrent.futures
 import pathlib
 import select
 import subprocess
-import tempfile
 
-from nodes import check, cluster, eventually, finish
+from nodes import TIMEOUT, check, cluster, eventually, finish, workspace
 
 NAMES = "abcd"
 KEY = "k" * 60_000  # of an event each
@@ -43,36 +42,36 @@ def state(c, at, of):
 def gone_and_back(c, watcher, name):
     """A member is killed and started again; true when the watcher saw both."""
     c.kill(name)
-    gone = eventually(lambda: state(c, watcher, name) in ("unreachable", "failed"), 30)
+    eventually(lambda: state(c, watcher, name) in ("unreachable", "failed"))
     c.start(name)
-    return gone and eventually(lambda: state(c, watcher, name) == "alive", 30)
+    return eventually(lambda: state(c, watcher, name) == "alive")
 
 
 def main():
-    with tempfile.TemporaryDirectory() as folder:
+    with workspace() as folder:
         c = cluster(folder, NAMES)
         blocked = None
         try:
             for n in NAMES:
                 c.start(n)
-            check("a cluster of four", c.wait(4) == [0] * 4)
+            check("a cluster of four", c.wait(4))
             check("which is ready", c.all_ready(NAMES))
             before = peak_memory(c, "a")
             blocked = subprocess.Popen(c.command("a", "events"), stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-            check("the consumer is connected", select.select([blocked.stdout], [], [], 20)[0])
+            check("the consumer is connected", select.select([blocked.stdout], [], [], TIMEOUT)[0])
             # From here on nobody reads what it prints, so it stands still as soon as the pipe is full.
             check("its node sees a member go and come back", gone_and_back(c, "a", "d"))
             check("events happen, many and large", flood(c, "a"))
             check("the consumer is cut off, and that is counted", counter(c, "a", "control.overflow") == 1, counter(c, "a", "control.overflow"))
             check("what was kept for it is bounded", peak_memory(c, "a") < before + 3 * UNREAD, (before, peak_memory(c, "a")))
             probes = counter(c, "a", "probes")
-            check("its node goes on probing", eventually(lambda: counter(c, "a", "probes") > probes + 20, 30), probes)
+            check("its node goes on probing", eventually(lambda: counter(c, "a", "probes") > probes + 20))
             check("and judging", gone_and_back(c, "a", "d"))
             for n in "bc":
                 why = c.json(n, "why", "a")
                 seen = [t["what"] for t in why["transitions"]] if why else None
                 check(f"{n} never gave it up", seen is not None and not {"unreachable", "failed"} & set(seen), seen)
-            out, err = blocked.communicate(timeout=30)
+            out, err = blocked.communicate(timeout=TIMEOUT)
             check("the consumer ends with what happened", blocked.returncode != 0 and err, (blocked.returncode, err))
             print(f"{len(out)} bytes were there to be read; {err.decode().strip()}")
         finally:

@@ -5,11 +5,10 @@ import datetime
 import json
 import pathlib
 import subprocess
-import tempfile
 import time
 
 from certificates import authority
-from nodes import COTERIE, check, cluster, eventually, finish
+from nodes import COTERIE, check, cluster, eventually, finish, workspace
 
 SETTINGS = {"job-concurrency": "job-places", "ca": "authority", "drain-delay": "gate-delay"}
 # For each command, the old name of each standard name.
@@ -44,7 +43,7 @@ class Node:
 
     def call(self, command: str, arguments: str = ""):
         """Returns the JSON output. A failure or a warning ends the test."""
-        status, out, errors = self.cluster.run("a", "--json", "--timeout", "30s", *self.words(command, arguments))
+        status, out, errors = self.cluster.run("a", "--json", *self.words(command, arguments))
         assert status == 0 and not errors, (self.words(command, arguments), status, errors)
         return json.loads(out)
 
@@ -64,8 +63,8 @@ def queues(node: Node) -> None:
     words = node.cluster.command("a", *node.words("queue work", "q --concurrency 3"), "--", "sh", "-c", "exit 65")
     with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as worker:
         try:
-            rejected = eventually(lambda: {"places": 3, "aside": 2}.items() <= node.call("queue show", "q").items(), 30)
-            node.check("a worker has three slots, and rejects both entries", rejected, node.call("queue show", "q"))
+            rejected = eventually(lambda: {"places": 3, "aside": 2}.items() <= node.call("queue show", "q").items())
+            node.check("a worker has three slots, and rejects both entries", rejected)
         finally:
             worker.terminate()
     node.call("queue remove", "q --dead-letters")
@@ -84,7 +83,8 @@ def other_services(node: Node) -> None:
     node.check("an invalidation carries its tag", node.call("cache invalidate", "prices --tag books")["mark"] == "books")
     node.call("job add", "retried --every 1h --runner fail --retries 2 --retry-backoff 100ms")
     node.call("job run", "retried")
-    node.check("a job is retried before the default backoff", eventually(lambda: len(node.call("job history", "retried")) == 3, 25))
+    # With the default backoff, the two retries would take 90 s.
+    node.check("a job is retried before the default backoff", eventually(lambda: len(node.call("job history", "retried")) == 3, within=60))
 
 
 def settings(node: Node, source: str, ca: authority) -> None:
@@ -103,7 +103,7 @@ def settings(node: Node, source: str, ca: authority) -> None:
 def concurrency_and_drain(node: Node) -> None:
     for job in ("first", "second"):
         node.call("job add", f"{job} --every 1s --runner slow")
-    node.check("a second job waits for the only slot", eventually(lambda: any(job["waiting"] for job in node.call("job list")), 30))
+    node.check("a second job waits for the only slot", eventually(lambda: any(job["waiting"] for job in node.call("job list"))))
     began = time.monotonic()
     node.call("passivate", "--drain 0s")
     node.check("passivation waits for the drain delay", time.monotonic() - began >= 2.4)
@@ -133,7 +133,7 @@ def main(folder: pathlib.Path) -> None:
             settings(node, "options", ca)
             queues(node)
             other_services(node)
-            node.cluster.stop("a")
+            assert node.cluster.stop("a") == 0
             settings(node, "file", ca)
             concurrency_and_drain(node)
         finally:
@@ -142,6 +142,6 @@ def main(folder: pathlib.Path) -> None:
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory(prefix="coterie-names-") as temporary:
+    with workspace(prefix="coterie-names-") as temporary:
         main(pathlib.Path(temporary))
     finish()

@@ -19,17 +19,16 @@ from typing import Any
 
 from certificates import authority, warnings
 from keys import new_key
-from nodes import COTERIE, check, cluster, eventually, finish, same, skip
+from nodes import COTERIE, TIMEOUT, check, cluster, eventually, finish, same, skip, workspace
 from ports import free_ports
 
-PATIENCE = 60
 SERVICE = 54321  # a user without an account
 Settings = dict[str, Any]
 
 
 def command(word: str, settings: Settings, **how: Any) -> subprocess.CompletedProcess[str]:
     options = [f"--{name}" if value is True else f"--{name}={value}" for name, value in settings.items() if value is not None]
-    return subprocess.run([COTERIE, word, "--json", *options], capture_output=True, text=True, timeout=PATIENCE, **how)
+    return subprocess.run([COTERIE, word, "--json", *options], capture_output=True, text=True, timeout=TIMEOUT, **how)
 
 
 def findings(done: subprocess.CompletedProcess[str], name: str) -> list[str]:
@@ -104,10 +103,10 @@ def stored_data(folder: pathlib.Path) -> None:
     try:
         for name in "ab":
             c.start(name)
-        check("two nodes are ready", c.all_ready("ab", PATIENCE))
+        check("two nodes are ready", c.all_ready("ab"))
         done = command("doctor", settings("a") | {"key": folder / "none"})
         check("new settings are checked while the node runs", str(folder / "none") in findings(done, "settings")[0], done.stdout)
-        check("b leaves", c.run("b", "leave")[0] == 0 and c.nodes["b"].wait(PATIENCE) == 0)
+        check("b leaves", c.run("b", "leave")[0] == 0 and c.nodes["b"].wait(TIMEOUT) == 0)
         refused("a node that has left", settings("b"), "doctor", "--rejoin")
         before = contents(folder / "b")
         same("with --rejoin, it passes", command("doctor", settings("b") | {"rejoin": True}).returncode, 0)
@@ -181,7 +180,7 @@ def seeds(folder: pathlib.Path, key: pathlib.Path | None) -> None:
     c = cluster(folder, "a")
     try:
         c.start("a", "--bootstrap", "single", *(["--key", str(key)] if key else []))
-        check("a seed is ready", c.all_ready("a", PATIENCE))
+        check("a seed is ready", c.all_ready("a"))
         for largest, expected in ((65536, "ok: "), (0, "not over UDP"), (1400, "MTU black hole")):
             with forwarder(c.ports["a"], largest) as port:
                 done = command("doctor", {"name": "b", "data": folder / "b", "bind": "127.0.0.1:0", "seeds": f"127.0.0.1:{port}", "key": key})
@@ -198,7 +197,7 @@ def expiry(folder: pathlib.Path, key: pathlib.Path) -> None:
     c = cluster(folder, "a")
     try:
         c.start("a", "--bootstrap", "single", "--key", str(key), *ours.give("a"), "--api", "127.0.0.1:0", "--api-certificate", str(api))
-        check("a node with certificates is ready", c.all_ready("a", PATIENCE))
+        check("a node with certificates is ready", c.all_ready("a"))
         expected = [f"the CA certificate 'our cluster' in {ca} expires on", f"the API certificate in {api} expires on"]
         check("status names the files that expire, and no others", all(e in warnings(c, "a") for e in expected) and "node certificate" not in warnings(c, "a"),
               warnings(c, "a"))
@@ -206,13 +205,13 @@ def expiry(folder: pathlib.Path, key: pathlib.Path) -> None:
         for shown in (findings(done, "node"), findings(done, "ca certificate") + findings(done, "api certificate")):
             check("doctor shows both", len(shown) == 2 and all(any(e in s and s.startswith("warning") for s in shown) for e in expected), shown)
         ours.give("api")
-        check("a renewal ends the warning", eventually(lambda: str(api) not in warnings(c, "a"), PATIENCE), warnings(c, "a"))
+        check("a renewal ends the warning", eventually(lambda: str(api) not in warnings(c, "a")))
     finally:
         c.end()
 
 
 def main() -> None:
-    with tempfile.TemporaryDirectory(prefix="coterie-start-") as name:
+    with workspace(prefix="coterie-start-") as name:
         top = pathlib.Path(name)
         os.environ["XDG_RUNTIME_DIR"] = name
 

@@ -5,13 +5,11 @@ Each archive in `stored` holds the homes of three nodes, one stopped and two kil
 
 import json
 import pathlib
-import shutil
 import sys
 import tarfile
-import tempfile
 
 from facts import same, still_hold
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, workspace
 
 STORED = pathlib.Path(__file__).with_name("stored")
 
@@ -25,7 +23,7 @@ def entries(c, name, journal):
 
 
 def fence(c, name, lock, how):
-    return int(c.run(name, "lock", "exec", lock, *how, "--", "sh", "-c", "echo $COTERIE_FENCE")[1] or 0)
+    return int(c.must(name, "lock", "exec", lock, *how, "--", "sh", "-c", "echo $COTERIE_FENCE"))
 
 
 def opens(what, home, facts):
@@ -35,8 +33,7 @@ def opens(what, home, facts):
     try:
         for n in "abc":
             c.start(n, "--cluster", "kept", *key)
-        if not check(f"{what}: the nodes come back", c.wait(3, seconds="60s") == [0, 0, 0], [c.run(n, "status") for n in "abc"]):
-            return
+        check(f"{what}: the nodes come back", c.wait(3))
         check(f"{what}: it is the same cluster", c.json("a", "status")["cluster_id"] == facts["cluster_id"])
         ids = {m["name"]: m["id"] for m in c.json("b", "members")}
         check(f"{what}: of the same nodes", ids == facts["ids"], ids)
@@ -53,7 +50,7 @@ def opens(what, home, facts):
     check(f"{what}: its snapshot makes a new cluster", status == 0, err)
     try:
         new.start("x", *key)
-        check(f"{what}: which is there", new.wait(1, seconds="60s") == [0], new.run("x", "status"))
+        check(f"{what}: which is there", new.wait(1))
         still_hold(new, f"{what}, restored", [f for f in facts["asked"] if f.get("state")], "x")
     finally:
         new.end()
@@ -65,22 +62,21 @@ def opens_first(what, home, facts):
     try:
         for n in "abc":
             c.start(n, "--cluster", facts["status"]["cluster"])
-        if not check(f"{what}: the nodes come back", c.wait(3, seconds="60s") == [0, 0, 0], [c.run(n, "status") for n in "abc"]):
-            return
+        check(f"{what}: the nodes come back", c.wait(3))
         check(f"{what}: it is the same cluster", c.json("a", "status")["cluster_id"] == facts["status"]["cluster_id"])
         ids = {m["name"]: m["id"] for m in c.json("b", "members")}
         check(f"{what}: of the same nodes", ids == {m["name"]: m["id"] for m in facts["members"]}, ids)
         # What a running cluster goes on to change is its owners and the times of its jobs.
         moving = ("owner", "next", "last", "last_outcome", "runnable", "next_local", "last_local")
-        jobs = [without(j, *moving) for j in eventually(lambda: c.json("b", "job", "list")) or []]
+        jobs = [without(j, *moving) for j in eventually(lambda: c.json("b", "job", "list"))]
         check(f"{what}: all jobs are there", same(jobs, [without(j, *moving) for j in facts["jobs"]]), jobs)
         for journal in [k for k, v in facts.items() if isinstance(v, list) and v and "journal" in v[0]]:
             name = facts[journal][0]["journal"]
             for n in "abc":
                 done = facts.get("count_" + n, {}).get("cursor", 0)  # peek begins behind it
                 expected = [e for e in facts[journal] if e["id"] > done]
-                seen = eventually(lambda: entries(c, n, name) if len(entries(c, n, name) or []) >= len(expected) else None)
-                check(f"{what}: {n} has the journal {name}", seen == expected, len(entries(c, n, name) or []))
+                seen = eventually(lambda: entries(c, n, name), lambda found: found is not None and len(found) >= len(expected))
+                check(f"{what}: {n} has the journal {name}", seen == expected, len(seen))
         if "history" in facts:
             lines = [without(line, "scheduled_local", "by_hand", "output_bytes") for line in c.json("c", "job", "history", "often", "--max", "1000")]
             lost = [line for line in facts["history"] if line not in lines]
@@ -96,14 +92,12 @@ def opens_first(what, home, facts):
 
 def main():
     for archive in [pathlib.Path(a) for a in sys.argv[1:]] or sorted(STORED.glob("*.tar.xz")):
-        with tempfile.TemporaryDirectory(prefix="coterie-stored-") as folder:
+        with workspace(prefix="coterie-stored-") as folder:
             with tarfile.open(archive) as all_of_it:
                 all_of_it.extractall(folder, filter="data") if hasattr(tarfile, "data_filter") else all_of_it.extractall(folder)
             home = next(p for p in pathlib.Path(folder).iterdir() if (p / "facts.json").exists())
             facts = json.loads((home / "facts.json").read_text())
             (opens if "asked" in facts else opens_first)(archive.name.split(".")[0], home, facts)
-            shutil.rmtree(folder, ignore_errors=True)
-            pathlib.Path(folder).mkdir()
     finish()
 
 

@@ -2,10 +2,9 @@
 """Commands that run until a signal go on when their node is killed or stopped and comes back, and say what they may have missed."""
 
 import shutil
-import tempfile
 
 from background import background
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, workspace
 
 STREAMS = {
     "watch": ["kv", "watch", "--after", "0"],
@@ -19,19 +18,18 @@ STREAMS = {
 
 def write(c, word):
     for words in (["kv", "put", word, "v"], ["journal", "append", "orders", "t", word]):
-        eventually(lambda: c.run("b", *words)[0] == 0, 30)
+        c.must("b", *words)
 
 
 def all_hear(c, streams, word):
-    def hear():
+    def deaf_streams():
         write(c, word)
-        c.run("b", "send", "news", word)
-        c.run("b", "cache", "invalidate", "prices", word)
+        c.must("b", "send", "news", word)
+        c.must("b", "cache", "invalidate", "prices", word)
         answer = c.run("b", "ask", "echo", word, "--of", "a")[1]
-        deaf[:] = [(n, s.errors()) for n, s in streams.items() if word not in (answer if n == "answer" else s.out())]
-        return not deaf
-    deaf = []
-    check(f"all hear {word}", eventually(hear, 60), deaf)
+        return [(n, s.errors()) for n, s in streams.items() if word not in (answer if n == "answer" else s.out())]
+
+    check(f"all hear {word}", eventually(lambda: not deaf_streams()))
 
 
 def restarts(c):
@@ -47,11 +45,11 @@ def restarts(c):
     for name, said in {"listen": "were missed", "answer": "got no reply", "events": "may have been missed", "process": "may be delivered again"}.items():
         check(f"{name} says it at each restart", streams[name].errors().count(said) == 2, streams[name].errors())
 
-    c.stop("a")
+    assert c.stop("a") == 0
     shutil.rmtree(c.folder / "a")
     write(c, "new-disk")
     c.start("a")
-    check("a watch tells what a new disk can't know", eventually(lambda: "missed" in streams["watch"].out(), 60), streams["watch"].errors())
+    check("a watch tells what a new disk can't know", eventually(lambda: "missed" in streams["watch"].out()))
     all_hear(c, streams, "at-last")
     revisions = [int(line.split()[0]) for line in streams["watch"].out().splitlines()]
     check("no change came twice", revisions == sorted(set(revisions)), revisions)
@@ -61,12 +59,12 @@ def restarts(c):
     check("none begins without a node", all(c.run("a", *words)[0] == 3 for words in STREAMS.values()))
 
 
-with tempfile.TemporaryDirectory(prefix="coterie-streams-") as folder:
+with workspace(prefix="coterie-streams-") as folder:
     nodes = cluster(folder)
     try:
         for n in "abc":
             nodes.start(n)
-        check("a cluster", nodes.wait(3) == [0, 0, 0] and eventually(lambda: nodes.run("a", "kv", "list")[0] == 0, 30))
+        check("a cluster", nodes.wait(3) and eventually(lambda: nodes.run("a", "kv", "list")[0] == 0))
         restarts(nodes)
     finally:
         nodes.end()

@@ -11,11 +11,10 @@ import os
 import pathlib
 import struct
 import subprocess
-import tempfile
 import zoneinfo
 
 from background import background
-from nodes import COTERIE, check, cluster, eventually, finish
+from nodes import COTERIE, check, cluster, eventually, finish, workspace
 
 
 def compiled(rule, offset):
@@ -89,7 +88,7 @@ def with_nodes(folder):
     for name in "abc":
         nodes.start(name)
     try:
-        check("three nodes", nodes.wait(3) == [0, 0, 0])
+        check("three nodes", nodes.wait(3))
         add = ["job", "add", "noon", "--cron", "0 0 12 * * ?", "--runner", "r", "--zone", "test/here"]
         status, out, errors = nodes.run("a", *add)
         check("a job in a zone", status == 0 and " 12:00:00 +02:00 Test/Here (in " in out, (out, errors))
@@ -109,32 +108,32 @@ def with_nodes(folder):
         out = subprocess.run(nodes.command("c", "job", "list"), capture_output=True, text=True, env=empty, timeout=60).stdout
         check("where there is no database it says that it shows UTC", "10:00:00 +00:00" in out, out)
 
-        leader = nodes.leader()
+        leader = eventually(nodes.leader)
         events = background(nodes, "a", "events", "--json")
-        check("events are followed", eventually(lambda: nodes.run("a", "cache", "invalidate", "prices", "k") and "prices" in events.out()))
+        check("events are followed", eventually(lambda: nodes.run("a", "cache", "invalidate", "prices", "k")[0] == 0 and "prices" in events.out()))
         zones[leader].update("2026b", Here=5)
 
         def follows_update():
-            nodes.run("a", "cluster", "transfer", leader)  # Only the leader's rules count, and a stall can cause an election.
-            return nodes.json("a", "job", "show", "noon")["next"].endswith("T07:00:00Z")
+            """Only the leader's rules count, and a pause can cause an election."""
+            return nodes.run("a", "cluster", "transfer", leader)[0] == 0 and nodes.json("a", "job", "show", "noon")["next"].endswith("T07:00:00Z")
 
-        check("an update counts without a restart", eventually(follows_update, 25), nodes.json("a", "job", "show", "noon"))
-        check("their times are UTC, whatever zone the machine has", eventually(lambda: "T07:00:00Z" in events.out()), events.out())
+        check("an update counts without a restart", eventually(follows_update))
+        check("their times are UTC, whatever zone the machine has", eventually(lambda: "T07:00:00Z" in events.out()))
         events.end()
         warned = [lambda n=n: any("time zone rules differ" in w for w in nodes.json(n, "status")["warnings"]) for n in "abc"]
-        check("all are told that versions differ", all(eventually(w, 20) for w in warned), nodes.json("a", "status")["warnings"])
+        check("all are told that versions differ", all(eventually(w) for w in warned))
         for name in "abc":
             zones[name].update("2026b", Here=5)
-        check("and no more when all have the same", eventually(lambda: not any(w() for w in warned), 30), nodes.json("a", "status")["warnings"])
+        check("and no more when all have the same", eventually(lambda: not any(w() for w in warned)))
         nodes.kill(leader)
         other = next(n for n in "abc" if n != leader)
-        check("the next leader goes by the same rules", eventually(lambda: nodes.leader() not in (None, leader), 20)
+        check("the next leader goes by the same rules", eventually(lambda: nodes.leader() not in (None, leader))
               and nodes.json(other, "job", "show", "noon")["next"].endswith("T07:00:00Z"))
     finally:
         nodes.end()
 
 
-with tempfile.TemporaryDirectory(prefix="coterie-zones-") as name:
+with workspace(prefix="coterie-zones-") as name:
     without_a_node(pathlib.Path(name))
     (pathlib.Path(name) / "nodes").mkdir()
     with_nodes(pathlib.Path(name) / "nodes")

@@ -8,13 +8,12 @@ import argparse
 import os
 import pathlib
 import subprocess
-import tempfile
 from collections.abc import Callable
 
 import nodes
 from api import door
 from load import load
-from nodes import check, cluster, eventually, finish, skip
+from nodes import LONG_TIMERS, TIMEOUT, check, cluster, eventually, finish, skip, workspace
 from released import released, version_of
 
 
@@ -22,7 +21,7 @@ def check_existence(told, at, level):
     """Transactions have the condition that a key exists since level 6."""
     if level < 5:
         return
-    at("PUT", "values/existing", "1")
+    at.must("PUT", "values/existing", "1")
     statuses = [at("PUT", f"values/{key}", "2", {"If-Match": "*"}).status for key in ("existing", "missing")]
     told("If-Match: * works beside the released version", statuses == [200, 412], statuses)
     answer = at("POST", "transactions", {"if": [{"key": "existing", "exists": True}], "then": [{"op": "remove", "key": "existing"}]})
@@ -39,22 +38,22 @@ def roll_back(told: Callable[..., bool], c: cluster, work: load, old: str) -> No
         work.avoid(n)
         told(f"{n} stops gracefully for the rollback", c.stop(n) == 0, c.nodes[n].returncode)
         c.start(n)
-        told(f"{n} is ready with the released version", c.wait(3, n, "60s") == [0] and c.all_ready(n), c.run(n, "status"))
+        told(f"{n} is ready with the released version", c.wait(3, n) and c.all_ready(n))
         work.away = None
         before = len(work.appended)
-        told("and appends continue", eventually(lambda: len(work.appended) > before + 10, 30), work.refused[-3:])
+        told("and appends continue", eventually(lambda: len(work.appended) > before + 10))
     versions = [m["version"] for m in c.json("a", "members")]
     told("all nodes run the released version again", versions == [".".join(map(str, version_of(old)))] * 3, versions)
 
 
 def refuse_newcomer(told: Callable[..., bool], c: cluster, new: str) -> None:
     """Starts a new node of the released version after the cluster has raised its level."""
-    c.start("d")
-    status = c.nodes["d"].wait(60)
+    c.start("d", "--session-ttl", "5s")  # An invalidation may have to wait until its session has expired.
+    status = c.nodes["d"].wait(TIMEOUT)
     said = (c.folder / "d.log").read_text()
     told("a new node of the released version stops", status != 0 and "too old for this cluster" in said, said[-300:])
     nodes.COTERIE = new
-    told("it does not block invalidations", eventually(lambda: c.run("a", "cache", "invalidate", "prices")[0] == 0, 60), c.run("a", "members"))
+    told("it does not block invalidations", eventually(lambda: c.run("a", "cache", "invalidate", "prices")[0] == 0))
 
 
 def upgrade(name, old, new, home):
@@ -62,18 +61,20 @@ def upgrade(name, old, new, home):
         return check(f"{name}: {what}", good, seen)
 
     nodes.COTERIE = old
-    c = cluster(home)
+    is_first_version = version_of(old) < [0, 2]  # It has neither --call-timeout nor passive nodes.
+    c = cluster(home, timers={"session-ttl": LONG_TIMERS["session-ttl"]} if is_first_version else LONG_TIMERS)
     work = load(c)
     try:
         for n in "abc":
             c.start(n)
-        told("the released nodes form a cluster", c.wait(3) == [0, 0, 0])
-        c.run("a", "job", "add", "nightly", "--every", "10m", "--runner", "nobody")
+        told("the released nodes form a cluster", c.wait(3))
+        c.must("a", "job", "add", "nightly", "--every", "10m", "--runner", "nobody")
         keys = {what: set(first(c.json("a", *what.split()))) for what in ["status", "members", "job list"]}
         was = c.json("a", "status").get("level", 1)
         has_cut_backoff = was == 5 and c.run("a", "queue", "set", "slow", "--backoff", "2h", "--max-backoff", "1h")[0] == 0
-        rests = c.run("c", "passivate", "--drain", "0s")[0] == 0  # the first version knows no passive nodes
-        work.passive = "c" if rests else None
+        if not is_first_version:
+            c.must("c", "passivate", "--drain", "0s")
+            work.passive = "c"
         work.start()
         eventually(lambda: len(work.appended) > 20)
         for n in "abc":
@@ -82,17 +83,16 @@ def upgrade(name, old, new, home):
             nodes.COTERIE = new
             c.start(n)
             nodes.COTERIE = old  # clients of the released version, for now
-            told(f"{n} is back with this version", c.wait(3, n, "60s") == [0], c.run(n, "status"))
+            told(f"{n} is back with this version", c.wait(3, n))
             if n == "c" and was >= 4:  # Since 0.3.0 a node stores that it is passive.
-                told("c stays passive", eventually(lambda: c.json(n, "status")["state"] == "passive", 30), c.run(n, "status"))
-                c.run(n, "activate")
-            ready = eventually(lambda: (c.json(n, "status") or {}).get("ready"), 30)
-            told(f"{n} is ready", ready, c.run(n, "status"))
+                told("c stays passive", eventually(lambda: c.json(n, "status")["state"] == "passive"))
+                c.must(n, "activate")
+            told(f"{n} is ready", c.all_ready(n))
             work.away = None
             nodes.COTERIE = new
             now = {what: first(c.json(n, *what.split())) for what in keys}
-            passive = eventually(lambda: c.json(n, "status")["passive"] == (["c"] if rests and n != "c" else []), 10)
-            told(f"{n} sees who is passive", passive, c.json(n, "status")["passive"])
+            passive = eventually(lambda: c.json(n, "status")["passive"] == (["c"] if work.passive and n != "c" else []))
+            told(f"{n} sees who is passive", passive)
             nodes.COTERIE = old
             lost = {what: keys[what] - set(now[what]) for what in keys}
             told("released keys stay", not any(lost.values()), lost)
@@ -105,16 +105,16 @@ def upgrade(name, old, new, home):
                 check_existence(told, door(c.folder / n / "api.sock"), was)
                 # Each version leads the other.
                 for leader in [n, "c"]:
-                    status, _, err = c.run(n, "cluster", "transfer", leader, "--timeout", "20s")
+                    status, _, err = c.run(n, "cluster", "transfer", leader)
                     told(f"{leader} leads both versions", status == 0, err)
                     before = len(work.appended)
-                    told("and takes appends", eventually(lambda: len(work.appended) > before + 10, 30), work.refused[-3:])
+                    told("and takes appends", eventually(lambda: len(work.appended) > before + 10))
         nodes.COTERIE = new
         unread = {n: c.json(n, "status")["counters"].get("frame.undecodable", 0) for n in "abc"}
         told("each version reads what the other says", not any(unread.values()), unread)
         supported = c.json("a", "status")["level_supported"]
-        level = eventually(lambda: all((c.json(n, "status") or {}).get("level") == supported for n in "abc"), 30)
-        told(f"after the last node, the cluster has level {supported}", level, c.json("a", "status"))
+        level = eventually(lambda: all((c.json(n, "status") or {}).get("level") == supported for n in "abc"))
+        told(f"after the last node, the cluster has level {supported}", level)
         if supported == was:
             roll_back(told, c, work, old)
         work.settle()
@@ -122,10 +122,10 @@ def upgrade(name, old, new, home):
         if has_cut_backoff:
             told("a queue whose backoff exceeds its maximum can still be changed", c.run("a", "queue", "set", "slow", "--attempts", "3")[0] == 0)
         if supported > was:
-            c.stop("c")
+            assert c.stop("c") == 0
             nodes.COTERIE = old
             c.start("c")
-            told("the released version refuses what is newer", c.nodes["c"].wait(20) != 0)
+            told("the released version refuses what is newer", c.nodes["c"].wait(TIMEOUT) != 0)
             said = (home / "c.log").read_text()
             told("and says what to do", "run that version" in said, said[-300:])
             refuse_newcomer(told, c, new)
@@ -145,7 +145,7 @@ def main():
     parser.add_argument("releases", nargs="?", choices=["all", "newest", "older"], default="all")
     releases = parser.parse_args().releases
     new = nodes.COTERIE
-    with tempfile.TemporaryDirectory(prefix="coterie-upgrade-") as folder:
+    with workspace(prefix="coterie-upgrade-") as folder:
         versions = released(folder, "coterie")
         os.environ.pop("LD_LIBRARY_PATH", None)  # each command has its own library
         *older, newest = sorted(versions.items(), key=lambda version: version_of(version[1]))
