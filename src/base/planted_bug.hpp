@@ -59,9 +59,10 @@ enum class planted_bug : std::uint8_t {
   unchecked_founders,    ///< swim: an expected founder promises a ballot of other nodes than it sees
   requeuing_drain,       ///< engine: a drain requeues the entry of a client's handler that is still running
   dropped_notice,        ///< machine: a failure notice is discarded if its target is full
+  underrated_drift,      ///< engine: leases allow for a clock drift of 0.9% instead of 1%
 };
 
-inline constexpr std::array<std::string_view, 49> planted_bug_names{"none",
+inline constexpr std::array<std::string_view, 50> planted_bug_names{"none",
                                                                     "double_vote",
                                                                     "commit_old_term",
                                                                     "early_ack",
@@ -109,6 +110,7 @@ inline constexpr std::array<std::string_view, 49> planted_bug_names{"none",
                                                                     "moving_past",
                                                                     "unchecked_founders",
                                                                     "requeuing_drain",
-                                                                    "dropped_notice"};
+                                                                    "dropped_notice",
+                                                                    "underrated_drift"};
 
 }  // namespace coterie

@@ -19,6 +19,7 @@ options completed(options o, bool has_cluster) {
   if (!o.gossip_only)
     if (const auto list = swim::genesis::validate(o.genesis)) o.swim.seeds = swim::genesis::digest_of(*list);
   o.raft.bug = o.swim.bug = o.genesis.bug = o.limits.bug = o.bug;
+  if (o.bug == planted_bug::underrated_drift) o.clock_rate_error = 0.009;
   o.raft.clock_rate_error = o.clock_rate_error;
   if (o.gossip_only)
     o.refuse_on_plugin_mismatch = o.start_passive = false;  // all that it has, each node has at any time

@@ -167,7 +167,8 @@ operation draw_operation(rng& r, const settings& s) {
 /// leaders are cut off more often, and everybody reads more.
 void draw_leases(rng& r, schedule& s) {
   const auto freezes = [](const fault& f) { return f.what == fault_kind::freeze; };
-  if (!r.chance(0.36) || s.set.clock_error_ppm > 10'000 || std::ranges::any_of(s.faults, freezes)) return;
+  if (!r.chance(0.36) || s.set.clock_error_ppm > assumed_clock_error_ppm || std::ranges::any_of(s.faults, freezes))
+    return;
   const auto end = std::chrono::milliseconds(s.set.end_ms);
   const auto any = [&] { return static_cast<std::uint32_t>(r.below(s.set.nodes)); };
   const auto set_lease = [&](virtual_time at, std::uint64_t ms) {
@@ -285,6 +286,12 @@ schedule generate(std::uint64_t seed) {
   const auto by_time = [](const auto& a, const auto& b) { return a.at < b.at; };
   std::stable_sort(s.faults.begin(), s.faults.end(), by_time);
   std::stable_sort(s.operations.begin(), s.operations.end(), by_time);
+  return s;
+}
+
+schedule with_full_drift(schedule s) {
+  s.set.clock_error_ppm = assumed_clock_error_ppm;
+  s.set.slow_clocks = 1 + rng(~s.seed).below((1ull << (s.set.nodes + s.set.joiners)) - 1);
   return s;
 }
 

@@ -28,12 +28,13 @@ struct arguments {
   run_options run;
   std::string schedule, seed_file, marks_file;
   bool shrink = false, print = false, progress = false, list_marks = false, matrix = false, founding = false,
-       queues = false, values = false, clients = false, reloads = false, pairs = false;
+       queues = false, values = false, clients = false, reloads = false, pairs = false, drift = false;
 
   /// In the matrix four of each cell.
   std::uint64_t count() const { return seeds.value_or(matrix ? 4 * matrix_cells : 200); }
   sim::schedule draw(std::uint64_t seed) const {
     auto s = pairs ? as_pair(draw_kind(seed)) : draw_kind(seed);
+    if (drift) s = with_full_drift(std::move(s));
     return reloads ? with_reloads(std::move(s)) : s;
   }
   sim::schedule draw_kind(std::uint64_t seed) const {
@@ -59,6 +60,8 @@ int usage() {
              "  --clients          the same faults, with applications that have client sessions\n"
              "  --reloads          in addition, nodes announce stops, and usually reverse them\n"
              "  --pairs            on two nodes, which transfer their vote at stops, passivations and requests\n"
+             "  --drift            every clock is 1% slow or 1% fast\n"
+             "  --search-steps N   limit the linearizability checker to N steps for each key\n"
              "  --seeds N          that many seeds (200; in the matrix 360, four of each cell)\n"
              "  --first S          beginning with this one (1)\n"
              "  --seed S           this one alone\n"
@@ -114,6 +117,10 @@ std::optional<arguments> parse(int argc, char** argv) {
       a.reloads = true;
     } else if (o == "--pairs") {
       a.pairs = true;
+    } else if (o == "--drift") {
+      a.drift = true;
+    } else if (o == "--search-steps") {
+      good = number(a.run.search_steps.emplace());
     } else if (o == "--trace") {
       a.run.trace = true;
     } else if (o == "--once") {
@@ -203,8 +210,8 @@ struct session {
     if (args.progress) std::fflush(stdout);
     if (r.violations.empty()) return true;
     ++failed;
-    const auto again = fmt::format("sim {}{}{}--seed {}", args.kind(), args.reloads ? "--reloads " : "",
-                                   args.pairs ? "--pairs " : "", s.seed);
+    const auto again = fmt::format("sim {}{}{}{}--seed {}", args.kind(), args.reloads ? "--reloads " : "",
+                                   args.pairs ? "--pairs " : "", args.drift ? "--drift " : "", s.seed);
     fmt::print("seed {} failed (again: {} --trace; its needed faults: {} --shrink)\n", s.seed, again, again);
     for (const auto& v : r.violations) fmt::print("  {}\n", v);
     if (args.shrink || args.run.bug != planted_bug::none) {

@@ -60,11 +60,17 @@ test('sim_sites',
 
 # Seeds that failed once, then the same 200 as always; every fifth twice.
 test('sim', sim, args: ['--seed-file', files('seeds.txt'), '--marks', files('marks.txt'), '--repeat-every', '5'],
-  suite: ['sim', 'slow'], timeout: 600, priority: 1)
-test('sim_short', sim, args: ['--first', '201', '--seeds', '20', '--repeat-every', '10'], suite: 'sim', timeout: 300)
+  suite: 'sim', timeout: 600, priority: 1)
+test('sim_short', sim, args: ['--first', '201', '--seeds', '20', '--repeat-every', '10'], suite: ['sim', 'quick'], timeout: 300)
+# Each clock drifts by the full 1% that the manual allows.
+test('sim_drift', sim, args: ['--drift', '--seeds', '20', '--once'], suite: 'sim', timeout: 300)
+test('sim_client_drift', sim, args: ['--clients', '--drift', '--seeds', '10', '--once'], suite: ['sim', 'quick'], timeout: 300)
+# A history that the checker cannot decide is a violation.
+test('sim_rejects_undecided', find_program('sh'),
+  args: ['-c', '"$0" --seed 1 --once --search-steps 1 | grep "linearizability is undecided"', sim], suite: 'sim')
 test('long_sweep', find_program('python3'), args: [files('sweep.py'), sim, meson.project_build_root() / 'sweep', '--seeds', '5000'],
   suite: 'long', is_parallel: false, timeout: 0)
-foreach mode, seeds : {'clients': '5000', 'queues': '1000'}
+foreach mode, seeds : {'clients': '5000', 'drift': '1000', 'queues': '1000'}
   test('long_sweep_' + mode, find_program('python3'),
     args: [files('sweep.py'), sim, meson.project_build_root() / 'sweep', '--seeds', seeds, '--' + mode],
     suite: 'long', is_parallel: false, timeout: 0)
@@ -90,7 +96,7 @@ test('sim_clients', sim, args: ['--clients', '--seeds', '40', '--repeat-every', 
   suite: 'sim', timeout: 300)
 foreach bug : ['repeated_client_write', 'stale_renewal', 'silent_isolation', 'minority_confirmation', 'surviving_session']
   test('sim_finds_' + bug, sim, args: ['--clients', '--bug', bug, '--once', '--seeds', '200'],
-    suite: bug == 'silent_isolation' ? ['sim', 'slow'] : 'sim', timeout: 300)
+    suite: 'sim', timeout: 300)
 endforeach
 # Managed nodes announce stops, and reverse them.
 test('sim_reloads', sim, args: ['--clients', '--reloads', '--seeds', '20', '--repeat-every', '10'], suite: 'sim', timeout: 300)
@@ -99,13 +105,13 @@ test('sim_pairs', sim, args: ['--pairs', '--reloads', '--seeds', '10', '--repeat
   suite: 'sim', timeout: 300)
 # Seeds above 1,000 add queue controls and a pipeline of transactions.
 test('sim_controls', sim, args: ['--queues', '--first', '1001', '--seeds', '7', '--repeat-every', '7', '--marks', files('control_marks.txt')],
-  suite: 'sim', timeout: 300)
+  suite: ['sim', 'quick'], timeout: 300)
 test('sim_client_controls', sim, args: ['--clients', '--first', '1001', '--seeds', '7', '--repeat-every', '7'], suite: 'sim', timeout: 300)
 foreach bug, seed : {'dropped_notice': '1001', 'endless_cancel': '1005', 'hasty_cancel': '1015', 'unfenced_transaction': '1002'}
   test('sim_finds_' + bug, sim, args: ['--queues', '--bug', bug, '--once', '--first', seed, '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach
 # Every point of a durability boundary in every role.
-test('sim_matrix', sim, args: ['--matrix', '--repeat-every', '10'], suite: ['sim', 'slow'], timeout: 300)
+test('sim_matrix', sim, args: ['--matrix', '--repeat-every', '10'], suite: 'sim', timeout: 300)
 foreach bug : ['early_ack', 'lost_fsync']
   test('sim_matrix_finds_' + bug, sim, args: ['--matrix', '--bug', bug, '--once'], suite: 'sim', timeout: 300)
 endforeach
@@ -123,11 +129,12 @@ foreach kept : [
   'lost_holds_with_delays',
   'new_cursors',
   'resends_after_lapses',
+  'slow_holder_fast_leader',
   'stalled_leader_leaves',
   'voters_leave_one_after_another',
   'wiped_voter_comes_back',
 ]
-  test('sim_' + kept, sim, args: ['--schedule', files('kept' / kept + '.txt'), '--seeds', '0'], suite: 'sim')
+  test('sim_' + kept, sim, args: ['--schedule', files('kept' / kept + '.txt'), '--seeds', '0'], suite: ['sim', 'quick'])
 endforeach
 # Few seeds come to these bugs.
 foreach bug, kept : {
@@ -140,6 +147,7 @@ foreach bug, kept : {
   'stale_change': 'changes_cross_changes',
   'stale_lease': 'late_renewal',
   'stale_load': 'loads_cross_removals',
+  'underrated_drift': 'slow_holder_fast_leader',
 }
   test('sim_finds_' + bug, sim, args: ['--bug', bug, '--once', '--schedule', files('kept' / kept + '.txt'), '--seeds', '0'],
     suite: 'sim', timeout: 300)

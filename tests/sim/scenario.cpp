@@ -29,7 +29,6 @@ constexpr duration grant_patience = 30s;  // from one grant to the next, while a
 constexpr duration restart_after = 1s;    // of a process that ended by itself
 constexpr duration crash_patience = 3s;
 constexpr std::chrono::milliseconds stop_timeout = 10s;  // then a supervisor kills it
-constexpr std::uint64_t assumed_clock_error_ppm = 10'000;
 
 class scenario {
  public:
@@ -647,6 +646,7 @@ class scenario {
   void judge_history() {
     linearizability::options o;
     o.explain = options_.explain;
+    o.spend.steps = options_.search_steps.value_or(o.spend.steps);
     auto history = work_.take_history();
     // With clocks out of the assumed bound a holder may not know that it is none any more.
     if (clocks_lie_)
@@ -654,7 +654,8 @@ class scenario {
                     [](const auto& x) { return x.name == "acquire" || x.name == "release" || x.name == "lost"; });
     const auto verdict = linearizability::check(history, o);
     if (!verdict) return world_.watch.violation("the history makes no sense: " + verdict.error().what);
-    if (verdict->what != linearizability::verdict::not_linearizable) return;
+    for (const auto& key : verdict->undecided)
+      world_.watch.violation("linearizability is undecided for " + key + ": raise --search-steps");
     for (const auto& f : verdict->failures) world_.watch.violation("not linearizable: " + f.text());
   }
 

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,6 +17,8 @@ struct run_options {
   bool trace = false;          ///< to standard error
   bool explain = true;         ///< histories that are not linearizable, at length
   bool stop_at_first = false;  ///< the first violation ends the run
+  /// The linearizability checker's budget for each key, if it is not the default.
+  std::optional<std::uint64_t> search_steps{};
 };
 
 /// What one run was, or many together.

@@ -26,6 +26,7 @@ constexpr std::array all_settings{
     setting{"disk_min_us", &settings::disk_min_us},
     setting{"disk_max_us", &settings::disk_max_us},
     setting{"clock_error_ppm", &settings::clock_error_ppm},
+    setting{"slow_clocks", &settings::slow_clocks},
     setting{"session_ttl_ms", &settings::session_ttl_ms},
     setting{"compact_after", &settings::compact_after},
     setting{"keep_entries", &settings::keep_entries},

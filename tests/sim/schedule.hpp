@@ -17,6 +17,9 @@ namespace coterie::sim {
 
 using virtual_time = std::chrono::nanoseconds;  ///< since the world began; never any node's clock
 
+/// The manual promises mutual exclusion up to this drift.
+inline constexpr std::uint64_t assumed_clock_error_ppm = 10'000;
+
 /// Limits and qualities of one world. All numbers, so that one table prints and reads them.
 struct settings {
   std::uint64_t nodes = 3;                  ///< named as seeds
@@ -25,6 +28,8 @@ struct settings {
   std::uint64_t delay_min_us = 100, delay_max_us = 2'000;
   std::uint64_t disk_min_us = 50, disk_max_us = 2'000;
   std::uint64_t clock_error_ppm = 9'000;  ///< rates are drawn from [1 - e, 1 + e]; the assumed bound is 10 000
+  /// A set of nodes. If it is not empty, these nodes and all clients have the rate 1 - e, and the others 1 + e.
+  std::uint64_t slow_clocks = 0;
   std::uint64_t session_ttl_ms = 5'000;
   std::uint64_t compact_after = 100'000, keep_entries = 10'000, chunk_bytes = 256 << 10;
   std::uint64_t max_requests = 4'096, max_append_entries = 4'096, max_append_bytes = 1 << 20, max_inflight = 64;
@@ -192,6 +197,8 @@ schedule generate_values(std::uint64_t seed);
 schedule generate_clients(std::uint64_t seed);
 /// Adds reloads of applications to any schedule.
 schedule with_reloads(schedule);
+/// Makes each clock of any schedule as slow or as fast as the manual allows.
+schedule with_full_drift(schedule);
 /// Moves any schedule to two nodes that transfer their vote, and adds graceful stops, some of which a fault interrupts.
 schedule as_pair(schedule);
 /// Adds troubles of a whole cluster, each kind from a stream of its own, so that none moves another's draws. What is

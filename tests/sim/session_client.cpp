@@ -101,7 +101,7 @@ void session_client::open() {
     const auto* opened = get_if<wire::client_opened>(&r.what);
     if (opened == nullptr) return later(4 * client_retry_pause, [this] { open(); });
     session_->header.session = opened->session;
-    session_->valid_until = session_->began + opened->valid;
+    session_->valid_until = session_->began + world_.on_client_clock(opened->valid);
     later(std::max<duration>(session_->began + session_->ttl / 3 - world_.now(), 0s), [this] { renew(); });
     register_workers();
     resend_keyed();
@@ -116,7 +116,7 @@ void session_client::renew() {
     const auto* state = get_if<wire::client_state>(&r.what);
     if (state == nullptr) return later(client_retry_pause, [this] { renew(); });
     on_state(*state);
-    const auto until = session_->valid_until = sent + state->valid;
+    const auto until = session_->valid_until = sent + world_.on_client_clock(state->valid);
     for (const auto& [seq, lock] : session_->locks)
       lock.hold != 0 ? work_.locks.extended(lock.hold, until) : work_.clients.extended(lock.fence, sent);
     for (const auto handler : session_->handlers) work_.queues.extended(handler, until);

@@ -362,7 +362,7 @@ void workload::hold(lock_client client) {
   locks.granted(client.node, id, client.name, client.mine->fence, grant.until);
   rng r(client.x);
   const auto how = r.below(10);
-  const auto hold = r.between(1ms, how == patient ? 8s : 300ms);
+  const auto hold = r.between(1ms, how == patient ? std::max<duration>(8s, world_.session_ttl() * 3 / 2) : 300ms);
   world_.after(r.between(0ns, hold), [this, id] { locks.writes(id); });
   const auto node = client.node;
   holders_.emplace(id, std::move(client));

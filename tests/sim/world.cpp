@@ -134,6 +134,7 @@ void world::add_node(bool seed) {
   if (n->old) n->supports = first_level;
   const auto error = static_cast<double>(set_.clock_error_ppm) / 1e6;
   n->rate = 1.0 + error * (static_cast<double>(r.below(2001)) / 1000.0 - 1.0);
+  if (set_.slow_clocks != 0) n->rate = (set_.slow_clocks >> i & 1) != 0 ? 1.0 - error : 1.0 + error;
   n->steady_base = static_cast<std::int64_t>(r.below(1'000'000'000'000));
   n->boot_base = n->steady_base + static_cast<std::int64_t>(r.below(1'000'000'000));
   n->wall_base = 1'790'000'000'000 + static_cast<std::int64_t>(r.below(200));

@@ -109,10 +109,16 @@ class world {
   void tell(std::size_t i, told);          ///< at its next starts
   void set_other_list(std::size_t, bool);  ///< its next start is with another seed list than the others'
   bool has_other_list(std::size_t) const;  ///< as it was started
+  duration session_ttl() const { return std::chrono::milliseconds(set_.session_ttl_ms); }
   duration runner_patience() const { return std::chrono::milliseconds(set_.runner_patience_ms); }
   /// So long it takes at least until a node's clock went on by `d`.
   duration shortest(duration d) const {
     return std::chrono::duration_cast<duration>(d / (1 + static_cast<double>(set_.clock_error_ppm) / 1e6));
+  }
+  /// Returns the virtual time in which a client's clock advances by `d`.
+  duration on_client_clock(duration d) const {
+    if (set_.slow_clocks == 0) return d;
+    return std::chrono::duration_cast<duration>(d / (1 - static_cast<double>(set_.clock_error_ppm) / 1e6));
   }
   duration runners_late(std::size_t);         ///< when the host of a node that starts now offers its runners
   std::optional<std::size_t> leader() const;  ///< running, of the highest term
