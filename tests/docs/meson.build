@@ -9,7 +9,7 @@ if is_variable('coterie_command')
   foreach page : ['README.md', 'docs/tutorial/first-cluster.md', 'docs/tutorial/python-worker.md', 'docs/tutorial/embed-in-cpp.md']
     test('docs_' + fs.stem(page).underscorify().to_lower(), files('run_page.py'),
       args: meson.project_source_root() / page,
-      suite: 'docs',
+      suite: page == 'README.md' ? ['docs', 'quick'] : 'docs',
       env: docs_environment,
       depends: [coterie_command, libcoterie],
       timeout: 480,

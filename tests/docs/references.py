@@ -8,11 +8,10 @@ import difflib
 import pathlib
 import subprocess
 import sys
-import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/integration"))
-from nodes import COTERIE, check, cluster, eventually, finish  # noqa: E402
+from nodes import COTERIE, check, cluster, eventually, finish, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 
@@ -43,20 +42,18 @@ def pages_from_node(folder: pathlib.Path) -> dict[str, str]:
         nodes.start("a", "--http", address)
         nodes.start("b")
         nodes.start("c")
-        if not nodes.all_ready(seconds=120):
-            sys.exit("the cluster did not become ready")
+        nodes.all_ready()
         for command in ("queue add mail welcome ada", "job add report --every 1h --runner report"):
-            output(*nodes.command("a", "--timeout", "60s", *command.split()))
+            nodes.must("a", *command.split())
         openapi = fetch("--unix-socket", folder / "a/api.sock", "http://localhost/v1/openapi.json")
-        if not (metrics := eventually(lambda: metrics_page(address), 60)):
-            sys.exit("tools/metrics_reference did not accept the node's metrics")
+        metrics = eventually(lambda: metrics_page(address))
         return {"metrics.md": metrics, "http-api.md": output(ROOT / "tools/api_reference", text=openapi)}
     finally:
         nodes.end()
 
 
 def main(write: bool) -> None:
-    with tempfile.TemporaryDirectory(prefix="coterie-docs-") as folder:
+    with workspace("coterie-docs-") as folder:
         pages = pages_from_help(pathlib.Path(folder)) | pages_from_node(pathlib.Path(folder))
     for name, generated in pages.items():
         path = ROOT / "docs/reference" / name

@@ -21,7 +21,7 @@ import sys
 
 from run_page import ROOT, report, run, steps_of
 
-from nodes import COTERIE, check, eventually, finish, same  # run_page has put their directory on the path.
+from nodes import COTERIE, check, eventually, finish, same, workspace  # run_page has put their directory on the path.
 
 PAGE = ROOT / "docs/how-to/run-a-cluster.md"
 ISOLATED = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
@@ -61,6 +61,12 @@ def ssh(host: str, command: str, text: str = "") -> tuple[int, str]:
     return done.returncode, done.stdout
 
 
+def must_ssh(host: str, command: str) -> None:
+    status, output = ssh(host, command)
+    if status != 0:
+        raise subprocess.CalledProcessError(status, command, stderr=output)
+
+
 def private_etc(name: str) -> str:
     """Returns commands that make /etc writable without changing the real one."""
     layer = PLACE / f"etc-{name}"
@@ -83,9 +89,7 @@ def create_machine(number: int, host: str, address: str) -> None:
         sed -i /^coterie:/d /etc/passwd; echo coterie:x:{USER_ID}:{USER_ID}::/var/lib/coterie:/bin/false >>/etc/passwd
         install -d -o coterie -m 700 /var/lib/coterie /run/coterie
         rm -rf /etc/coterie; mkdir /etc/coterie; coterie config --sample >/etc/coterie/coterie.toml"""
-    status, output = ssh(host, script)
-    if status != 0:
-        raise subprocess.CalledProcessError(status, script, stderr=output)
+    must_ssh(host, script)
 
 
 def create_network() -> None:
@@ -110,7 +114,7 @@ def serves_its_certificate(host: str, name: str) -> bool:
 
 def check_result() -> None:
     for host, name in zip(MACHINES, ("node1", "node2", "node3", "db4")):
-        check(f"{name} serves its renewed certificate", eventually(lambda: serves_its_certificate(host, name), 60))
+        check(f"{name} serves its renewed certificate", eventually(lambda: serves_its_certificate(host, name)))
     same("the keys are private", ssh("10.0.0.1", "stat -c %U:%a /etc/coterie/node.key /var/lib/coterie/cluster.key"), (0, "coterie:600\n" * 2))
     same("the packaged configuration is kept", ssh("10.0.0.1", "coterie config --sample | cmp - /etc/coterie/coterie.toml.~1~"), (0, ""))
 
@@ -124,9 +128,9 @@ def check_install_script() -> None:
         check(what, done[0] == status and message in done[1] and ssh(host, snapshot) == before, done)
 
     changes_nothing("another machine's script is refused", (SETUP / "node1/install.sh").read_text(), 1, "is not the key of node1")
-    ssh(host, "echo '# rotated' >>/var/lib/coterie/cluster.key; echo '# edited' >>/etc/coterie/coterie.toml")
+    must_ssh(host, "echo '# rotated' >>/var/lib/coterie/cluster.key; echo '# edited' >>/etc/coterie/coterie.toml")
     changes_nothing("a changed key and configuration are kept", script, 0, "kept /etc/coterie/coterie.toml")
-    ssh(host, "rm /etc/coterie/node.key")
+    must_ssh(host, "rm /etc/coterie/node.key")
     changes_nothing("existing data is refused", script, 1, "has the data of another node")
     done = ssh(host, "sh -s -- --force", script)
     kept = ssh(host, "tail -qn 1 /var/lib/coterie/cluster.key /etc/coterie/coterie.toml.~2~")
@@ -157,16 +161,16 @@ def rotate_key(host: str) -> None:
     def printed(command: str) -> list[dict[str, str]]:
         return list(json.loads(ssh(host, f"coterie --json {command} 2>/dev/null")[1] or "[]"))
 
-    ssh(host, "coterie key generate /tmp/new.key")
+    must_ssh(host, "coterie key generate /tmp/new.key")
     old, new = printed("key list")[0]["sends"], printed("key list /tmp/new.key")[0]["key"]
     for step in ("install /tmp/new.key", f"use {new}", f"remove {old}"):
-        check(f"key {step.split()[0]} succeeds", eventually(lambda: founders_complete(step), 30), printed("key list"))
+        check(f"key {step.split()[0]} succeeds", eventually(lambda: founders_complete(step)))
 
 
 def check_life_after_rotation() -> None:
     node1, node2, db4 = (SETUP / name / "install.sh" for name in ("node1", "node2", "db4"))
     same("db4 stops before the rotation", ssh("db4.example.org", "kill $(cat /run/coterie/pid)"), (0, ""))
-    check("db4 is down", eventually(lambda: not re.search(r"db4 .*alive", ssh("10.0.0.1", "coterie key list")[1]), 60))
+    check("db4 is down", eventually(lambda: not re.search(r"db4 .*alive", ssh("10.0.0.1", "coterie key list")[1])))
     rotate_key("10.0.0.1")
     current = ssh("10.0.0.1", f"cat {KEY_FILE}")
 
@@ -174,7 +178,7 @@ def check_life_after_rotation() -> None:
     for options in ("", "--force"):
         output = install(f"a renewal {options} with the retired key names it", "10.0.0.1", node1, 0, f"kept {KEY_FILE}", options)
         check("and leaves the member its key", JOINED in output and ssh("10.0.0.1", f"cat {KEY_FILE}") == current, output)
-    check("the certificate is renewed", eventually(lambda: serves_its_certificate("10.0.0.1", "node1"), 60))
+    check("the certificate is renewed", eventually(lambda: serves_its_certificate("10.0.0.1", "node1")))
 
     output = install("a member that missed the rotation fails", "db4.example.org", db4, 1, "is a member, but its cluster key is refused")
     follow_advice(output, SETUP, "10.0.0.1", "db4.example.org")
@@ -232,16 +236,18 @@ def main() -> None:
     steps = steps_of(PAGE.read_text(encoding="utf-8").partition("\n## Configure a node")[0])
     commands = "".join(step.commands for step in steps)
     same("six commands precede the application", commands.partition("python3")[0].count("\n"), 6)
-    run(steps, PLACE / "page")
-    report(PAGE.name, steps, PLACE / "page")
-    if (PLACE / f"page/{steps[-1].line}.done").exists():
-        check_result()
-        check_install_script()
-        check_life_after_rotation()
-        check_corrected_address()
-    else:
-        for host in MACHINES:
-            print(f"the log of {host}:", ssh(host, "tail /run/coterie/log")[1], file=sys.stderr)
+    with workspace("coterie-docs-") as logs:
+        try:
+            run(steps, PLACE / "page")
+            report(PAGE.name, steps, PLACE / "page")
+            if (PLACE / f"page/{steps[-1].line}.done").exists():
+                check_result()
+                check_install_script()
+                check_life_after_rotation()
+                check_corrected_address()
+        finally:  # The machines' file systems end with this process.
+            for host in MACHINES:
+                pathlib.Path(logs, f"{host}.log").write_text(ssh(host, "cat /run/coterie/log")[1])
     finish()
 
 

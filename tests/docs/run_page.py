@@ -5,9 +5,9 @@ usage: COTERIE=build/tools/coterie/coterie [LIBCOTERIE=build/src/libcoterie.so] 
 
 - The `sh` blocks run in one Bash session, with free ports in place of the page's, and must succeed.
 - A `text` block is the whole standard output of the block before it. `...` matches any text within a line.
+- In a row of `coterie members`, the id, the leader's identity and the measurements may differ from the page.
 - A block that is introduced by "as `NAME`:" is saved under that name.
-- A block that starts with `tools/up` is not run, because the programs are built already. If it would leave a cluster
-  running, nodes with the same names stand in for it: `coterie dev` would compete with other tests for its ports.
+- A block that starts with `tools/up` is not run, because the programs are built already.
 """
 
 import contextlib
@@ -19,15 +19,15 @@ import shlex
 import signal
 import subprocess
 import sys
-import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/integration"))
-from nodes import COTERIE, check, cluster, finish  # noqa: E402
+from nodes import COTERIE, check, finish, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 PORT = re.compile(r"(?<=127\.0\.0\.1:)[1-9]\d+")
 BLOCK = re.compile(r"(?:\bas\s`(?P<file>[\w.]+)`:\n\n)?^```(?P<language>\w+)\n(?P<body>.*?)^```", re.M | re.S)
+MEMBER = re.compile(r"^(\w+) \w+…\w+ (\S+ alive) (?:leader|voter) (?:-|\d+) (?:-|[\d.]+ ms) [\d.]+ \w+(?: \d+ s)? ", re.M)
 TIMEOUT = 300
 
 
@@ -60,6 +60,8 @@ def steps_of(text: str) -> list[Step]:
 def matches(expected: str, output: str) -> bool:
     """Ignores the width of table columns."""
     expected, output = ("\n".join(" ".join(line.split()) for line in text.splitlines()) for text in (expected, output))
+    if MEMBER.search(expected):
+        expected, output = (MEMBER.sub(r"\1 \2 ", text) for text in (expected, output))
     return re.fullmatch(".*".join(map(re.escape, expected.split("..."))), output) is not None
 
 
@@ -97,8 +99,6 @@ def report(page: str, steps: list[Step], folder: pathlib.Path) -> None:
     for step in steps:
         output, errors = (path.read_text() if path.exists() else "" for path in (folder / f"{step.line}.{kind}" for kind in ("out", "err")))
         if not check(f"{page}:{step.line} succeeds", (folder / f"{step.line}.done").exists(), output + errors):
-            for log in sorted(folder.glob("tmp.*/*.log")):
-                print(f"the end of {log.name}:", log.read_text()[-1000:], file=sys.stderr)
             return
         if step.expected is not None:
             check(f"{page}:{step.line} prints the expected output", matches(step.expected, output), f"{output!r} instead of {step.expected!r}")
@@ -106,22 +106,11 @@ def report(page: str, steps: list[Step], folder: pathlib.Path) -> None:
 
 def main(page: pathlib.Path) -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # Unwinds, so that the shell's process group is stopped too.
-    text = with_free_ports(page.read_text(encoding="utf-8"))
-    steps = steps_of(text)
-    with tempfile.TemporaryDirectory(prefix="coterie-docs-", ignore_cleanup_errors=True) as name:
-        folder = pathlib.Path(name)
-        demo = cluster(folder)  # Also gives the page's own nodes a private XDG_RUNTIME_DIR.
-        try:
-            if re.search(r"^tools/up(?! --once)", text, re.M):
-                for node in "abc":
-                    demo.start(node)
-                # Without these nodes, discovery by name could find another cluster on this machine.
-                if not check("the demo cluster is ready", demo.all_ready(seconds=120)):
-                    return
-            run(steps, folder)
-            report(page.name, steps, folder)
-        finally:
-            demo.end()
+    steps = steps_of(with_free_ports(page.read_text(encoding="utf-8")))
+    with workspace("coterie-docs-") as name:
+        os.environ["XDG_RUNTIME_DIR"] = name  # The CLI must not discover the other nodes of this machine.
+        run(steps, pathlib.Path(name))
+        report(page.name, steps, pathlib.Path(name))
 
 
 if __name__ == "__main__":

@@ -143,5 +143,6 @@ if sources.length() > 0 and have_libcoterie
     install: true,
     kwargs: cli_options,
   )
+  alias_target('cli_and_library', coterie_command, libcoterie)
   coterie_bench = executable('coterie-bench', bench_sources, link_whole: cli, install: true, install_dir: bench_folder, kwargs: cli_options)
 endif
