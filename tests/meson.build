@@ -45,6 +45,9 @@ samples_dep = declare_dependency(
   dependencies: node_dep,
 )
 
+# The suite `quick` is what plain tools/test runs. Its tests need only Catch2 and Python, and never skip anything.
+# The tests of the suite `timing` depend on real time, so they run alone.
+alone = {'is_parallel': false, 'priority': -1, 'timeout': 300}
 # The suite `long` runs only when it is named.
 add_test_setup('default', exclude_suites: 'long', is_default: not meson.is_subproject())
 

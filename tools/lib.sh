@@ -37,7 +37,8 @@ build_packages=("${command_packages[@]}" "${header_packages[@]}" libcapnp-dev li
   prometheus-cpp-dev libjemalloc-dev tzdata)
 # Without dpkg-dev, Meson installs to lib64, where Debian does not look.
 ! command -v apt-get >/dev/null || build_packages+=(dpkg-dev ccache)
-test_packages=(catch2 clang-format flake8 mypy python3 iproute2 iptables openssl curl git procps)
+test_packages=(catch2 python3)
+ci_packages=(clang-format flake8 mypy iproute2 iptables openssl curl git procps)
 # The clients' builds need these.
 wheel_packages=(python3-pip python3-setuptools python3-wheel)
 npm_packages=()

@@ -24,14 +24,14 @@ if is_variable('coterie_command')
     chaos_env += {'CHECK_HISTORY': check_history.full_path()}
     chaos_needs += check_history
   endif
-  test('chaos_crash_matrix', files('crash_matrix.py'), suite: ['chaos', 'slow'], env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 300,
+  test('chaos_crash_matrix', files('crash_matrix.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 300,
     priority: 1)
   test('chaos_written_files', files('written_files.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim])
   test('chaos_read_errors', files('read_errors.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 300)
   test('chaos_first_packet', files('first_packet.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 180)
-  test('chaos_diagnosis', files('diagnosis.py'), suite: ['chaos', 'slow'], env: chaos_env, depends: [coterie_command, chaos_shim],
+  test('chaos_diagnosis', files('diagnosis.py'), suite: 'long', env: chaos_env, depends: [coterie_command, chaos_shim],
     is_parallel: false, priority: -1, timeout: 400)
-  test('chaos_disks', files('diagnosis.py'), args: '--disks', suite: ['chaos', 'slow'], env: chaos_env,
+  test('chaos_disks', files('diagnosis.py'), args: '--disks', suite: 'long', env: chaos_env,
     depends: [coterie_command, chaos_shim], is_parallel: false, priority: -1, timeout: 400)
   test('long_diagnosis', files('diagnosis.py'), args: ['--members', '20'], suite: 'long', env: chaos_env, depends: [coterie_command, chaos_shim],
     is_parallel: false, timeout: 1800)
@@ -46,7 +46,7 @@ if is_variable('coterie_command')
     depends: coterie_command, is_parallel: false, priority: -1, timeout: 180)
   service_host = executable('service_host', 'service_host.cpp', dependencies: [coterie_dep, fmt_dep, dependency('threads')],
     override_options: hardly_run)
-  test('chaos_rack', files('rack.py'), suite: ['chaos', 'slow'], env: chaos_env + {'SERVICE_HOST': service_host.full_path()},
+  test('chaos_rack', files('rack.py'), suite: 'chaos', env: chaos_env + {'SERVICE_HOST': service_host.full_path()},
     depends: chaos_needs + service_host, is_parallel: false, priority: -1, timeout: 400)
   test('long_rack', files('rack.py'), args: ['--minutes', '10'], suite: 'long', env: chaos_env + {'SERVICE_HOST': service_host.full_path()},
     depends: chaos_needs + service_host, is_parallel: false, timeout: 1800)
@@ -59,7 +59,7 @@ if is_variable('coterie_command') and have_libcoterie
   crowd_env = {'COTERIE': coterie_command.full_path(), 'CROWD_HOST': crowd_host.full_path(), 'CXX': ' '.join(cpp.cmd_array())}
   test('long_crowd_upgrade', files('crowd.py'), suite: 'long', env: crowd_env, args: ['--nodes', '12', '--only', 'upgrade'],
     depends: [coterie_command, crowd_host], timeout: 600)
-  test('chaos_crowd', files('crowd.py'), suite: ['chaos', 'slow'], env: crowd_env,
+  test('chaos_crowd', files('crowd.py'), suite: 'chaos', env: crowd_env,
     args: ['--nodes', '12', '--only', 'work,roll', '--seconds', '1', '--crashes', '1'],
     depends: [coterie_command, crowd_host], timeout: 300, priority: 1)
 endif

@@ -2,11 +2,13 @@
 if is_variable('coterie_command')
   foreach language : ['java', 'python', 'typescript']
     test('client_' + language, files(language + '.py'),
-      suite: ['integration', 'slow'],
+      suite: 'integration',
       env: {'COTERIE': coterie_command.full_path()},
       depends: coterie_command,
       timeout: 900,
       priority: 1,
     )
+    test('timing_client_' + language, files(language + '.py'), args: '--timing', suite: 'timing',
+      env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, kwargs: alone)
   endforeach
 endif

@@ -5,6 +5,8 @@ if is_variable('coterie_command')
     test('conformance_' + language, files('run.py'), args: language, suite: 'integration', env: conformance_environment,
       depends: coterie_command, timeout: 900, priority: 1)
   endforeach
+  test('timing_conformance', files('run.py'), args: '--timing', suite: 'timing', env: conformance_environment,
+    depends: coterie_command, kwargs: alone)
   test('conformance_managed_cluster', files('managed_cluster.py'), suite: 'integration', env: conformance_environment,
     depends: coterie_command, timeout: 600)
   test('long_clients_upgrade', files('rolling_upgrade.py'), suite: 'long', env: conformance_environment,

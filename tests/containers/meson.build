@@ -3,7 +3,7 @@ if is_variable('coterie_command')
   containers_environment = {'COTERIE': coterie_command.full_path(), 'PYTHONPATH': meson.project_source_root() / 'tests/integration'}
   foreach script : ['pods.py', 'schema.py']
     test('containers_' + fs.stem(script), files(script),
-      suite: script == 'pods.py' ? ['integration', 'slow'] : 'integration',
+      suite: 'integration',
       env: containers_environment,
       depends: coterie_command,
       timeout: 900,

@@ -1,9 +1,10 @@
-# Each file is a test by itself; those that need the same are one executable.
+# Each file is a test by itself; those that need the same are one executable. The cases with its `tag` are a test of their
+# own, in the suite of that name.
 contracts = {
   # The real store and the simulated disk. In store_bytes one byte of a home turns over: COTERIE_BYTES says how often,
   # COTERIE_SEED where.
   'disks': {'uses': [world_dep, store_dep], 'cases': ['store', 'store_bytes', 'store_crash', 'store_descriptors'],
-    'apart': ['store_failure']},
+    'apart': ['store_failure'], 'tag': 'privileged'},
   # The same promises on clusters of 1, 3 and 5 nodes.
   'engines': {
     'uses': nodes_dep,
@@ -12,11 +13,12 @@ contracts = {
   # The same, of what only hosts' own threads touch.
   'hosts': {
     'uses': [api_dep, asio_dep],
+    'tag': 'timing',
     'cases': ['async', 'c_interface', 'cache_removal', 'caches', 'call_limits', 'callbacks', 'config', 'elections', 'health',
       'index_feed', 'membership', 'messages', 'node_settings', 'outcomes'],
     'apart': ['cache_options', 'instances', 'standard_names'], # One specializes a template; the others include Asio.
   },
-  'queues': {'uses': api_dep, 'cases': ['queue_control', 'queue_history', 'queues']},
+  'queues': {'uses': api_dep, 'tag': 'timing', 'cases': ['queue_control', 'queue_history', 'queues']},
 }
 foreach group, contract : contracts
   sources = []
@@ -34,8 +36,14 @@ foreach group, contract : contracts
     override_options: group == 'engines' ? hardly_run : quickly_compiled,
     dependencies: [contract['uses'], catch_dep],
   )
+  excluded = '~[.]'
+  if 'tag' in contract
+    tag = contract['tag']
+    excluded += f'~[@tag@]'
+    test(f'@tag@_contract_@group@', program, args: f'[@tag@]', suite: ['contract', tag], kwargs: alone)
+  endif
   foreach name : contract['cases'] + contract.get('apart', [])
-    test('contract_' + name, program, args: ['--filenames-as-tags', '[#@0@]~[.]'.format(name)],
-      suite: ['contract'] + (group == 'engines' ? ['single_threaded'] : []) + (name == 'store_bytes' ? ['slow'] : []), timeout: 600)
+    test('contract_' + name, program, args: ['--filenames-as-tags', f'[#@name@]' + excluded],
+      suite: ['contract'] + (group == 'engines' ? ['single_threaded'] : []) + (name == 'store_bytes' ? [] : ['quick']), timeout: 600)
   endforeach
 endforeach

@@ -5,11 +5,12 @@ if is_variable('coterie_command')
     test('frameworks_' + language, files(language + '.py'), suite: 'integration', kwargs: framework_test)
     test('long_frameworks_' + language, files(language + '.py'), args: '--long', suite: 'long', kwargs: framework_test)
   endforeach
+  test('timing_frameworks_python', files('python.py'), args: '--timing', suite: 'timing', kwargs: framework_test + alone)
   django_shop = files('django_shop/run.py')
-  test('django_shop', django_shop, suite: ['integration', 'slow'], kwargs: framework_test)
+  test('django_shop', django_shop, suite: 'integration', kwargs: framework_test)
   test('long_django_shop', django_shop, args: ['--rounds', '3'], suite: 'long', kwargs: framework_test)
   test('long_django_shop_defects', django_shop, args: '--defects', suite: 'long', kwargs: framework_test)
-  test('deploys', files('deploys.py'), suite: ['integration', 'slow'], kwargs: framework_test)
+  test('deploys', files('deploys.py'), suite: 'integration', kwargs: framework_test)
   test('long_systemd_deploys', files('systemd_deploys.py'), suite: 'long', env: framework_test['env'], depends: coterie_command,
     is_parallel: false, timeout: 3600)
 endif

@@ -10,7 +10,6 @@ scripts = [
   'backup.py',
   'bench.py',
   'bit_rot.py',
-  'busy_wait.py',
   'certificates.py',
   'cli_basics.py',
   'cli_health.py',
@@ -24,6 +23,8 @@ scripts = [
   'dev_once.py',
   'elections.py',
   'environment.py',
+  'event_sentences.py',
+  'failover.py',
   'faults.py',
   'growing.py',
   'guarantees.py',
@@ -32,12 +33,10 @@ scripts = [
   'http_pages.py',
   'index_histories.py',
   'init.py',
-  'inspection.py',
   'inspection_mock.py',
   'instances.py',
   'job_orders.py',
   'journals.py',
-  'key_commands.py',
   'keys.py',
   'kv.py',
   'local_indexes.py',
@@ -68,32 +67,41 @@ scripts = [
   'web_details.py',
   'web_page.py',
 ]
+# These run their cases that depend on real time when they get --timing. Those of the last line have no other cases.
+timing_scripts = [
+  'api_doors.py', 'api_holds.py', 'api_limits.py', 'api_routes.py', 'bench.py', 'certificates.py', 'cli_basics.py', 'containers.py',
+  'elections.py', 'faults.py', 'guarantees.py', 'homes.py', 'http_pages.py', 'inspection_mock.py', 'keys.py', 'managed_node.py',
+  'managed_updates.py', 'operating.py', 'pair.py', 'queues.py', 'web_page.py',
+  'busy_wait.py', 'inspection.py', 'key_commands.py', 'strangers.py',
+]
+quick_scripts = ['cli_health.py', 'failover.py', 'instances.py', 'job_orders.py', 'journals.py', 'kv.py']
 slow_scripts = ['bench.py', 'faults.py', 'keys.py', 'managed_freeze.py', 'managed_updates.py', 'replace.py', 'slow_consumer.py', 'web_page.py']
 if scripts.length() > 0 and is_variable('coterie_command')
   foreach script : scripts
     test('integration_' + fs.stem(script), files(script),
-      suite: script in slow_scripts ? ['integration', 'slow'] : 'integration',
+      suite: script in quick_scripts ? ['integration', 'quick'] : 'integration',
       env: {'COTERIE': coterie_command.full_path()},
       depends: script == 'bench.py' ? [coterie_command, coterie_bench] : coterie_command,
       timeout: 300,
-      priority: script in slow_scripts + ['api_holds.py', 'crontab.py', 'queues.py'] ? 1 : 0, # they take longest
+      priority: script in slow_scripts + ['queues.py', 'stored.py'] ? 1 : 0, # they take longest
     )
   endforeach
-  test('integration_upgrade', files('upgrade.py'), args: 'newest', suite: ['integration', 'slow'],
+  test('integration_upgrade', files('upgrade.py'), args: 'newest', suite: 'integration',
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300, priority: 1)
   test('long_upgrade', files('upgrade.py'), args: 'older', suite: 'long',
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 1200)
-  test('integration_older_caches', files('older_caches.py'), suite: ['integration', 'slow'],
+  test('integration_older_caches', files('older_caches.py'), suite: 'integration',
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300)
   foreach script : ['churn.py', 'route_memory.py']
     test('long_' + fs.stem(script), files(script), suite: 'long', env: {'COTERIE': coterie_command.full_path()},
       depends: coterie_command, is_parallel: false, timeout: 1800)
   endforeach
-  # Its flood saturates the CPUs. Beside other tests, the leader can be preempted for longer than the election timeout.
-  test('integration_strangers', files('strangers.py'), suite: 'integration', env: {'COTERIE': coterie_command.full_path()},
-    depends: coterie_command, is_parallel: false, priority: -1, timeout: 300)
+  foreach script : timing_scripts
+    test('timing_' + fs.stem(script), files(script), args: script in scripts ? '--timing' : [], suite: 'timing',
+      env: {'COTERIE': coterie_command.full_path()}, depends: [coterie_command, coterie_bench], kwargs: alone)
+  endforeach
   if is_variable('pages')
-    test('integration_installed', files('installed.py'), suite: ['integration', 'slow'], env: {'COTERIE': coterie_command.full_path()},
+    test('integration_installed', files('installed.py'), suite: 'integration', env: {'COTERIE': coterie_command.full_path()},
       depends: [coterie_command, coterie_bench, libcoterie, pages], timeout: 600, priority: 1)
     test('long_packages', files('packages.py'), suite: 'long', env: {'COTERIE': coterie_command.full_path()},
       depends: [coterie_command, coterie_bench, libcoterie, pages], timeout: 7200)
@@ -103,8 +111,8 @@ endif
 # Web hosts behind HAProxy and nginx. The host is an example, which is configured after this folder; times count, so it
 # runs alone.
 if is_variable('coterie_command')
-  test('integration_balancers', files('balancers.py'),
-    suite: ['integration', 'slow'],
+  test('long_balancers', files('balancers.py'),
+    suite: 'long',
     env: {
       'COTERIE': coterie_command.full_path(),
       'WEB_HOST': meson.project_build_root() / 'docs/examples/example_web_host',

@@ -6,6 +6,8 @@
 computing = ['api', 'linearizability', 'local', 'net', 'raft', 'runtime', 'store', 'swim']
 # TSan can find nothing in these.
 single_threaded = ['calendar', 'raft', 'swim', 'machine', 'wire', 'engine', 'linearizability']
+# The cases with this tag are a test of their own, in the suite of that name.
+tags = {'api': 'timing', 'net': 'timing', 'secure': 'privileged'}
 foreach folder : ['base', 'calendar', 'zones', 'raft', 'swim', 'machine', 'wire', 'engine', 'local', 'threads', 'store', 'secure', 'net',
   'render', 'gateway', 'settings', 'runtime', 'api', 'command', 'linearizability']
   sources = []
@@ -26,12 +28,12 @@ foreach folder : ['base', 'calendar', 'zones', 'raft', 'swim', 'machine', 'wire'
     override_options: folder in computing ? quickly_compiled : hardly_run,
   )
   test('unit_' + folder, cases,
-    suite: folder in single_threaded ? ['unit', 'single_threaded'] : 'unit',
+    args: folder in tags ? '~[.]~[@0@]'.format(tags[folder]) : [],
+    suite: ['unit'] + (folder in single_threaded ? ['single_threaded'] : []) + (folder == 'linearizability' ? [] : ['quick']),
     timeout: 300,
   )
-  if folder == 'api'
-    # These cases expect no election, but a leader rightly steps down when other tests stall the disk.
-    test('unit_api_alone', cases, args: '[alone]', suite: 'unit', is_parallel: false, priority: -1, timeout: 300)
+  if folder in tags
+    test(tags[folder] + '_unit_' + folder, cases, args: '[@0@]'.format(tags[folder]), suite: ['unit', tags[folder]], kwargs: alone)
   endif
 endforeach
 
@@ -51,5 +53,5 @@ test('raft_transcripts', raft_transcripts,
     'raft/transcripts/snapshot.txt',
     'raft/transcripts/transfer.txt',
   ),
-  suite: 'unit',
+  suite: ['unit', 'quick'],
 )

@@ -2,11 +2,11 @@
 # systems. Those are optional, like the systems themselves, and never part of the tests: etcd needs libgrpc++-dev and protobuf-compiler-grpc, NATS needs libnats-dev.
 peer_bare = executable('peer_bare', 'bare.cpp', dependencies: [fmt_dep, dependency('threads')])
 if is_variable('coterie_command')
-  test('bench_bare', files('bare.py'),
-    suite: 'integration',
+  test('timing_bench_bare', files('bare.py'),
+    suite: 'timing',
     env: {'COTERIE': coterie_command.full_path(), 'BARE': peer_bare.full_path()},
     depends: [coterie_command, coterie_bench, peer_bare],
-    timeout: 300,
+    kwargs: alone,
   )
 endif
 grpc_dep = dependency('grpc++', required: false, allow_fallback: false)
