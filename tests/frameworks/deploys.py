@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Tests that deploys with gunicorn and PM2 update the managed nodes of three machines at once, under load and without harm.
 
-usage: COTERIE=path/to/coterie [COTERIE_RELEASED=ARCHIVES] deploys.py [gunicorn] [pm2]
+usage: COTERIE=path/to/coterie [COTERIE_RELEASED=ARCHIVES] deploys.py [--timing] [gunicorn] [pm2]
 
 The machines are network namespaces, so the test needs root. Each has release directories and a link `current`.
 If COTERIE_RELEASED names version 0.5.0, the first release has that program, and its client from git.
+With --timing, the nodes and clients have their default TTLs and timeouts, so the machine must be idle.
 """
 
 import abc
@@ -33,7 +34,7 @@ sys.path[1:1] = [str(ROOT / "tests"), str(ROOT / "tests/integration"), str(ROOT 
 
 import network  # noqa: E402
 from clients.typescript import SOURCE, run, skip as skip_all  # noqa: E402
-from nodes import COTERIE, TIMEOUT, alive, check, eventually, finish, results, same, skip, workspace  # noqa: E402
+from nodes import COTERIE, TIMEOUT, TIMING, alive, check, eventually, finish, results, same, skip, workspace  # noqa: E402
 from released import COMMITS, released  # noqa: E402
 from typescript import copy_with_dependencies, node_version, require  # noqa: E402
 
@@ -108,8 +109,9 @@ class Machine(abc.ABC):
         self.inside = ["ip", "netns", "exec", network.space(self.name)]
         self.env = {"PATH": os.environ["PATH"], "HOME": str(folder), "XDG_RUNTIME_DIR": str(folder)}
         self.env |= {name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}
-        self.settings = {"name": self.name, "data": str(self.data), "bind": addresses[self.name], "seeds": list(addresses.values()),
-                         "session_ttl": "60s", "call_timeout": "60s", "linger": "60s"}
+        self.settings = {"name": self.name, "data": str(self.data), "bind": addresses[self.name], "seeds": list(addresses.values())}
+        if not TIMING:
+            self.settings |= {"session_ttl": "60s", "call_timeout": "60s", "linger": "60s", "client": self.long_timers}
         folder.mkdir(mode=0o700)
 
     @abc.abstractmethod
@@ -191,6 +193,7 @@ class Machine(abc.ABC):
 
 
 class Gunicorn(Machine):
+    long_timers = {"timeout": 60, "session_ttl": 60}
     python = ""  # An interpreter that has gunicorn.
 
     def start(self) -> None:
@@ -226,6 +229,7 @@ class Gunicorn(Machine):
 
 
 class Pm2(Machine):
+    long_timers = {"timeoutMs": 60_000, "sessionTtlMs": 60_000}
     program = pathlib.Path()
 
     def pm2(self, command: str, treekill: bool = True) -> None:
@@ -425,7 +429,7 @@ def main() -> None:
     with workspace("coterie-deploys-") as name:
         top = pathlib.Path(name).resolve()
         versions = find_versions(top)
-        for tool in sys.argv[1:] or tests:
+        for tool in [word for word in sys.argv[1:] if word != "--timing"] or tests:
             tests[tool](top, versions)
     if not results["passed"] + results["failed"]:
         skip_all("it needs gunicorn (apt-get install python3-gunicorn), or Node.js 18.18 and npm")

@@ -11,6 +11,7 @@ if is_variable('coterie_command')
   test('long_django_shop', django_shop, args: ['--rounds', '3'], suite: 'long', kwargs: framework_test)
   test('long_django_shop_defects', django_shop, args: '--defects', suite: 'long', kwargs: framework_test)
   test('deploys', files('deploys.py'), suite: 'integration', kwargs: framework_test)
+  test('long_deploys', files('deploys.py'), args: '--timing', suite: 'long', kwargs: framework_test + {'is_parallel': false})
   test('long_systemd_deploys', files('systemd_deploys.py'), suite: 'long', env: framework_test['env'], depends: coterie_command,
     is_parallel: false, timeout: 3600)
 endif

@@ -11,7 +11,7 @@ import coterie
 RELEASE = pathlib.Path(__file__).resolve().parent
 
 os.environ["COTERIE_BIN"] = str(RELEASE / "bin/coterie")
-cluster = coterie.start(client={"timeout": 60, "session_ttl": 60}, **json.loads((RELEASE / "settings.json").read_text()))
+cluster = coterie.start(**json.loads((RELEASE / "settings.json").read_text()))
 
 
 def application(environ: dict[str, object], start_response: Callable[..., object]) -> list[bytes]:

@@ -9,8 +9,7 @@ const directory = dirname(fileURLToPath(import.meta.url));
 const monotonic = () => Number(process.hrtime.bigint()) / 1e9;
 
 process.env.COTERIE_BIN = join(directory, "bin/coterie");
-const settings = JSON.parse(readFileSync(join(directory, "settings.json"), "utf8"));
-const cluster = await start({ ...settings, client: { timeoutMs: 60_000, sessionTtlMs: 60_000 } });
+const cluster = await start(JSON.parse(readFileSync(join(directory, "settings.json"), "utf8")));
 
 async function increment() {
   const held = await cluster.lock("counter", { waitMs: 60_000 });
