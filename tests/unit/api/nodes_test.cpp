@@ -174,7 +174,7 @@ TEST_CASE("three nodes share locks, journals, caches and messages") {
       CHECK(eventually([&] { return owner == "b" ? w[0].owner_of(key) != "b" : w[0].owner_of(key) == owner; }));
     for (const auto& m : w[0].members()) CHECK(m.passive == (m.name == "b"));
     w[1].activate();
-    for (const auto& [key, owner] : before) CHECK(eventually([&] { return w[0].owner_of(key); }, owner));
+    for (const auto& [key, owner] : before) CHECK(eventually([&, key = key] { return w[0].owner_of(key); }, owner));
   }
 }
 
