@@ -222,7 +222,13 @@ TEST_CASE("after a deletion of its files, the store confirms no write but can st
   store_thread t(*coterie::store::open(place / "data"), heard.sink(), {});
   t.submit({put(1, "a", true)});
   heard.wait<engine::written>(1);
-  SECTION("the directory is deleted") { fs::remove_all(place / "data"); }
+  SECTION("the directory is deleted") {
+    test::eventually([&] {  // The store may create a log file during the removal.
+      std::error_code error;
+      fs::remove_all(place / "data", error);
+      return !error;
+    });
+  }
   SECTION("the log is replaced by a copy") {
     fs::rename(place / "data/db/wal", place / "old");
     fs::copy(place / "old", place / "data/db/wal");
