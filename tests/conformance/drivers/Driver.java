@@ -441,6 +441,7 @@ public final class Driver {
     r.optionalText("advertise").ifPresent(builder::advertise);
     seconds("timeout").ifPresent(builder::timeout);
     seconds("session_ttl").ifPresent(builder::sessionTtl);
+    r.optionalText("job_concurrency").map(Integer::valueOf).ifPresent(builder::jobConcurrency);
     r.optionalText("sessions").map(Boolean::valueOf).ifPresent(builder::sessions);
     if (r.flag("on_error")) {
       builder.onError(error -> emit(error.getMessage()));

@@ -192,6 +192,7 @@ async function openClient(_, r) {
     instance: r.instance, tags: r.tags, advertise: r.advertise, sessionTtlMs: ms(r.session_ttl),
     followNode: r.follow_node, sessions: r.sessions, drainDelayMs: ms(r.drain_delay),
     localCachesOnly: r.local_caches_only, lazyConnect: r.start_offline,
+    jobConcurrency: r.job_concurrency,
     onError: r.on_error && ((error) => send({ stream: r.id, event: error.message })),
     middleware: r.middleware?.map((name) => middlewareOf(r, name)),
   });

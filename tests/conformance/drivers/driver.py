@@ -14,7 +14,8 @@ import threading
 import time
 import traceback
 import types
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
 
 import coterie
 import coterie.aio
@@ -118,7 +119,23 @@ def work(r, worker, describe):
              "partial": lambda: item.done_upto(end.last), "postpone": lambda: item.postpone(end.delay, end.reason), "throw": lambda: throw(end),
              "requeue": item.requeue}[end.outcome]()
 
-    return consume(r, worker, handle)
+    return work_async(r, worker, describe) if r.id in async_ids else consume(r, worker, handle)
+
+
+async def work_async(r: Request, worker: coterie.aio.Worker, describe: Callable[..., dict]) -> dict:
+    """Starts handlers that ignore their cancellation, and succeed when they are finished."""
+    async def loop() -> None:
+        async for item in worker:
+            async with item:
+                finished: Future[Request] = Future()
+                spawn(lambda: finished.set_result(announce(r.id, describe(item))))
+                while not finished.done():
+                    with contextlib.suppress(asyncio.CancelledError):
+                        await asyncio.shield(asyncio.wrap_future(finished))
+
+    await worker
+    objects["loops", r.id] = [asyncio.create_task(loop()) for _ in range(r.concurrency or 1)]
+    return keep(r, worker)
 
 
 def describe_change(change):
@@ -190,7 +207,7 @@ class Middleware:
 
 def connect(r, library):
     options = pick(r, "token", "timeout", "application", "instance", "tags", "advertise", "sessions", "session_ttl", "follow_node", "drain_delay",
-                   "local_caches_only", "start_offline")
+                   "local_caches_only", "start_offline", "job_concurrency")
     on_error = (lambda error: send(stream=r.id, event=str(error))) if r.on_error else None
     return library.connect(r.addresses, middleware=[Middleware(r.id, name) for name in r.middleware or ()], on_error=on_error, **options)
 

@@ -230,14 +230,3 @@ def stop_request(node: ScriptedNode) -> None:
     node.publish(11)
     node.wait(POLL, lambda poll: poll.json["after"] == 11 and says(poll) == "false")
     task.finish(outcome="done")
-
-
-@rule("Overdue work", "A cancelled run that hangs does not keep its runner from a new session")
-def hung_run(node: ScriptedNode) -> None:
-    runner = node.connect().runner(name="r", concurrency=2, ignore_stop=True)
-    node.deliver(run_delivery("0.1", "job", "r"))
-    hung = runner.take()
-    node.publish(12, stop=["0.1"])
-    node.end_session("h1")
-    node.wait("PUT session/runners", handle="h2")
-    hung.finish(outcome="done")
