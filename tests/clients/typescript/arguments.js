@@ -1,12 +1,21 @@
 // Wrong names, empty batches, counters, and what a failed or doubtful call tells its caller.
 import assert from "node:assert/strict";
 
+import { connect } from "coterie";
+
 import { all, eventually, finish, open, range, test, warningsOf, world } from "./harness.js";
 import { mockNode } from "./session-mock.js";
 
 const cluster = await open(world.one.s.data);
 const { admin, jobs, values } = cluster;
 const code = "bad_argument";
+
+await test("connect takes a string or an array as its addresses", async (use) => {
+  await values.put("addressed", "here");
+  for (const addresses of [world.one.s.data, [world.one.s.data]]) {
+    assert.equal((await use(await connect(addresses)).values.get("addressed")).text, "here");
+  }
+});
 
 await test("an array, a plain object, null or undefined is refused as a name", async (use) => {
   const node = await mockNode(use);

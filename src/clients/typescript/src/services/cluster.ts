@@ -126,14 +126,18 @@ export function splitAddresses(given: string | readonly string[]): readonly stri
 
 /**
  * Connects to a cluster, and resolves to a client once a node has responded. With `lazyConnect`, it
- * does not wait for that.
+ * does not wait for that. A string or an array stands for the option `addresses`.
  *
  * Throws a `CoterieError` with the code `unavailable` if no node responds, and with `bad_argument`
  * if an option is invalid or the nodes discovered on this machine belong to different clusters. It
  * also throws if the token is invalid or the node's certificate is not trusted.
  */
-export function connect(options: ConnectOptions = {}): Promise<Cluster> {
-  return connectWith(options, process.env);
+export function connect(addresses: string | readonly string[]): Promise<Cluster>;
+// Types such as `Parameters<typeof connect>` use the last signature.
+export function connect(options?: ConnectOptions): Promise<Cluster>;
+export function connect(given: unknown = {}): Promise<Cluster> {
+  const options = typeof given === "string" || Array.isArray(given) ? { addresses: given } : given;
+  return connectWith(options as ConnectOptions, process.env);
 }
 
 /**
