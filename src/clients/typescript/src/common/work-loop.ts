@@ -17,7 +17,9 @@ export type Report = (error: unknown, source?: WorkSource) => void;
 
 /** Receives and handles work for as long as one stream or session lasts. */
 export interface WorkLoop {
-  /** Settles after all handlers have returned. Throws if the stream or session was lost. */
+  /** The slots that it may fill while it accepts work, and then those of its running handlers. */
+  readonly occupied: number;
+  /** Settles after all handlers have returned. Throws an error that it has not reported itself. */
   run(): Promise<void>;
   /** Stops accepting work. */
   finish(): void;

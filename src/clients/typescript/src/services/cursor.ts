@@ -161,6 +161,7 @@ type BatchTrade = Trade<{ entries: JournalEntry[] }>;
 
 /** Holds the cursor for one batch at a time, so processes that share a name can take turns. */
 export class CursorWorker implements WorkLoop {
+  readonly occupied = 1;
   readonly #cursor: Cursor;
   readonly #trade: BatchTrade;
   readonly #limit: number | undefined;

@@ -183,16 +183,16 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
       },
     });
     // No handler starts before the next turn of the event loop, so `consume` finds the worker.
-    const worker: Worker = await Worker.start(this.transport, options, (course, report) =>
+    const worker: Worker = await Worker.start(this.transport, options, (course, report, slots) =>
       this.#withCursor(consumer, course, async (cursor, left) => {
         if (!cursor) {
           if (identity.fields.named) atNode ??= new NodeProgress();
-          return connectToNode({ ...course, ...left }, report, atNode && fallback);
+          return connectToNode({ ...course, ...left }, report, slots, atNode && fallback);
         }
         // The read reports an invalid name or a missing permission to the caller.
         await cursor.read(left);
         return new CursorWorker(cursor, trade, limit, report, atNode);
-      }));
+      }), 1);
     return worker;
   }
 

@@ -1,86 +1,99 @@
 // Adds a node's local jobs to a session's runner. They are not replicated, so they need a stream.
-import { ignore } from "../common/errors.js";
-import { Scope, within } from "../common/waiting.js";
+import { onAbort, Scope } from "../common/waiting.js";
 import type { Report, WorkLoop } from "../common/work-loop.js";
-import { isFinal, Pacing } from "../transport/transport.js";
+import { isFinal } from "../transport/transport.js";
 import { STOP_MS, type Participant } from "../session/lifecycle.js";
+import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
-import { sessionConnector } from "./session-worker.js";
+import { lostWork, sessionConnector } from "./session-worker.js";
 import type { Trade } from "./shift.js";
+import { RunSlots, Slots } from "./slots.js";
 import { streamConnector, type Connector } from "./worker.js";
+
+const runSlotsOf = new WeakMap<Sessions, RunSlots>();
 
 class RunnerWithLocalJobs implements WorkLoop, Participant {
   readonly #sessions: Sessions;
+  readonly #session: Session;
   readonly #replicated: WorkLoop;
   readonly #connect: Connector;
   readonly #report: Report;
   readonly #finished = new Scope();
-  #local: WorkLoop | undefined;
-  #localEnd: Promise<void> = Promise.resolve();
+  readonly #local = new Slots(Infinity);
 
-  constructor(sessions: Sessions, replicated: WorkLoop, connect: Connector, report: Report) {
+  constructor(
+    sessions: Sessions,
+    session: Session,
+    replicated: WorkLoop,
+    connect: Connector,
+    report: Report,
+  ) {
+    this.#session = session;
     this.#sessions = sessions;
     this.#replicated = replicated;
     this.#connect = connect;
     this.#report = report;
   }
 
+  get occupied(): number {
+    return this.#replicated.occupied;
+  }
+
   async run(): Promise<void> {
     const { participants } = this.#sessions.lifecycle;
     participants.add(this);
-    const receiving = this.#receive().catch((error: unknown) => {
-      if (!this.#finished.signal.aborted) this.#report(error);
+    const receiving = this.#local.serve(() => this.#openLocal(), this.#finished, (error) => {
+      if (!isFinal(error) || this.#finished.aborted) return;
+      this.#finished.abort();
+      this.#report(error);
+    });
+    const listening = onAbort(this.#session.ended, () => {
+      this.#local.stopAll(lostWork(this.#session));
+      this.#finishLocal();
     });
     try {
       await this.#replicated.run();
-    } catch (error) {
-      this.#local?.stopAll(error as Error);
-      throw error;
     } finally {
-      this.#finished.abort();
-      this.#local?.finish();
+      this.#finishLocal();
+      listening.remove();
       await receiving;
       participants.delete(this);
     }
   }
 
   finish(): void {
-    this.#finished.abort();
     this.#replicated.finish();
-    this.#local?.finish();
+    this.#finishLocal();
   }
 
   stopAll(why: Error): void {
     this.#replicated.stopAll(why);
-    this.#local?.stopAll(why);
+    this.#local.stopAll(why);
   }
 
-  drain(_: Error, drainMs: number): Promise<void> {
-    this.#local?.finish();
-    return within(this.#localEnd, drainMs);
+  drain(_: Error, drainMs: number): Promise<boolean> {
+    this.#local.finish();
+    return this.#local.awaitLoops(drainMs);
   }
 
-  surrender(): Promise<void> {
-    return within(this.#localEnd, STOP_MS);
+  surrender(): Promise<boolean> {
+    return this.#local.awaitLoops(STOP_MS);
+  }
+
+  #finishLocal(): void {
+    this.#finished.abort();
+    this.#local.finish();
   }
 
   /** Only one client per node receives local runs, so connecting may take indefinitely long. */
-  async #receive(): Promise<never> {
+  async #openLocal(): Promise<WorkLoop> {
     const { lifecycle } = this.#sessions;
     const { signal } = this.#finished;
     const isActive = (): boolean => lifecycle.state === "active";
-    const pacing = new Pacing();
-    for (;;) {
-      await lifecycle.changed.until(isActive, Infinity, signal);
-      this.#local = await this.#connect({ signal, lasting: true }, this.#report);
-      if (signal.aborted || !isActive()) this.#local.finish();
-      const running = this.#local.run();
-      this.#localEnd = running.catch(ignore);
-      await running.catch((error: unknown) => {
-        if (isFinal(error)) throw error;
-      });
-      await pacing.wait(signal);
-    }
+    await lifecycle.changed.until(isActive, Infinity, signal);
+    const loop = await this.#connect({ signal, lasting: true }, this.#report, this.#local);
+    if (!isActive()) loop.finish();
+    return loop;
   }
 }
 
@@ -88,12 +101,16 @@ class RunnerWithLocalJobs implements WorkLoop, Participant {
 export function runnerConnector<W>(sessions: Sessions, name: string, trade: Trade<W>): Connector {
   const request = { ...trade.request, query: { local: true } };
   const connectLocal = streamConnector(sessions.transport, { ...trade, request });
+  const { jobConcurrency } = sessions.identity.fields;
+  const runSlots = runSlotsOf.get(sessions) ?? new RunSlots(jobConcurrency);
+  runSlotsOf.set(sessions, runSlots);
   return sessionConnector(sessions, {
     kind: "runners",
     name,
-    concurrency: Infinity,
+    runSlots,
     trade,
     // Without a session, the runner's stream already delivers both kinds of jobs.
-    extend: (loop, report) => new RunnerWithLocalJobs(sessions, loop, connectLocal, report),
+    extend: (loop, session, report) =>
+      new RunnerWithLocalJobs(sessions, session, loop, connectLocal, report),
   });
 }

@@ -200,8 +200,8 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
       acceptsPostponement: isAtLevel6,
       acceptsFailure: isAtLevel6,
     };
-    const subscription = { kind: "queues", name, concurrency: atATime ?? 1, trade } as const;
-    return Worker.start(this.#transport, options, sessionConnector(this.#sessions, subscription));
+    const connect = sessionConnector(this.#sessions, { kind: "queues", name, trade });
+    return Worker.start(this.#transport, options, connect, atATime ?? 1);
   }
 
   /**

@@ -3,15 +3,15 @@ import { CoterieError, hasCode, ignore, messageOf, unavailable } from "../common
 import { nameOf, turnToStart } from "../common/handlers.js";
 import { Condition, now, Scope, Silence, within, type CallLimits } from "../common/waiting.js";
 import type { Report, WorkLoop } from "../common/work-loop.js";
-import { Handover } from "../compat/handover.js";
 import { STOP_MS, type Lifecycle, type Participant } from "../session/lifecycle.js";
 import {
   registrationOf, type Outcome, type Receiver, type Registration, type WorkKind,
 } from "../session/registration.js";
 import type { Delivery, Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
-import { MAX_PAUSE_MS, perform, type Shift, type Trade } from "./shift.js";
-import { streamConnector, WARNING, type ConnectLimits, type Connector } from "./worker.js";
+import { MAX_PAUSE_MS, perform, type Trade } from "./shift.js";
+import type { RunSlots, Slots } from "./slots.js";
+import { streamConnector, WARNING, type Connector } from "./worker.js";
 
 const OUTCOMES = {
   done: "done", again: "retry", failed: "reject", back: "requeue", lost: "lost",
@@ -21,10 +21,10 @@ const OUTCOMES = {
 export interface Subscription<W> {
   kind: WorkKind;
   name: string;
-  concurrency: number;
   trade: Trade<W>;
+  runSlots?: RunSlots;
   /** Adds to the work that the session delivers. */
-  extend?: (loop: WorkLoop, report: Report) => WorkLoop;
+  extend?: (loop: WorkLoop, session: Session, report: Report) => WorkLoop;
 }
 
 interface Task {
@@ -33,13 +33,11 @@ interface Task {
   startedAt: number;
   isReported?: true;
   hasTimedOut?: true;
-  isCancelledRun?: true;
 }
 
 class SessionWorker<W> implements WorkLoop, Receiver, Participant {
-  readonly #concurrency: number;
-  /** The work stream that this worker replaces. Its remaining handlers occupy slots. */
-  readonly #predecessor: Shift<W> | undefined;
+  readonly #slots: Slots;
+  readonly #runSlots: RunSlots | undefined;
   readonly #session: Session;
   readonly #lifecycle: Lifecycle;
   readonly #trade: Trade<W>;
@@ -50,10 +48,12 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   readonly #changed = new Condition();
   /** The deliveries whose results are not committed. */
   readonly #unsettled = new Set<Task>();
-  /** The number of those deliveries that wait for the worker or the instance to start. */
+  /** The number of those deliveries that wait for a slot, or for the worker or instance. */
   #deferred = 0;
   /** Deliveries can arrive before the registration is confirmed. They wait for `run`. */
   #isRunning = false;
+  /** The concurrency of the latest update of the registration. */
+  #offered = 0;
   #failure: Error | undefined;
   #leaving: Promise<void> | undefined;
 
@@ -62,10 +62,10 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     lifecycle: Lifecycle,
     of: Subscription<W>,
     report: Report,
-    predecessor?: Shift<W>,
+    slots: Slots,
   ) {
-    this.#concurrency = of.concurrency;
-    this.#predecessor = predecessor;
+    this.#slots = slots;
+    this.#runSlots = of.runSlots;
     this.#session = session;
     this.#lifecycle = lifecycle;
     this.#trade = of.trade;
@@ -74,7 +74,12 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   }
 
   get concurrency(): number {
-    return Math.max(this.#concurrency - (this.#predecessor?.load ?? 0), 0);
+    if (this.#runSlots) return this.#runSlots.isBlocked ? 0 : Infinity;
+    return this.#slots.free(this);
+  }
+
+  get occupied(): number {
+    return this.#isOver ? this.load : Infinity;
   }
 
   get load(): number {
@@ -87,16 +92,8 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
    */
   async register({ signal, timeoutMs = Infinity }: CallLimits): Promise<void> {
     this.#registration.receivers.add(this);
-    this.#predecessor?.changed.subscribe(() => {
-      if (!this.#isOver) this.#registration.update().catch(ignore);
-      this.#changed.notify();
-    });
     const registered = new Promise((resolve, reject) => {
-      this.#registration.update(resolve).then(resolve, (error: unknown) => {
-        this.#failure = error as Error;
-        this.finish();
-        reject(this.#failure);
-      });
+      this.#offer(resolve).then(resolve, reject);
     });
     try {
       await within(registered, timeoutMs, signal);
@@ -112,20 +109,22 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     const session = this.#session;
     const cleanups = [
       session.watch(),
+      (this.#runSlots ?? this.#slots).changed.subscribe(() => { this.#applySlots(); }),
       session.changed.subscribe(() => { this.#applyState(); }),
       this.#lifecycle.changed.subscribe(() => { this.#changed.notify(); }),
       () => this.#lifecycle.participants.delete(this),
     ];
     this.#lifecycle.participants.add(this);
-    // A cancelled run may hang forever, which must not keep the runner out of the next session.
-    const isLeftBehind = (task: Task): unknown => task.isCancelledRun && !this.#leaving;
     this.#isRunning = true;
-    this.#changed.notify();
-    await this.#changed.until(() => this.#isOver && [...this.#unsettled].every(isLeftBehind));
+    this.#applySlots();
+    await this.#changed.until(() => this.#isOver);
+    this.#slots.changed.notify();
+    await this.#changed.until(() => session.ended.aborted || this.#unsettled.size === 0);
+    if (session.ended.aborted) this.#report(lostWork(session));
+    await this.#changed.until(() => this.#unsettled.size === 0);
     await this.#leaving;
     for (const cleanup of cleanups) cleanup();
-    if (session.ended.aborted) throw lostWork(session);
-    if (this.#failure) throw this.#failure;
+    if (this.#failure && !session.ended.aborted) throw this.#failure;
   }
 
   finish(): void {
@@ -135,7 +134,6 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
 
   stopAll(why: Error): void {
     for (const task of this.#tasks) task.stop.abort(why);
-    this.#predecessor?.stopAll(why);
     this.#changed.notify();
   }
 
@@ -144,9 +142,7 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   }
 
   drain(_: Error, drainMs: number): Promise<unknown> {
-    const isIdle = (): boolean =>
-      this.#unsettled.size === this.#deferred && !this.#predecessor?.load;
-    return this.#changed.until(isIdle, drainMs);
+    return this.#changed.until(() => this.#unsettled.size === this.#deferred, drainMs);
   }
 
   async surrender(why: Error): Promise<void> {
@@ -163,6 +159,22 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     return this.#leaving !== undefined || this.#session.ended.aborted;
   }
 
+  async #offer(onRefusal?: (error: Error) => void): Promise<void> {
+    this.#offered = this.concurrency;
+    try {
+      await this.#registration.update(onRefusal);
+    } catch (error) {
+      this.#failure = error as Error;
+      this.finish();
+      throw error;
+    }
+  }
+
+  #applySlots(): void {
+    if (!this.#isOver && this.#offered !== this.concurrency) this.#offer().catch(ignore);
+    this.#changed.notify();
+  }
+
   #applyState(): void {
     const { ended, state } = this.#session;
     if (ended.aborted) this.stopAll(lostWork(this.#session));
@@ -171,11 +183,10 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     for (const task of state.stop.size > 0 ? this.#tasks : []) {
       const { delivery, stop, hasTimedOut } = task;
       if (!state.stop.has(delivery.ticket)) continue;
-      if (delivery.run) task.isCancelledRun = true;
       const why = hasTimedOut ? "the handler timed out" : "the cluster asked this handler to stop";
       stop.abort(new CoterieError("closed", why));
     }
-    this.#changed.notify();
+    this.#applySlots();
   }
 
   #noteTimeout(task: Task): void {
@@ -210,6 +221,8 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     this.#noteTimeout(task);
     const outcome = await this.#execute(task);
     this.#tasks.delete(task);
+    this.#runSlots?.release(task.delivery);
+    if (this.#isOver) this.#slots.changed.notify();
     await this.#settle(task, outcome);
     this.#unsettled.delete(task);
     this.#changed.notify();
@@ -220,13 +233,18 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     const session = this.#session;
     const isCancelled = (): boolean => session.state.stop.has(delivery.ticket);
     const isRefused = (): boolean => this.#isOver || !session.state.active ||
-      stop.aborted || isCancelled();
+      stop.aborted || isCancelled() || this.concurrency === 0;
     // After an activation, work waits until the listeners have run and the caches are cleared.
+    const mayContinue = (): boolean => isRefused() ||
+      (this.#isRunning && this.#lifecycle.state === "active" && !this.#runSlots?.isFull);
     ++this.#deferred;
-    await this.#changed.until(() =>
-      isRefused() || (this.#isRunning && this.#lifecycle.state === "active"));
+    do await this.#changed.until(mayContinue);
+    while (!mayContinue());
     --this.#deferred;
-    if (!isRefused()) await turnToStart();
+    if (!isRefused()) {
+      this.#runSlots?.occupy(delivery, session);
+      await turnToStart();
+    }
     // A cancelled run is not requeued, because another runner would then start it.
     if (delivery.run && isCancelled()) return { what: "reject", stopped: true };
     if (!session.isValid() || isRefused()) return { what: "requeue" };
@@ -270,17 +288,10 @@ export function lostWork({ ended }: Session): CoterieError {
 /** Registers a worker with the client's session, or opens a work stream if there is no session. */
 export function sessionConnector<W>(sessions: Sessions, subscription: Subscription<W>): Connector {
   const openStream = streamConnector(sessions.transport, subscription.trade);
-  const connect = (course: ConnectLimits, report: Report, previous?: Shift<W>): Promise<WorkLoop> =>
-    sessions.use(course, async (session, remaining) => {
-      if (session) {
-        const loop = new SessionWorker(session, sessions.lifecycle, subscription, report, previous);
-        await loop.register(remaining);
-        return subscription.extend?.(loop, report) ?? loop;
-      }
-      const { fallback } = sessions;
-      const shift = await openStream({ ...course, ...remaining }, report, fallback);
-      return new Handover(shift, fallback,
-        (signal) => connect({ signal, timeoutMs: Infinity }, report, shift), report);
-    });
-  return connect;
+  return (course, report, slots) => sessions.use(course, async (session, remaining) => {
+    if (!session) return openStream({ ...course, ...remaining }, report, slots, sessions.fallback);
+    const loop = new SessionWorker(session, sessions.lifecycle, subscription, report, slots);
+    await loop.register(remaining);
+    return subscription.extend?.(loop, session, report) ?? loop;
+  });
 }

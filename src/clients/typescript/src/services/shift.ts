@@ -3,7 +3,7 @@ import { CoterieError, hasCode, messageOf, Postpone, Reject, Retry } from "../co
 import { failureOf, type Failure } from "../common/failure.js";
 import { turnToStart } from "../common/handlers.js";
 import type { Data } from "../common/types.js";
-import { Condition, onAbort, pause, Scope, type Signal } from "../common/waiting.js";
+import { onAbort, pause, Scope, type Condition, type Signal } from "../common/waiting.js";
 import { hexOf, type Request } from "../common/wire.js";
 import type { Report, WorkSource } from "../common/work-loop.js";
 import { resultBody } from "../compat/requests.js";
@@ -53,6 +53,12 @@ export interface Trade<W> {
   onGap?(gap: { first: number; last: number }): unknown;
 }
 
+/** The slots that a stream has offered to its node, and the condition for freeing them. */
+interface Offer {
+  slots: number;
+  changed: Condition;
+}
+
 interface Piece {
   stop: Scope;
   isTimed: boolean;
@@ -94,8 +100,7 @@ export async function perform<W>(
 }
 
 export class Shift<W> {
-  /** Notified when `load` has decreased. */
-  readonly changed = new Condition();
+  readonly #offer: Offer;
   readonly #transport: Transport;
   readonly #opened: Opened<WorkLine<W>>;
   readonly #trade: Trade<W>;
@@ -120,7 +125,9 @@ export class Shift<W> {
     trade: Trade<W>,
     report: (error: unknown) => void,
     fallbacks: (Signal | undefined)[],
+    offer: Offer,
   ) {
+    this.#offer = offer;
     this.#transport = transport;
     this.#opened = opened;
     this.#trade = trade;
@@ -132,9 +139,9 @@ export class Shift<W> {
     });
   }
 
-  /** The number of work items whose handlers are running or whose results are not confirmed. */
-  get load(): number {
-    return this.#load;
+  /** A stream keeps its node's cursor until it has closed. */
+  get occupied(): number {
+    return this.#hasEnough && !this.#trade.stays ? this.#load : this.#offer.slots;
   }
 
   /** Closing gives the work to others at once, so it waits until all handlers have returned. */
@@ -156,6 +163,7 @@ export class Shift<W> {
     } finally {
       outdated.leave();
       this.#ticket = undefined;
+      this.finish();
       this.#validity.stop();
       await Promise.all(this.#busy);
       stream.close();
@@ -165,6 +173,7 @@ export class Shift<W> {
   /** Asks for no more work. The stream ends after the last result. */
   finish(): void {
     this.#hasEnough = true;
+    this.#offer.changed.notify();
     if (this.#ticket === undefined) return;
     this.#enoughTold = this.#tell(this.#ticket, { what: "done" });
     this.#track(this.#enoughTold);
@@ -227,7 +236,7 @@ export class Shift<W> {
     await this.#enoughTold;
     await this.#tell(line.ticket, result);
     --this.#load;
-    this.changed.notify();
+    this.#offer.changed.notify();
   }
 
   /** Only the stream's node knows the ticket, but a load balancer may choose another node. */

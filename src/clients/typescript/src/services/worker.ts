@@ -1,14 +1,16 @@
-// A worker of any kind: one shift after the other, until it is closed.
+// A worker of any kind: it offers its free slots to streams or sessions until it is closed.
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, hasCode, ignore, messageOf } from "../common/errors.js";
 import { warnWithStack } from "../common/failure.js";
 import { awaitWithGrace } from "../common/handlers.js";
 import type { CallOptions } from "../common/types.js";
 import { Scope, type CallLimits, type Signal } from "../common/waiting.js";
+import type { Request } from "../common/wire.js";
 import type { Report, WorkLoop, WorkSource } from "../common/work-loop.js";
 import { preferQuorum } from "../transport/quorum.js";
-import { isFinal, openStream, Pacing, type Transport } from "../transport/transport.js";
+import { isFinal, openStream, type Transport } from "../transport/transport.js";
 import { Fatal, Shift, type Trade, type WorkLine } from "./shift.js";
+import { Slots } from "./slots.js";
 
 /** @internal The type of the process warnings of workers. */
 export const WARNING = "CoterieWorker";
@@ -41,7 +43,7 @@ export interface WorkerOptions extends CallOptions {
 export type ConnectLimits = CallLimits & { lasting?: boolean };
 
 /** @internal Registers a worker. */
-export type Connector = (course: ConnectLimits, report: Report) => Promise<WorkLoop>;
+export type Connector = (course: ConnectLimits, report: Report, slots: Slots) => Promise<WorkLoop>;
 
 /**
  * @internal Returns a connector for work that is bound to a request. If the request replaces a
@@ -50,14 +52,17 @@ export type Connector = (course: ConnectLimits, report: Report) => Promise<WorkL
 export function streamConnector<W>(
   transport: Transport,
   trade: Trade<W>,
-): (course: ConnectLimits, report: Report, fallback?: Signal) => Promise<Shift<W>> {
-  const request = { ...trade.request, method: "POST" } as const;
+): (course: ConnectLimits, report: Report, slots: Slots, fallback?: Signal) => Promise<Shift<W>> {
   const endpoint = trade.stays ? transport.first : undefined;
-  return async (course, report, fallback) => {
+  return async (course, report, slots, fallback) => {
+    // Work that reaches a finishing stream can occupy the free slot until it has been requeued.
+    const offer = { slots: Math.max(slots.free(), 1), changed: slots.changed };
+    const request: Request = { ...trade.request, method: "POST" };
+    if (offer.slots < slots.concurrency) request.query = { ...request.query, atATime: offer.slots };
     const { result, fallback: withoutQuorum } = trade.isReplicated
       ? await preferQuorum(transport, request, course, openStream<WorkLine<W>>)
       : { result: await transport.open<WorkLine<W>>(request, { ...course, endpoint }) };
-    return new Shift(transport, result, trade, report, [fallback, withoutQuorum]);
+    return new Shift(transport, result, trade, report, [fallback, withoutQuorum], offer);
   };
 }
 
@@ -87,23 +92,29 @@ export class Worker implements AsyncDisposable {
   readonly #report: Report;
   readonly #options: WorkerOptions;
   readonly #closing = new Scope();
-  #shift: WorkLoop | undefined;
+  readonly #slots: Slots;
   #closed: Promise<void> | undefined;
   #failure: Error | undefined;
 
   private constructor(
     transport: Transport,
     options: WorkerOptions,
-    run: (worker: Worker) => Promise<void>,
+    connect: Connector,
+    slots: Slots,
+    first?: WorkLoop,
   ) {
+    this.#slots = slots;
     this.#report = reporterOf(options);
     this.#options = options;
     const close = (graceMs?: number): Promise<void> => (this.#closed ??= this.#close(graceMs));
     transport.workers.add(close);
-    this.done = run(this).then(() => {
+    const { signal } = this.#closing;
+    const reconnect = (): Promise<WorkLoop> =>
+      connect({ signal, timeoutMs: Infinity, lasting: true }, this.#report, slots);
+    this.done = slots.serve(reconnect, signal, this.#onError.bind(this), first).then(() => {
       if (this.#failure) throw this.#failure;
     }).finally(() => transport.workers.delete(close));
-    this.done.catch(this.#report);
+    this.done.catch(ignore);
   }
 
   /** @internal */
@@ -111,20 +122,22 @@ export class Worker implements AsyncDisposable {
     transport: Transport,
     options: WorkerOptions,
     connect: Connector,
+    concurrency = Infinity,
   ): Promise<Worker> {
+    const slots = new Slots(concurrency);
     const { signal, timeoutMs } = options;
     transport.closing.throwIfAborted();
     if (transport.isLazy) {
       signal?.throwIfAborted();
-      return new Worker(transport, options, (worker) => worker.#run(undefined, connect));
+      return new Worker(transport, options, connect, slots);
     }
-    const first = await connect({ signal, timeoutMs }, reporterOf(options));
+    const first = await connect({ signal, timeoutMs }, reporterOf(options), slots);
     if (transport.closing.aborted) {
       first.finish();
       first.run().catch(ignore);
       throw transport.closing.reason;
     }
-    return new Worker(transport, options, (worker) => worker.#run(first, connect));
+    return new Worker(transport, options, connect, slots, first);
   }
 
   /**
@@ -141,34 +154,22 @@ export class Worker implements AsyncDisposable {
 
   /** @internal Closes the worker, and makes `done` reject with the error. */
   fail(error: Error): void {
-    this.#failure ??= error;
+    if (this.#failure) return;
+    this.#failure = error;
+    this.#report(error);
     void this.close();
   }
 
   #close(graceMs = this.#options.graceMs): Promise<void> {
     const why = new CoterieError("closed", "the worker is closed");
     this.#closing.abort(why);
-    this.#shift?.finish();
-    return awaitWithGrace(this.done, () => this.#shift?.stopAll(why), graceMs);
+    this.#slots.finish();
+    return awaitWithGrace(this.done, () => { this.#slots.stopAll(why); }, graceMs);
   }
 
-  async #run(first: WorkLoop | undefined, connect: Connector): Promise<void> {
-    const { signal } = this.#closing;
-    const pacing = new Pacing();
-    this.#shift = first;
-    do {
-      try {
-        this.#shift ??= await connect({ signal, timeoutMs: Infinity, lasting: true }, this.#report);
-        if (signal.aborted) this.#shift.finish();
-        await this.#shift.run();
-      } catch (error) {
-        if (error === signal.reason) return;
-        if (isFinal(error)) throw error instanceof Fatal ? error.cause : error;
-        // A stream leaves an isolated node silently.
-        if (!hasCode(error, "no_quorum")) this.#report(error);
-      }
-      this.#shift = undefined;
-      await pacing.wait(signal).catch(ignore);
-    } while (!signal.aborted);
+  #onError(error: unknown): void {
+    if (isFinal(error)) this.fail((error instanceof Fatal ? error.cause ?? error : error) as Error);
+    // A stream leaves an isolated node silently.
+    else if (!hasCode(error, "no_quorum")) this.#report(error);
   }
 }

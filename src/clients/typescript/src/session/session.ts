@@ -433,6 +433,11 @@ export class Session {
     for (const delivery of work) this.onDelivery(delivery);
   }
 
+  /** Returns whether the cluster still counts a delivery, according to the latest poll. */
+  counts({ ticket }: Delivery): boolean {
+    return !this.ended.aborted && this.#known.includes(ticket);
+  }
+
   async #close(): Promise<void> {
     // The header must count the writes that the lapse has just abandoned.
     await this.changed.until(() => !this.isWriting);
