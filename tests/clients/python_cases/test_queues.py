@@ -183,3 +183,18 @@ def test_a_worker_can_leave_the_logging_of_timeouts_to_its_user(node, caplog, lo
 def test_an_ordinary_entry_is_not_a_failure_notice(type, message):
     entry = coterie.QueueEntry(7, "q", datetime.now(), type, message, None, None, 4, 1, None, None)
     raises(coterie.BadArgument, coterie.FailureNotice.of, entry).match("entry 7 of queue q")
+
+
+def test_an_item_outside_a_block_keeps_its_slot_until_the_next_read(cluster, other, name):
+    def offered():
+        return [one.concurrency for one in other.queue(name).info().workers]
+
+    other.queue(name).add("dropped")
+    with cluster.queue(name).work(2) as worker:
+        dropped = worker.take(PATIENCE)
+        [session] = [one.session for one in other.instances() if name in one.queues]
+        other.admin.revoke_session(session)
+        eventually(offered, lambda slots: slots == [1])
+        worker.take(PATIENCE).done()
+        eventually(offered, lambda slots: slots == [2])
+        assert dropped.stop.is_set()

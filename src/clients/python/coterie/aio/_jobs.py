@@ -11,7 +11,7 @@ from .._core.services.deliveries import Source
 from .._core.services.job_codec import checked_params, schedule_of
 from .._core.services.local_jobs import LocalJobFeed
 from .._core.services.owner import Service
-from .._core.services.session_work import DeliveryFeed
+from .._core.services.session_work import RunnerFeed
 from .._core.session.handlers import registration_context
 from .._core.transport.http import Request
 from ..errors import NotFound
@@ -167,7 +167,7 @@ class Jobs(Service):
         runner per name, and this raises Exists if every node known to the client already has one.
         """
         request = Request("POST", "work/jobs", checked_name(name))
-        return Worker(DeliveryFeed(self._client, request, Source("runners", as_text(name)), 1), Run)
+        return Worker(RunnerFeed(self._client, request, Source("runners", as_text(name))), Run)
 
     async def schedule_local(
         self, id: str, handler: Callable[[Run], Awaitable[object]], *, cron: str | None = None,

@@ -127,7 +127,7 @@ class Journal(NamedService):
         request = Request("POST", "work/journals", self.name, query,
                           new_query=self._client.identity)
         feed = CursorFeed if self._client.options.instance else WorkFeed
-        return Worker(feed(self._client, request, stays_at_node=True),
+        return Worker(feed(self._client, request, stays_at_node=True, slots=1),
                       lambda item: item if isinstance(item, Gap) else Batch(item))
 
     def index_feed(self, index: Index, *, limit: int = 100) -> IndexFeed:

@@ -295,8 +295,8 @@ class CursorFeed(SessionFeed):
     that it missed: the application must not end with an older entry than it has seen.
     """
 
-    def __init__(self, client: Client, request: Request, stays_at_node: bool) -> None:
-        super().__init__(client, request, stays_at_node)
+    def __init__(self, client: Client, request: Request, stays_at_node: bool, slots: int) -> None:
+        super().__init__(client, request, stays_at_node, slots)
         self._processed_at_node: deque[range] = deque()  # A journal's ids are not consecutive.
 
     def _on_outcome(self, piece: Piece, outcome: Outcome) -> None:
@@ -322,6 +322,8 @@ class CursorFeed(SessionFeed):
     async def _work_in(self, session: Session, tries: Tries) -> None:
         assert self.name is not None
         await self._stream_drained()
+        await self._bell.until(self.free_slots)
+        session.check_valid()
         self._only_at = None
         query = self._request.query
         cursor = Cursor(self.client, session, self.name, query["consumer"])

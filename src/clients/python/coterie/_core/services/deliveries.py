@@ -40,6 +40,9 @@ class Taker(Protocol):
     def deliver(self, work: Json) -> SessionWorkItem:
         """Passes a delivery to the worker."""
 
+    def on_poll(self, tickets: list[str]) -> None:
+        """Notifies the worker of the deliveries that the cluster still counts."""
+
 
 @dataclass
 class _Result:
@@ -126,6 +129,9 @@ class Deliveries:
         return bool(self._registered or self._session.pieces) or self._drained_at < self._changed_at
 
     def on_poll(self, response: Json) -> None:
+        for shifts in self._shifts.values():
+            for shift in shifts:
+                shift.on_poll(response["tickets"])
         deliveries = without_overdue_entries(response["work"])
         for work in deliveries:
             if work["ticket"] not in self._session.pieces:

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Awaitable
 
 from ...errors import Error, Unavailable
-from ...records import DueRun
+from ...records import DueRun, Gap
 from ..common.clock import monotonic
 from ..common.shapes import Json, as_bytes, ms
 from ..session.session import Session
@@ -30,11 +30,10 @@ class SessionShift(Shift):
 
     is_session = True
 
-    def __init__(self, feed: DeliveryFeed, session: Session, source: Source,
-                 concurrency: int) -> None:
+    def __init__(self, feed: DeliveryFeed, session: Session, source: Source) -> None:
         super().__init__()
         self.source = source
-        self.concurrency = concurrency
+        self.concurrency = feed.session_slots()
         self.unsettled = 0
         self._feed = feed
         self._session = session
@@ -42,6 +41,12 @@ class SessionShift(Shift):
 
     def slots(self) -> int:
         return max(self.concurrency - self._feed.withheld, 0)
+
+    def on_poll(self, tickets: list[str]) -> None:
+        # A queue counts each delivery until its result, but an overdue run is aborted before that.
+        if self.source.kind == "runners" and (aborted := self.out.keys() - tickets):
+            self._feed._orphans.update(self.out[ticket] for ticket in aborted)
+            self._feed._bell.ring()
 
     def deliver(self, work: Json) -> Piece:
         piece = Piece(self._feed, self, work, self._session.validity)
@@ -136,9 +141,8 @@ class DeliveryFeed(SessionFeed):
     """A queue worker or a job runner. `request` is its request-bound form."""
 
     def __init__(self, client: Client, request: Request, source: Source, concurrency: int) -> None:
-        super().__init__(client, request)
+        super().__init__(client, request, slots=concurrency)
         self._source = source
-        self._concurrency = concurrency
         self.withheld = 0
 
     async def withhold_slots(self, count: int) -> None:
@@ -163,38 +167,64 @@ class DeliveryFeed(SessionFeed):
             self.client.lifecycle.workers.discard(self._bell)
 
     async def _work_in(self, session: Session, tries: Tries) -> None:
-        shift = SessionShift(self, session, self._source, self._free_slots())
+        shift = SessionShift(self, session, self._source)
         self._shifts.append(shift)
-        taking_over = self.client.spawn(self._take_over_slots(shift, session))
+        offering = self.client.spawn(self._offer_slots(shift, session))
         try:
             await deliveries_of(session).add(shift, tries)
             self._on_ready()
-            if self._source.kind == "runners":
-                await self._serve_local_jobs(session)
+            await self._serve_local_jobs(session)
             await session.until(lambda: False)
         except Unavailable as error:
             if error.code == "passive" and session.is_paused:
                 self._on_ready()  # A standby's worker registers once its node is active.
             raise
         finally:
-            taking_over.cancel()
+            offering.cancel()
             shift.unregister()
             for piece in list(shift.out.values()):
                 if not piece.is_taken and not piece.is_settled:
                     piece.send(Outcome("back"))
             self._retire(shift)
 
-    def _free_slots(self) -> int:
-        """Returns the part of the concurrency that a draining stream does not occupy."""
-        if self._stream and self._source.kind == "queues":
-            return max(self._concurrency - len(self._stream.out), 0)
-        return self._concurrency
+    def session_slots(self) -> int:
+        """Returns the free slots that the entries of a draining stream do not occupy."""
+        draining = self._stream.out if self._stream and self._source.kind == "queues" else ()
+        return max(self.free_slots() - len(draining), 0)
 
-    async def _take_over_slots(self, shift: SessionShift, session: Session) -> None:
-        while shift.concurrency < self._concurrency:
-            await self._bell.until(lambda: self._free_slots() > shift.concurrency)
-            shift.concurrency = self._free_slots()
+    async def _offer_slots(self, shift: SessionShift, session: Session) -> None:
+        while True:
+            await self._bell.until(lambda: self.session_slots() != shift.concurrency)
+            shift.concurrency = self.session_slots()
+            session.bell.ring()
             await asyncio.wait([deliveries_of(session).update(self._source)])
+            if not self.free_slots():
+                for piece in [one for one in shift.out.values() if not one.is_taken]:
+                    self._halt(piece)
+
+    async def _serve_local_jobs(self, session: Session) -> None:
+        """A queue has no local jobs."""
+
+
+class RunnerFeed(DeliveryFeed):
+    """A job runner. Its slots are the most runs that its readers have held or awaited at once."""
+
+    def __init__(self, client: Client, request: Request, source: Source) -> None:
+        super().__init__(client, request, source, 1)
+        self._readers = 0
+
+    async def take(self, timeout: float | None) -> Piece | Gap | None:
+        pieces = set(self._orphans).union(*(shift.out.values() for shift in self._shifts))
+        self._readers += 1
+        held = sum(piece.is_taken and not piece.is_settled for piece in pieces)
+        self._slots = max(self._slots, self._readers + held)
+        try:
+            return await super().take(timeout)
+        finally:
+            self._readers -= 1
+
+    def _takes_runs(self, session: Session) -> bool:
+        return session.is_active and self.free_slots() > 0
 
     async def _serve_local_jobs(self, session: Session) -> None:
         """Receives the local jobs of the first node at which no other client receives them."""
@@ -203,7 +233,7 @@ class DeliveryFeed(SessionFeed):
             await session.until(draining.done)
         while not self._is_closed:
             for node in self.transport.nodes:
-                await session.until(lambda: session.is_active)
+                await session.until(lambda: self._takes_runs(session))
                 if self._is_closed or await self._serve_local_jobs_at(node, session):
                     break
             await session.until(lambda: False, LOCAL_RETRY)
@@ -214,7 +244,7 @@ class DeliveryFeed(SessionFeed):
         reading = self.client.spawn(self._read(node, request, None))
         reading.add_done_callback(lambda _: session.bell.ring())
         try:
-            await session.until(lambda: reading.done() or not session.is_active)
+            await session.until(lambda: reading.done() or not self._takes_runs(session))
             if self._stream:
                 await self._end_shift(self._stream, is_passivating=True)
             return not reading.done() or reading.result().heard

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
+import sys
+import weakref
 from dataclasses import dataclass
 from typing import Any, Awaitable, Union
 
@@ -21,9 +23,10 @@ from ..session import handlers
 from ..session.drains import warn_about
 from ..transport.connections import Connection
 from ..transport.http import Path, Request
+from ..transport.nodes import Node
 from .client import Client
 from .failures import failure_json, message_of
-from .feed import Feed
+from .feed import Ending, Feed
 from .queue_codec import bounded_result
 
 MOST_WAITING = 2_000  # pieces that nobody has taken; a queue has at most half as many places
@@ -119,6 +122,7 @@ class Piece:
         self.stop = Signal(self._has_run_out)
         self.since = monotonic()
         self.is_taken = False  # The application has received it.
+        self.taken_at = 0  # The number of its worker's reads when the application received it.
         self.is_settled = False
         self.may_see_stop = False  # otherwise a handler that returns has completed its work
         self.is_stopped_by_node = False
@@ -169,6 +173,11 @@ class Piece:
     def may_have_started(self) -> bool:
         """An application may process an item without `with`, so receiving it counts."""
         return self.is_taken and not self.is_recalled and not self._is_requeued
+
+    def occupies_slot(self) -> bool:
+        """Outside a `with` block, an application that reads again may have dropped the item."""
+        is_latest = self.is_taken and self.taken_at == self._worker._reads
+        return not self.is_settled and (self.has_begun or is_latest)
 
     def halt(self) -> None:
         self._worker._halt(self)
@@ -272,6 +281,7 @@ class Piece:
 
     def _on_sent(self, _: object) -> None:
         self._shift.forget(self.ticket)
+        self._worker._orphans.discard(self)
         self._worker.client.lifecycle.on_progress()
         self._worker._bell.ring()
 
@@ -285,8 +295,10 @@ def _record_in(line: Json) -> Any:
 
 
 class WorkFeed(Feed[Union[Piece, Gap]]):
-    def __init__(self, client: Client, request: Request, stays_at_node: bool = False) -> None:
+    def __init__(self, client: Client, request: Request, stays_at_node: bool = False,
+                 slots: int = sys.maxsize) -> None:
         super().__init__(client, request)
+        self._slots = slots
         self.name = request.name
         self.logs_timeouts = True
         self._stays_at_node = stays_at_node
@@ -294,11 +306,16 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         self._stream: StreamShift | None = None
         self._shifts: list[Shift] = []  # A runner in a session also has a stream for local jobs.
         self._closing: asyncio.Task[None] | None = None
+        self._reads = 0
+        self._orphans: weakref.WeakSet[Piece] = weakref.WeakSet()  # No node counts these any more.
 
     async def take(self, timeout: float | None) -> Piece | Gap | None:
+        self._reads += 1
+        if self._orphans:
+            self._bell.ring()
         while isinstance(item := await super().take(timeout), Piece):
             if not item.stop.is_set():
-                item.is_taken, item.since = True, monotonic()
+                item.is_taken, item.taken_at, item.since = True, self._reads, monotonic()
                 return item
             item.send(Outcome("back"))  # Its lease ran out while the process was paused.
         self.last_gap = item or self.last_gap
@@ -318,6 +335,14 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
     def latest_shift(self) -> Shift | None:
         """Returns the session or connection that now delivers work. This method is thread-safe."""
         return next(iter(self._shifts[-1:]), None)
+
+    def free_slots(self) -> int:
+        """Returns the slots to offer. A handler keeps its slot even after its delivery ends."""
+        return max(self._slots - sum(piece.occupies_slot() for piece in self._orphans), 0)
+
+    async def _read(self, node: Node, request: Request, limit: float | None) -> Ending:
+        await self._bell.until(self.free_slots)
+        return await super()._read(node, request, limit)
 
     def _on_ready(self) -> None:
         self.client.workers.add(self._drain)
@@ -387,6 +412,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
     def _retire(self, shift: Shift) -> None:
         shift.is_over = True
         self._shifts.remove(shift)
+        self._orphans.update(shift.out.values())
         self.client.lifecycle.shifts.discard(shift)
         self.client.lifecycle.on_progress()
         self._drop_waiting(shift)
