@@ -57,10 +57,7 @@ final class Calls {
 
   /** Blocks until the promise has settled. An interrupt aborts it if calls are interruptible. */
   <T> T await(Promise<T> promise) {
-    return awaitWithPreview(transport.deadline(), promise);
-  }
-
-  private <T> T awaitWithPreview(long deadline, Promise<T> promise) {
+    long deadline = transport.deadline();
     try {
       return awaitOutcome(promise);
     } finally {
@@ -86,16 +83,12 @@ final class Calls {
     return join(promise);
   }
 
-  /**
-   * Starts an operation and awaits it. The supplier must not block. An interrupted thread starts no
-   * operation if it would abort it.
-   */
+  /** Starts an operation and awaits it. An interrupted thread starts none if it would abort it. */
   <T> T await(Supplier<Promise<T>> operation) {
     if (interruptible && Thread.currentThread().isInterrupted()) {
       throw Errors.of(Problem.interrupted());
     }
-    long deadline = transport.deadline();
-    return awaitWithPreview(deadline, loop.drive(operation));
+    return await(operation.get());
   }
 
   /** Blocks until another thread has completed the future, or until an interrupt ends the wait. */

@@ -68,13 +68,11 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
     released = transport.loop().promise();
   }
 
-  /** Returns the future hold, which is null if sessions are unavailable. This may block. */
+  /** Returns the future hold, which is null if sessions are unavailable. */
   Promise<Hold> start() {
     client.add(this);
-    return transport.loop().drive(() -> {
-      transport.loop().post(this::restart);
-      return granted;
-    });
+    transport.loop().post(this::restart);
+    return granted;
   }
 
   void cancel() {
@@ -281,10 +279,7 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
 
   private void close() {
     boolean wasValid = lease.giveBack();
-    transport.loop().drive(() -> {
-      transport.loop().postUrgent(this::release);
-      return released;
-    });
+    transport.loop().postUrgent(this::release);
     if (!released.joinOr(true) || !wasValid) {
       var reason = lossCause != null ? lossCause.getMessage()
           : wasValid ? "an operator broke it" : "the client's session expired";

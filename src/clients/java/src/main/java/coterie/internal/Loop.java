@@ -4,6 +4,9 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.lang.ref.Reference;
 import java.nio.ByteBuffer;
+import java.nio.channels.SelectionKey;
+import java.nio.channels.Selector;
+import java.nio.channels.SocketChannel;
 import java.time.Duration;
 import java.util.List;
 import java.util.Queue;
@@ -12,16 +15,12 @@ import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
-import java.util.function.Supplier;
 
 /**
- * Serves all sockets, tasks and timers, one at a time. Code runs "on the loop" while its thread
- * holds the loop's lock. That is the I/O thread, or a guest: an application's thread that would
- * otherwise only wait for its call. Other threads may post tasks, create timers and promises, and
- * close the loop.
+ * The one thread that serves all sockets and timers. Other threads may post tasks, create timers
+ * and promises, and close it.
  *
  * <p>An Error, such as a full heap, can stop a task halfway. The loop then recovers: it aborts all
  * promises, breaks all connections, and lets each long-running activity start over.
@@ -32,13 +31,10 @@ public final class Loop {
   /** A recovery waits this long for free memory, so that it is not itself stopped halfway. */
   private static final long MEMORY_WAIT = TimeUnit.SECONDS.toNanos(1);
   private static final int MEMORY_TO_RECOVER = 2 << 20;
-  private static final long LONGEST_SLEEP = TimeUnit.DAYS.toNanos(1);
 
-  private final Object lock = new Object();
-  private final AtomicReference<Thread> guest = new AtomicReference<>();
-  private final Sockets sockets;
+  private final Selector selector;
   private final Thread thread = new Thread(null, this::serve, Product.NAME + "-io", 0, false);
-  private final Threads threads = new Threads(this::onThreadShortage, this::defersThreads);
+  private final Threads threads = new Threads(this::onThreadShortage);
   private final Timer threadRetry = new Timer(threads::startBacklog);
   private final Reporter reporter;
   private final Queue<Runnable> tasks = new ConcurrentLinkedQueue<>();
@@ -48,12 +44,21 @@ public final class Loop {
   private final Set<Runnable> recoveries = ConcurrentHashMap.newKeySet();
   private final ByteBuffer buffer = ByteBuffer.allocate(64 << 10);
   private long lastTimer;
-  /** The System.nanoTime() at which the I/O thread wakes by itself. */
-  private long wakesAt;
   /** The error from which the loop has yet to recover, or null. */
   private Throwable damage;
   private volatile boolean sleeping;
   private volatile boolean ended;
+
+  /** A connection that the loop serves. */
+  public interface Connection {
+    /** Writes and reads what is possible without waiting. */
+    void pump();
+
+    /** Reports to the connection's user that nothing more is read or written. */
+    void fail(IOException why);
+
+    void close();
+  }
 
   /** Runs its task once for each time that it is set. */
   public final class Timer implements Comparable<Timer> {
@@ -95,7 +100,7 @@ public final class Loop {
   public Loop(Consumer<Problem> onError) {
     reporter = new Reporter(threads, onError);
     try {
-      sockets = new Sockets(this::isGuest);
+      selector = Selector.open();
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }
@@ -152,33 +157,8 @@ public final class Loop {
     return buffer.clear();
   }
 
-  public Sockets sockets() {
-    return sockets;
-  }
-
-  /**
-   * Starts an operation for a caller that is going to block on its promise. If the loop is idle,
-   * the caller runs the tasks and waits for the response itself, which saves two thread switches.
-   * Whatever else remains, such as a new connection or a retry, is left to the I/O thread, so the
-   * promise may still be pending. An interrupt only makes this return early.
-   *
-   * @param operation starts the operation, and must not block
-   */
-  public <T> Promise<T> drive(Supplier<Promise<T>> operation) {
-    var caller = Thread.currentThread();
-    // Concurrent calls are cheaper on the I/O thread, where they share wake-ups and batches.
-    boolean isIdle = sleeping && !hasTasks() && sockets.isQuiet() && guest.get() == null;
-    if (!isIdle || caller.isInterrupted() || !Threads.mayRunLoop()
-        || !guest.compareAndSet(null, caller)) {
-      return operation.get();
-    }
-    try {
-      var promise = operation.get();
-      runAsGuest(caller, promise);
-      return promise;
-    } finally {
-      leave();
-    }
+  public SelectionKey register(SocketChannel channel, Connection connection) throws IOException {
+    return channel.register(selector, 0, connection);
   }
 
   /** Runs what was posted, ends all connections and promises, and waits for all threads. */
@@ -189,7 +169,7 @@ public final class Loop {
   }
 
   boolean isCurrent() {
-    return Thread.holdsLock(lock);
+    return Thread.currentThread() == thread;
   }
 
   boolean hasEnded() {
@@ -220,75 +200,10 @@ public final class Loop {
   private void add(Queue<Runnable> queue, Runnable task) {
     if (!ended) {
       queue.add(task);
-      if (sleeping && guest.get() != Thread.currentThread()) {
-        sockets.wake();
+      if (sleeping) {
+        selector.wakeup();
       }
     }
-  }
-
-  private boolean hasTasks() {
-    return !tasks.isEmpty() || !urgentTasks.isEmpty();
-  }
-
-  private boolean isGuest() {
-    return guest.get() == Thread.currentThread() && isCurrent();
-  }
-
-  private void runAsGuest(Thread caller, Promise<?> promise) {
-    try {
-      promise.onSettled((value, error) -> {
-        if (guest.get() == caller && Thread.currentThread() != caller) {
-          sockets.wakeGuest();
-        }
-      });
-      while (turnAsGuest(promise) && !caller.isInterrupted()) {
-        sockets.selectAsGuest();
-      }
-    } catch (Throwable e) {
-      // The operation has started, so only its promise may report an outcome.
-      synchronized (lock) {
-        damage = e;
-      }
-    }
-  }
-
-  /** Returns whether the guest has to wait for its socket. It never runs timers. */
-  private boolean turnAsGuest(Promise<?> promise) {
-    synchronized (lock) {
-      if (ended || damage != null) {
-        return false;
-      }
-      pumpAwaited();
-      runTasks(tasks);
-      runTasks(urgentTasks);
-      wakeIfNeeded();
-      return !promise.isDone() && sockets.awaited() != null;
-    }
-  }
-
-  /** Wakes the I/O thread if the guest has left work for it. */
-  private void wakeIfNeeded() {
-    if (hasTasks() || damage != null || ended || sockets.hasChanged()
-        || !timers.isEmpty() && timers.first().due - wakesAt < 0) {
-      sockets.wake();
-    }
-  }
-
-  private void leave() {
-    synchronized (lock) {
-      guarded(sockets::onGuestLeft);
-      guest.set(null);
-      wakeIfNeeded();
-    }
-  }
-
-  // A new thread would inherit the guest's priority and thread group, and pin its class loaders.
-  private boolean defersThreads() {
-    boolean isGuest = isGuest();
-    if (isGuest) {
-      threadRetry.setIn(0);
-    }
-    return isGuest;
   }
 
   private void onThreadShortage() {
@@ -298,70 +213,48 @@ public final class Loop {
   private void serve() {
     while (!ended) {
       try {
-        sockets.select(prepareSleep());
-        sleeping = false;
+        if (damage != null) {
+          guarded(this::recover);
+        }
         turn();
       } catch (Throwable e) {
-        synchronized (lock) {
-          damage = e;
-        }
+        damage = e;
       }
     }
-    synchronized (lock) {
-      guarded(() -> abortAll(Problem.closed()));
-      guarded(() -> sockets.connections().forEach(Sockets.Connection::close));
-      try {
-        sockets.close();
-      } catch (IOException e) {
-        Log.warn("the client cannot close its selectors", e);
-      }
+    guarded(() -> abortAll(Problem.closed()));
+    guarded(() -> connections().forEach(Connection::close));
+    try {
+      selector.close();
+    } catch (IOException e) {
+      Log.warn("the client cannot close its selector", e);
     }
   }
 
-  /** Returns the milliseconds for which the I/O thread may sleep. */
-  private long prepareSleep() throws IOException {
-    synchronized (lock) {
-      // Whoever interrupts all threads of a plugin would make this spin.
-      Thread.interrupted();
-      if (damage != null) {
-        guarded(this::recover);
-      }
-      sockets.beforeSelect(guest.get() != null);
-      long now = System.nanoTime();
-      wakesAt = timers.isEmpty() ? now + LONGEST_SLEEP : timers.first().due;
-      // The flag is set first, so either post() sees it or the check below sees the task.
-      sleeping = true;
-      return hasTasks() || damage != null || ended ? 0
-          : Math.max(1, (wakesAt - now) / 1_000_000 + 1);
+  private void turn() throws IOException {
+    select();
+    serveReady();
+    long now = System.nanoTime();
+    // A response that arrived during a pause of this process must be read before its timeout runs.
+    if (hasDueTimer(now)) {
+      selector.selectNow();
+      serveReady();
     }
+    while (hasDueTimer(now)) {
+      guarded(timers.pollFirst().task);
+    }
+    runTasks(urgentTasks);
   }
 
-  // Sockets come before timers: after a pause of this process a connection is not silent.
-  private void turn() {
-    synchronized (lock) {
-      sockets.forEachReady(connection -> guarded(connection::pump));
-      runTasks(tasks);
-      long now = System.nanoTime();
-      if (hasDueTimer(now) && sockets.awaited() != null) {
-        pumpAwaited();
-        runTasks(tasks);
-      }
-      while (damage == null && hasDueTimer(now)) {
-        guarded(timers.pollFirst().task);
-      }
-      runTasks(urgentTasks);
+  private void serveReady() {
+    for (var key : selector.selectedKeys()) {
+      guarded(((Connection) key.attachment())::pump);
     }
+    selector.selectedKeys().clear();
+    runTasks(tasks);
   }
 
   private boolean hasDueTimer(long now) {
-    return !timers.isEmpty() && timers.first().due - now <= 0;
-  }
-
-  private void pumpAwaited() {
-    var connection = sockets.awaited();
-    if (connection != null) {
-      guarded(connection::pump);
-    }
+    return damage == null && !timers.isEmpty() && timers.first().due - now <= 0;
   }
 
   // The first task always runs, so that close() succeeds even if every recovery fails.
@@ -372,6 +265,21 @@ public final class Loop {
         return;
       }
     }
+  }
+
+  private void select() throws IOException {
+    // Whoever interrupts all threads of a plugin would make this spin.
+    Thread.interrupted();
+    // The flag is set first, so either post() sees it or the check below sees the task.
+    sleeping = true;
+    if (!tasks.isEmpty() || !urgentTasks.isEmpty() || damage != null) {
+      selector.selectNow();
+    } else if (timers.isEmpty()) {
+      selector.select();
+    } else {
+      selector.select(Math.max(1, (timers.first().due - System.nanoTime()) / 1_000_000 + 1));
+    }
+    sleeping = false;
   }
 
   private void guarded(Runnable task) {
@@ -416,8 +324,12 @@ public final class Loop {
         promise.fail(Problem.indeterminate("the call", why));
       }
     }
-    for (var connection : sockets.connections()) {
+    for (var connection : connections()) {
       guarded(() -> connection.fail(new IOException(why.getMessage())));
     }
+  }
+
+  private List<Connection> connections() {
+    return selector.keys().stream().map(key -> (Connection) key.attachment()).toList();
   }
 }

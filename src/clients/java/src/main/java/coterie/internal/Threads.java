@@ -1,13 +1,11 @@
 package coterie.internal;
 
-import java.lang.reflect.Method;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.ForkJoinTask;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
@@ -21,17 +19,12 @@ import java.util.function.BooleanSupplier;
 public final class Threads implements Executor {
   static final long RETRY_INTERVAL = TimeUnit.MILLISECONDS.toNanos(50);
   private static final Duration LONGEST = Duration.ofDays(3650);
-  /** This many of the smallest stack frames are larger than the frames of the loop's tasks. */
-  private static final int FRAMES_FOR_LOOP = 512;
-  /** Thread.isVirtual, or null on a JVM without virtual threads. */
-  private static final Method IS_VIRTUAL = findIsVirtual();
 
   private final Set<Thread> made = ConcurrentHashMap.newKeySet();
   private final ClassLoader context = Thread.currentThread().getContextClassLoader();
   /** The tasks for which the JVM could not start a thread yet. */
   private final Deque<Runnable> backlog = new ArrayDeque<>();
   private final Runnable onBacklog;
-  private final BooleanSupplier defers;
   private long failedAt;
   private final ThreadPoolExecutor pool = new ThreadPoolExecutor(
       0, Integer.MAX_VALUE, 10, TimeUnit.SECONDS, new SynchronousQueue<>(), this::make);
@@ -41,39 +34,9 @@ public final class Threads implements Executor {
     void run(long nanos) throws InterruptedException;
   }
 
-  /**
-   * `onBacklog` has to arrange a later call of startBacklog(). `defers` does so too if the current
-   * thread must not start threads, and returns whether that is the case.
-   */
-  Threads(Runnable onBacklog, BooleanSupplier defers) {
+  /** `onBacklog` has to arrange a later call of startBacklog(). */
+  Threads(Runnable onBacklog) {
     this.onBacklog = onBacklog;
-    this.defers = defers;
-  }
-
-  /**
-   * Returns whether the current thread can be the loop's guest without harming others. A virtual
-   * thread could lose its carrier on the loop, a ForkJoinPool would not replace the waiting worker,
-   * and a stack overflow on the loop would end the session.
-   */
-  static boolean mayRunLoop() {
-    try {
-      return (IS_VIRTUAL == null || !(Boolean) IS_VIRTUAL.invoke(Thread.currentThread()))
-          && !ForkJoinTask.inForkJoinPool() && descend(FRAMES_FOR_LOOP) == FRAMES_FOR_LOOP;
-    } catch (ReflectiveOperationException | StackOverflowError e) {
-      return false;
-    }
-  }
-
-  private static Method findIsVirtual() {
-    try {
-      return Thread.class.getMethod("isVirtual");
-    } catch (NoSuchMethodException e) {
-      return null;
-    }
-  }
-
-  private static int descend(int frames) {
-    return frames == 0 ? 0 : 1 + descend(frames - 1);
   }
 
   /** In nanoseconds, small enough to be added to the clock. */
@@ -122,8 +85,7 @@ public final class Threads implements Executor {
   public synchronized void execute(Runnable task) {
     backlog.add(task);
     // Trying to start a thread for each task would only prolong a shortage.
-    if (!defers.getAsBoolean()
-        && (backlog.size() == 1 || System.nanoTime() - failedAt > RETRY_INTERVAL)) {
+    if (backlog.size() == 1 || System.nanoTime() - failedAt > RETRY_INTERVAL) {
       startBacklog();
     }
   }

@@ -1,7 +1,6 @@
 package coterie.internal.transport;
 
 import coterie.internal.Loop;
-import coterie.internal.Sockets;
 import java.io.IOException;
 import java.net.ProtocolException;
 import java.net.SocketAddress;
@@ -19,7 +18,6 @@ final class Exchange implements Link.User {
   private final ResponseParser parser;
   private final Loop.Timer timer;
   private final Loop.Timer connectTimer;
-  private Sockets.Use use = Sockets.Use.LONG;
   private long silence;
   private long connectTimeout = Long.MAX_VALUE;
   private long connectDue;
@@ -64,12 +62,6 @@ final class Exchange implements Link.User {
   /** Limits the nanoseconds for connecting, including the TLS handshake. */
   Exchange connectWithin(long nanos) {
     connectTimeout = nanos;
-    return this;
-  }
-
-  /** Sets whether the node responds as soon as it can, unlike for a poll or a stream. */
-  Exchange expectPromptly(boolean isPrompt) {
-    use = isPrompt ? Sockets.Use.SHORT : Sockets.Use.LONG;
     return this;
   }
 
@@ -215,11 +207,6 @@ final class Exchange implements Link.User {
         onBroken(timeoutError(silence));
       }
     }
-  }
-
-  @Override
-  public Sockets.Use use() {
-    return use;
   }
 
   @Override

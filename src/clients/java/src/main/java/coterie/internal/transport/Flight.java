@@ -40,8 +40,7 @@ final class Flight implements Exchange.Listener {
     exchange = new Exchange(transport, endpoint.node(), request,
         silence + nanosToSend + EventStream.PATIENCE,
         isBatch() ? new FrameParser(items.size(), this::onFrame) : null, this)
-        .connectWithin(connectTimeout)
-        .expectPromptly(!items.isEmpty() && items.get(0).lane() != Lane.DIRECT);
+        .connectWithin(connectTimeout);
   }
 
   /** Returns the System.nanoTime() from which the node's silence counts. */

@@ -1,7 +1,6 @@
 package coterie.internal.transport;
 
 import coterie.internal.Loop;
-import coterie.internal.Sockets;
 import java.io.EOFException;
 import java.io.IOException;
 import java.net.SocketAddress;
@@ -13,12 +12,13 @@ import java.nio.channels.SocketChannel;
 import javax.net.ssl.SSLException;
 
 /** One connection: bytes in and out, on the loop. It is closed only by close(). */
-final class Link implements Sockets.Connection {
+final class Link implements Loop.Connection {
   private static final int READS_AT_A_TIME = 16;
+  private static final int MOST_AT_ONCE = 256 << 10;
 
   private final Loop loop;
   private final SocketChannel channel;
-  private final Sockets.Socket socket;
+  private SelectionKey key;
   private Tls tls;
   private User user;
   private ByteBuffer out = ByteBuffer.allocate(0);
@@ -31,8 +31,6 @@ final class Link implements Sockets.Connection {
 
   /** Who has the link now: an exchange, or the pool. */
   interface User {
-    Sockets.Use use();
-
     void onBytes(ByteBuffer bytes) throws IOException;
 
     /** Reports that bytes were sent or received. */
@@ -54,14 +52,14 @@ final class Link implements Sockets.Connection {
         channel.setOption(StandardSocketOptions.TCP_NODELAY, true);
       }
       channel.connect(to);
-      socket = loop.sockets().register(channel, this);
       if (address.tls()) {
-        tls = new Tls(transport.options().ssl(), address, socket,
+        tls = new Tls(transport.options().ssl(), address, channel,
             task -> loop.threads().execute(() -> {
               task.run();
               loop.postUrgent(this::pump);
             }));
       }
+      key = loop.register(channel, this);
     } catch (IOException | RuntimeException e) {
       channel.close();
       throw new IOException(e.getMessage(), e);
@@ -122,7 +120,7 @@ final class Link implements Sockets.Connection {
         return;
       }
       if (!channel.isConnected() && !channel.finishConnect()) {
-        socket.watch(SelectionKey.OP_CONNECT, Sockets.Use.LONG);
+        key.interestOps(SelectionKey.OP_CONNECT);
         return;
       }
       connected = true;
@@ -136,8 +134,7 @@ final class Link implements Sockets.Connection {
       if (!broken) {
         boolean writes = !writeFailed && (tls == null ? out.hasRemaining() : tls.hasUnsent());
         boolean reads = !paused && (tls == null || !tls.isBusy());
-        socket.watch((writes ? SelectionKey.OP_WRITE : 0) | (reads ? SelectionKey.OP_READ : 0),
-            user.use());
+        key.interestOps((writes ? SelectionKey.OP_WRITE : 0) | (reads ? SelectionKey.OP_READ : 0));
       }
     } catch (IOException e) {
       fail(e);
@@ -155,7 +152,7 @@ final class Link implements Sockets.Connection {
       return false;
     }
     var bytes = loop.buffer();
-    int count = tls == null ? socket.read(bytes) : tls.read(bytes);
+    int count = tls == null ? channel.read(bytes) : tls.read(bytes);
     // A failed write may have consumed the reset, which the read then mistakes for the end.
     if (count < 0 && !writeFailed) {
       user.onEnd();
@@ -184,8 +181,13 @@ final class Link implements Sockets.Connection {
     try {
       if (tls != null) {
         tls.write(out);
-      } else if (out.hasRemaining() && socket.write(out) > 0) {
-        user.onProgress();
+      } else if (out.hasRemaining()) {
+        // The channel copies all that it is offered, each time.
+        var some = out.slice(out.position(), Math.min(out.remaining(), MOST_AT_ONCE));
+        if (channel.write(some) > 0) {
+          out.position(out.position() + some.position());
+          user.onProgress();
+        }
       }
       if (!sentAll && !out.hasRemaining() && (tls == null || !tls.hasUnsent())) {
         sentAll = true;
@@ -202,7 +204,10 @@ final class Link implements Sockets.Connection {
   public void fail(IOException why) {
     if (!broken) {
       broken = true;
-      socket.ignore();
+      // A failed connection attempt has already closed the channel and cancelled its key.
+      if (key.isValid()) {
+        key.interestOps(0);
+      }
       user.onBroken(why);
     }
   }
@@ -210,7 +215,7 @@ final class Link implements Sockets.Connection {
   @Override
   public void close() {
     broken = true;
-    try (socket) {
+    try (channel) {
       if (tls != null && channel.isConnected()) {
         tls.close();
       }

@@ -1,7 +1,6 @@
 package coterie.internal.transport;
 
 import coterie.internal.Loop;
-import coterie.internal.Sockets;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
@@ -32,11 +31,6 @@ final class Pool {
     Idle(Deque<Idle> among, Link link) {
       this.among = among;
       this.link = link;
-    }
-
-    @Override
-    public Sockets.Use use() {
-      return Sockets.Use.IDLE;
     }
 
     @Override

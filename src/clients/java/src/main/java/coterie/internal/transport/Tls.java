@@ -3,7 +3,7 @@ package coterie.internal.transport;
 import java.io.EOFException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.channels.ByteChannel;
+import java.nio.channels.SocketChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
@@ -20,7 +20,7 @@ import javax.net.ssl.TrustManagerFactory;
 /** TLS over a channel that does not block. The certificate has to be for the named host. */
 public final class Tls {
   private final SSLEngine engine;
-  private final ByteChannel channel;
+  private final SocketChannel channel;
   private final Consumer<Runnable> elsewhere;
   private final ByteBuffer in;
   private final ByteBuffer out;
@@ -29,7 +29,7 @@ public final class Tls {
   private volatile boolean busy;
 
   /** The checks of the handshake are given to `elsewhere`, which calls again when they are done. */
-  Tls(SSLContext context, Address address, ByteChannel channel, Consumer<Runnable> elsewhere)
+  Tls(SSLContext context, Address address, SocketChannel channel, Consumer<Runnable> elsewhere)
       throws SSLException {
     this.channel = channel;
     this.elsewhere = elsewhere;
