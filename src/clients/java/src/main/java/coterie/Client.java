@@ -203,9 +203,16 @@ final class Client {
   /** Returns the current session's dispatcher. Only the loop may call this. */
   Dispatcher dispatcher(Session session) {
     if (dispatcher == null || dispatcher.session() != session) {
-      dispatcher = new Dispatcher(transport, session);
+      dispatcher = new Dispatcher(this, session);
     }
     return dispatcher;
+  }
+
+  /** Passes a handler's slot to the current session. Only the loop may call this. */
+  void onReturned(WorkItem item) {
+    if (dispatcher != null) {
+      dispatcher.onReturned(item);
+    }
   }
 
   /** Returns the modifiable set of cursors that are in use. Only the loop may call this. */

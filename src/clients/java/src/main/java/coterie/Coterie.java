@@ -444,7 +444,10 @@ public final class Coterie implements AutoCloseable {
       return this;
     }
 
-    /** Sets how many job runs this client executes at once (default: the node's setting). */
+    /**
+     * Sets how many job runs this client executes at once (default: the node's setting). A run
+     * counts towards this number until its handler returns, even if it was aborted or lost.
+     */
     public Builder jobConcurrency(int count) {
       if (count < 1) {
         throw new IllegalArgumentException("jobConcurrency must be at least 1, but is " + count);

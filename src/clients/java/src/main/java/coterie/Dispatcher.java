@@ -9,8 +9,11 @@ import coterie.internal.session.Write;
 import coterie.internal.transport.Failure;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
+import java.util.ArrayDeque;
 import java.util.Comparator;
+import java.util.Deque;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -19,28 +22,40 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /**
  * Registers a session's workers, and passes each delivery to one of them. The workers of one queue
  * share a registration with their combined concurrency. It runs on the loop.
+ *
+ * <p>A handler occupies its slot until it returns. The cluster counts only this session's current
+ * deliveries, so the registrations omit the slots of all other handlers.
  */
 final class Dispatcher implements Session.Participant, WorkItem.Origin {
+  private final Client client;
   private final Transport transport;
   private final Session session;
   private final ResultSender results;
   private final Set<Registration> members = new LinkedHashSet<>();
-  /** The members that the cluster counts, or will count after the change in flight. */
-  private final Set<Registration> counted = new LinkedHashSet<>();
+  /** The members that the cluster counts after the change in flight, with their offered slots. */
+  private final Map<Registration, Long> counted = new LinkedHashMap<>();
   private final Set<Registration> changes = new LinkedHashSet<>();
   private final Map<Object, WorkItem> deliveries = new HashMap<>();
+  /** The deliveries that no worker has yet. Only a run that waits for a slot stays here. */
+  private final Deque<WorkItem> unassigned = new ArrayDeque<>();
+  /** The slots that all runners share, or null if the client has no limit of its own. */
+  private final Integer runSlots;
+  private List<?> tickets = List.of();
   private Write lastChange;
   private long lastChangeIndex;
   private boolean changing;
 
-  Dispatcher(Transport transport, Session session) {
-    this.transport = transport;
+  Dispatcher(Client client, Session session) {
+    this.client = client;
     this.session = session;
+    transport = client.transport();
+    runSlots = (Integer) client.options().fields().get("job_concurrency");
     results = new ResultSender(transport, session);
   }
 
@@ -63,6 +78,13 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     schedule(member);
   }
 
+  /** Uses the slot of a handler that has returned, unless its result frees that in the cluster. */
+  void onReturned(WorkItem item) {
+    if (session.isValid() && (item.origin() != this || item.takesRunSlot())) {
+      updateSlots();
+    }
+  }
+
   @Override
   public void onState() {
     var state = session.state();
@@ -71,14 +93,16 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     if (!state.stop().isEmpty()) {
       members.forEach(member -> member.worker.requeueStopped());
     }
-    counted.stream().filter(member -> member.worker.isReady())
+    counted.keySet().stream().filter(member -> member.worker.isReady())
         .forEach(member -> member.setActive(state.active()));
   }
 
   @Override
   public void onPoll(Json response) {
     var work = response.objects("work", Function.identity());
-    work.stream().filter(line -> !OlderNodes.isOverdueEntryNotice(line)).forEach(this::deliver);
+    work.stream().filter(line -> !OlderNodes.isOverdueEntryNotice(line)).forEach(this::receive);
+    tickets = response.list("tickets");
+    updateSlots();
     if (members.isEmpty() && deliveries.isEmpty() && work.isEmpty()
         && response.number("index") >= lastChangeIndex) {
       session.leave(this);
@@ -116,7 +140,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     item.onStopRequest();
   }
 
-  private void deliver(Json line) {
+  private void receive(Json line) {
     var item = new WorkItem(line, 0, new Lease(transport, session), this);
     if (deliveries.putIfAbsent(item.ticket(), item) != null) {
       return;
@@ -125,18 +149,51 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     if (session.state().stop().contains(item.ticket())) {
       stop(item);
     }
-    var worker = membersFor(Registration.Target.of(line)).map(member -> member.worker)
-        .max(Comparator.comparingInt(Worker::freeSlots));
-    if (worker.isPresent() && session.state().active() && !item.wasAskedToStop()) {
-      worker.get().offer(item);
-      worker.get().advance();
-    } else {
-      item.report(Result.requeue(), () -> { });
+    unassigned.add(item);
+  }
+
+  /** Corrects the outdated registrations, and assigns the deliveries that need not wait. */
+  private void updateSlots() {
+    counted.keySet().stream().filter(member -> counted.get(member) != slotsToOffer(member))
+        .toList().forEach(this::schedule);
+    for (int left = unassigned.size(); left > 0; left--) {
+      assign(unassigned.remove());
     }
   }
 
+  private void assign(WorkItem item) {
+    var worker = membersFor(Registration.Target.of(item.line()))
+        .filter(member -> counted.get(member) > 0).map(member -> member.worker)
+        .max(Comparator.comparingInt(Worker::freeSlots));
+    if (worker.isEmpty() || !session.state().active() || item.wasAskedToStop()) {
+      item.report(Result.requeue(), () -> { });
+    } else if (item.takesRunSlot() && areRunSlotsFull(run -> true)) {
+      unassigned.add(item);
+    } else {
+      worker.get().offer(item);
+      worker.get().advance();
+    }
+  }
+
+  /** Returns a queue worker's share of the concurrency. For a runner, 1 registers it. */
+  private long slotsToOffer(Registration member) {
+    if (member.isStopping()) {
+      return 0;
+    }
+    if (member.target().isQueue()) {
+      return Math.max(0, member.worker.concurrency()
+          - member.worker.occupants().filter(item -> item.origin() != this).count());
+    }
+    return areRunSlotsFull(run -> run.origin() != this || !tickets.contains(run.ticket())) ? 0 : 1;
+  }
+
+  private boolean areRunSlotsFull(Predicate<WorkItem> counts) {
+    return runSlots != null && client.parts(Worker.class).stream().flatMap(Worker::occupants)
+        .filter(WorkItem::takesRunSlot).filter(counts).count() >= runSlots;
+  }
+
   private Stream<Registration> membersFor(Registration.Target target) {
-    return counted.stream()
+    return counted.keySet().stream()
         .filter(member -> member.target().equals(target) && !member.isStopping());
   }
 
@@ -155,14 +212,15 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     var member = changes.iterator().next();
     changes.remove(member);
     boolean stays = !member.isStopping();
-    boolean adds = counted.add(member) && stays;
-    long concurrency = membersFor(member.target()).mapToLong(one -> one.worker.concurrency()).sum();
+    boolean adds = counted.put(member, slotsToOffer(member)) == null && stays;
+    long concurrency = membersFor(member.target()).mapToLong(counted::get).sum();
     lastChange = session.write(member.target().request(concurrency), null, (response, failure) -> {
       if (session.isValid()) {
         lastChangeIndex = Math.max(lastChangeIndex, failure == null ? response.index() : 0);
         onChanged(member, adds, stays, failure);
         changing = false;
         sendNextChange();
+        updateSlots();
       }
     });
   }

@@ -165,6 +165,11 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
   }
 
   @Override
+  public boolean canOpen() {
+    return worker.freeSlots() > 0;
+  }
+
+  @Override
   public boolean canMove() {
     return current == null || current.items.isEmpty();
   }

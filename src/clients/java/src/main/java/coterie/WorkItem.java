@@ -46,6 +46,15 @@ final class WorkItem {
     return lease;
   }
 
+  Origin origin() {
+    return origin;
+  }
+
+  /** Returns whether this is a session's job run, which counts towards the job concurrency. */
+  boolean takesRunSlot() {
+    return origin instanceof Dispatcher && line.has("run");
+  }
+
   Object ticket() {
     return line.asMap().get("ticket");
   }

@@ -21,6 +21,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.stream.Stream;
 
 /** Runs a handler for the items that its supply delivers. Its state belongs to the loop. */
 final class Worker implements Subscription, Client.Part {
@@ -116,6 +117,11 @@ final class Worker implements Subscription, Client.Part {
 
   int freeSlots() {
     return atATime - running.size() - waiting.size();
+  }
+
+  /** Returns the items that have a slot or wait for one. */
+  Stream<WorkItem> occupants() {
+    return Stream.concat(running.stream(), waiting.stream());
   }
 
   boolean isReady() {
@@ -313,6 +319,7 @@ final class Worker implements Subscription, Client.Part {
         }
         report(item, said);
         advance();
+        client.onReturned(item);
       });
     }
   }

@@ -6,6 +6,7 @@ import coterie.internal.Problem;
 import coterie.internal.Promise;
 import coterie.internal.Threads;
 import coterie.internal.compat.Feature;
+import java.util.concurrent.TimeUnit;
 
 /**
  * A stream that is opened again when it ends. Its first line has to come within the client's
@@ -13,6 +14,8 @@ import coterie.internal.compat.Feature;
  * replicated state moves to a node with a quorum whenever there is one.
  */
 public final class Feed implements Receiver {
+  private static final long READER_CHECK = TimeUnit.MILLISECONDS.toNanos(100);
+
   private final Transport transport;
   private final Reader reader;
   private final Attempts attempts;
@@ -37,6 +40,11 @@ public final class Feed implements Receiver {
 
     /** No other will follow. */
     void onFailed(Problem why);
+
+    /** Returns whether the reader can use a new stream. Otherwise, the feed asks again soon. */
+    default boolean canOpen() {
+      return true;
+    }
 
     /** Returns whether the open stream can be replaced now without any loss. */
     default boolean canMove() {
@@ -102,6 +110,10 @@ public final class Feed implements Receiver {
   private void open() {
     if (!stopped && exchange == null) {
       transport.loop().onRecovery(recovery);
+      if (!reader.canOpen()) {
+        again.setIn(READER_CHECK);
+        return;
+      }
       openedAt = System.nanoTime();
       hasLines = false;
       long left = started.isDone() ? Long.MAX_VALUE : deadline - openedAt;
