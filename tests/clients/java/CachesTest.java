@@ -51,6 +51,21 @@ final class CachesTest extends Fixture {
   }
 
   @Test
+  void keyThatCannotBeSentIsStillInvalidated() throws Throwable {
+    var loads = new AtomicInteger();
+    var settings = new CacheSettings().synchronous().replicateViaCopy(Codec.text());
+    var reader = a.caches().getCache("unsendable", key -> "" + loads.incrementAndGet(), settings);
+    var writer = b.caches().getCache("unsendable", key -> "", settings);
+    for (var key : List.of("\u0436".repeat(3000), "\ud800", "k".repeat(14 << 10))) {
+      for (var change : List.<Executable>of(() -> writer.remove(key), () -> writer.put(key, "v"))) {
+        var before = eventually(() -> reader.get(key), value -> value.equals(reader.get(key)));
+        change.execute();
+        eventually(() -> reader.get(key), value -> !value.equals(before));
+      }
+    }
+  }
+
+  @Test
   void typedKeysAndCachedReferencesAreInvalidatedFromAnotherNode() throws Exception {
     var version = new AtomicInteger();
     Function<Coterie, KeyedCache<Long, Long>> typed = client -> client.caches()

@@ -16,6 +16,9 @@ import java.util.function.Supplier;
  * Creates and invalidates named caches. By default, only invalidations are sent over the network,
  * so values need not be serializable. This class is thread-safe.
  *
+ * <p>Invalidating a key clears the whole cache if the key cannot be sent, because it has an
+ * unpaired surrogate or needs more than 14 KiB in a URL.
+ *
  * <p>If a plugin is reloaded and opens its caches again, it gets new and empty ones. The client
  * recognizes that by a loader or value type whose class has the same name but another class loader.
  */
@@ -263,7 +266,7 @@ public final class Caches {
 
   /** Sends a value to the other caches, or invalidates its key if they cannot receive it. */
   void sendCopy(String cache, String key, int schemaVersion, byte[] value, boolean wait) {
-    if (value.length > MAX_COPY_BYTES
+    if (value.length > MAX_COPY_BYTES || !Request.fitsInQuery(key)
         || !sendWithSchema(request("PUT", cache, key, wait).body(value), schemaVersion)) {
       sendInvalidation(cache, key, null, schemaVersion, wait);
     }
@@ -272,7 +275,8 @@ public final class Caches {
   /** A schema version orders the invalidation with the cache's copies. It may be null. */
   private void sendInvalidation(String cache, String key, String mark, Integer schemaVersion,
       boolean wait) {
-    Supplier<Request> removal = () -> request("DELETE", cache, key, wait).option("mark", mark);
+    var sentKey = key != null && Request.fitsInQuery(key) ? key : null;
+    Supplier<Request> removal = () -> request("DELETE", cache, sentKey, wait).option("mark", mark);
     if (schemaVersion == null || !sendWithSchema(removal.get(), schemaVersion)) {
       client.calls().call(removal.get());
     }

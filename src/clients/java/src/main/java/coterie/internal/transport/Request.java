@@ -20,6 +20,8 @@ public final class Request {
   /** A larger request travels alone. */
   private static final int MAX_BATCHED_BODY = 64 << 10;
   private static final int MAX_BATCHED_HEAD = 4 << 10;
+  /** Nodes accept a head of 16 KiB, which also holds a name and the headers. */
+  private static final int MAX_PARAMETER = 14 << 10;
   private static final int MAX_SENDER = 255;
   /** Nodes refuse very large values of timeout_ms. */
   private static final long MAX_TIMEOUT_MS = Duration.ofDays(1).toMillis();
@@ -85,19 +87,30 @@ public final class Request {
     return text.getBytes(StandardCharsets.UTF_8);
   }
 
+  /** Returns whether a node can receive this string as a request's only long parameter. */
+  public static boolean fitsInQuery(String text) {
+    return StandardCharsets.UTF_8.newEncoder().canEncode(text)
+        && percentEncode(text).length() <= MAX_PARAMETER;
+  }
+
+  private static String percentEncode(String text) {
+    var out = new StringBuilder();
+    for (byte b : utf8(text)) {
+      if (b > 0 && Character.isLetterOrDigit(b) || "-._/".indexOf(b) >= 0) {
+        out.append((char) b);
+      } else {
+        out.append('%').append(HexFormat.of().toHexDigits(b));
+      }
+    }
+    return out.toString();
+  }
+
   /** Null leaves it out. */
   public Request option(String name, Object value) {
     if (value != null) {
       var text = value instanceof Duration span ? Long.toString(span.toMillis()) : value.toString();
-      var out = new StringBuilder();
-      for (byte b : utf8(text)) {
-        if (b > 0 && Character.isLetterOrDigit(b) || "-._/".indexOf(b) >= 0) {
-          out.append((char) b);
-        } else {
-          out.append('%').append(HexFormat.of().toHexDigits(b));
-        }
-      }
-      var previous = query.put(name, out.toString());
+      var out = percentEncode(text);
+      var previous = query.put(name, out);
       headSize += out.length() + (previous == null ? name.length() + 2 : -previous.length());
     }
     return this;
