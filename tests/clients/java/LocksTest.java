@@ -71,6 +71,13 @@ final class LocksTest extends Fixture {
   }
 
   @Test
+  void errorHasOnlyTheAdviceThatFitsItsCause() {
+    a.instance().passivate();
+    var message = fails("passive", () -> a.lock("advice")).getMessage();
+    assertTrue(message.endsWith("activate it first"), message);
+  }
+
+  @Test
   void lockIsReentrantBelongsToItsThreadAndIsInterruptible() throws Exception {
     var lock = a.lockService().getLockForName("t");
     lock.lock();

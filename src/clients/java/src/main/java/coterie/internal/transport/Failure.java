@@ -96,8 +96,7 @@ public record Failure(Problem error, Kind kind, long pause, boolean committed) {
 
   private static Failure ofProblem(Json problem, long pause, boolean committed) {
     var code = problem.text("code");
-    var message = problem.optionalText("detail").orElse(problem.text("title"))
-        + problem.optionalText("remedy").map(remedy -> ". " + remedy).orElse("");
+    var message = problem.optionalText("detail").orElse(problem.text("title"));
     var repeat = problem.text("repeat");
     if (repeat.equals("same_key")) {
       return new Failure(new Problem("indeterminate", message), Kind.UNSURE, 0, committed);
