@@ -1,8 +1,10 @@
 // What every disk does, be it RocksDB or the simulated one: order, atomicity, ranges, views, installs, restarts.
 #include <algorithm>
+#include <chrono>
 #include <filesystem>
 #include <map>
 #include <random>
+#include <thread>
 
 #include <fmt/format.h>
 
@@ -540,6 +542,8 @@ TEST_CASE("what was erased gives its place back, also where nothing more is writ
   const auto before = tables();
   REQUIRE(before > 10'000'000);
   const auto free_and_measure = [&] {
+    // A node calls this once a second. Faster calls would use up the attempts during a single compaction.
+    std::this_thread::sleep_for(std::chrono::seconds(1));
     must(s->free_erased());
     return tables();
   };
