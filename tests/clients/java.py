@@ -24,6 +24,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parent / "integration"))
 
+from client_builds import java_jar  # noqa: E402
 from java_names import check_names  # noqa: E402
 from nodes import COTERIE, LONG_TIMERS, TIMING, check, cluster, finish, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
@@ -94,9 +95,7 @@ def check_jar(jar: pathlib.Path) -> None:
 
 
 def build(folder: pathlib.Path) -> pathlib.Path:
-    if not check("the jar is built without a warning", *run(SOURCE / "build.sh", folder)):
-        finish()
-    [jar] = folder.glob("*.jar")
+    jar = java_jar(folder)
     whole, *parts = re.findall(r"```java\n(.*?)```", (SOURCE / "README.md").read_text(), re.S)
     (folder / "Hello.java").write_text(whole)
     # The example of a production node is only compiled.

@@ -73,7 +73,8 @@ def run_pytest(python, folder):
     env = {name: value for name, value in os.environ.items() if not name.startswith("COTERIE_")}
     env.update(COTERIE=program, COTERIE_BIN=program, PYTHONPATH=f"{folder}/site",
                XDG_STATE_HOME=f"{folder}/state", XDG_RUNTIME_DIR=tempfile.mkdtemp(dir=folder),
-               README_EXAMPLES=f"{folder}/examples", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
+               README_EXAMPLES=f"{folder}/examples", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1",
+               PYTHONDONTWRITEBYTECODE="")
     shutil.copy(HERE.parent / "integration/waiting.py", folder / "site")  # Child processes use it.
     options = ["-m", "timing" if TIMING else "not timing",
                *(word for word in sys.argv[1:] if word != "--timing")]

@@ -26,16 +26,15 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parent / "integration"))
 
+from client_builds import NPM, PATIENCE, copy_with_dependencies, install_typescript, quick_node, run, skip  # noqa: E402
 from nodes import COTERIE, TIMING, check, cluster, finish, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 SOURCE = HERE.parent.parent / "src/clients/typescript"
 RELEASED_API = HERE / "typescript-released-api.txt"
 NODE = os.environ.get("NODE", shutil.which("node") or "node")
-NPM = ["--no-audit", "--no-fund", "--no-update-notifier"]
-# npm, tsc and eslint end before V8's optimizer pays, and make much garbage. The client itself runs without these.
-QUICK = ["--no-opt", "--min-semi-space-size=64", "--max-semi-space-size=64", "--single-threaded-gc"]
-PATIENCE = 900  # This ends only a step that hangs. ESLint alone can take five minutes on a loaded machine.
+# Only npm needs a machine's extra CAs. Parsing them can take three quarters of the start of Node.js.
+NO_EXTRA_CAS = {"NODE_EXTRA_CA_CERTS": ""}
 # A file may import only from its own directory and from those before it. The entry points are in ".".
 LAYERS = ["common", "compat", "transport", "session", "services", "managed", "stores", "fixture", "."]
 WITHOUT_SESSIONS = ["faults", "http", "mocked", "stopping"]
@@ -48,25 +47,12 @@ def say(what: str, good: bool, seen: object = "") -> bool:
         return check(what, good, seen)
 
 
-def skip(why: str) -> None:
-    print(why)
-    sys.exit(77)
-
-
-def run(folder: pathlib.Path, *words: object, **environment: str) -> tuple[bool, str]:
-    done = subprocess.run([str(w) for w in words], cwd=folder, env=os.environ | environment, stdin=subprocess.DEVNULL,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=PATIENCE)
-    return done.returncode == 0, done.stdout
-
-
 def quicken_tools(folder: pathlib.Path) -> None:
     """By a `node` on the PATH, since NODE_OPTIONS takes few of V8's options."""
-    words = [str(shutil.which("node")), *QUICK]
-    if run(HERE, *words, "-e", "0")[0]:
-        folder.mkdir()
-        (folder / "node").write_text(f'#!/bin/sh\nexec {shlex.join(words)} "$@"\n')
-        (folder / "node").chmod(0o755)
-        os.environ["PATH"] = f"{folder}:{os.environ['PATH']}"
+    folder.mkdir()
+    (folder / "node").write_text(f'#!/bin/sh\nexec {shlex.join(quick_node())} "$@"\n')
+    (folder / "node").chmod(0o755)
+    os.environ["PATH"] = f"{folder}:{os.environ['PATH']}"
 
 
 class served(cluster):
@@ -171,7 +157,7 @@ def suite(user: pathlib.Path, name: str, world: dict[str, object], nodes: served
     output = ""
     with tempfile.TemporaryFile("w+") as errors, subprocess.Popen(
             [NODE, "--test-reporter=tap", f"tests/{name}.js", json.dumps(world)], cwd=user, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            stderr=errors, env=os.environ | {"COTERIE_SESSIONS": str(sessions).lower()}, text=True) as process:
+            stderr=errors, env=os.environ | NO_EXTRA_CAS | {"COTERIE_SESSIONS": str(sessions).lower()}, text=True) as process:
         assert process.stdin and process.stdout
         watchdog = threading.Timer(PATIENCE, process.kill)
         watchdog.start()
@@ -193,27 +179,15 @@ def suite(user: pathlib.Path, name: str, world: dict[str, object], nodes: served
     say(f"{title}: the process runs its cases and exits, without a warning", bool(results) and status == 0 and not warnings, (status, warnings))
 
 
-def prepare(build: pathlib.Path) -> bool:
+def prepare(build: pathlib.Path) -> None:
     """Copies the sources and the tests, and installs the tools beside them."""
-    shutil.copytree(SOURCE, build, ignore=shutil.ignore_patterns("node_modules", "dist", "*.tgz"))
+    copy_with_dependencies(SOURCE, build)
     shutil.copytree(HERE / "typescript", build / "tests")
-    good, seen = run(build, "npm", "ci", "--prefer-offline", "--ignore-scripts", "--include=dev", "--fetch-retries=0", *NPM)
-    if not good and re.search(r"\b(ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ENETUNREACH|ETIMEDOUT|ENOTCACHED)\b", seen):
-        skip("npm can't fetch TypeScript and ESLint")
-    return say("npm ci", good, seen)
-
-
-def transpile(build: pathlib.Path, package: pathlib.Path) -> tuple[bool, str]:
-    """Installs the package without checking its types or packing it."""
-    package.mkdir(parents=True)
-    shutil.copy(build / "package.json", package)
-    return run(build, "node_modules/.bin/tsc", "--noCheck", "--noResolve", "--declaration", "false", "--outDir", package / "dist")
 
 
 def record_api(build: pathlib.Path) -> None:
     """Lists under each version the lines that no earlier version has."""
-    if not prepare(build):
-        return
+    prepare(build)
     (build / "tests/package.json").write_text('{"type": "module"}\n')
     lines = {"# The released API of the TypeScript client. `typescript.py --record-api` writes this file.": None}
     for release in (HERE.parent / "released/versions.txt").read_text().splitlines():
@@ -232,8 +206,6 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
     build, user = top / "build", top / "user"
     shutil.copytree(HERE / "typescript", user / "tests")
     (user / "package.json").write_text('{"private": true, "type": "module"}\n')
-    if not prepare(build):
-        return
     (top / "token").touch(0o600)
     (top / "token").write_text(TOKEN + "\n")
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=tests",
@@ -241,11 +213,13 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
     world = {"token": TOKEN, "caFile": str(top / "api.pem"), "one": one.described(), "three": three.described(),
              "releasedApi": str(RELEASED_API), "timing": TIMING}
     if TIMING:
-        if say("the package compiles", *transpile(build, user / "node_modules/coterie")) and one.form():
-            for path in sorted(user.glob("tests/*.js")):
-                if "await timingTest(" in path.read_text():
-                    suite(user, path.stem, world, one)
+        install_typescript(top, user / "node_modules/coterie")
+        one.form()
+        for path in sorted(user.glob("tests/*.js")):
+            if "await timingTest(" in path.read_text():
+                suite(user, path.stem, world, one)
         return
+    prepare(build)
 
     def without_sessions() -> None:
         for name in ("services", "codecs", "stopping"):

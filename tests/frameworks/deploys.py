@@ -30,13 +30,13 @@ from typing import Any, TypeVar
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
-sys.path[1:1] = [str(ROOT / "tests"), str(ROOT / "tests/integration"), str(ROOT / "tests/chaos")]
+sys.path[1:1] = [str(ROOT / "tests/clients"), str(ROOT / "tests/integration"), str(ROOT / "tests/chaos")]
 
 import network  # noqa: E402
-from clients.typescript import SOURCE, run, skip as skip_all  # noqa: E402
+from client_builds import copy_with_dependencies, install_typescript, quick_node, require, run, skip as skip_all, typescript_build  # noqa: E402
 from nodes import COTERIE, TIMEOUT, TIMING, alive, check, eventually, finish, results, same, skip, workspace  # noqa: E402
 from released import COMMITS, released  # noqa: E402
-from typescript import copy_with_dependencies, node_version, require  # noqa: E402
+from typescript import node_version  # noqa: E402
 
 APPS = ROOT / "tests/frameworks/deploys_apps"
 OLD_COMMIT = COMMITS["0.5.0"]
@@ -62,16 +62,15 @@ class Version:
     def install_python_client(self) -> None:
         shutil.copytree(self.clients / "python/coterie", self.packages / "coterie")
 
-    def install_typescript_client(self, build: pathlib.Path) -> None:
+    def install_old_typescript_client(self, build: pathlib.Path) -> None:
         """Takes the compiler from `build`."""
         source, package = self.clients / "typescript", self.packages / "node_modules/coterie"
         shutil.copytree(source / "src", package / "src")
         for name in ("package.json", "package-lock.json", "tsconfig.json"):
             shutil.copy(source / name, package)
-        if '"dependencies"' in (package / "package.json").read_text():  # Only version 0.5.0 has any.
-            require("npm installs its dependencies", *run(package, "npm", "ci", "--prefer-offline", "--ignore-scripts", "--omit=dev", "--no-audit"))
+        require("npm installs its dependencies", *run(package, "npm", "ci", "--prefer-offline", "--ignore-scripts", "--omit=dev", "--no-audit"))
         tsc = [build / "node_modules/.bin/tsc", "--noCheck", "--noResolve", "--declaration", "false", "--typeRoots", build / "node_modules/@types"]
-        require(f"the client of {self.number} compiles", *run(package, *tsc))
+        require(f"the client of {self.number} compiles", *run(package, *quick_node(), *tsc))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -393,7 +392,7 @@ def find_versions(top: pathlib.Path) -> list[Version]:
         skip("a new version", f"it needs version 0.5.0 ({OLD_COMMIT}) in COTERIE_RELEASED and in git")
         return [today]
     subprocess.run(["tar", "-x", "-C", top], input=archive.stdout, check=True)
-    return [Version(pathlib.Path(released(top / "released", "coterie")[OLD_COMMIT]), top / "src/clients", top / "old"), today]
+    return [Version(pathlib.Path(released(top / "released", "coterie", only=OLD_COMMIT)[OLD_COMMIT]), top / "src/clients", top / "old"), today]
 
 
 def test_gunicorn(top: pathlib.Path, versions: list[Version]) -> None:
@@ -410,13 +409,12 @@ def test_pm2(top: pathlib.Path, versions: list[Version]) -> None:
     if not all(map(shutil.which, ("node", "npm", "ps"))) or node_version() < (18, 18):
         skip("pm2", "it needs Node.js 18.18, npm and ps")
         return
-    build, tools = top / "build", top / "tools"
-    copy_with_dependencies(SOURCE, build)
+    build, tools = typescript_build(top), top / "tools"
     copy_with_dependencies(APPS, tools)
     check("ESLint accepts the application", *run(tools, build / "node_modules/.bin/eslint", "--max-warnings", "0", "--config", build / "eslint.config.mjs"))
-    for version in versions:
-        version.install_typescript_client(build)
-    shutil.rmtree(build)  # Deleting its many files is much slower once they have reached the disk.
+    for version in versions[:-1]:
+        version.install_old_typescript_client(build)
+    install_typescript(top, versions[-1].packages / "node_modules/coterie")
     Pm2.program = tools / "node_modules/.bin/pm2"
     test(top / "pm2", Pm2, versions)
 

@@ -15,45 +15,34 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path[:0] = [str(ROOT / "tests"), str(ROOT / "tests/integration")]
+sys.path.append(str(ROOT / "tests/clients"))
 
-from clients.typescript import NODE, NPM, SOURCE, quicken_tools, run, skip as skip_all, transpile  # noqa: E402
+from client_builds import NPM, copy_with_dependencies, install_typescript, require, run, skip as skip_all, typescript_build  # noqa: E402
+from clients.typescript import NO_EXTRA_CAS, NODE, SOURCE, quicken_tools  # noqa: E402
 from nodes import COTERIE, check, finish, skip, workspace  # noqa: E402
 
 CASES = ROOT / "tests/frameworks/typescript_cases"
 PAGES = [ROOT / "docs/how-to" / name for name in ("nodejs-applications.md", "moving-from-bullmq.md")]
-GENERATED = shutil.ignore_patterns("node_modules", "dist", "*.tgz")
 BUN = "@oven/bun-linux-" + ("aarch64" if platform.machine() == "aarch64" else "x64")
 TOOLS = ["esbuild@0.28.2", "jest@29.7.0", f"{BUN}@1.5.0"]
 LONG = "--long" in sys.argv[1:]
-
-
-def require(what: str, good: bool, output: str) -> None:
-    if not check(what, good, output):
-        finish()
 
 
 def node_version() -> tuple[int, ...]:
     return tuple(map(int, re.findall(r"\d+", run(ROOT, "node", "--version")[1])[:2]))
 
 
-def copy_with_dependencies(source: pathlib.Path, folder: pathlib.Path) -> None:
-    shutil.copytree(source, folder, ignore=GENERATED)
-    good, output = run(folder, "npm", "ci", "--prefer-offline", "--ignore-scripts", "--include=dev", "--fetch-retries=0", *NPM)
-    if not good and re.search(r"\b(ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ENETUNREACH|ETIMEDOUT|ENOTCACHED)\b", output):
-        skip_all("npm cannot fetch TypeScript, Express and Keyv")
-    require(f"npm installs the dependencies of {source.name}", good, output)
-
-
-def install(build: pathlib.Path, app: pathlib.Path) -> None:
-    copy_with_dependencies(SOURCE, build)
+def install(top: pathlib.Path, app: pathlib.Path) -> None:
     copy_with_dependencies(CASES, app)
     package = app / "node_modules/coterie"
     if LONG:
+        build = top / "build"
+        copy_with_dependencies(SOURCE, build)
         require("npm builds the package", *run(build, "npm", "pack", "--ignore-scripts=false", *NPM))
         shutil.unpack_archive(next(build.glob("*.tgz")), build)
         (build / "package").rename(package)
     else:  # tests/clients/typescript.py type-checks, lints and packs the same sources.
-        require("the package compiles", *transpile(build, package))
+        install_typescript(top, package)
     shutil.copy(ROOT / "docs/examples/opentelemetry.mjs", app)
     shutil.copy(ROOT / "tests/clients/typescript/waiting.js", app)
     for page in PAGES:
@@ -71,7 +60,7 @@ def check_types(build: pathlib.Path, app: pathlib.Path) -> None:
 
 
 def run_cases(app: pathlib.Path, name: str) -> None:
-    good, output = run(app, NODE, "--test-reporter=tap", name, COTERIE_BIN=os.path.abspath(COTERIE), LONG="1" if LONG else "")
+    good, output = run(app, NODE, "--test-reporter=tap", name, COTERIE_BIN=os.path.abspath(COTERIE), LONG="1" if LONG else "", **NO_EXTRA_CAS)
     results = re.findall(r"^(ok|not ok) \d+ - (.*?)(?: # SKIP (.*))?\n((?: .*\n)*)", output, re.M)
     for verdict, title, skip_reason, details in results:
         if skip_reason:
@@ -86,12 +75,12 @@ def main() -> None:
         skip_all("Node.js 18.18 or npm is missing")
     with workspace() as name:
         top = pathlib.Path(name).resolve()
-        build, app = top / "build", top / "app"
         quicken_tools(top / "bin")
-        install(build, app)
+        build, app = typescript_build(top), top / "app"
+        install(top, app)
         check("ESLint accepts the cases and examples",
               *run(app, build / "node_modules/.bin/eslint", "--max-warnings", "0", "--config", build / "eslint.config.mjs", "."))
-        for cases in ("package.js", "fixture.js", "program.js", "keyv.js", "express.js", "tracing.js"):
+        for cases in ("package.js", "fixture.js", "program.js", "keyv.js", "express.js", "tracing.js", "porting.js"):
             run_cases(app, cases)
         if LONG:
             run_cases(app, "examples.js")

@@ -283,7 +283,7 @@ def upgrade(folder: pathlib.Path) -> None:
     if COMMITS["0.6.0"] not in os.environ.get("COTERIE_RELEASED", ""):
         return skip("indexes of version 0.6.0", "COTERIE_RELEASED does not name it")
     with site(folder) as s:
-        s.program = released(folder / "released", "coterie")[COMMITS["0.6.0"]]
+        s.program = released(folder / "released", "coterie", only=COMMITS["0.6.0"])[COMMITS["0.6.0"]]
         indexes = {name: s.indexes(name) for name in "ab"}
         for name, count in (("b", 3), ("a", 8)):
             s.up(name, name)
