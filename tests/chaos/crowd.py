@@ -41,8 +41,9 @@ P = TypeVar("P", bound=processes)
 Tell = Callable[[str, float], None]
 SMALL = 32  # nodes
 BUSY = 3  # nodes that want a processor, for each that there is
-CALM = 4  # datagrams of a node a second
+CALM = 5  # datagrams of a node a second
 SOUNDINGS = 2 * 7 * 6  # datagrams a second by which voters and standbys measure their ways
+FULLY_CHECKED = 16  # Up to this size, all nodes check their links to each other every second. Above it, only voters and standbys do.
 WAVE = 3  # hosts without a vote that the roll replaces at a time: each is work for all
 
 
@@ -87,13 +88,18 @@ def leave_alone(p: processes) -> None:
 
 
 def calm(p: processes, tell: Tell) -> None:
-    """News is told for a while after all have it: the longer, the more there is. Datagrams show it; a calm node sends about two a second."""
-    begun = time.monotonic()
-    while time.monotonic() < begun + PATIENCE:
+    """News is told for a while after all have it: the longer, the more there is. Datagrams show it; a calm node gossips at most four a second."""
+    def rate() -> float:
         before = p.datagrams()
         time.sleep(2)
-        if p.datagrams() - before < 2 * (CALM * len(p.names) + SOUNDINGS):
-            return tell("then gossip goes on for (s)", time.monotonic() - begun)
+        return (p.datagrams() - before) / 2
+
+    begun, count = time.monotonic(), len(p.names)
+    limit = CALM * count + SOUNDINGS
+    if isinstance(p, hosts):
+        limit += 2 * count * (count - 1) if count <= FULLY_CHECKED else SOUNDINGS
+    eventually(rate, lambda seen: seen < limit, within=PATIENCE)
+    tell("then gossip goes on for (s)", time.monotonic() - begun)
 
 
 def costs(p: processes, seconds: float) -> dict[str, cost]:
