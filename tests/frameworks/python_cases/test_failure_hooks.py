@@ -1,6 +1,7 @@
 """The option `on_failure` of a task."""
 
 import contextlib
+import functools
 import json
 import logging
 from unittest import mock
@@ -88,6 +89,43 @@ def test_the_hook_runs_after_a_timeout_and_after_five_crashes(client, queue, shi
     with TaskWorker(queue):
         eventually(lambda: len(calls) == 2)
     assert [failed.cause for failed, _, _ in calls] == ["timed_out", "lost"]
+
+
+@pytest.mark.parametrize("default", [False, (1, 2), object()])
+@pytest.mark.parametrize("is_wrapped", [False, True])
+def test_the_hook_gets_the_tasks_defaults_for_the_arguments_that_it_requires(queue, calls, default, is_wrapped):
+    @task(queue=queue)
+    def give_up(failed, order, count, /, express, note="the hook's", *, carrier, **others):
+        calls.append((order, count, express, note, carrier, others))
+
+    def send(order, size=1, /, express=default, note="the task's", *, carrier="post", insured=True):
+        raise OSError
+
+    ship = task(queue=queue, on_failure=give_up)(functools.wraps(send)(lambda *args, **kwargs: send(*args, **kwargs)) if is_wrapped else send)
+    with TaskWorker(queue) as worker:
+        ship.enqueue(1)
+        ship.enqueue(2, 5, True, carrier="ship")
+        worker.wait_until_idle(PATIENCE)
+    assert sorted(calls) == [(1, 1, default, "the hook's", "post", {}), (2, 5, True, "the hook's", "ship", {})]
+
+
+def test_a_default_reaches_a_worker_that_knows_only_the_hook(queue, calls, registry):
+    hook = task(queue=f"{queue}-hooks", name="hook")(lambda failed, express: calls.append(express))
+    task(queue=queue, name="ship", on_failure=hook)(lambda express=False: 1 / 0).enqueue()
+    for name in (queue, hook.queue):
+        with TaskWorker(name) as worker:
+            worker.wait_until_idle(PATIENCE)
+        registry.pop("ship", None)
+    assert calls == [False]
+
+
+def test_a_replaced_hook_does_not_run_the_function_that_took_its_name(client, queue, calls, caplog):
+    hook = task(queue=queue)(lambda failed: None)
+    task(queue=queue)(lambda failed: calls.append(failed))
+    task(queue=queue, name="ship", on_failure=hook)(lambda: 1 / 0).enqueue()
+    with TaskWorker(queue) as worker:
+        worker.wait_until_idle(PATIENCE)
+    assert not calls and "same default name" in errors(caplog) and client.queue(f"{queue}.task-failures").info().aside == 1
 
 
 def test_invalid_hooks_are_refused_at_import(ship):

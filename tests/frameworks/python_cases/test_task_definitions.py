@@ -172,3 +172,25 @@ def test_waiting_for_the_own_queue_is_logged_once(queue, caplog):
         for target, warnings in ((f"{queue}.other", 0), (queue, 1), (queue, 1)):
             assert parent.enqueue(target).get(PATIENCE) == 1
             assert caplog.text.count(f"task {queue} waits for a task of its own queue") == warnings
+
+
+def test_a_task_whose_default_name_another_function_took_is_not_enqueued(queue):
+    def logged_call(function):
+        def wrapper():
+            return function()
+        return wrapper
+
+    welcome, delete = (task(queue=queue)(logged_call(text.upper)) for text in ("welcomed", "deleted"))
+    for call in (welcome.enqueue, welcome.entry, welcome.using(delay=1).enqueue):
+        with pytest.raises(coterie.BadArgument, match="wrapper: a later task has the same default name.*functools.wraps"):
+            call()
+    task(queue=queue, retries=1)(delete.__wrapped__)
+    with TaskWorker(queue):
+        assert delete.using(priority=1).enqueue().get(PATIENCE) == "DELETED"
+
+
+def test_a_task_can_be_enqueued_after_its_module_was_reloaded(queue):
+    modules = [{"__name__": queue, "task": task} for _ in range(2)]
+    for module in modules:
+        exec("@task(queue=__name__)\ndef ping(): pass", module)
+    assert modules[0]["ping"].enqueue().status().type == f"{queue}.ping"

@@ -72,7 +72,8 @@ class TaskFunction(Generic[P, R]):
 
         The arguments can contain JSON values, UUIDs, datetimes, dates and decimals. Raises
         TypeError for other types or if they do not fit the function, and Limit if they exceed 1 MiB
-        or the queue is full. Raises Exists if another task of the queue has used the key.
+        or the queue is full. Raises Exists if another task of the queue has used the key, and
+        BadArgument if another function has taken this task's default name.
         """
         return blocking(self._add, self._message(args, kwargs))
 
@@ -103,7 +104,7 @@ class TaskFunction(Generic[P, R]):
         """Returns a call of the function as an entry for the queue `self.queue`, without adding it.
 
         Pass it to Enqueue in a transaction, or to `Queue.add_all`. It has the options of `using`.
-        Raises TypeError as `enqueue` does.
+        Raises TypeError and BadArgument as `enqueue` does.
         """
         return self._entry(self._message(args, kwargs))
 
@@ -134,6 +135,7 @@ class TaskFunction(Generic[P, R]):
         return changed
 
     def _message(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:
+        self._check_name()
         self._check_arguments(args, kwargs)
         try:
             return encode({"args": args, "kwargs": kwargs})
@@ -164,6 +166,14 @@ class TaskFunction(Generic[P, R]):
             raise Exists(f"cannot enqueue {self.name}: task {entry.type} ({result.id}) has used "
                          f"the key {key!r} in the same queue; add the task's name to the key")
 
+    def _check_name(self) -> None:
+        """Different functions can share a default name that contains <locals> or <lambda>."""
+        is_replaced = registry.get(self.name, self)._function != self._function
+        if is_replaced and "<" in self.name and self.name == _path_of(self._function):
+            raise BadArgument(f"cannot enqueue {self.name}: a later task has the same default "
+                              "name, and would run instead; use functools.wraps in your "
+                              "decorator, or give each task its own name with @task(name=...)")
+
     def _check_arguments(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         try:
             self._signature.bind(*args, **kwargs)
@@ -187,10 +197,28 @@ class TaskFunction(Generic[P, R]):
             raise TypeError(f"invalid on_failure for task {self.name}: {hook.name} must take a "
                             f"FailedTask and then the task's parameters ({error})") from None
 
+    def _with_defaults(self, hook: TaskFunction[..., Any], call: dict[str, Any]) -> dict[str, Any]:
+        """Returns the call with this task's defaults for omitted arguments that `hook` requires."""
+        defaults = {position if one.kind == one.POSITIONAL_ONLY else one.name: one.default
+                    for function in (inspect.unwrap(self._function), self._function)
+                    for position, one in enumerate(_signature_of(function).parameters.values(), 1)
+                    if one.default is not one.empty}
+        args, kwargs = list(call["args"]), dict(call["kwargs"])
+        for position, one in enumerate(hook._signature.parameters.values()):
+            if one.default is not one.empty or one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD):
+                continue
+            if position in defaults and position == len(args) + 1:
+                args.append(defaults[position])
+            elif one.name in defaults and (position > len(args) or one.kind == one.KEYWORD_ONLY):
+                kwargs.setdefault(one.name, defaults[one.name])
+        return {**call, "args": args, "kwargs": kwargs}
+
     def _handler(self, run_coroutine: RunCoroutine) -> Handler:
         def call(context: TaskContext, message: dict[str, Any]) -> str:
             failed = message.get("failed_task")
             leading = [parse(FailedTask, failed)] if failed else []
+            if failed and (origin := registry.get(failed["name"])):
+                message = origin._with_defaults(self, message)
             value = function(*leading, *message["args"], **message["kwargs"])
             return result_text(run_coroutine(value) if inspect.iscoroutine(value) else value)
 

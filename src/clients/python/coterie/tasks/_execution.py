@@ -219,6 +219,13 @@ def is_last_attempt(delivery: Task) -> bool:
     return delivery.attempts is not None and delivery.attempt >= delivery.attempts
 
 
+def log_own_dead_letter(delivery: Task) -> None:
+    """Logs an error if the task has called `reject`, or `retry` in its last attempt."""
+    if (outcome := delivery._piece.outcome) and not delivery._piece.is_stopped_by_node:
+        if outcome.what == "failed" or outcome.what == "again" and is_last_attempt(delivery):
+            log.error("%s is dead-lettered: %s", label(delivery), outcome.message)
+
+
 def is_final(context: TaskContext, policy: RetryPolicy, error: BaseException) -> bool:
     """Returns whether an attempt that ends with this exception dead-letters its task."""
     if context.delivery._has_timed_out():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import logging
 from dataclasses import asdict, replace
 from typing import Any
@@ -10,7 +11,7 @@ from .. import BadArgument, Cluster, Complete, Enqueue, Error, FailureNotice, Li
 from .._core.common.native import Latch
 from .._workarounds import lacks_level_7, last_failure
 from ._definition import registry
-from ._encoding import encode
+from ._encoding import decode, encode
 from ._entries import MAX_MESSAGE, parse_message
 from ._execution import (
     MAX_POSTPONEMENT_DELAY, UNKNOWN_TASK, FindHandler, label, log, postponement_delay)
@@ -118,6 +119,12 @@ class FailureHooks:
             return delivery.postpone(delay, reason)
         if entry.type not in registry or not (hook := registry[entry.type]._on_failure):
             return
+        hook._check_name()
+        # The hook's worker adds the defaults that cannot be stored unchanged, such as an enum.
+        with contextlib.suppress(TypeError, ValueError):
+            completed = registry[entry.type]._with_defaults(hook, message)
+            if repr(decode(encode(completed).encode())) == repr(completed):
+                message = completed
         error_text = last_failure(replace(entry, error=notice.error))[1]
         failure = FailedTask(id, entry.type, notice.cause, notice.attempt, error_text)
         call = hook._entry(_call_of(failure, message))

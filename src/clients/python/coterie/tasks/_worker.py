@@ -24,7 +24,7 @@ from ._definition import TaskFunction, registry, task_queues
 from ._entries import prepare_queue
 from ._execution import (
     POLL_INTERVAL, Handler, Outcome, Runner, TaskContext, cancellable, execute, label, log,
-    run_task)
+    log_own_dead_letter, run_task)
 from ._failures import FailureHooks
 from ._fork_server import ForkServer
 from ._hooks import process_hooks, start_hooks
@@ -308,6 +308,8 @@ class TaskWorker:
                              self._stopping.explains_failure)
             if not delivery._piece.is_settled:  # The task may have reported its own outcome.
                 report(delivery)
+            else:
+                log_own_dead_letter(delivery)
         except LockLost as error:
             log.warning("the outcome of %s was ignored: %s", label(delivery), error)
 
