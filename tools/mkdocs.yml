@@ -51,6 +51,7 @@ nav:
       - Backup and disaster recovery: how-to/backup-and-disaster-recovery.md
       - Troubleshooting: how-to/troubleshooting.md
       - Python applications: how-to/python-applications.md
+      - Django: how-to/django.md
       - Node.js applications: how-to/nodejs-applications.md
       - Java applications: how-to/java-applications.md
       - Moving from Redis and Celery: how-to/moving-from-redis-and-celery.md

@@ -5,6 +5,9 @@
 
 The worker prints the report. Each child has one key for its outcome, and a counter has the number
 of children without an outcome, so each child needs a constant number of requests.
+
+A cancellation runs no failure hook, so call `record` for each child that you cancel. Otherwise, its
+batch never ends.
 """
 
 from __future__ import annotations
@@ -22,8 +25,11 @@ configure(start=True)
 
 
 def start(paths: list[str]) -> None:
-    """Enqueues all children atomically. One call of `add_all` takes 1 to 10,000 entries."""
+    """Enqueues all children atomically. One call of `add_all` takes up to 10,000 entries."""
     batch = f"checksums/{uuid.uuid4()}"
+    if not paths:
+        report.enqueue(batch)
+        return
     cluster().values.put(f"{batch}/pending", str(len(paths)))
     cluster().queue(checksum.queue).add_all(
         checksum.entry(batch, index, path) for index, path in enumerate(paths))

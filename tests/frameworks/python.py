@@ -73,7 +73,7 @@ def main():
         cases = shutil.copytree(CASES, pathlib.Path(folder, "cases"))
         shutil.copytree(SOURCE / "coterie", cases / "coterie")
         shutil.copy(HERE.parent / "integration/waiting.py", cases)
-        for page in ("python-applications.md", "install.md"):
+        for page in ("python-applications.md", "django.md", "moving-from-redis-and-celery.md", "install.md"):
             shutil.copy(HERE.parents[1] / "docs/how-to" / page, cases)
         for example in EXAMPLES:
             shutil.copy(example, cases)

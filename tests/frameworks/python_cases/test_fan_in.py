@@ -71,6 +71,9 @@ def test_each_child_is_counted_once_and_a_killed_child_ends_the_batch(coterie_cl
     eventually(lambda: is_idle() and not queue.info().taken)
     assert not list(coterie_client.values.items("checksums/")) and len(list(queue.entries(EntryFilter(type="python_fan_in.report")))) == 1
 
+    assert python("-c", "import python_fan_in; python_fan_in.start([])").wait(PATIENCE) == 0
+    assert counters() == [] and read_report(worker, 0) == []
+
 
 @pytest.mark.long
 @pytest.mark.coterie(timeout=PATIENCE)

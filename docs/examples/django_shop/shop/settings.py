@@ -11,7 +11,7 @@ CACHES = {
     "default": {
         "BACKEND": "coterie.django.cache.CoterieCache",
         "LOCATION": "shop/cache",
-        "OPTIONS": {"max_ttl": 3600, "max_value_size": 100_000},
+        "OPTIONS": {"max_value_size": 100_000},
     },
 }
 # The shop runs its own node: a development node, unless it has settings. Name their file
