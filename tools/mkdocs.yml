@@ -118,3 +118,4 @@ nav:
           - internals/decisions/0036-caches-share-a-stream.md
           - internals/decisions/0037-managed-nodes-have-a-pure-core.md
           - internals/decisions/0038-a-position-names-its-history.md
+          - internals/decisions/0039-each-command-has-a-keeper.md

@@ -80,7 +80,7 @@ def results(c, folder):
             "home": ("success", f"{os.environ['HOME']} {os.environ['HOME']}"),
             "own-home": ("success", "/srv"),
             "loud": ("success", "loud"),
-            "signal": ("success", str(int(signal.SIGKILL))),  # which comes when the node is gone, even without its watcher
+            "signal": ("success", str(int(signal.SIGKILL))),  # The command gets this signal if its keeper is killed.
             "late": ("failed", "stopped after its timeout of 200 ms")}.items():
         seen = result_of(c, runner)
         check(f"{runner}: {wanted[1]}", seen == wanted, seen)
@@ -98,18 +98,6 @@ def killed(c, folder):
     check("as its user", all(pathlib.Path(f"/proc/{p}").stat().st_uid == NOBODY for p in pids))
     c.kill("a")
     check("it ends with a killed node, and so does what it started", eventually(lambda: not any(map(alive, pids))))
-
-
-def watcher_ended(c):
-    """Somebody ends the process beside the node: jobs run on, and end with their node all the same."""
-    node = c.nodes["a"].pid
-    beside = lambda: [int(p) for task in pathlib.Path(f"/proc/{node}/task").iterdir()
-                      for p in (task / "children").read_text().split()
-                      if pathlib.Path(f"/proc/{p}/comm").read_text().strip() == "coterie-watch"]
-    for pid in beside():
-        os.kill(pid, signal.SIGKILL)
-    check("a job runs without its watcher", result_of(c, "where")[0] == "success")
-    check("which is started again", eventually(lambda: len(beside()) == 1))
 
 
 def refusals(folder):
@@ -159,7 +147,6 @@ def main():
             c.signal("a", signal.SIGHUP)
             check("SIGHUP takes no runner of an unknown user",
                   eventually(lambda: "nothing has changed: " in (log := (folder / "a.log").read_text()) and "no user frodo" in log))
-            watcher_ended(c)
             killed(c, folder)
             refusals(folder)
         finally:

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "keeper/keeper.hpp"
 #include "shell/output.hpp"
 #include "words/grammar.hpp"
 #include "words/suggestions.hpp"
@@ -25,6 +26,7 @@ void spread_values(std::vector<std::string>& words) {
 }
 
 int start(std::vector<std::string> words) {
+  resume_if_keeper(words);
   if (!words.empty() && words.front() == "__complete") {  // The completion scripts call this.
     print_text(completions_for({words.begin() + 1, words.end()}));
     return ok;
@@ -73,6 +75,7 @@ int start(std::vector<std::string> words) {
 
 int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);
+  std::signal(SIGCHLD, SIG_DFL);  // If it were ignored, the kernel would discard the exit statuses of commands.
   try {
     return coterie::command::start({argv + 1, argv + argc});
   } catch (const std::exception& e) {

@@ -5,4 +5,5 @@ sources = files(
   'versions_test.cpp',
   'watchdog_test.cpp',
 )
+apart = files('keeper_rules_test.cpp', '../../../tools/coterie/keeper/rules.cpp')
 uses = [crontab_dep, line_writer_dep, calendar_dep]

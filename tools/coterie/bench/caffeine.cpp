@@ -97,7 +97,7 @@ class java_program {
     o.input = to[0];
     o.output = from[1];
     try {
-      pid_ = spawn(o, watcher_);
+      java_.emplace(o);
     } catch (...) {
       close_theirs();
       end();
@@ -136,16 +136,14 @@ class java_program {
   /// It ends when there are no more questions.
   void end() noexcept {
     std::fclose(ask_);
-    if (pid_ > 0) reap(pid_, watcher_, true);
+    if (java_) java_->wait();
     std::fclose(answers_);
-    std::error_code ignored;
-    std::filesystem::remove_all(place_, ignored);
   }
 
   const std::filesystem::path place_ = temporary_directory("caffeine");
-  const watcher watcher_{place_.string()};
+  const directory_guard cleanup_{place_};
   FILE *ask_ = nullptr, *answers_ = nullptr;
-  pid_t pid_ = -1;
+  std::optional<child_process> java_;
 };
 
 }  // namespace

@@ -14,9 +14,9 @@
 #include "commands.hpp"
 #include "commands/line_import.hpp"
 #include "connection/restarts.hpp"
+#include "keeper/child_process.hpp"
 #include "services/journals/protocol.hpp"
 #include "shell/output.hpp"
-#include "shell/process.hpp"
 
 namespace coterie::command {
 
@@ -191,8 +191,8 @@ struct batch_verdict {
 
 class processing {
  public:
-  processing(const common& c, const journal_process_options& o, const watcher& w, const signal_queue& s, client& node)
-      : common_(c), opt_(o), watcher_(w), signals_(s), node_(node) {}
+  processing(const common& c, const journal_process_options& o, const signal_queue& s, client& node)
+      : common_(c), opt_(o), signals_(s), node_(node) {}
 
   int run() try {
     const auto watching = opt_.follow ? node_.send(wire::watch_journal{opt_.name, opt_.consumer}) : 0;
@@ -223,7 +223,7 @@ class processing {
     while (const int s = signals_.next())
       if (s != SIGCHLD) {
         signal_ = s;
-        child_.signal(s);
+        if (child_) child_->signal(s);
       }
   }
 
@@ -295,7 +295,7 @@ class processing {
     s.environment = {{"COTERIE_JOURNAL", opt_.name}};
     s.input = in[0];
     s.output = out[1];
-    child_ = process_group(spawn(s, watcher_));
+    child_.emplace(s);
     ::close(in[0]);
     ::close(out[1]);
     ::fcntl(in[1], F_SETFL, O_NONBLOCK);
@@ -304,17 +304,17 @@ class processing {
     for (const auto& e : list)
       todo += to_json(opt_.name, e).dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
     batch_verdict v;
-    std::optional<int> ended;
+    std::optional<command_end> ended;
     bool open = true;
     int input = in[1];
     while (!ended) {
       std::array<pollfd, 3> p{pollfd{signals_.fd(), POLLIN, 0}, pollfd{open ? out[0] : -1, POLLIN, 0},
                               pollfd{input, POLLOUT, 0}};
-      ::poll(p.data(), p.size(), child_.got_sigterm() ? static_cast<int>(group_poll_interval.count()) : 1'000);
+      ::poll(p.data(), p.size(), 1'000);
       if (input >= 0 && p[2].revents != 0) feed(input, todo);
       if (open && p[1].revents != 0) open = read_some(out[0], v);
       take_signals();
-      ended = child_.try_reap(watcher_);
+      ended = child_->try_wait();
     }
     // What it had said, as much as a pipe holds. A service that it left behind may keep its output open.
     pollfd said{out[0], POLLIN, 0};
@@ -322,7 +322,7 @@ class processing {
     if (input >= 0) ::close(input);
     ::close(out[0]);
     line(std::exchange(rest_, {}), v, false);
-    v.status = exit_status(*ended);
+    v.status = ended->exit_status();
     return v;
   }
 
@@ -364,11 +364,10 @@ class processing {
 
   const common& common_;
   const journal_process_options& opt_;
-  const watcher& watcher_;
   const signal_queue& signals_;
   client& node_;
   std::string rest_;
-  process_group child_;
+  std::optional<child_process> child_;
   int signal_ = 0;
   bool ready_ = false;  // entries have come since the last look
 };
@@ -386,10 +385,9 @@ void catch_up_if_possible(const common& c, client& node) {
 
 int journal_process(const common& c, const journal_process_options& o) {
   ::signal(SIGPIPE, SIG_IGN);
-  const watcher children;
-  const signal_queue signals({SIGINT, SIGTERM, SIGHUP, SIGCHLD});
+  const signal_queue signals({SIGINT, SIGTERM, hangup_signal(), SIGCHLD});
   const auto connect = [&] { return connect_for(c, o.consumer); };
-  const auto process = [&](client& node) { return processing(c, o, children, signals, node).run(); };
+  const auto process = [&](client& node) { return processing(c, o, signals, node).run(); };
   if (o.follow) return through_restarts(connect, {"the last batch may be delivered again", &signals, true}, process);
   auto node = connect();
   catch_up_if_possible(c, node);

@@ -17,9 +17,10 @@
 #include "connection/lease_clocks.hpp"
 #include "connection/remote.hpp"
 #include "connection/restarts.hpp"
+#include "keeper/child_process.hpp"
+#include "keeper/front.hpp"
 #include "services/locks/protocol.hpp"
 #include "shell/output.hpp"
-#include "shell/process.hpp"
 
 namespace coterie::command {
 
@@ -81,29 +82,32 @@ int lock_break(const common& c, const std::string& name, std::uint64_t fence) {
 
 namespace {
 
+/// The statuses 126 and 127 stay, because a shell also uses them for a command that cannot start.
 [[noreturn]] void own(const command_error& e) {
   throw command_error(e.exit_status() >= own_error ? e.exit_status() : own_error + e.exit_status(), e.what(), e.code());
 }
 
+bool is_termination(int s) { return s == SIGHUP || s == SIGINT || s == SIGQUIT || s == SIGTERM; }
+
 class exec {
  public:
-  exec(const common& c, const lock_exec_options& o, const watcher& w, signal_queue& s, client& node)
-      : common_(c), opt_(o), watcher_(w), signals_(s), node_(node) {}
+  exec(const common& c, const lock_exec_options& o, signal_queue& s, client& node,
+       std::optional<caller_info> front = {})
+      : common_(c), opt_(o), signals_(s), node_(node), front_(front) {}
 
   /// The last one that ended the wait or was passed on to the command; zero = none, or a SIGHUP that it survived.
   int last_signal() const {
-    const bool has_reloaded = signal_ == SIGHUP && ended_ && exit_status(*ended_) != 128 + SIGHUP;
+    const bool has_reloaded = signal_ == SIGHUP && ended_ && ended_->exit_status() != 128 + SIGHUP;
     return has_reloaded ? 0 : signal_;
   }
 
-  int run() {
+  command_end run() {
     signal_ = acquire();
-    if (signal_ != 0) return 128 + signal_;
+    if (signal_ != 0) return {W_EXITCODE(0, signal_)};
     start();
     signals_.ignore_reloads(false);
     while (!ended_) step();
     signals_.ignore_reloads(opt_.leads);
-    take_terminal();
     return finish();
   }
 
@@ -111,13 +115,16 @@ class exec {
   /// A signal that ended the wait, or zero.
   int acquire() {
     ask_clocks();
-    const auto label = opt_.label.empty() ? fmt::format("exec {}", ::getpid()) : opt_.label;
+    const auto label = opt_.label.empty() ? fmt::format("exec {}", front_ ? front_->pid : ::getpid()) : opt_.label;
     call_ = node_.send(wire::acquire_lock{opt_.name, label, opt_.wait, false, opt_.shared || opt_.permits != 0,
                                           opt_.permits, opt_.delay},
                        common_.timeout);
     std::optional<wire::lock_granted> granted;
-    while (!granted || clocks_call_) {
-      if (const int s = wait(24h); s != 0 && s != SIGCHLD && s != SIGTTOU) {
+    bool is_suspended = false;  // A suspended job must not start its command.
+    while (!granted || clocks_call_ || is_suspended) {
+      const int s = wait(24h);
+      if (s == SIGTSTP || s == SIGCONT) is_suspended = s == SIGTSTP;
+      if (is_termination(s)) {
         withdraw(granted);
         return s;
       }
@@ -126,6 +133,10 @@ class exec {
         if (a->call != call_) continue;
         if (const auto* f = get_if<failure>(&a->what)) refused(*f);
         if (const auto* g = get_if<wire::lock_granted>(&a->what)) granted = *g;
+        if (const auto* r = get_if<wire::lock_renewed>(&a->what); r != nullptr && granted) {
+          granted->deadline_raw_ns = r->deadline_raw_ns;
+          granted->deadline_boot_ns = r->deadline_boot_ns;
+        }
       }
     }
     fence_ = granted->fence;
@@ -174,15 +185,13 @@ class exec {
   }
 
   void start() {
-    terminal_ = !opt_.leads && ::isatty(STDIN_FILENO) == 1 && ::tcgetpgrp(STDIN_FILENO) == ::getpgrp();
     spawn_options s;
     s.command = opt_.command;
     s.environment = {{"COTERIE_FENCE", fmt::format("{}", fence_)}, {"COTERIE_LOCK", opt_.name}};
-    s.foreground = terminal_;
+    s.shares_terminal_with = front_;
     try {
-      child_ = process_group(spawn(s, watcher_));
+      child_.emplace(s);
     } catch (const command_error&) {
-      take_terminal();
       release();
       throw;
     }
@@ -204,23 +213,23 @@ class exec {
   void step() {
     const auto grace = grace_of(ttl_);
     const auto left = until_.left();
-    const auto next = left <= 0ns ? 1s : left > grace ? left - grace : left;
-    const int s = wait(child_.got_sigterm() ? std::min<std::chrono::nanoseconds>(next, group_poll_interval) : next);
+    const int s = wait(is_killed_ ? 1s : told_to_end_ ? left : left - grace);
     if (connected_) hear();
     const auto now_left = until_.left();
     if (now_left <= 0ns) {
       lose("its lease expired");
-      child_.signal(SIGKILL);
+      is_killed_ = true;
+      child_->signal(SIGKILL);
     } else if (now_left <= grace && !told_to_end_) {
       lose("it could not be renewed in time");
       told_to_end_ = true;
-      child_.signal(SIGTERM);
-      child_.signal(SIGCONT);
+      child_->signal(SIGTERM);
     }
-    if (s == SIGCHLD || (s == 0 && child_.got_sigterm())) return look();
-    if (s == 0 || s == SIGTTOU) return;
-    if (s != SIGHUP || signal_ == 0) signal_ = s;
-    child_.signal(s);
+    if (is_termination(s) && (s != SIGHUP || signal_ == 0)) signal_ = s;
+    if (s == SIGCHLD)
+      ended_ = child_->try_wait();
+    else if (s != 0)
+      child_->signal(s);
   }
 
   void hear() {
@@ -257,27 +266,6 @@ class exec {
     if (lost_.empty()) lost_ = std::move(why);
   }
 
-  /// Ended, or stopped from the keyboard: then we stop as well, and it goes on with us.
-  void look() {
-    if (const auto s = child_.try_reap(watcher_)) {
-      ended_ = s;
-      return;
-    }
-    siginfo_t i{};
-    if (!terminal_ || ::waitid(P_PID, static_cast<id_t>(child_.id()), &i, WSTOPPED | WNOHANG) != 0 || i.si_pid == 0)
-      return;
-    take_terminal();
-    ::raise(SIGSTOP);
-    if (connected_) hear();
-    if (until_.left() <= 0ns) return;  // step() ends it
-    ::tcsetpgrp(STDIN_FILENO, child_.id());
-    child_.signal(SIGCONT);
-  }
-
-  void take_terminal() {
-    if (terminal_) ::tcsetpgrp(STDIN_FILENO, ::getpgrp());  // SIGTTOU is blocked
-  }
-
   void release() {
     if (!connected_) return;
     try {
@@ -287,22 +275,22 @@ class exec {
     }
   }
 
-  int finish() {
-    const bool was_stopped = !lost_.empty() && (told_to_end_ || WIFSIGNALED(*ended_));
+  command_end finish() {
+    const bool was_stopped = !lost_.empty() && (told_to_end_ || WIFSIGNALED(ended_->wait_status));
     // A release would skip the lock delay, which protects the work that the stopped command left in progress.
     if (!was_stopped || opt_.delay == 0ms) release();
     if (was_stopped)
       throw command_error(
           failed, fmt::format("{} was lost ({}): the command {} was stopped", opt_.name, lost_, opt_.command.front()),
           errc::lock_lost);
-    return exit_status(*ended_);
+    return *ended_;
   }
 
   const common& common_;
   const lock_exec_options& opt_;
-  const watcher& watcher_;
   signal_queue& signals_;
   client& node_;
+  const std::optional<caller_info> front_;
   int signal_ = 0;
   std::uint64_t call_ = 0, fence_ = 0;
   std::optional<std::uint64_t> clocks_call_;  // the question for the node's clocks, while it has no answer
@@ -310,23 +298,18 @@ class exec {
   clock_pair ahead_;  // the node's clocks, of ours
   clock_pair until_;
   std::chrono::nanoseconds ttl_{0};
-  process_group child_;
-  bool connected_ = true, terminal_ = false, told_to_end_ = false;
+  std::optional<child_process> child_;
+  bool connected_ = true, told_to_end_ = false, is_killed_ = false;
   std::string lost_;
-  std::optional<int> ended_;
-};
-
-struct surroundings {
-  watcher children;  // before everything else that has descriptors
-  signal_queue signals{SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGCHLD, SIGTTOU};
+  std::optional<command_end> ended_;
 };
 
 /// One term after the other, until a signal, or until the node has gone.
-int lead_at(const common& c, const lock_exec_options& o, surroundings& all, client& node) {
+int lead_at(const common& c, const lock_exec_options& o, signal_queue& signals, client& node) {
   for (errc told{};;) {
-    exec term(c, o, all.children, all.signals, node);
+    exec term(c, o, signals, node);
     try {
-      const int status = term.run();
+      const int status = term.run().exit_status();
       if (term.last_signal() == 0)
         complain(fmt::format("{} exited with {}: campaigning again", o.command.front(), status));
       told = {};
@@ -336,8 +319,7 @@ int lead_at(const common& c, const lock_exec_options& o, surroundings& all, clie
       if (std::exchange(told, e.code()) != e.code() || was_lost)
         complain(fmt::format("{}; campaigning again", e.what()));
     }
-    if (const int s = term.last_signal() != 0 ? term.last_signal() : pause_for(1s, &all.signals); s != 0)
-      return 128 + s;
+    if (const int s = term.last_signal() != 0 ? term.last_signal() : pause_for(1s, &signals); s != 0) return 128 + s;
   }
 }
 
@@ -348,11 +330,16 @@ int lock_exec(const common& c, const lock_exec_options& o) {
     throw command_error(own_error + wrong_usage,
                         "lock exec needs a node on this machine: run the command on the node's machine");
   try {
-    surroundings all;
-    auto node = c.connect();
-    return exec(c, o, all.children, all.signals, node).run();
+    return run_behind_front([&](const caller_info& front, signal_queue& signals) {
+      try {
+        signals.ignore_reloads(is_under_nohup());
+        auto node = c.connect();
+        return exec(c, o, signals, node, front).run();
+      } catch (const command_error& e) {
+        own(e);
+      }
+    });
   } catch (const command_error& e) {
-    if (e.exit_status() == 126 || e.exit_status() == 127) throw;  // the command itself, as a shell says it
     own(e);
   }
 }
@@ -371,13 +358,13 @@ int lead(const common& c, const std::string& name, const std::string& label, con
                             .label = label.empty() ? fmt::format("lead {}", ::getpid()) : label,
                             .leads = true};
   ::signal(SIGTSTP, SIG_IGN);  // the command would go on, and nobody would end it with its lease
-  surroundings all;
-  all.signals.ignore_reloads(true);  // A waiting candidate has nothing to reload.
+  signal_queue signals{SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGCHLD, SIGTTOU};
+  signals.ignore_reloads(true);  // A waiting candidate has nothing to reload.
   const auto connect = [&] {
     return c.connect_since(level_with::shared_locks,
                            "this node's version does not support leader election: upgrade it");
   };
-  return through_restarts(connect, {{}, &all.signals, true}, [&](client& node) { return lead_at(c, o, all, node); });
+  return through_restarts(connect, {{}, &signals, true}, [&](client& node) { return lead_at(c, o, signals, node); });
 }
 
 int show_leader(const common& c, const std::string& name) {

@@ -16,9 +16,9 @@
 #include "commands.hpp"
 #include "connection/restarts.hpp"
 #include "coterie/messages.hpp"
+#include "keeper/child_process.hpp"
 #include "services/messages/protocol.hpp"
 #include "shell/output.hpp"
-#include "shell/process.hpp"
 
 namespace coterie::command {
 
@@ -48,9 +48,8 @@ std::vector<wire::node_answer> answers_to(client node, const wire::ask_nodes& q,
 /// One command at a time; questions that come meanwhile wait, as many as the node hands out.
 class answering {
  public:
-  answering(const std::string& channel, const std::vector<std::string>& command, const watcher& w,
-            const signal_queue& s, client& node)
-      : channel_(channel), command_(command), watcher_(w), signals_(s), node_(node) {}
+  answering(const std::string& channel, const std::vector<std::string>& command, const signal_queue& s, client& node)
+      : channel_(channel), command_(command), signals_(s), node_(node) {}
 
   int run() try {
     call_ = node_.send(wire::take_questions{channel_});
@@ -108,13 +107,12 @@ class answering {
 
   wire::answer_question answer(const wire::question_out& q, deadline until) {
     pipe_ends in, out;
-    pid_t pid = -1;
+    std::optional<child_process> child;
     try {
-      pid = spawn({.command = command_,
-                   .environment = {{"COTERIE_CHANNEL", q.channel}, {"COTERIE_SENDER", q.sender}},
-                   .input = in.fd[0],
-                   .output = out.fd[1]},
-                  watcher_);
+      child.emplace(spawn_options{.command = command_,
+                                  .environment = {{"COTERIE_CHANNEL", q.channel}, {"COTERIE_SENDER", q.sender}},
+                                  .input = in.fd[0],
+                                  .output = out.fd[1]});
     } catch (const command_error& e) {
       return {q.question, true, e.what()};
     }
@@ -126,25 +124,19 @@ class answering {
     for (;;) {
       if (!feed(in.fd[1], todo)) in.close(1);
       const bool open = read(out.fd[0], said);
-      if (const auto s = reap(pid, watcher_, false)) {
+      if (const auto s = child->try_wait()) {
         read(out.fd[0], said);
         if (said.size() > longest)
           return {q.question, true,
                   fmt::format("the output of {} exceeds the size limit of a reply", command_.front())};
-        if (const int status = exit_status(*s); status != 0)
+        if (const int status = s->exit_status(); status != 0)
           return {q.question, true, fmt::format("{} exited with {}", command_.front(), status)};
         if (said.ends_with('\n')) said.pop_back();
         return {q.question, false, std::move(said)};
       }
-      if (signal_ != 0 || std::chrono::steady_clock::now() >= until || said.size() > longest) ::kill(-pid, SIGKILL);
+      if (signal_ != 0 || std::chrono::steady_clock::now() >= until || said.size() > longest) child->signal(SIGKILL);
       wait(in.fd[1], open ? out.fd[0] : -1);
-      try {
-        hear();
-      } catch (const command_error&) {  // nobody would get its answer
-        ::kill(-pid, SIGKILL);
-        reap(pid, watcher_, true);
-        throw;
-      }
+      hear();
     }
   }
 
@@ -171,7 +163,6 @@ class answering {
 
   const std::string& channel_;
   const std::vector<std::string>& command_;
-  const watcher& watcher_;
   const signal_queue& signals_;
   client& node_;
   std::uint64_t call_ = 0;
@@ -201,11 +192,10 @@ int ask_question(const common& c, const std::string& node, const std::string& ch
 
 int answer_questions(const common& c, const std::string& channel, const std::vector<std::string>& command) {
   ::signal(SIGPIPE, SIG_IGN);
-  const watcher children;
-  const signal_queue signals({SIGINT, SIGTERM, SIGHUP, SIGCHLD});
+  const signal_queue signals({SIGINT, SIGTERM, hangup_signal(), SIGCHLD});
   return through_restarts([&] { return node_that_knows_questions(c); },
                           {"requests that were sent in the meantime got no reply", &signals},
-                          [&](client& node) { return answering(channel, command, children, signals, node).run(); });
+                          [&](client& node) { return answering(channel, command, signals, node).run(); });
 }
 
 }  // namespace coterie::command

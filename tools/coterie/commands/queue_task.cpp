@@ -16,15 +16,14 @@ bool queue_task::can_begin(std::chrono::nanoseconds grace) const {
   return !command_ && !stopped_ && until_.left() > grace;
 }
 
-void queue_task::begin(const queue_work_options& o, const std::filesystem::path& socket, const watcher& w,
-                       shared_output& output) {
+void queue_task::begin(const queue_work_options& o, const std::filesystem::path& socket, shared_output& output) {
   const auto line = to_json(o.name, entry_).dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
   std::string().swap(entry_.item.message);  // what this process has makes each fork slower
   spawn_options s;
   s.command = o.command;
   s.environment = delivery_environment(o.name, entry_, socket);
   s.not_inherited = {"TRACEPARENT", "TRACESTATE"};  // The worker's own trace is not that of the entry.
-  command_.emplace(std::move(s), line, w, output);
+  command_.emplace(std::move(s), line, output);
   // The extra byte lets the cluster discard an oversized result instead of storing a part of it.
   if (o.stores_result) command_->capture_output(machine::max_result_bytes + 1);
 }
@@ -36,7 +35,6 @@ void queue_task::renew(clock_pair until) {
 void queue_task::stop() {
   if (std::exchange(stopped_, true) || !command_) return;
   command_->signal(SIGTERM);
-  command_->signal(SIGCONT);
 }
 
 void queue_task::lose() {
@@ -46,22 +44,19 @@ void queue_task::lose() {
 
 std::chrono::nanoseconds queue_task::keep_deadline(std::chrono::nanoseconds grace) {
   const auto left = until_.left(), to_kill = grace / 10;  // the kernel needs a moment, too
-  const auto wake_within = [this](std::chrono::nanoseconds span) {
-    return stopped_ ? std::min<std::chrono::nanoseconds>(span, group_poll_interval) : span;
-  };
-  if (left > grace) return wake_within(left - grace);
+  if (left > grace) return left - grace;
   if (command_) stop();  // one that has not begun may wait for a renewal
-  if (left > to_kill) return wake_within(left - to_kill);
+  if (left > to_kill) return left - to_kill;
   lose();
   if (command_) command_->signal(SIGKILL);
-  return group_poll_interval;
+  return grace;
 }
 
 std::optional<machine::entry_end> queue_task::outcome(bool look) {
   using enum machine::work_outcome;
   machine::entry_end end{entry_.id, entry_.fence, handed_back};
   if (!command_) return stopped_ ? std::optional(end) : std::nullopt;
-  const auto status = look || stopped_ ? command_->ended() : std::nullopt;
+  const auto status = look ? command_->ended() : std::nullopt;
   if (!status) return std::nullopt;
   end.what = *status == 0 ? done : *status == EX_DATAERR ? refused : stopped_ ? handed_back : failed;
   if (end.what == done) end.message = command_->captured_output();

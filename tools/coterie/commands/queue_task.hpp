@@ -24,7 +24,7 @@ class queue_task {
   /// It has not begun, and more than the grace is left of its lease.
   bool can_begin(std::chrono::nanoseconds grace) const;
   /// Throws command_error when the command can't be started.
-  void begin(const queue_work_options&, const std::filesystem::path& socket, const watcher&, shared_output&);
+  void begin(const queue_work_options&, const std::filesystem::path& socket, shared_output&);
   void renew(clock_pair until);
   /// The command gets SIGTERM, or never begins.
   void stop();

@@ -27,8 +27,7 @@ constexpr std::uint32_t places_a_connection = 32;
 constexpr ms between_looks(100);  // at a queue that is drained, or an output that is full
 
 struct workplace {
-  watcher children;  // before everything else that has descriptors
-  signal_queue signals{SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGCHLD};
+  signal_queue signals{SIGINT, SIGTERM, hangup_signal(), SIGQUIT, SIGCHLD};
   shared_output output;
 };
 
@@ -241,7 +240,7 @@ class shift {
     if (next == nullptr || running >= opt_.at_a_time) return;
     wake_in(0ns);
     try {
-      next->begin(opt_, calls_.front().node.socket(), at_.children, at_.output);
+      next->begin(opt_, calls_.front().node.socket(), at_.output);
     } catch (const command_error& e) {
       end_by(e);
     }

@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "keeper/keeper.hpp"
 #include "shell/errors.hpp"
 #include "shell/process.hpp"
 
@@ -41,7 +42,8 @@ findings collect_findings(pid_t child, int pipe) {
   ::close(pipe);
   int status = 0;
   if (::waitpid(child, &status, 0) == child && status != 0)
-    throw command_error(failed, "a check ended with status " + std::to_string(exit_status(status)) + ": try again");
+    throw command_error(
+        failed, "a check ended with status " + std::to_string(command_end{status}.exit_status()) + ": try again");
   findings all;
   for (char result = 0; received.get(result);) {
     auto& f = all.emplace_back();

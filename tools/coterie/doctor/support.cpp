@@ -19,10 +19,10 @@
 #include "base/version.hpp"
 #include "connection/answers.hpp"
 #include "doctor/doctor.hpp"
+#include "keeper/child_process.hpp"
 #include "run/run_notes.hpp"
 #include "services/jobs/protocol.hpp"
 #include "services/locks/protocol.hpp"
-#include "shell/process.hpp"
 #include "shell/text.hpp"
 
 namespace coterie::command {
@@ -231,7 +231,7 @@ std::string plain(std::string name) {
   return name;
 }
 
-void pack(const folder& f, const std::string& file, const watcher& w) {
+void pack(const folder& f, const std::string& file) {
   const int out = ::open(file.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (out < 0)
     throw command_error(failed, errno == EEXIST ? fmt::format("{} already exists: choose another file name", file)
@@ -240,8 +240,9 @@ void pack(const folder& f, const std::string& file, const watcher& w) {
   int status = -1;
   std::string why = "tar failed";
   try {
-    const auto pid = spawn({{"tar", "-czf", "-", "-C", f.place().string(), f.name()}, {}, -1, out, -1, false}, w);
-    if (const auto s = reap(pid, w, true)) status = exit_status(*s);
+    status = child_process({.command = {"tar", "-czf", "-", "-C", f.place().string(), f.name()}, .output = out})
+                 .wait()
+                 .exit_status();
   } catch (const command_error& e) {
     why = e.what();
   }
@@ -255,7 +256,6 @@ void pack(const folder& f, const std::string& file, const watcher& w) {
 }  // namespace
 
 int pack_for_support(const common& c, const run_options& said, const std::string& given) {
-  const watcher w;
   looked_at l;
   std::string unknown;
   try {
@@ -293,7 +293,7 @@ int pack_for_support(const common& c, const run_options& said, const std::string
     f.missing("log, files", "the node's data directory is not known, or it has none: specify it with --data");
   }
   f.add("README.txt", readme(f, l));
-  pack(f, file, w);
+  pack(f, file);
   if (c.as_json)
     print(json{{"file", file}, {"missing", !f.all_missing().empty()}});
   else

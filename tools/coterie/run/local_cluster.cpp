@@ -91,9 +91,8 @@ port_reservation::~port_reservation() {
 }
 
 local_cluster::local_cluster(local_options o)
-    : opt_(std::move(o)),
-      directory_(make_directory(opt_.data, opt_.cluster)),
-      watcher_(opt_.data.empty() ? directory_.string() : std::string()) {
+    : opt_(std::move(o)), directory_(make_directory(opt_.data, opt_.cluster)) {
+  if (opt_.data.empty()) cleanup_.emplace(directory_);
   std::error_code ec;
   if (opt_.keyed && !fs::exists(key_file(), ec)) key_generate({}, key_file());
   for (unsigned i = 0; i < opt_.nodes; ++i) {
@@ -145,20 +144,21 @@ void local_cluster::start(local_node& n) {
   o.not_inherited = settings::all_variables();  // They are meant for another node, and could name real seeds.
   o.input = nothing;
   o.output = o.error = log;
-  n.pid = spawn(o, watcher_);
+  n.process = std::make_unique<child_process>(o);
+  n.pid = n.process->pid();
   n.gone = false;
   ::close(log);
   ::close(nothing);
 }
 
 void local_cluster::signal(const local_node& n, int s) const {
-  if (n.pid > 0 && !n.gone) ::kill(n.pid, s);
+  if (n.process && !n.process->try_wait()) ::kill(n.pid, s);
 }
 
 std::vector<local_node*> local_cluster::reap() {
   std::vector<local_node*> r;
   for (auto& n : nodes_)
-    if (n.pid > 0 && !n.gone && command::reap(n.pid, watcher_, false)) {
+    if (n.pid > 0 && !n.gone && n.process->try_wait()) {
       n.gone = true;
       r.push_back(&n);
     }
@@ -166,7 +166,9 @@ std::vector<local_node*> local_cluster::reap() {
 }
 
 void local_cluster::wait_gone(local_node& n) {
-  if (n.pid > 0 && !n.gone) n.gone = command::reap(n.pid, watcher_, true).has_value();
+  if (!n.process) return;
+  n.process->wait();
+  n.gone = true;
 }
 
 void local_cluster::end(const signal_queue* signals) noexcept {
@@ -177,12 +179,13 @@ void local_cluster::end(const signal_queue* signals) noexcept {
   const auto until = clock::now() + 5s;
   for (auto& n : nodes_) {
     while (n.pid > 0 && !n.gone) {
-      n.gone = command::reap(n.pid, watcher_, clock::now() >= until).has_value();
+      n.gone = n.process->try_wait().has_value();
       if (n.gone) break;
-      if (clock::now() >= until) ::kill(-n.pid, SIGKILL);
+      if (clock::now() >= until) n.process->signal(SIGKILL);
       pollfd p{signals ? signals->fd() : -1, POLLIN, 0};
       ::poll(&p, 1, signals ? 50 : 5);
-      if (const int s = signals ? signals->next() : 0; s != 0 && s != SIGCHLD) ::kill(-n.pid, SIGKILL);  // asked twice
+      if (const int s = signals ? signals->next() : 0; s != 0 && s != SIGCHLD)
+        n.process->signal(SIGKILL);  // asked twice
     }
   }
 }

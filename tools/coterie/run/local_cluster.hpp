@@ -6,10 +6,12 @@
 #include <deque>
 #include <filesystem>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
-#include "shell/process.hpp"
+#include "keeper/child_process.hpp"
+#include "shell/directory_guard.hpp"
 
 namespace coterie::command {
 
@@ -19,6 +21,7 @@ struct local_node {
   std::filesystem::path home;
   pid_t pid = -1;
   bool gone = false;
+  std::unique_ptr<child_process> process{};
   std::filesystem::path socket() const { return home / "control.sock"; }
   std::string address() const { return "127.0.0.1:" + std::to_string(port); }
 };
@@ -91,7 +94,7 @@ class local_cluster {
 
   const local_options opt_;
   const std::filesystem::path directory_;
-  watcher watcher_;
+  std::optional<directory_guard> cleanup_;
   std::deque<port_reservation> reservations_;
   std::vector<std::string> seeds_;
   std::deque<local_node> nodes_;  // one that is added leaves the others where they are

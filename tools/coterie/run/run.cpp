@@ -25,6 +25,7 @@
 
 #include "commands.hpp"
 #include "coterie/node.hpp"
+#include "keeper/child_process.hpp"
 #include "net/control_place.hpp"
 #include "run/log.hpp"
 #include "run/manifests.hpp"
@@ -33,7 +34,6 @@
 #include "run/settings.hpp"
 #include "runtime/cgroup.hpp"
 #include "settings/check.hpp"
-#include "shell/process.hpp"
 
 namespace coterie::command {
 
@@ -115,11 +115,10 @@ std::string changed(const run_options& a, const run_options& b) {
 
 class foreground {
  public:
-  foreground(const run_options& said, const run_options& o, const watcher& w, node_log& log, node_owner* owner)
+  foreground(const run_options& said, const run_options& o, node_log& log, node_owner* owner)
       : owner_(owner),
         said_(said),
         opt_(o),
-        watcher_(w),
         log_(log),
         signals_({SIGINT, SIGTERM, SIGHUP}),
         over_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
@@ -147,7 +146,6 @@ class foreground {
     for (;;) {
       std::array<pollfd, 2> p{pollfd{signals_.fd(), POLLIN, 0}, pollfd{over_, POLLIN, 0}};
       ::poll(p.data(), p.size(), owner_ != nullptr ? 50 : settled ? patience : 100);
-      watcher_.revive();
       reap_orphans();
       if (const int s = signals_.next(); s == SIGHUP)
         read_again();
@@ -188,7 +186,7 @@ class foreground {
         const auto now = r->options;
         lock.unlock();
         command_output out(log_, run.job);
-        return run_command(now, watcher_, run, out);
+        return run_command(now, run, out);
       });
     }
   }
@@ -280,7 +278,6 @@ class foreground {
   node_owner* const owner_;
   const run_options& said_;
   const run_options opt_;
-  const watcher& watcher_;
   node_log& log_;
   signal_queue signals_;
   const int over_;
@@ -297,14 +294,13 @@ class foreground {
 int run(const common& c, const run_options& said, node_owner* owner) {
   ::signal(SIGPIPE, SIG_IGN);
   raise_descriptor_limit();
-  const watcher w;
   std::optional<node_log> log;
   try {
     log.emplace(said.log_format == "json", in_force(said).name);
     const auto o = owner != nullptr ? owner->settings() : configured(said);
     log.emplace(o.log_format == "json", in_force(o).name);
     log->least(o.log_level);
-    return foreground(said, o, w, *log, owner).run();
+    return foreground(said, o, *log, owner).run();
   } catch (const std::exception& e) {
     if (!log) throw;
     const auto why = error_of(e);

@@ -15,6 +15,7 @@
 
 #include <fmt/format.h>
 
+#include "keeper/child_process.hpp"
 #include "run/runner.hpp"
 #include "settings/assign.hpp"
 #include "settings/environment.hpp"
@@ -48,30 +49,30 @@ std::string end_of(std::string output) {
 /// One run of a command, on the thread that the run has.
 class command_run {
  public:
-  command_run(const runner_options& o, const watcher& w, const job_run& r, command_output& out)
-      : opt_(o), watcher_(w), run_(r), output_(out) {}
+  command_run(const runner_options& o, const job_run& r, command_output& out) : opt_(o), run_(r), output_(out) {}
 
   job_result go() {
     std::array<int, 2> out{};
     if (::pipe2(out.data(), O_CLOEXEC) != 0) return job_result::unavailable("cannot create a pipe");
     ::fcntl(out[0], F_SETFL, O_NONBLOCK);
     const int nothing = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
-    pid_t pid = -1;
+    std::optional<child_process> process;
     std::string why;
     try {
       std::optional<account> user;
       if (!opt_.user.empty()) user = account_to_run_as(opt_.user);
       // Scripts open /dev/stderr anew, which needs the right to do so.
       if (user) std::ignore = ::fchown(out[1], user->user, user->group);
-      spawn_options child{opt_.command, environment(user), nothing, out[1], out[1], false, user, directory(user)};
+      spawn_options child{opt_.command, environment(user), nothing, out[1], out[1], user, directory(user)};
       child.not_inherited = {settings::variable_of(settings::key_data_name)};
-      pid = spawn(child, watcher_);
+      child.releases_memory = true;
+      process.emplace(child);
     } catch (const command_error& e) {
       why = e.what();
     }
     ::close(nothing);
     ::close(out[1]);
-    auto r = pid > 0 ? follow(process_group(pid), out[0]) : job_result::unavailable(why);
+    auto r = process ? follow(*process, out[0]) : job_result::unavailable(why);
     ::close(out[0]);
     r.output = end_of(std::move(kept_));
     return r;
@@ -110,24 +111,25 @@ class command_run {
     return at_home ? user->home + d.substr(1) : expand_home(d);
   }
 
-  job_result follow(process_group group, int out) {
+  job_result follow(child_process& process, int out) {
     const auto began = std::chrono::steady_clock::now();
     std::optional<std::chrono::steady_clock::time_point> kill_at;
-    bool late = false;
+    bool late = false, was_stopped = false;
     for (;;) {
       pollfd p{out, POLLIN, 0};
       if (::poll(&p, 1, 50) > 0 && !read_from(out)) std::this_thread::sleep_for(10ms);
-      if (const auto s = group.try_reap(watcher_)) {
+      if (const auto s = process.try_wait()) {
         read_from(out);  // what is in the pipe still
-        return judge(exit_status(*s), kill_at.has_value(), late);
+        return judge(s->exit_status(), kill_at.has_value(), late);
       }
       const auto now = std::chrono::steady_clock::now();
       late |= opt_.timeout && now - began >= *opt_.timeout;
       if (!kill_at && (late || run_.stop.stop_requested())) {
-        group.signal(SIGTERM);
+        process.signal(SIGTERM);
         kill_at = now + opt_.grace;
       }
-      if (kill_at && now >= *kill_at) group.signal(SIGKILL);
+      if (run_.stop.stop_requested() && !std::exchange(was_stopped, true)) process.abandon_other_users();
+      if (kill_at && now >= *kill_at) process.signal(SIGKILL);
     }
   }
 
@@ -162,7 +164,6 @@ class command_run {
   }
 
   const runner_options& opt_;
-  const watcher& watcher_;
   const job_run& run_;
   command_output& output_;
   std::string last_, rest_;
@@ -171,8 +172,8 @@ class command_run {
 
 }  // namespace
 
-job_result run_command(const runner_options& o, const watcher& w, const job_run& r, command_output& out) {
-  return command_run(o, w, r, out).go();
+job_result run_command(const runner_options& o, const job_run& r, command_output& out) {
+  return command_run(o, r, out).go();
 }
 
 }  // namespace coterie::command

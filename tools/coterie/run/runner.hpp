@@ -4,11 +4,10 @@
 #include "commands.hpp"
 #include "coterie/jobs.hpp"
 #include "run/log.hpp"
-#include "shell/process.hpp"
 
 namespace coterie::command {
 
 /// Runs it on this thread, until it has ended. It is stopped when the run is, or when its time is over.
-job_result run_command(const runner_options&, const watcher&, const job_run&, command_output&);
+job_result run_command(const runner_options&, const job_run&, command_output&);
 
 }  // namespace coterie::command

@@ -1,7 +1,6 @@
 #include "shell/piped_command.hpp"
 
 #include <cerrno>
-#include <csignal>
 #include <limits>
 #include <utility>
 
@@ -35,8 +34,8 @@ shared_output::shared_output() : out(STDOUT_FILENO, without_gaps()), errors(STDE
 
 bool shared_output::is_full() const { return out.waiting() + errors.waiting() > most_unwritten; }
 
-piped_command::piped_command(spawn_options o, std::string_view input, const watcher& w, shared_output& to)
-    : watcher_(w), out_{to.out}, errors_{to.errors} {
+piped_command::piped_command(spawn_options o, std::string_view input, shared_output& to)
+    : out_{to.out}, errors_{to.errors} {
   // A file in memory holds all of the input at once, whenever the command reads it.
   descriptor in, out, errors;
   in.fd = ::memfd_create("coterie-input", MFD_CLOEXEC);
@@ -47,13 +46,7 @@ piped_command::piped_command(spawn_options o, std::string_view input, const watc
   o.input = in.fd;
   o.output = out.fd;
   o.error = errors.fd;
-  group_ = process_group(spawn(o, watcher_));
-}
-
-piped_command::~piped_command() {
-  if (status_) return;
-  signal(SIGKILL);
-  reap(group_.id(), watcher_, true);
+  process_.emplace(o);
 }
 
 void piped_command::wait_on(std::vector<pollfd>& all) const {
@@ -67,19 +60,15 @@ void piped_command::pass_on() {
 
 std::optional<int> piped_command::ended() {
   if (status_) return status_;
-  const auto s = group_.try_reap(watcher_);
+  const auto s = process_->try_wait();
   if (!s) return std::nullopt;
-  status_ = exit_status(*s);
+  status_ = s->exit_status();
   pass_on();
   for (auto* each : {&out_, &errors_}) each->give(each->rest.size());
   return status_;
 }
 
 std::string piped_command::last_line() const { return errors_.last.empty() ? out_.last : errors_.last; }
-
-void piped_command::descriptor::close() {
-  if (fd >= 0) ::close(std::exchange(fd, -1));
-}
 
 void piped_command::stream::open(descriptor& for_the_command) {
   std::array<int, 2> ends{};

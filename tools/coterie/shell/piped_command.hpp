@@ -10,8 +10,8 @@
 
 #include <poll.h>
 
+#include "keeper/child_process.hpp"
 #include "shell/line_writer.hpp"
-#include "shell/process.hpp"
 
 namespace coterie::command {
 
@@ -25,18 +25,14 @@ struct shared_output {
 
 class piped_command {
  public:
-  /// Throws command_error when it can't be started.
-  piped_command(spawn_options, std::string_view input, const watcher&, shared_output&);
-  /// Kills it, unless it has ended.
-  ~piped_command();
-  piped_command(const piped_command&) = delete;
+  /// Throws command_error when it can't be started. The destructor kills it, unless it has ended.
+  piped_command(spawn_options, std::string_view input, shared_output&);
 
   /// Adds the two descriptors by which it prints.
   void wait_on(std::vector<pollfd>&) const;
   /// Passes on what it has printed, as much as a pipe holds.
   void pass_on();
-  /// To all of its group.
-  void signal(int s) { group_.signal(s); }
+  void signal(int s) { process_->signal(s); }
   /// Its exit status, once it has ended. All that it printed is passed on then.
   std::optional<int> ended();
   /// The beginning of the last line that says something: of its standard error, else of its output.
@@ -46,14 +42,6 @@ class piped_command {
   const std::string& captured_output() const { return out_.captured; }
 
  private:
-  /// Closes it at the end.
-  struct descriptor {
-    descriptor() = default;
-    descriptor(const descriptor&) = delete;
-    ~descriptor() { close(); }
-    void close();
-    int fd = -1;
-  };
   struct stream {
     void open(descriptor& for_the_command);
     void read();
@@ -66,9 +54,8 @@ class piped_command {
     std::size_t max_captured = 0;
   };
 
-  const watcher& watcher_;
   stream out_, errors_;
-  process_group group_;
+  std::optional<child_process> process_;
   std::optional<int> status_;
 };
 
