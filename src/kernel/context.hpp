@@ -62,6 +62,11 @@ struct context {
 
   std::map<read_id, disk_reader*> readers{};  ///< The owners of the disk reads that are in progress.
 
+  /// The last turn that ended in contact with a quorum, or the node's start. Each pause of this process moves it
+  /// forward, so the time since then is the time for which the node has tried in vain. Leases must not use it.
+  instant had_quorum{};
+  instant resumed = instant::min();  ///< The end of this process's last pause.
+
   /// Returns the id for a disk read whose result goes to this owner.
   read_id fresh_read(disk_reader& owner);
   std::uint64_t fresh_round() { return ++last_round; }  ///< numbers a question to a quorum

@@ -58,7 +58,6 @@ void cluster_health::on_member(const swim::event& e) {
 }
 
 void cluster_health::watch() {
-  if (has_quorum()) had_quorum_ = k_.ctx.now.steady;
   if (k_.replica) applications_.watch(k_.replica->machine(), k_.ctx.now.steady);
 }
 
@@ -85,7 +84,7 @@ void cluster_health::add_to(wire::status_info& s) const {
                                        "reach its port can join the cluster and read its data",
                                        "give all nodes a cluster key, and remove that option"));
   if (k_.replica) {
-    if (!has_quorum()) s.without_quorum_ms = static_cast<std::uint64_t>((k_.ctx.now.steady - had_quorum_) / 1ms);
+    if (!has_quorum()) s.without_quorum_ms = static_cast<std::uint64_t>((k_.ctx.now.steady - k_.ctx.had_quorum) / 1ms);
     if (const auto& found = k_.zones.warning()) all.push_back(*found);
     applications_.add_condition(k_.ctx.now.steady, all);
     add_quota_conditions(k_.replica->machine(), all);
@@ -185,7 +184,7 @@ void cluster_health::add_quorum(wire::conditions& all) const {
   const auto& voters = k_.replica->core().conf().voters;
   const auto lives = [&](node_id id) { return id == k_.ctx.self || k_.members.lives(id); };
   const bool has_live_majority = 2 * std::ranges::count_if(voters, lives) > std::ssize(voters);
-  if (k_.ctx.now.steady - had_quorum_ < settling_time && (has_live_majority || !has_met_members()))
+  if (k_.ctx.now.steady - k_.ctx.had_quorum < settling_time && (has_live_majority || !has_met_members()))
     return all.push_back(wire::make_condition("awaiting_leader", "no leader is known at the moment, so writes wait",
                                               "wait a few seconds", {k_.opt.name}));
   const char* remedy = has_live_majority

@@ -56,7 +56,6 @@ class cluster_health {
   const activities& activities_;
   passive_applications applications_;
   const instant started_ = k_.ctx.now.steady;
-  instant had_quorum_ = started_;
   std::map<node_id, instant> stopped_;  // The members that have announced their shutdown, and when.
 };
 

@@ -51,6 +51,7 @@ struct node : kernel, service_list, node_parts {
 
   // ---- turns.cpp: a turn, from its events to rest ----
   void step(std::span<event>);
+  void notice_pause();
   void handle(event&);
   void settle();
   bool settle_once();
@@ -104,6 +105,7 @@ struct node : kernel, service_list, node_parts {
   bool has_former = false;                    // the disk knows of a cluster that it came from
   instant old_locks_until = instant::min();   // in that cluster
   instant next_chores = instant::min(), next_request_tick = instant::min();
+  instant last_turn;
 };
 
 /// Calls `f` with each component that exists, in the order of their construction. Gossip and genesis are left out,

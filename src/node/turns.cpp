@@ -17,6 +17,7 @@ constexpr int max_rounds = 1'000;  // of one turn; everything left over goes on 
 
 node::node(const options& o, recovered_state r, const times& now, std::uint64_t seed)
     : kernel(o, std::move(r), now, seed), service_list(static_cast<kernel&>(*this)), node_parts{*this, *this} {
+  ctx.had_quorum = last_turn = now.steady;
   if (!initial.former) return;
   has_former = true;
   ctx.former_grants = initial.former->grants;
@@ -26,6 +27,7 @@ node::node(const options& o, recovered_state r, const times& now, std::uint64_t 
 // ---- events --------------------------------------------------------------------------------------------------------
 
 void node::step(std::span<event> turn) {
+  notice_pause();
   if (replica) {
     replica->core().read_clocks(ctx.now);
     replica->begin_turn();
@@ -33,6 +35,15 @@ void node::step(std::span<event> turn) {
   if (!ctx.over && !ctx.failed) messages.bus.look_back();
   for (auto& e : turn) handle(e);
   if (!ctx.over && !ctx.failed) settle();
+}
+
+// A node that runs takes a turn at least for each round of chores.
+void node::notice_pause() {
+  const auto now = ctx.now.steady;
+  const auto missed = now - std::exchange(last_turn, now) - chore_period;
+  if (missed <= opt.swim.pause_threshold) return;
+  ctx.had_quorum += missed;
+  ctx.resumed = now;
 }
 
 void node::handle(event& e) {
@@ -144,9 +155,7 @@ void node::run_timers() {
 }
 
 void node::retry() {
-  auto* r = replica ? &*replica : nullptr;
-  outbox.tend(r);
-  if (outbox::quorum_contact(r, ctx.now.steady)) locks.calls.on_contact();
+  outbox.tend(replica ? &*replica : nullptr);
   each_part(*this, [&]<class Part>(Part& part) {
     constexpr bool retries = requires { part.retry(), part.waits(); };
     static_assert(
@@ -192,6 +201,7 @@ void node::settle() {
   run_timers();
   for (int i = 0; i < max_rounds && !ctx.over; ++i)
     if (!settle_once()) break;
+  if (replica && outbox::quorum_contact(&*replica, ctx.now.steady)) ctx.had_quorum = ctx.now.steady;
   quorum.respond();
   each_service(*this, [](auto& service) { service.end_turn(); });
   cluster_health.watch();

@@ -57,7 +57,7 @@ void gate::settle() {
 bool gate::pursue(wait& w) {
   const auto now = ctx_.now.steady;
   const bool contact = replica_ && outbox::quorum_contact(&*replica_, now);
-  if (now >= w.deadline || (!contact && now - w.begun >= gate_patience)) {
+  if (now >= w.deadline || (!contact && now - std::max(w.begun, ctx_.had_quorum) >= gate_patience)) {
     ctx_.refuse(w.call, errc::no_quorum,
                 contact ? "the leader did not respond in time: try again"
                         : "no node can be stopped safely: there is no contact with a majority of the voters");

@@ -273,9 +273,13 @@ void outbox::on_refused(const wire::forward_refused& r) {
   }
 }
 
+void outbox::add_answer(ticket id, const item& i, machine::answer a, bool is_applied) {
+  answers_.push_back({i.owner, {id, i.seq, std::move(a), is_applied, !is_applied && i.queued < ctx_.resumed}});
+}
+
 void outbox::finish(std::map<ticket, item>::iterator it, machine::answer a, bool is_applied) {
   if (is_applied) ctx_.commit_latency.observe(ctx_.now.steady - it->second.queued);
-  if (it->second.wanted) answers_.push_back({it->second.owner, {it->first, it->second.seq, std::move(a), is_applied}});
+  if (it->second.wanted) add_answer(it->first, it->second, std::move(a), is_applied);
   if (it->second.seq) {
     by_seq_.erase(it->second.seq);
     sent_bytes_ -= it->second.bytes;
@@ -375,7 +379,7 @@ void outbox::tend(replica* r) {
     else
       a = {errc::no_quorum, 0, 0, "no contact with a majority of the voters: nothing was done; see coterie status"};
     if (i.unanswered_sends > 0) {
-      answers_.push_back({i.owner, {id, i.seq, std::move(a)}});
+      add_answer(id, i, std::move(a), false);
       i.wanted = false;
       i.deadline = never;
     } else {

@@ -86,6 +86,8 @@ class outbox {
     request_seq seq;
     machine::answer what;
     bool is_applied = false;  ///< The answer comes from the log, not from a timeout or a refusal on the way.
+    /// The answer is not from the log, and this process has been paused since the command was submitted.
+    bool failed_in_pause = false;
   };
   /// Passes the answers that have arrived to their owners.
   void deliver_answers();
@@ -115,6 +117,7 @@ class outbox {
   bool has_data_room(const replica&) const;
   bool is_too_late(const item&) const;
   void number_new(const replica&, std::vector<item*>& batch);
+  void add_answer(ticket, const item&, machine::answer, bool is_applied);
   void finish(std::map<ticket, item>::iterator, machine::answer, bool is_applied = false);
   void settle(std::map<ticket, item>::iterator, const machine::answer&);
   void repeat(std::map<ticket, item>::iterator, duration later);

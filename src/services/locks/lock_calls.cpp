@@ -210,7 +210,8 @@ void lock_calls::on_answer(const outbox::answered& a) {
   } else if (a.what.ok()) {
     p->request = {};
     p->seq = a.seq;
-    contact_ = ctx_.now.steady;
+  } else if (a.failed_in_pause && l.waiting.size() > l.trying) {
+    places_.take(it, p);  // serve() asks again, and a grant for the old request is given back.
   } else {
     const auto before = places_.before(l, p);
     places_.take(it, p);
@@ -329,11 +330,9 @@ bool lock_calls::tell_stopping(std::size_t& budget) {
 // ---- time ----------------------------------------------------------------------------------------------------------
 
 void lock_calls::tick() {
-  const auto now = ctx_.now.steady;
-  const bool quorum = outbox::quorum_contact(replica_ ? &*replica_ : nullptr, now);
-  if (quorum) contact_ = now;
+  const bool quorum = outbox::quorum_contact(replica_ ? &*replica_ : nullptr, ctx_.now.steady);
   uses_.tick();
-  shares_.tick(contact_, quorum);
+  shares_.tick(quorum);
   auto budget = max_a_turn;
   if (!callers_.tell(budget) || !tell_stopping(budget)) return;
   for (; budget > 0; --budget) {
@@ -365,7 +364,7 @@ void lock_calls::look_at(call_id id, bool quorum) {
   const auto it = w.in;
   const auto now = ctx_.now.steady;
   const bool late = w.until && now >= *w.until;
-  const auto tired = std::max(w.since, contact_) + w.patience;
+  const auto tired = std::max(w.since, ctx_.had_quorum) + w.patience;
   // Where its place is asked for the answer will tell; but a lease that ended meanwhile gives it no further time.
   const bool asking = places_.is_asking(it->second, w.order) && now < tired + answer_period;
   if (!late && (quorum || now < tired || asking))

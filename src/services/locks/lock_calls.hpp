@@ -67,8 +67,6 @@ class lock_calls final : public proposer {
   bool idle() const { return callers_.idle() && shares_.idle(); }
   /// Whether the release of a lock with a delay may still be uncommitted. Closing the session would start that delay.
   bool has_pending_releases() const { return uses_delays_ && session_.epoch() && (telling_ || outbox_.pending() > 0); }
-  /// A majority is there: to be said several times a second, for the patience of those who wait.
-  void on_contact() { contact_ = ctx_.now.steady; }
   /// What is due, as much as fits a turn.
   void tick();
   instant next_wake() const;
@@ -110,8 +108,7 @@ class lock_calls final : public proposer {
   lock_uses uses_;
   std::set<std::string> postponed_;  // lines that wait for a renewal to hand out what they have
   std::optional<call_id> telling_;   // where telling all of the stop goes on
-  instant contact_ = instant::min();
-  std::optional<failure> closed_;  // why no locks are taken here
+  std::optional<failure> closed_;    // why no locks are taken here
   bool ends_holders_ = false;
   bool uses_delays_ = false;  // a caller has asked for a lock delay since the node started
 };

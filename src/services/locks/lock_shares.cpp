@@ -46,6 +46,7 @@ void lock_shares::on_answer(const outbox::answered& a) {
   const auto it = shares_.find(r.mapped());
   auto& s = it->second;
   s.request = {};
+  if (a.failed_in_pause && !s.what.try_only) return ask(it);
   if (!a.what.ok()) {
     if (!ask_keeper(it, a.what)) refuse(it, a.what.code, a.what.text);
     return;
@@ -249,7 +250,7 @@ void lock_shares::tend(shares::iterator it) {
   due_.erase({std::exchange(s.due, never), id});
 }
 
-void lock_shares::look_at(shares::iterator it, instant contact, bool quorum) {
+void lock_shares::look_at(shares::iterator it, bool quorum) {
   auto& [id, s] = *it;
   const auto now = ctx_.now.steady;
   const bool told = s.told != instant::min();
@@ -282,7 +283,7 @@ void lock_shares::look_at(shares::iterator it, instant contact, bool quorum) {
     s.fence = 0;
     return ask(it);
   }
-  const auto tired = std::max(s.since, contact) + s.patience;
+  const auto tired = std::max(s.since, ctx_.had_quorum) + s.patience;
   const bool late = s.until && now >= *s.until;
   if (late || (!quorum && now >= tired + (s.request ? share_period : 0ms))) {
     give_back(s);
@@ -296,18 +297,18 @@ void lock_shares::look_at(shares::iterator it, instant contact, bool quorum) {
   arm(id, s, std::min(s.until.value_or(never), std::max(tired, now + share_period)));
 }
 
-void lock_shares::tick(instant contact, bool quorum) {
+void lock_shares::tick(bool quorum) {
   auto budget = max_shares_a_turn;
   for (; budget > 0 && next_; --budget) {
     const auto it = shares_.lower_bound(*next_);
     next_ = it == shares_.end() ? std::nullopt : std::optional(call_id(it->first.value + 1));
-    if (next_) look_at(it, contact, quorum);
+    if (next_) look_at(it, quorum);
   }
   for (; budget > 0 && !due_.empty() && due_.begin()->first <= ctx_.now.steady; --budget) {
     const auto it = shares_.find(due_.begin()->second);
     due_.erase(due_.begin());
     it->second.due = never;
-    look_at(it, contact, quorum);
+    look_at(it, quorum);
   }
 }
 

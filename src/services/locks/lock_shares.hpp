@@ -44,7 +44,7 @@ class lock_shares final : public proposer {
   void open() { closed_.reset(); }
   bool idle() const { return held_.size() == delayed_.size(); }
   std::size_t size() const { return shares_.size(); }
-  void tick(instant contact, bool quorum);
+  void tick(bool quorum);
   instant next_wake() const;
 
  private:
@@ -67,7 +67,7 @@ class lock_shares final : public proposer {
   /// Something holds for all of them, and the next turns go through them.
   void look_at_all() { next_ = call_id(); }
   void arm(call_id, share&, instant);
-  void look_at(shares::iterator, instant contact, bool quorum);
+  void look_at(shares::iterator, bool quorum);
   void tend(shares::iterator);
   void ask(shares::iterator);
   bool ask_keeper(shares::iterator, const machine::answer&);

@@ -140,6 +140,67 @@ TEST_CASE("one that went away before its grant came leaves nothing held") {
   REQUIRE(!locks_in(*w[0].look().machine).all().contains("l"));
 }
 
+TEST_CASE("a pause of the node ends leases and timed waits, but no other wait") {
+  lock_world w(3);
+  const bool shared = GENERATE(false, true);
+  const std::size_t at = GENERATE(0, 1, 2);
+  const auto hold = w.wait((at + 1) % 3);
+  SECTION("the waiters are queued") {}
+  SECTION("their requests are on the way") {
+    w.lose = [](std::size_t, std::size_t, const wire::peer_message&) { return true; };
+  }
+  SECTION("their requests wait for a quorum") {
+    w.cut(at);
+    w.run(1s);
+  }
+  const auto wait = w.call(at, wire::acquire_lock{"l", "", {}, false, shared});
+  const auto timed = w.call(at, wire::acquire_lock{"l", "", 7s, false, shared});
+  w.run(100ms);
+  w.pass(8s);
+  w.run(10ms);
+  CHECK(refusal(w.answers(hold).list.back()) == errc::lock_lost);
+  CHECK(w.answers(timed).over);
+  w.lose = nullptr;
+  w.cut(at, false);
+  CHECK(w.run_until([&] { return w.granted(wait); }));
+}
+
+TEST_CASE("a request that is repeated after a pause leaves no second grant behind") {
+  engine::options o;
+  o.session_ttl = 60s;
+  lock_world w(3, o);
+  const auto leader = *w.leader(), at = (leader + 1) % 3;
+  w.run(1s);
+  w.lose = [at](std::size_t, std::size_t to, const wire::peer_message&) { return to == at; };
+  const auto wait = w.call(at, wire::acquire_lock{"l", "", {}, false, GENERATE(false, true)});
+  w.pass(8s);
+  w.lose = nullptr;
+  REQUIRE(w.run_until([&] { return w.granted(wait); }));
+  const auto next = w.wait(leader);
+  w.run(2s);
+  CHECK(!w.granted(next));
+  REQUIRE(is<wire::done>(w.release(at, w.fence(wait))));
+  CHECK(w.run_until([&] { return w.granted(next); }, 1s));
+}
+
+TEST_CASE("the time without a quorum adds up between the pauses of a node") {
+  lock_world w(3);
+  w.wait(1);
+  const auto wait = w.call(0, wire::acquire_lock{"l", "", {}, false, GENERATE(false, true)});
+  w.run(100ms);
+  w.cut(0);
+  const auto replaceable = w.call(0, wire::get_replaceable{}, 10min);
+  for (const int tried_seconds : {2, 4, 6}) {
+    w.pass(1min);
+    w.run(2s);
+    CHECK(expect<wire::status_info>(w.ask(0, wire::get_status{})).without_quorum_ms / 1'000 ==
+          static_cast<unsigned>(tried_seconds));
+    CHECK(w.answers(replaceable).over == (tried_seconds > 3));
+    REQUIRE(w.answers(wait).over == (tried_seconds > 5));
+  }
+  CHECK(refusal(w.answers(wait).list.back()) == errc::no_quorum);
+}
+
 TEST_CASE("a node that loses its majority loses its locks, and its waiters are told when they have waited enough") {
   lock_world w(3);
   const auto hold = w.wait(0), other = w.wait(1), behind = w.wait(0);
