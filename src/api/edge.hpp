@@ -18,6 +18,10 @@ struct maker {
   static T make(Args&&... args) {
     return T(std::forward<Args>(args)...);
   }
+  template <class Service>
+  static auto& core_of(const Service& s) {
+    return *s.core_;
+  }
   template <class CallResult>
   static auto failure_of(const CallResult& r) {
     return r.failure_;

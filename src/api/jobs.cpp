@@ -5,8 +5,10 @@
 
 #include <fmt/format.h>
 
+#include "api/bounded_runner.hpp"
 #include "api/core/callback_owner.hpp"
 #include "api/core/under_way.hpp"
+#include "api/edge.hpp"
 #include "api/exception_chain.hpp"
 #include "api/job_types.hpp"
 #include "calendar/crontab_times.hpp"
@@ -51,8 +53,8 @@ class runner_entry final : public subscription_state, public std::enable_shared_
   runner_entry(std::shared_ptr<node_core> n, job_service::runner f, executor e)
       : node_(std::move(n)), run_(std::move(f)), on_(std::move(e)) {}
 
-  result<void> open(const std::string& key) {
-    auto s = node_->calls.open(wire::add_runner{key, on_ != nullptr},
+  result<void> open(const std::string& key, bool bounded) {
+    auto s = node_->calls.open(wire::add_runner{.runner = key, .apart = on_ != nullptr, .bounded = bounded},
                                [self = shared_from_this()](const wire::response& r, bool) { self->on(r); });
     if (!s) return tl::unexpected(s.error());
     call_ = s->id;
@@ -238,10 +240,11 @@ class runner_entry final : public subscription_state, public std::enable_shared_
 
 // ---- calls ---------------------------------------------------------------------------------------------------------
 
-result<subscription> add_runner(job_core& c, std::string_view key, job_service::runner f, executor e) {
+result<subscription> add_runner(job_core& c, std::string_view key, job_service::runner f, executor e,
+                                bool bounded = false) {
   callback_owner owner(f, e);
   auto entry = std::make_shared<runner_entry>(c.node, std::move(f), std::move(e));
-  if (auto ok = entry->open(std::string(key)); !ok) return tl::unexpected(ok.error());
+  if (auto ok = entry->open(std::string(key), bounded); !ok) return tl::unexpected(ok.error());
   return owner.subscribe(std::move(entry));
 }
 
@@ -374,6 +377,10 @@ errand<std::vector<run_details>> history_of(std::string_view id, std::size_t max
 }
 
 }  // namespace
+
+subscription register_bounded_runner(const job_service& jobs, std::string_view key, job_service::runner f) {
+  return runtime::or_throw(add_runner(maker::core_of(jobs), key, std::move(f), {}, true));
+}
 
 std::shared_ptr<job_core> make_job_core(std::shared_ptr<node_core> n) {
   return std::make_shared<job_core>(job_core{std::move(n)});

@@ -129,6 +129,7 @@ struct Request $C.variant("wire") {
       runner @21 :Text $C.name;
       apart @136 :Bool;  # its runs take none of the node's places
       localOnly @165 :Bool;
+      bounded @225 :Bool;
     }
     finishJob @22 :FinishRun $C.member("run");
     appendJournal :group {

@@ -35,11 +35,11 @@ void job_calls::add_runner(call_id id, const wire::add_runner& r) {
     return ctx_.refuse(id, errc::limit,
                        fmt::format("this node has reached its limit of {} runners: unregister some", max_runners));
   if (auto ok = outbox_.may_submit(); !ok) return ctx_.reply(id, ok.error());
-  runners_[r.runner] = {id, r.apart, r.local_only};
+  runners_[r.runner] = {id, r.apart, r.local_only, r.bounded};
   places_are_news_ = true;
   runner_of_.emplace(id, r.runner);
   ctx_.reply(id, wire::done{}, false);
-  local_.on_runner(r.runner, id);
+  local_.on_runner(r.runner, id, r.bounded);
   announce(r.runner);
 }
 
@@ -80,10 +80,10 @@ void job_calls::end_runner(const cancel_call& c) {
     local_.on_runner_gone(gone.mapped(), c.ends_runs);
   }
   for (auto& [fence, r] : running_)
-    if (r.stream == c.id) r.told_to_stop = true;
+    if (r.by.stream == c.id) r.told_to_stop = true;
   if (c.ends_runs) return ctx_.reply(c.id, wire::done{});
   for (auto it = running_.begin(); it != running_.end();) {
-    if (it->second.stream != c.id) {
+    if (it->second.by.stream != c.id) {
       ++it;
       continue;
     }
@@ -142,7 +142,7 @@ void job_calls::start_pending() {
       hand_back(c.run, fmt::format("runner '{}' was unregistered on this node", c.runner));
       continue;
     }
-    running_[c.run.fence] = {c.run.job, r->second.stream, ctx_.now.wall};
+    running_[c.run.fence] = {c.run.job, r->second, ctx_.now.wall};
     seen_[c.run.fence] = true;
     ctx_.reply(r->second.stream, wire::run_job{c.run, c.params, session_.validity().steady.time_since_epoch().count()},
                false);
@@ -153,8 +153,8 @@ void job_calls::start_pending() {
 void job_calls::on_cancelled(const machine::run_cancelled& c) {
   if (c.run.session != session_.epoch()) return;
   if (const auto r = running_.find(c.run.fence); r != running_.end()) {
-    cancelled_.add(replica_->machine(), c.run, ctx_.now.steady);
-    return ctx_.reply(r->second.stream, wire::stop_job{c.run.job, c.run.fence}, false);
+    if (!r->second.by.bounded) cancelled_.add(replica_->machine(), c.run, ctx_.now.steady);
+    return ctx_.reply(r->second.by.stream, wire::stop_job{c.run.job, c.run.fence}, false);
   }
   if (std::erase_if(pending_, [&](const auto& p) { return p.second.run.fence == c.run.fence; }) != 0)
     hand_back(c.run, "it had not begun");
@@ -175,7 +175,8 @@ void job_calls::on_lapsed(session_epoch old) {
     for (const auto& [fence, begins] : seen_)
       if (begins) begun.push_back(fence);
   }
-  for (const auto& [fence, r] : std::exchange(running_, {})) ctx_.reply(r.stream, wire::stop_job{r.job, fence}, false);
+  for (const auto& [fence, r] : std::exchange(running_, {}))
+    ctx_.reply(r.by.stream, wire::stop_job{r.job, fence}, false);
   seen_.clear();
 }
 
@@ -257,7 +258,7 @@ void job_calls::ask_to_stop() {
   local_.ask_to_stop();
   for (auto& [fence, r] : running_) {
     r.told_to_stop = true;
-    ctx_.reply(r.stream, wire::stop_job{r.job, fence}, false);
+    ctx_.reply(r.by.stream, wire::stop_job{r.job, fence}, false);
   }
 }
 

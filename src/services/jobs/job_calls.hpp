@@ -67,10 +67,11 @@ class job_calls final : public proposer {
     call_id stream;
     bool apart = false;  // its runs take no place
     bool local_only = false;
+    bool bounded = false;
   };
   struct run {
     std::string job;
-    call_id stream;
+    runner by;
     wall_time began;
     bool told_to_stop = false;  // not by a person: it may be the cluster's again
   };

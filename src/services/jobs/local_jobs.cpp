@@ -45,7 +45,7 @@ void local_jobs::begin() {
   const auto opened = apply(machine::open_session{.node = ctx_.self, .boot = ctx_.boot, .nonce = 1});
   session_ = session_epoch(opened.result.value);
   apply(machine::set_places{static_cast<std::uint32_t>(limits().places), {}}, true);  // they wait for threads here
-  for (const auto& [name, stream] : runners_) apply(machine::register_runner{name}, true);
+  for (const auto& [name, r] : runners_) apply(machine::register_runner{name}, true);
 }
 
 machine::outlook local_jobs::look() const {
@@ -76,8 +76,8 @@ machine::applied local_jobs::apply(machine::command_body body, bool of_session) 
     if (const auto* x = get_if<machine::run_claimed>(&h)) on_claimed(*x);
     if (const auto* x = get_if<machine::run_cancelled>(&h))
       if (const auto r = running_.find(x->run.fence); r != running_.end()) {
-        cancelled_.add(state_, x->run, ctx_.now.steady);
-        ctx_.reply(r->second.stream, wire::stop_job{x->run.job, x->run.fence}, false);
+        if (!r->second.by.bounded) cancelled_.add(state_, x->run, ctx_.now.steady);
+        ctx_.reply(r->second.by.stream, wire::stop_job{x->run.job, x->run.fence}, false);
       }
   }
   keep(state_.take_writes());
@@ -114,16 +114,16 @@ void local_jobs::tick() {
 
 // ---- runs ----------------------------------------------------------------------------------------------------------
 
-void local_jobs::on_runner(const std::string& name, call_id stream) {
-  runners_[name] = stream;
+void local_jobs::on_runner(const std::string& name, call_id stream, bool bounded) {
+  runners_[name] = {stream, bounded};
   if (session_) apply(machine::register_runner{name}, true);
 }
 
 // Its jobs are those of whoever offered it.
 void local_jobs::on_runner_gone(const std::string& name, bool ends_runs) {
-  const auto stream = runners_.extract(name);
-  if (!stream || !session_) return;
-  if (!ends_runs) std::erase_if(running_, [&](const auto& r) { return r.second.stream == stream.mapped(); });
+  const auto removed = runners_.extract(name);
+  if (!removed || !session_) return;
+  if (!ends_runs) std::erase_if(running_, [&](const auto& r) { return r.second.by.stream == removed.mapped().stream; });
   apply(machine::unregister_runner{name}, true);
   std::vector<std::string> gone;
   for (const auto& [id, j] : jobs_in(state_).all())
@@ -132,11 +132,11 @@ void local_jobs::on_runner_gone(const std::string& name, bool ends_runs) {
 }
 
 void local_jobs::on_claimed(const machine::run_claimed& c) {
-  const auto stream = runners_.at(c.runner);
-  running_[c.run.fence] = {c.run.job, stream};
+  const auto by = runners_.at(c.runner);
+  running_[c.run.fence] = {c.run.job, by};
   wire::run_job begins{c.run, c.params, 0, true};
   begins.run.session = {};
-  ctx_.reply(stream, std::move(begins), false);
+  ctx_.reply(by.stream, std::move(begins), false);
 }
 
 bool local_jobs::finish(call_id id, const machine::finish_run& f) {
@@ -152,7 +152,7 @@ bool local_jobs::finish(call_id id, const machine::finish_run& f) {
 void local_jobs::ask_to_stop() {
   for (auto& [fence, r] : running_) {
     r.told_to_stop = true;
-    ctx_.reply(r.stream, wire::stop_job{r.job, fence}, false);
+    ctx_.reply(r.by.stream, wire::stop_job{r.job, fence}, false);
   }
 }
 

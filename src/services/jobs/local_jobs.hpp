@@ -33,7 +33,7 @@ class local_jobs {
   std::vector<wire::job_info> list(std::string_view runner) const;
 
   /// Runners of this node, with the streams that their runs are told on.
-  void on_runner(const std::string& name, call_id stream);
+  void on_runner(const std::string& name, call_id stream, bool bounded);
   /// With its jobs. ends_runs: its runs are told to stop by whoever offered it, and say how they ended.
   void on_runner_gone(const std::string& name, bool ends_runs);
   /// False: the run is none of these jobs'.
@@ -51,9 +51,13 @@ class local_jobs {
   instant next_wake() const { return std::min(cancelled_.next_wake(), next_duty()); }
 
  private:
+  struct registration {
+    call_id stream;
+    bool bounded = false;  // See wire::add_runner.
+  };
   struct run {
     std::string job;
-    call_id stream;
+    registration by;
     bool told_to_stop = false;  // as the node takes no work: it may begin again later
   };
   void begin();
@@ -74,7 +78,7 @@ class local_jobs {
   log_index last_;
   session_epoch session_;
   request_seq seq_;
-  std::map<std::string, call_id, std::less<>> runners_;
+  std::map<std::string, registration, std::less<>> runners_;
   std::map<std::uint64_t, run> running_;      // by fence
   std::map<bytes, machine::record> on_disk_;  // histories and outputs: others have them on a disk
   std::set<std::string> resting_;             // paused as the node takes no work

@@ -203,6 +203,7 @@ struct add_runner {
   std::string runner;
   bool apart = false;       ///< its runs take none of the node's places
   bool local_only = false;  ///< It gets only the runs of this node's local jobs.
+  bool bounded = false;     ///< It kills a run that ignores a stop request, so the node waits for a cancelled run.
 
   using response_type = done;
   static constexpr operation traits() {

@@ -296,6 +296,30 @@ TEST_CASE("a run on a node that ignores an explicit cancellation is aborted, unl
         (rerun_if_lost ? machine::outcome::success : machine::outcome::aborted));
 }
 
+TEST_CASE("a cancelled run of a bounded runner stays active until it ends, or until its node becomes passive") {
+  job_world w;
+  const auto runner = w.call(0, wire::add_runner{.runner = "backup", .bounded = true});
+  wire::add_job add;
+  add.local = GENERATE(false, true);
+  add.job.id = "j";
+  add.job.config.runner = "backup";
+  add.job.config.when = calendar::interval_schedule{1s, {}};
+  expect<wire::job_added>(w.ask(0, add));
+  const auto cancelled = w.first_run(runner);
+  expect<wire::job_ordered>(w.ask(0, wire::order_job{"j", machine::job_order::cancel}));
+  w.run(30s);
+  CHECK(w.stops(runner) == 1);
+  CHECK(w.runs(runner).size() == 1);
+  if (GENERATE(false, true)) {
+    REQUIRE(is<wire::done>(w.ask(0, wire::passivate_node{}, 2min)));
+  } else {
+    CHECK(is<wire::done>(w.finish(cancelled, machine::outcome::aborted)));
+    CHECK(w.run_until([&] { return w.runs(runner).size() == 2; }));
+  }
+  CHECK(expect<wire::run_list>(w.ask(0, wire::job_history{"j", 100})).runs.back().run.what ==
+        machine::outcome::aborted);
+}
+
 TEST_CASE("replacing a job keeps its next time unless its schedule changes") {
   job_world w;
   wire::add_job add;
