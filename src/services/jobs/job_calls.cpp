@@ -56,7 +56,8 @@ void job_calls::tell_places() {
   if (!places_are_news_) return;
   const auto* here = replica_ && session_.epoch() ? replica_->machine().session(session_.epoch()) : nullptr;
   if (here == nullptr || telling_places_ || replica_->machine().globals().level < level_with::job_places) return;
-  machine::set_places now{places_, {}};
+  // The log accepts no fewer than one slot. If that one is occupied too, start_pending() returns the runs.
+  machine::set_places now{places_ - std::min(places_ - 1, static_cast<std::uint32_t>(abandoned_.size())), {}};
   for (const auto& [name, r] : runners_)
     if (r.apart) now.apart.push_back(name);
   places_are_news_ = false;
@@ -67,6 +68,7 @@ void job_calls::tell_places() {
 void job_calls::on_session() {
   seen_.clear();
   places_are_news_ = true;
+  tell_places();  // The leader must know the slots before it knows the runners.
   for (const auto& [name, r] : runners_) announce(name);
 }
 
@@ -82,6 +84,7 @@ void job_calls::end_runner(const cancel_call& c) {
   for (auto& [fence, r] : running_)
     if (r.by.stream == c.id) r.told_to_stop = true;
   if (c.ends_runs) return ctx_.reply(c.id, wire::done{});
+  if (std::erase_if(abandoned_, [&](const auto& r) { return r.second == c.id; }) != 0) places_are_news_ = true;
   for (auto it = running_.begin(); it != running_.end();) {
     if (it->second.by.stream != c.id) {
       ++it;
@@ -92,7 +95,24 @@ void job_calls::end_runner(const cancel_call& c) {
   }
 }
 
+void job_calls::abandon(std::uint64_t fence, const run& r) {
+  if (r.by.apart) return;
+  abandoned_[fence] = r.by.stream;
+  places_are_news_ = true;
+}
+
+// The leader counts all runs except the abandoned ones.
+bool job_calls::lacks_slot(const runner& r) const {
+  if (r.apart || abandoned_.empty() || replica_->machine().globals().level < level_with::job_places) return false;
+  const auto active = std::ranges::count_if(running_, [](const auto& x) { return !x.second.by.apart; });
+  return abandoned_.size() + static_cast<std::size_t>(active) >= places_;
+}
+
 void job_calls::give_up(std::uint64_t fence, const run& r, std::string why, bool ended) {
+  if (!ended) {
+    abandon(fence, r);
+    tell_places();  // Otherwise, the leader would fill the slot as soon as it sees the outcome.
+  }
   const auto took = std::max(ctx_.now.wall - r.began, std::chrono::milliseconds(0));
   tell(machine::finish_run{
       r.job, fence, machine::outcome::aborted, std::move(why), r.began, took, {}, ended && knows_cuts()});
@@ -142,6 +162,10 @@ void job_calls::start_pending() {
       hand_back(c.run, fmt::format("runner '{}' was unregistered on this node", c.runner));
       continue;
     }
+    if (lacks_slot(r->second)) {
+      hand_back(c.run, "this node has no free slot, because runs that were asked to stop are still executing");
+      continue;
+    }
     running_[c.run.fence] = {c.run.job, r->second, ctx_.now.wall};
     seen_[c.run.fence] = true;
     ctx_.reply(r->second.stream, wire::run_job{c.run, c.params, session_.validity().steady.time_since_epoch().count()},
@@ -175,8 +199,10 @@ void job_calls::on_lapsed(session_epoch old) {
     for (const auto& [fence, begins] : seen_)
       if (begins) begun.push_back(fence);
   }
-  for (const auto& [fence, r] : std::exchange(running_, {}))
+  for (const auto& [fence, r] : std::exchange(running_, {})) {
+    abandon(fence, r);
     ctx_.reply(r.by.stream, wire::stop_job{r.job, fence}, false);
+  }
   seen_.clear();
 }
 
@@ -193,6 +219,7 @@ void job_calls::finish(call_id id, const wire::finish_job& f) {
   const auto most = ctx_.opt->limits.output_bytes;
   if (end.output.size() > most) end.output.erase(0, end.output.size() - most);
   if (local_.finish(id, end)) return;
+  if (abandoned_.erase(end.fence) != 0) places_are_news_ = true;
   const auto it = running_.find(f.run.fence);
   if (it == running_.end())
     return ctx_.refuse(

@@ -76,6 +76,9 @@ class job_calls final : public proposer {
     bool told_to_stop = false;  // not by a person: it may be the cluster's again
   };
   void start_pending();
+  /// Keeps the slot of a run that is over for the cluster, until its runner reports that its code has returned.
+  void abandon(std::uint64_t fence, const run&);
+  bool lacks_slot(const runner&) const;
   void give_up(std::uint64_t fence, const run&, std::string why, bool ended);
   instant begin_of(const machine::run_claimed&) const;
   void tell(machine::command_body body);
@@ -102,6 +105,8 @@ class job_calls final : public proposer {
   std::map<std::uint64_t, run> running_;                  // by fence, of the present epoch
   std::map<std::uint64_t, bool> seen_;  // runs of the present epoch, not over in the log; true = it has begun
   std::map<session_epoch, std::vector<std::uint64_t>> left_;  // given up, not closed yet: what had begun there
+  // The fencing token and the runner's stream of each abandoned run that still occupies a slot, from any session.
+  std::map<std::uint64_t, call_id> abandoned_;
   cancelled_runs cancelled_;
   struct ending {
     call_id call;
