@@ -281,6 +281,19 @@ TEST_CASE("a consumer is told when there is something for it") {
 
 // ---- by position ---------------------------------------------------------------------------------------------------
 
+TEST_CASE("a plain read continues from the position of an index without a gap") {
+  journal_nodes w(1);
+  if (GENERATE(false, true)) w.add(0);
+  const wire::read_journal rebuild{.journal = "orders", .after = wire::from_now, .for_index = true};
+  const auto position = expect<wire::entries>(w.ask(0, rebuild)).next;
+  CHECK_FALSE(w.read(0, position).gap);
+  CHECK(w.read(0, position).next == position);
+  const auto id = w.add(0);
+  CHECK_FALSE(w.read(0, position).gap);
+  CHECK(w.read(0, position).list.at(0).id == id);
+  CHECK(w.read(0, position - 1).gap);
+}
+
 TEST_CASE("who keeps a position himself reads on from it, on any node, and is told of a gap") {
   journal_nodes w(GENERATE(1, 3, 5));
   CHECK(w.read(0, 0).list.empty());

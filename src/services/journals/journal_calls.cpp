@@ -35,13 +35,15 @@ std::uint64_t last_for(const wire::read_journal& r, const machine::machine& m) {
 }
 
 /// Returns the position that includes every entry of the journal. For an index, it also names the cluster's history.
+/// Any reader may continue from the position of an index.
 std::uint64_t end_for(const wire::read_journal& r, const machine::machine& m) {
-  return std::max(last_for(r, m), r.for_index ? machine::history_start(m.globals()) : 0);
+  const auto start = machine::history_start(m.globals());
+  return std::max(last_for(r, m), r.for_index || r.after == start ? start : 0);
 }
 
 /// Returns true if the reader has seen entries of another cluster, such as those that a restore has lost.
 bool is_foreign(const wire::read_journal& r, const machine::machine& m) {
-  return machine::is_skipped(r.after, m.globals()) && !(r.for_index && r.after == machine::history_start(m.globals()));
+  return machine::is_skipped(r.after, m.globals()) && r.after != machine::history_start(m.globals());
 }
 
 }  // namespace
