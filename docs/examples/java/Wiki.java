@@ -88,15 +88,20 @@ public final class Wiki implements AutoCloseable {
 
   /** Moves the outbox to the journal. The lock keeps instances from repeating each other's work. */
   private void relay() throws SQLException, InterruptedException {
-    try (var held = cluster.lock("wiki.relay"); var db = DriverManager.getConnection(databaseUrl)) {
+    var lock = cluster.lockService().getLockForName("wiki.relay");
+    lock.lockInterruptibly();
+    try (var db = DriverManager.getConnection(databaseUrl)) {
+      var guard = lock.hold().guard();
       for (var row : query(db, "select id, title from outbox").entrySet()) {
         var title = row.getValue();
         // The row's id is the idempotency key, so a crash before the delete adds no second entry.
-        changes.append(List.of(new Journal.Item("saved", title)), row.getKey(), held.guard());
+        changes.append(List.of(new Journal.Item("saved", title)), row.getKey(), guard);
         pages.remove(title);
         cluster.messaging().publish("wiki.edits", title);
         update(db, "delete from outbox where id = ?", row.getKey());
       }
+    } finally {
+      lock.unlock();
     }
   }
 

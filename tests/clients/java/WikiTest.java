@@ -65,7 +65,14 @@ final class WikiTest {
       }
 
       // The second machine misses an entry that expires, and then loses its disk.
-      wiki.save("Missed", "apple");
+      done(Kit.beside(() -> {
+        // Ported code relies on reentrancy, so it may already hold the lock that save() takes.
+        var lock = first.lockService().getLockForName("wiki.relay");
+        lock.lock();
+        wiki.save("Missed", "apple");
+        lock.unlock();
+        return null;
+      }));
       finds(wiki, "Home", "Late", "Missed");
       journal.setRetention(Duration.ofSeconds(1));
       eventually(() -> journal.read(0, 9).entries(), List::isEmpty);
