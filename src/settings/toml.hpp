@@ -6,7 +6,13 @@
 #undef TOML_SHARED_LIB
 #include <string_view>
 
+// toml++ asserts things about its input before it reports them as errors. With NDEBUG, it would instead let the
+// compiler assume them.
+#pragma push_macro("NDEBUG")
+#undef NDEBUG
+#define TOML_ASSERT(condition) static_assert(true)
 #include <toml++/toml.h>
+#pragma pop_macro("NDEBUG")
 
 namespace coterie::settings {
 

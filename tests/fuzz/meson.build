@@ -1,6 +1,7 @@
 # One libFuzzer target a decoder: name -> dependency. The source is <name>.cpp, its corpus is corpus/<name>.
 targets = {
   'api': gateway_dep,
+  'config': [settings_dep, base_dep],
   'crontab': [crontab_dep, calendar_dep],
   'decode': node_dep,
   'home': node_dep,
@@ -40,6 +41,7 @@ endif
 if not get_option('fuzz')
   foreach name, words : {
     'api': ['20000', meson.current_source_dir() / 'corpus' / 'api'],
+    'config': ['50000', meson.current_source_dir() / 'corpus' / 'config'],
     'crontab': ['50000', meson.current_source_dir() / 'corpus' / 'crontab'],
     'decode': ['50000'],
     'home': ['20000', meson.current_source_dir() / 'corpus' / 'home'],
