@@ -8,7 +8,7 @@ contracts = {
   # The same promises on clusters of 1, 3 and 5 nodes.
   'engines': {
     'uses': nodes_dep,
-    'cases': ['activity', 'job_policies', 'job_zones', 'jobs', 'journals', 'kv', 'locks', 'questions'],
+    'cases': ['activity', 'job_policies', 'job_zones', 'jobs', 'journals', 'kv', 'locks', 'questions', 'slots'],
   },
   # The same, of what only hosts' own threads touch.
   'hosts': {
@@ -44,6 +44,10 @@ foreach group, contract : contracts
   endif
   foreach name : contract['cases'] + contract.get('apart', [])
     test('contract_' + name, program, args: ['--filenames-as-tags', f'[#@name@]' + excluded],
+      env: name == 'store_bytes' ? {'COTERIE_BYTES': '80'} : {},
       suite: ['contract'] + (group == 'engines' ? ['single_threaded'] : []) + (name == 'store_bytes' ? [] : ['quick']), timeout: 600)
   endforeach
+  if group == 'disks'
+    test('long_store_bytes', program, args: ['--filenames-as-tags', '[#store_bytes]'], suite: 'long', timeout: 1200)
+  endif
 endforeach

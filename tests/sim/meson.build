@@ -58,9 +58,36 @@ test('sim_sites',
   timeout: 300,
 )
 
-# Seeds that failed once, then the same 200 as always; every fifth twice.
-test('sim', sim, args: ['--seed-file', files('seeds.txt'), '--marks', files('marks.txt'), '--repeat-every', '5'],
-  suite: 'sim', timeout: 600, priority: 1)
+# The seeds before these miss the bug, or take long to cut down. When one no longer shows it, the search goes on from there.
+first_seeds = {
+  'borrowed_name': '31',
+  'careless_heal': '83',
+  'double_vote': '14',
+  'forgotten_erase': '3',
+  'missing_incarnation_check': '117',
+  'open_door': '4',
+  'short_memory': '808',
+  'silent_isolation': '78',
+  'skip_read_confirmation': '22',
+  'trusted_copy': '10',
+  'unscoped_gossip': '13',
+  'young_age': '14',
+}
+
+# Each of these tests has a number of seeds for CI, a number for the suite `long`, and its options.
+foreach name, run : {
+  # The seeds that failed once come first, in addition.
+  'sim': ['20', '200', ['--seed-file', files('seeds.txt'), '--marks', files('marks.txt'), '--repeat-every', '5']],
+  # Machines are founded carelessly, or from one DNS name.
+  'sim_founding': ['25', '100', ['--founding', '--once']],
+  # Few queue entries fit in memory.
+  'sim_queues': ['20', '40', ['--queues', '--repeat-every', '10']],
+  # Nodes crash at every point of a durability boundary in every role. The matrix has 90 cells.
+  'sim_matrix': ['180', '360', ['--matrix', '--repeat-every', '10']],
+}
+  test(name, sim, args: ['--seeds', run[0], run[2]], suite: 'sim', timeout: 600, priority: name == 'sim' ? 1 : 0)
+  test('long_' + name, sim, args: ['--seeds', run[1], run[2]], suite: 'long', timeout: 0)
+endforeach
 test('sim_short', sim, args: ['--first', '201', '--seeds', '20', '--repeat-every', '10'], suite: ['sim', 'quick'], timeout: 300)
 # Each clock drifts by the full 1% that the manual allows.
 test('sim_drift', sim, args: ['--drift', '--seeds', '20', '--once'], suite: 'sim', timeout: 300)
@@ -75,12 +102,8 @@ foreach mode, seeds : {'clients': '5000', 'drift': '1000', 'queues': '1000'}
     args: [files('sweep.py'), sim, meson.project_build_root() / 'sweep', '--seeds', seeds, '--' + mode],
     suite: 'long', is_parallel: false, timeout: 0)
 endforeach
-# Machines that are founded carelessly, or from one DNS name.
-test('sim_founding', sim, args: ['--founding', '--seeds', '100', '--once'], suite: 'sim', timeout: 300)
 test('sim_finds_unchecked_founders', sim, args: ['--founding', '--bug', 'unchecked_founders', '--once', '--seeds', '100'],
   suite: 'sim', timeout: 300)
-# Queues, with few cards in memory.
-test('sim_queues', sim, args: ['--queues', '--seeds', '40', '--repeat-every', '10'], suite: 'sim', timeout: 300)
 foreach bug : ['open_group', 'eager_worker']
   test('sim_finds_' + bug, sim, args: ['--queues', '--bug', bug, '--once', '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach
@@ -89,13 +112,14 @@ test('sim_values', sim, args: ['--values', '--seeds', '30', '--repeat-every', '1
 # The time of the log goes back between a write with a TTL and its entry.
 test('sim_values_time_goes_back', sim, args: ['--values', '--seed', '249', '--once'], suite: 'sim')
 foreach bug : ['late_end', 'half_step', 'forgotten_erase']
-  test('sim_finds_' + bug, sim, args: ['--values', '--bug', bug, '--once', '--seeds', '200'], suite: 'sim', timeout: 300)
+  test('sim_finds_' + bug, sim, args: ['--values', '--bug', bug, '--once', '--first', first_seeds.get(bug, '1'), '--seeds', '200'],
+    suite: 'sim', timeout: 300)
 endforeach
 # Applications with client sessions freeze, retry and move between nodes.
 test('sim_clients', sim, args: ['--clients', '--seeds', '40', '--repeat-every', '10', '--marks', files('client_marks.txt')],
   suite: 'sim', timeout: 300)
 foreach bug : ['repeated_client_write', 'stale_renewal', 'silent_isolation', 'minority_confirmation', 'surviving_session']
-  test('sim_finds_' + bug, sim, args: ['--clients', '--bug', bug, '--once', '--seeds', '200'],
+  test('sim_finds_' + bug, sim, args: ['--clients', '--bug', bug, '--once', '--first', first_seeds.get(bug, '1'), '--seeds', '200'],
     suite: 'sim', timeout: 300)
 endforeach
 # Managed nodes announce stops, and reverse them.
@@ -110,8 +134,6 @@ test('sim_client_controls', sim, args: ['--clients', '--first', '1001', '--seeds
 foreach bug, seed : {'dropped_notice': '1001', 'endless_cancel': '1005', 'hasty_cancel': '1015', 'unfenced_transaction': '1002'}
   test('sim_finds_' + bug, sim, args: ['--queues', '--bug', bug, '--once', '--first', seed, '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach
-# Every point of a durability boundary in every role.
-test('sim_matrix', sim, args: ['--matrix', '--repeat-every', '10'], suite: 'sim', timeout: 300)
 foreach bug : ['early_ack', 'lost_fsync']
   test('sim_matrix_finds_' + bug, sim, args: ['--matrix', '--bug', bug, '--once'], suite: 'sim', timeout: 300)
 endforeach
@@ -152,18 +174,6 @@ foreach bug, kept : {
   test('sim_finds_' + bug, sim, args: ['--bug', bug, '--once', '--schedule', files('kept' / kept + '.txt'), '--seeds', '0'],
     suite: 'sim', timeout: 300)
 endforeach
-# The seeds before these miss the bug, or take long to cut down. When one no longer shows it, the search goes on from there.
-first_seeds = {
-  'borrowed_name': '31',
-  'careless_heal': '83',
-  'double_vote': '14',
-  'missing_incarnation_check': '117',
-  'open_door': '4',
-  'short_memory': '808',
-  'skip_read_confirmation': '22',
-  'unscoped_gossip': '13',
-  'young_age': '14',
-}
 # The simulator is tested too: a bug planted in each part is found.
 foreach bug : [
   'double_vote',
