@@ -46,8 +46,9 @@ class Cell:
         self.terminal, self.process, self.shown, self.prompts = None, None, "", 0
         self.home.mkdir()
         os.mkfifo(self.home / "gate")
-        holder = [] if place == "job" else cluster.command("a", *(place if place in SUBCOMMANDS else "lock exec").split(), name, "--")
-        launchers = {"locked": f'echo $$ >holder; exec {shlex.join(holder)} "$@"', "line": f"exec {line}",
+        subcommand = place if place in SUBCOMMANDS else "lock exec"
+        holder = "" if place == "job" else f'{shlex.join(cluster.command("a"))} {subcommand} {name} $OPTIONS --'
+        launchers = {"locked": f'echo $$ >holder; exec {holder} "$@"', "line": f"exec {line}",
                      "inner": f'exec {shlex.join(cluster.command("a", "lock", "exec", name + ".inner", "--"))} "$@"'}
         for file, text in {**SCRIPTS, **launchers}.items():
             (self.home / file).write_text(f"#!/bin/sh\n{text}\n")

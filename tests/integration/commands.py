@@ -14,7 +14,7 @@ import subprocess
 import sys
 import traceback
 from concurrent.futures import ThreadPoolExecutor
-from signal import SIGCONT, SIGHUP, SIGINT, SIGKILL, SIGSTOP, SIGTERM
+from signal import SIGALRM, SIGCONT, SIGHUP, SIGINT, SIGKILL, SIGSTOP, SIGTERM
 
 from command_cell import SUBCOMMANDS, Cell, read_proc
 from nodes import LONG_TIMERS, TIMING, check, cluster, eventually, finish, never, skip, workspace
@@ -90,13 +90,24 @@ def ignored_hangup(c):
     c.expect_trace("finished")
 
 
-def ctrl_c(c):
-    if "nobody" in c.line:  # The keeper polls for the sessions of su and sudo.
-        keeper = c.ancestor("coterie-keeper")
+def await_polls(c):
+    """Waits until the keeper has seen the session of su or sudo."""
+    keeper = c.ancestor("coterie-keeper")
 
-        def sleeps():
-            return int(re.search(r"\nvoluntary_ctxt_switches:\s*(\d+)", read_proc(keeper, "status"))[1])
-        eventually(sleeps, (sleeps() + 4).__le__)
+    def sleeps():
+        return int(re.search(r"\nvoluntary_ctxt_switches:\s*(\d+)", read_proc(keeper, "status"))[1])
+    eventually(sleeps, (sleeps() + 4).__le__)
+
+
+def timeout_expires(c):
+    await_polls(c)
+    os.kill(c.ancestor("timeout"), SIGALRM)
+    c.expect_status(124)
+
+
+def ctrl_c(c):
+    if "nobody" in c.line:
+        await_polls(c)
     c.press(CTRL_C)
     eventually(c.status)
     assert "next" not in c.lines("trace"), "the script's next step ran"
@@ -155,16 +166,27 @@ def ctrl_z_without_shell(c):
     normal_exit(c)
 
 
-def ctrl_z_while_waiting(c):
+def suspend_next_holder(c, command):
     eventually(c.status)
-    c.enter("./locked sh -c 'echo second >>trace'")
+    c.enter(f"./locked {command}")
     eventually(lambda: c.lock()["waiters"] == 1)
     suspend(c)
     c.let_finish()
     eventually(lambda: c.lock()["waiters"] == 0)
+
+
+def ctrl_z_while_waiting(c):
+    suspend_next_holder(c, "sh -c 'echo second >>trace'")
     never(lambda: "second" in c.lines("trace"), 0.5)
     c.enter("fg")
     c.expect_trace("second")
+
+
+def sigterm_for_suspended_waiter(c):
+    suspend_next_holder(c, "./missing")
+    os.kill(c.holder(), SIGTERM)
+    c.enter("fg")
+    c.expect_status(128 + SIGTERM)
 
 
 def sigstop_lost_lock(c):
@@ -201,6 +223,11 @@ def kill_9_keeper(c):
         c.close()
     else:
         c.expect_status(128 + SIGKILL)
+
+
+def kill_9_keeper_keeps_lock(c):
+    kill_9_keeper(c)
+    c.break_lock()
 
 
 def sigterm_keeps_lock(c):
@@ -278,7 +305,7 @@ PROGRAMS = {
     "nested prompt < file": ("./inner sh ask </dev/null", [answer]),
     "prompt | cat": ("timeout 900 sh ask | cat", [answer]),
     "prompt &": ("sh ask &", [fg_and_answer]),
-    "second holder": ("sh work </dev/null &", [ctrl_z_while_waiting]),
+    "second holder": ("sh work </dev/null &", [ctrl_z_while_waiting, sigterm_for_suspended_waiter]),
     "kill -$$": ("bash -c 'trap \"exit 7\" TERM; sh work; kill -- -$$'", [normal_exit]),
 }
 # Each row has a title, a command line, a place and events.
@@ -287,19 +314,20 @@ MATRIX = [
     *[(name, f"./locked {PROGRAMS[name][0]}", "no terminal", [sigterm, kill_9_group]) for name in ("env -i", "su -c", "sudo")],
     *[(name, f"./locked {PROGRAMS[name][0]}", place, [sigterm]) for name in ("env -i", "su -c", "daemon") for place in SUBCOMMANDS],
     *[("nohup", "nohup ./locked sh work", place, [ignored_hangup]) for place in ("shell", "queue work", "journal process")],
-    *[("kill $PPID", "./locked sh -c 'kill $PPID; sleep 900'", place, [signal_for_parent]) for place in ("no terminal", "lead")],
+    *[("kill $PPID", "./locked sh -c 'kill $PPID; exec sleep 900'", place, [signal_for_parent]) for place in ("no terminal", "lead")],
     ("nohup", "nohup ./locked env --default-signal=HUP sh work reloads &", "shell", [reload]),
     ("supervisord", f"./locked {PROGRAMS['supervisord'][0]}", "lead", [reload, kill_9]),
     ("wrapped timeout", f"./locked {WRAPPED}", "job", [kill_9_keeper, sigterm_after_reexec]),
     ("wrapped timeout", f"./locked {WRAPPED}", "queue work", [sigterm_for_all]),
     ("plain", "./locked sh work", "no terminal", [sigint]),
+    ("su -c under timeout", f"./locked timeout 900 {PROGRAMS['su -c'][0]}", "no terminal", [timeout_expires]),
+    ("lock delay", "env OPTIONS=--delay=30s ./locked sh work", "no terminal", [kill_9_keeper_keeps_lock]),
     ("ignored SIGCHLD", "env --ignore-signal=CHLD bash ./locked sh work", "no terminal", [normal_exit]),
     ("plain", "./locked sh work", "bare terminal", [ctrl_c, ctrl_z_without_shell, hangup]),
     ("no children files", "unshare -m ./locked sh -c 'mount --bind /dev/null /proc/$PPID/task/$PPID/children && env -i timeout 900 sh work; exit $?'",
      "no terminal", ENDINGS),
     ("another user", f"{WITHOUT_KILL} ./locked sh -c 'setpriv --reuid nobody sh work; exit $?'", "no terminal",
      [sigterm_keeps_lock, lost_lock_without_waiting]),
-    ("daemon as the last step", "for i in 1 2 3; do ./locked sh -c 'setsid sleep 900 & echo $! >>daemons'; done", "shell", [own_exit]),
     ("pager", f"{PAGED} | less", "shell", [page]),
     ("pager in a script < file", f'bash -c "{PAGED} </dev/null | less"', "shell", [page]),
     ("script", "bash -c './locked sh work; echo next >>trace; exit 7'", "shell", [normal_exit, ctrl_c, ctrl_z_fg, kill_9_group]),
@@ -309,6 +337,7 @@ MATRIX = [
     ("kill 0", "bash -c './locked sh -c \"sh work; kill 0\"; exit 7'", "shell", [normal_exit]),
 ]
 TIMING_MATRIX = [
+    ("daemon as the last step", "for i in 1 2 3; do ./locked sh -c 'setsid sleep 900 & echo $! >>daemons'; done", "shell", [own_exit]),
     ("plain", "./locked sh work", "shell", [ctrl_z_beyond_lease]),
     ("env -i", f"./locked env -i {WRAPPED}", "shell", [ctrl_z_frozen_node]),
 ]

@@ -17,9 +17,9 @@ const keeper_rules::setup usual{keeper, leader, session, caller};
 const process_info shell{leader, keeper, leader, session, "sh"}, orphan{12, keeper, 12, session, "timeout"};
 const deliveries kills_own_group{{-leader, SIGKILL}}, kills_orphan_too{{-12, SIGKILL}, {-leader, SIGKILL}};
 
-TEST_CASE("a keeper does not poll without a terminal, and does not wait without leftovers") {
+TEST_CASE("a keeper does not wait without leftovers") {
   keeper_rules rules(usual);
-  CHECK_FALSE(rules.decide({.descendants = {shell}}).look_again_in);
+  CHECK_FALSE(rules.decide({.descendants = {shell}}).is_finished);
   CHECK(rules.decide({.status = GENERATE(succeeded, terminated), .descendants = {shell}}).is_finished);
 }
 
@@ -31,7 +31,7 @@ TEST_CASE("a runnable leftover gets one second to become a daemon") {
   for (std::chrono::milliseconds waited{}; waited.count() < 1'000;) {
     const auto d = look();
     REQUIRE(d.signals.empty());
-    waited += d.look_again_in.value();
+    waited += d.look_again_in;
   }
   const bool detaches = GENERATE(true, false);
   if (detaches) leftover.session = leftover.pid;

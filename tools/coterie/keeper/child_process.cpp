@@ -200,7 +200,7 @@ void child_process::collect(int wait_options) {
     const std::scoped_lock lock(keepers_mutex);
     keepers.erase(keeper_);
   }
-  auto& end = end_.emplace(command_end{W_EXITCODE(0, SIGKILL)});
+  auto& end = end_.emplace(command_end{.wait_status = W_EXITCODE(0, SIGKILL), .keeper_was_killed = true});
   ssize_t size = 0;
   do {  // A request that the keeper has not read causes one error before its answer.
     size = ::recv(socket_.fd, &end, sizeof end, MSG_DONTWAIT);

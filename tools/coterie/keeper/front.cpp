@@ -80,7 +80,7 @@ int run_behind_front(const std::function<command_end(const caller_info&, signal_
     if (sources[1].revents != 0) {
       signal_queue::relay(child, SIGTSTP);
       accept_pending(SIGTSTP);
-      signal_queue::relay(child, SIGCONT);
+      ::kill(front.pid, SIGCONT);  // This is relayed after the SIGTERM with which a shell kills a suspended job.
     }
   }
   const int exit_status = command_end{*status}.exit_status();

@@ -21,7 +21,16 @@ namespace {
 
 constexpr const char* keeper_name = "coterie-keeper";
 constexpr const char* keeper_argument = "__keep";
+constexpr int first_look_ms = 250;
 constexpr unsigned seconds_before_release = 1;  // Loading the program again would slow down short commands.
+
+/// An upgrade can have removed a library, and /proc/self/exe can be the dynamic loader or a debugging tool.
+bool can_load_program() {
+  const pid_t trial = ::fork();
+  if (trial == 0) ::_exit(::execl("/proc/self/exe", keeper_name, keeper_argument, nullptr));
+  int status = -1;
+  return trial > 0 && ::waitpid(trial, &status, 0) == trial && status == 0;
+}
 
 class keeper {
  public:
@@ -37,14 +46,14 @@ class keeper {
   }
 
   command_end run() {
-    for (int timeout = terminal_ < 0 ? -1 : 0;;) {
+    for (int timeout = first_look_ms;;) {
       std::array<pollfd, 2> sources{pollfd{signals_, POLLIN, 0}, pollfd{requests_, POLLIN, 0}};
       ::poll(sources.data(), sources.size(), timeout);
       take_signals();
       const auto d = rules_.decide(observe());
       carry_out(d);
       if (d.is_finished) return finish(d.was_ctrl_c);
-      timeout = d.look_again_in ? static_cast<int>(d.look_again_in->count()) : -1;
+      timeout = static_cast<int>(d.look_again_in.count());
     }
   }
 
@@ -63,6 +72,7 @@ class keeper {
 
   /// If this fails, the keeper continues with the memory that it has.
   void release_memory() const {
+    if (!can_load_program()) return;
     const auto command = std::to_string(options_.command), pid = std::to_string(options_.caller.pid),
                group = std::to_string(options_.caller.group);
     ::execl("/proc/self/exe", keeper_name, keeper_argument, command.c_str(), pid.c_str(), group.c_str(), nullptr);
@@ -148,9 +158,10 @@ void keep_command(const keeper_options& o) noexcept {
 }
 
 void resume_if_keeper(const std::vector<std::string>& arguments) {
-  if (arguments.size() != 4 || arguments[0] != keeper_argument) return;
+  if (arguments.empty() || arguments[0] != keeper_argument) return;
+  if (arguments.size() == 1) ::_exit(0);
   int is_subreaper = 0;
-  if (::prctl(PR_GET_CHILD_SUBREAPER, &is_subreaper) != 0 || is_subreaper == 0) return;
+  if (arguments.size() != 4 || ::prctl(PR_GET_CHILD_SUBREAPER, &is_subreaper) != 0 || is_subreaper == 0) return;
   ::raise(SIGCHLD);  // The keeper may have taken one just before it executed this program.
   keep_command({std::stoi(arguments[1]), {std::stoi(arguments[2]), std::stoi(arguments[3])}});
 }

@@ -17,6 +17,7 @@ struct caller_info {
 struct command_end {
   int wait_status = 0;
   bool was_ctrl_c = false;  ///< Ctrl-C has killed the command, and has not reached the caller.
+  bool keeper_was_killed = false;
   /// Returns the command's exit status, or 128 plus the signal that killed it.
   int exit_status() const noexcept;
 };

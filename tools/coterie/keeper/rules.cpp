@@ -13,8 +13,8 @@ namespace coterie::command {
 
 namespace {
 
-// Only a child's exit wakes the keeper, so it polls for everything else.
-constexpr std::chrono::milliseconds leftover_interval(10), running_interval(250);
+// Only a child's exit wakes the keeper, so it polls for everything else. An interrupted su stays for two seconds.
+constexpr std::chrono::milliseconds leftover_interval(10), attentive_interval(250), idle_interval(1'000);
 constexpr int max_looks_at_leftovers = 100;  // This is about a second, which a pause of the machine does not use up.
 
 bool asks_to_stop(int signal) { return signal == SIGINT || signal == SIGQUIT || signal == SIGTERM; }
@@ -23,8 +23,11 @@ bool died_of(std::optional<int> status, int signal) {
   return status && WIFSIGNALED(*status) && WTERMSIG(*status) == signal;
 }
 
-/// A shell reports its child's death as 128 plus the signal.
-bool shows_interruption(int status) { return WIFSIGNALED(status) || may_end(WEXITSTATUS(status) - 128); }
+bool shows_interruption(int status) {
+  constexpr int status_of_timeout = 124;
+  const int code = WEXITSTATUS(status);  // A shell reports its child's death as 128 plus the signal.
+  return WIFSIGNALED(status) || code == status_of_timeout || code == 128 + SIGKILL || may_end(code - 128);
+}
 
 /// These programs start a session for their child, and only their name tells that from the start of a daemon.
 bool switches_user(const process_info& p) { return p.name == "su" || p.name == "runuser" || p.name == "sudo"; }
@@ -59,8 +62,8 @@ keeper_rules::decision keeper_rules::decide(const observation& seen) {
   }
   if (seen.status && (is_killing_ || !is_finishing(seen)))
     d.look_again_in = leftover_interval;
-  else if (seen.foreground || is_killing_ || requests_.contains(SIGTERM))
-    d.look_again_in = running_interval;
+  else
+    d.look_again_in = seen.foreground || requests_.contains(SIGTERM) ? attentive_interval : idle_interval;
   COTERIE_ASSERT(std::ranges::none_of(d.signals, [](const auto& s) { return s.target == 0 || s.target == -1; }));
   return d;
 }
@@ -74,7 +77,7 @@ keeper_rules::members keeper_rules::find_members(const observation& seen) {
   if (seen.status ? shows_interruption(*seen.status)
                   : requests_.contains(SIGKILL) || asks_to_stop(seen.request.value_or(0))) {
     sessions_.insert(switched.begin(), switched.end());
-    if (seen.status) sessions_.merge(switched_sessions_);  // Ctrl-C bypasses the keeper, and su is gone by now.
+    if (seen.status) sessions_.merge(switched_sessions_);  // Ctrl-C and `timeout` bypass the keeper, and su is gone.
   }
   switched_sessions_ = std::move(switched);
 

@@ -54,7 +54,7 @@ class keeper_rules {
     int signal_for_caller = 0;
     bool is_finished = false;
     bool was_ctrl_c = false;  ///< Ctrl-C has killed the command, and has not reached the caller.
-    std::optional<std::chrono::milliseconds> look_again_in{};
+    std::chrono::milliseconds look_again_in{};
   };
 
   explicit keeper_rules(const setup&);
