@@ -4,6 +4,7 @@
 usage: COTERIE=path/to/coterie job_orders.py
 """
 
+import os
 import pathlib
 
 from api import monitoring
@@ -17,6 +18,9 @@ SETTINGS = """
 command = ["sh", "-c", "echo first; echo this is $COTERIE_JOB"]
 [runner.wait]
 command = ["sh", "-c", "echo waiting; sleep 600"]
+[runner.tidy]
+command = ["sh", "-c", "trap 'cat $COTERIE_PARAM_pipe; exit 1' TERM; touch $COTERIE_PARAM_pipe.ready; while :; do sleep 1; done"]
+grace = "10m"
 [runner.fail]
 command = ["sh", "-c", "echo no route; exit 3"]
 [runner.alarm]
@@ -56,6 +60,27 @@ def orders(c):
     check("there must be such a job", c.run("a", "job", "pause", "none")[0] == 1)
     c.must("a", "job", "add", "x", "--every", "1d", "--runner", "nobody")
     check("and a runner", "no active node has runner" in c.run("a", "job", "run", "x")[2])
+
+
+def grace(c: cluster, pipe: pathlib.Path) -> None:
+    """Cancels a command whose cleanup lasts until the test writes to the pipe."""
+    os.mkfifo(pipe)
+    c.must("a", "job", "add", "tidy", "--every", "1s", "--runner", "tidy", "--param", f"pipe={pipe}")
+    eventually(pipe.with_suffix(".ready").exists)
+    c.must("a", "job", "cancel", "tidy")
+
+    def history() -> list[dict]:
+        return c.json("a", "job", "history", "tidy", "--max", "1000") or []
+
+    # Four more scheduled times take longer than the two seconds after which other runners' runs are aborted.
+    before = len(eventually(history))
+    eventually(lambda: len(history()) >= before + 4)
+    c.must("a", "job", "pause", "tidy")
+    runs = [run for run in eventually(history) if run["outcome"] != "skipped"]
+    check("no run overlaps a cancelled command within its grace period", [run["outcome"] for run in runs] == [None], runs)
+    with pipe.open("w") as cleanup:
+        cleanup.write("rolled back\n")
+    check("its output is kept", eventually(lambda: "rolled back" in c.run("a", "job", "log", "tidy", "--run", runs[-1]["scheduled"])[1]))
 
 
 def schedules(c):
@@ -109,6 +134,7 @@ with workspace("coterie-orders-") as folder:
         check("a cluster", nodes.wait(3))
         check("that is ready", nodes.all_ready() and eventually(lambda: nodes.json("a", "status")["level"] > 1))
         orders(nodes)
+        grace(nodes, pathlib.Path(folder) / "cleanup")
         schedules(nodes)
         chains(nodes)
         local(nodes)

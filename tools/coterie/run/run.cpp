@@ -1,5 +1,5 @@
 // One node in the foreground: options to a node, its log to standard error, signals to its end or to a look at its
-// file, word to the service manager. Uses the public API alone.
+// file, word to the service manager.
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -23,6 +23,7 @@
 
 #include <fmt/format.h>
 
+#include "api/bounded_runner.hpp"
 #include "commands.hpp"
 #include "coterie/node.hpp"
 #include "keeper/child_process.hpp"
@@ -181,7 +182,7 @@ class foreground {
       }
       r = std::make_unique<runner>();
       r->options = o;
-      r->registered = node_.jobs().register_runner(name, [this, r = r.get()](const job_run& run) {
+      r->registered = detail::register_bounded_runner(node_.jobs(), name, [this, r = r.get()](const job_run& run) {
         std::unique_lock lock(r->mutex);
         const auto now = r->options;
         lock.unlock();
