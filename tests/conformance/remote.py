@@ -18,7 +18,8 @@ from expect import TIMEOUT, CallError
 from nodes import LONG_TIMERS
 
 # The session outlasts every wait, so neither load nor expiry can decide a result unless a scenario sets `session_ttl`.
-CLIENT_TIMERS = {"timeout": TIMEOUT - 10, "session_ttl": 600}
+# It is also renewed within every wait, because a new leader assigns runs only to sessions that it has renewed.
+CLIENT_TIMERS = {"timeout": TIMEOUT - 10, "session_ttl": 2 * TIMEOUT}
 
 
 def environment(**variables: str) -> dict[str, str]:
