@@ -72,7 +72,7 @@ scripts = [
 timing_scripts = [
   'api_doors.py', 'api_holds.py', 'api_limits.py', 'api_routes.py', 'bench.py', 'certificates.py', 'cli_basics.py', 'containers.py',
   'elections.py', 'faults.py', 'guarantees.py', 'homes.py', 'http_pages.py', 'inspection_mock.py', 'keys.py', 'managed_node.py',
-  'managed_updates.py', 'operating.py', 'pair.py', 'queues.py', 'web_page.py', 'commands.py',
+  'managed_updates.py', 'operating.py', 'pair.py', 'queues.py', 'web_page.py', 'commands.py', 'replace.py',
   'busy_wait.py', 'inspection.py', 'key_commands.py', 'strangers.py',
 ]
 quick_scripts = ['cli_health.py', 'failover.py', 'instances.py', 'job_orders.py', 'journals.py', 'kv.py']
