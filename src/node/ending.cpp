@@ -8,6 +8,7 @@
 #include "kernel/leader/vote_report.hpp"
 #include "kernel/members/non_voters.hpp"
 #include "node/services.hpp"
+#include "raft/quorum.hpp"
 
 namespace coterie::engine {
 
@@ -15,6 +16,8 @@ namespace {
 constexpr duration removal_period = 500ms;
 constexpr duration next_leader_within = 1s;
 constexpr duration min_timeout = 1s;
+constexpr duration max_vote_wait = 30s;  // A stop without a timeout must end even if nobody takes the vote.
+constexpr int awaited_elections = 3;
 }  // namespace
 
 void ending::begin(call_id id, end_wanted how, duration timeout) {
@@ -41,15 +44,34 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
                          "leaving the cluster requires contact with a majority of the voters: stop the node instead");
   }
   ctx_.end = how;
-  const auto patience = std::max(timeout, min_timeout);
-  now_ = state{.call = id, .deadline = ctx_.now.steady + patience, .drain_until = ctx_.now.steady + patience / 2};
-  all_.electorate.offer_vote_until(leaving ? instant::min() : now_->drain_until);
+  now_ = state{.call = id, .deadline = ctx_.now.steady + std::max(timeout, min_timeout)};
+  divide_time();
   if (!leaving) all_.members.say_stopping(ctx_.now);
   if (all_.session.epoch()) all_.outbox.submit_quietly(machine::set_activity{false, true});
   all_.activity.begin_stop();
   all_.services.enter(work_stage::stopping);
   all_.member_waits.begin_stop();
   all_.handovers.begin_stop();
+}
+
+// Both waits get half of the time. At a stop, work gets at least half of the call timeout, as far as that leaves time
+// to close the session.
+void ending::divide_time() {
+  auto& e = *now_;
+  const auto now = ctx_.now.steady;
+  e.drain_until = now + (e.deadline - now) / 2;
+  e.votes_until = std::min(e.drain_until, now + max_vote_wait);
+  if (ctx_.end == end_wanted::leave) return all_.electorate.offer_vote_until(instant::min());
+  e.drain_until = std::clamp<instant>(now + ctx_.opt->call_timeout / 2, e.drain_until, e.deadline - min_timeout / 2);
+  all_.electorate.offer_vote_until(e.votes_until);
+}
+
+bool ending::expects_quorum() const {
+  if (!all_.replica) return false;
+  if (outbox::quorum_contact(&*all_.replica, ctx_.now.steady)) return true;
+  const auto& core = all_.replica->core();
+  return ctx_.now.steady - ctx_.had_quorum < awaited_elections * core.longest_election_timeout() &&
+         raft::is_quorum(core.conf(), [this](node_id id) { return id == ctx_.self || all_.members.lives(id); });
 }
 
 void ending::announce(call_id id, duration timeout, bool keeps_serving) {
@@ -112,14 +134,15 @@ bool ending::settle() {
   auto& e = *now_;
   const auto now = ctx_.now.steady;
   const bool late = now >= e.deadline, leaving = ctx_.end == end_wanted::leave;
-  const bool contact = all_.replica && outbox::quorum_contact(&*all_.replica, now);
+  if (ctx_.resumed == now && e.deadline - now >= min_timeout) divide_time();
+  const bool contact = expects_quorum();
   // A client that went away without giving its lock back may believe in it until the deadline it was told: the session,
   // and with it the lock, must not end before. No renewal is handed on while stopping, so that is within the TTL.
   // So it is with the entry of a queue, and its end has to reach the log before that of the session.
   const auto work = all_.services.pending(work_stage::stopping);
   const bool held = work.leased, untold = contact && work.unreported, busy = (contact && work.running) || work.local;
   // Its work ends meanwhile.
-  const bool votes = !leaving && now < e.drain_until && hands_vote_on();
+  const bool votes = !leaving && now < e.votes_until && hands_vote_on();
   const bool sole_vote = !leaving && awaits_sole_vote();
   if (!late && (held || untold || votes || sole_vote || (now < e.drain_until && busy))) return false;
   if (leaving && !all_.joining.is_removed()) {

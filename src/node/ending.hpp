@@ -54,7 +54,7 @@ class ending {
     call_id call;
     bool out = false, closed = false, session_abandoned = false, done = false, late_told = false;
     bool is_reversible = false;
-    instant deadline, drain_until, next_removal = instant::min();
+    instant deadline, votes_until{}, drain_until{}, next_removal = instant::min();
     instant led_by_others = instant::min();  // at the latest, while it waits to hand its vote on
   };
   /// The announcements of a node that keeps serving. They are answered when its leadership or its vote has moved.
@@ -62,6 +62,10 @@ class ending {
     std::vector<call_id> calls;
     instant deadline, transfer_ends;
   };
+  /// Decides how much of the time until the deadline the node spends waiting for its vote to move and its work to end.
+  void divide_time();
+  /// Returns true if the node has contact with a quorum, or will have it after the election that is probably under way.
+  bool expects_quorum() const;
   bool busy_announcement_waits();
   void answer_busy_announcement();
   void complete_announced_stop(call_id, duration timeout);

@@ -3,11 +3,13 @@
 `coterie status --replaceable` says so. Work goes on meanwhile, and no call fails."""
 
 import subprocess
+import sys
 
 from load import load
-from nodes import check, cluster, eventually, finish, workspace
+from nodes import LONG_TIMERS, check, cluster, eventually, finish, workspace
 from ports import free_ports
 
+NOT_FOUND = 1
 NO_QUORUM = 4  # The exit status during an election, which a pause can cause.
 
 
@@ -31,11 +33,29 @@ def replace(c, work, old, new):
     work.away = None
 
 
-def main():
+def stop_without_successor() -> None:
+    """A voter waits in vain for h to take its vote. Its long call timeout must not make it miss the end of its stop."""
     with workspace(prefix="coterie-replace-") as folder:
-        # A node that stops during an election cannot close its session, and no other node may stop until that has expired.
-        # It also waits half of its call timeout for h to take its vote, which must fit into the 5 s that a stop may take.
-        c = cluster(folder, timers={"session-ttl": "10s"})
+        c = cluster(folder)
+        try:
+            for n in "abc":
+                c.start(n)
+            c.all_ready()
+            c.start("h", "--advertise", f"127.0.0.1:{free_ports(1)[0]}")
+            c.all_ready("h")
+            c.wait(4)
+            c.must("a", "kv", "put", "--ends-with-node", "alive", "yes")
+            check("a stops gracefully", c.stop("a") == 0)
+            status, _, error = c.run("b", "kv", "get", "alive")
+            check("it has closed its session", status == NOT_FOUND, (status, error))
+        finally:
+            c.end()
+
+
+def replace_all():
+    with workspace(prefix="coterie-replace-") as folder:
+        # A pause can use up the 5 s that a stop may take. No other node may then stop until the open session has expired.
+        c = cluster(folder, timers=LONG_TIMERS | {"session-ttl": "10s"})
         work = load(c)
         try:
             for n in "abc":
@@ -66,7 +86,10 @@ def main():
         finally:
             work.over.set()
             c.end()
-    finish()
 
 
-main()
+if "--timing" in sys.argv:
+    stop_without_successor()
+else:
+    replace_all()
+finish()

@@ -164,7 +164,9 @@ result<void> node_core::stop(ms timeout) {
   const auto until = std::chrono::steady_clock::now() + bounded(timeout);
   if (timeout > ms::zero()) {
     election_terms_.drain(*watch_, until - bounded(timeout) / 2);  // a stopping engine would refuse their last writes
-    calls.submit(wire::stop_node{});
+    const auto left = bounded(std::chrono::ceil<ms>(until - std::chrono::steady_clock::now()));
+    const auto ignore = [](const wire::response&, bool) {};
+    calls.submit(wire::stop_node{}, ignore, left);
     life.wait_halted(until);
   }
   finish(bounded(timeout));

@@ -40,6 +40,17 @@ TEST_CASE("a node that stops closes its session, hands over and keeps its place"
   REQUIRE(!m->member(w.id(leader))->removed);
 }
 
+TEST_CASE("a node that stops during an election closes its session") {
+  engine::options o;
+  o.session_ttl = 60s;
+  ending_world w(3, o);
+  const std::size_t stops = GENERATE(0, 1, 2), other = (stops + 1) % 3;
+  w.pass(2'500ms);
+  w.call(stops, wire::stop_node{});
+  REQUIRE(w.ended(stops));
+  CHECK(w.run_until([&] { return !w[other].look().machine->has_session(w.id(stops)); }, 2s));
+}
+
 TEST_CASE("voters that all stop do not hand the lead to and fro, though a standby might take a vote") {
   ending_world w(4);
   const auto raft = [&]() -> const raft::core& { return *w[w.leader().value_or(0)].look().raft; };
