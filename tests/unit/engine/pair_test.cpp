@@ -108,6 +108,14 @@ TEST_CASE("a standby with a full disk does not take the vote") {
   CHECK(w.conf(w.standby).voters == std::vector{voter});
 }
 
+TEST_CASE("a stop without a timeout ends although nobody takes the vote") {
+  node_pair w;
+  w.tell(w.standby, engine::disk_space{true});
+  w.run(2s);
+  w.call(w.voter, wire::stop_node{}, std::chrono::milliseconds::max());
+  CHECK(w.run_until([&] { return w.end_of(w.voter).has_value(); }, 31s));
+}
+
 TEST_CASE("without the setting, the only voter keeps its vote") {
   node_pair w(false);
   CHECK(w.condition(w.voter, "sole_voter").code.empty());
@@ -158,6 +166,34 @@ TEST_CASE("the only vote leaves a machine whose instances are all passive") {
   CHECK(w.gets_vote(w.standby));
   w.passivate_instance("other");
   CHECK(w.keeps_vote(w.standby));
+}
+
+TEST_CASE("a cold standby that runs as a passive node leaves the vote to the machine with the application") {
+  node_pair w;
+  w.passivate(w.standby);
+  w.open_instance(w.voter, "web");
+  w.passivate_instance("web");
+  CHECK(w.keeps_vote(w.voter));
+  w.kill(w.standby);
+  CHECK(w.writes(w.voter));
+}
+
+TEST_CASE("an operator moves the only vote away from a failing disk, and it does not return there") {
+  node_pair w;
+  w.passivate(w.standby);
+  w.fail_probes(w.voter, "No space left on device");
+  REQUIRE(w.run_until([&] { return !w.condition(w.standby, "disk_failing").code.empty(); }));
+  REQUIRE(w.transfers(w.standby, w.standby));
+  CHECK(!w.transfers(w.voter, w.voter));
+  CHECK(w.keeps_vote(w.standby));
+}
+
+TEST_CASE("a voter that is paused at the beginning of its stop still transfers its vote") {
+  node_pair w;
+  w.call(w.voter, wire::stop_node{});
+  w.pass(2'600ms);
+  REQUIRE(w.run_until([&] { return w.end_of(w.voter).has_value(); }, 2'400ms));
+  CHECK(w.writes(w.standby));
 }
 
 TEST_CASE("a passive voter that an operator has chosen keeps its vote until the roles change") {
