@@ -64,6 +64,8 @@ bool is_required(const route& r, std::string_view name) {
   return std::ranges::find(required, name) != required.end();
 }
 
+bool has_sequence(const route& r) { return r.session != session_use::none && r.session != session_use::read; }
+
 json parameters_of(const route& r) {
   auto all = json::array();
   if (r.has_name())
@@ -76,7 +78,7 @@ json parameters_of(const route& r) {
          {"schema", schema_of("string")}});
   auto names = parts_of(r.options, ' ');
   if (r.session != session_use::none) names.emplace_back("Coterie-Session");
-  if (r.session != session_use::none && r.session != session_use::read) names.emplace_back("Coterie-Sequence");
+  if (has_sequence(r)) names.emplace_back("Coterie-Sequence");
   names.emplace_back("Coterie-Require-Quorum");
   names.emplace_back("timeout_ms");
   for (const auto name : names) {
@@ -96,6 +98,11 @@ json parameters_of(const route& r) {
   return all;
 }
 
+json index_header() {
+  return {{"description", "A log index, which marks the response as the committed outcome of a session's write."},
+          {"schema", schema_of("integer")}};
+}
+
 json success_of(const route& r) {
   auto content = content_of(r.answer);
   if (!r.lines.empty()) {
@@ -113,6 +120,7 @@ json success_of(const route& r) {
   if (r.path == "values/")
     j["headers"]["ETag"] = {{"description", "The key's revision in quotes, for If-Match."},
                             {"schema", schema_of("string")}};
+  if (has_sequence(r)) j["headers"]["Coterie-Index"] = index_header();
   if (!content.empty()) j["content"] = std::move(content);
   return j;
 }
@@ -166,12 +174,14 @@ json whole_description() {
            {"description",
             "The HTTP API of a coterie node. Version 1 changes only by additions, so clients must ignore unknown "
             "fields and stream line types."}}}};
+  j["servers"].push_back({{"url", "/"}, {"description", "The node that serves this document."}});
   for (const auto& r : routes())
     j["paths"][fmt::format("/v1/{}{}", r.path, r.has_name() ? "{name}" : "")][lowered(r.method)] = operation_of(r);
   for (const auto& k : problem_kinds()) j["x-problems"].push_back(document_of(k));
   auto& parts = j["components"];
   for (const auto& s : shapes()) parts["schemas"][std::string(s.name)] = schema_of(s);
   parts["responses"]["problem"] = error_response("The request failed. `x-problems` lists the error codes.");
+  parts["responses"]["problem"]["headers"]["Coterie-Index"] = index_header();
   parts["responses"]["headers_too_large"] = error_response(fmt::format(
       "The request line and headers exceed {} bytes. Do not retry the request unchanged.", most_head_bytes));
   parts["securitySchemes"]["token"] = {{"type", "http"}, {"scheme", "bearer"}};

@@ -292,6 +292,15 @@ TEST_CASE("api: OpenAPI declares the statuses 304, 413 and 431 where they occur"
   CHECK_FALSE(value.at("put").at("responses").contains("304"));
 }
 
+TEST_CASE("api: OpenAPI declares its server, and the header that marks a committed outcome") {
+  const auto document = gateway::json::parse(gateway::openapi());
+  CHECK(document.at("servers").at(0).at("url").get<std::string>() == "/");
+  const auto& value = document.at("paths").at("/v1/values/{name}");
+  CHECK(value.at("put").at("responses").at("200").at("headers").contains("Coterie-Index"));
+  CHECK_FALSE(value.at("get").at("responses").at("200").at("headers").contains("Coterie-Index"));
+  CHECK(document.at("components").at("responses").at("problem").at("headers").contains("Coterie-Index"));
+}
+
 TEST_CASE("api: a request that ends another's hold does not serve that one's next request") {
   stage s;
   player holder(s, asking("POST /v1/locks/a") + asking("GET /v1/status"));
