@@ -50,7 +50,7 @@ wall_time wall_now() { return std::chrono::floor<ms>(std::chrono::system_clock::
 /// One registered runner and its runs.
 class runner_entry final : public subscription_state, public std::enable_shared_from_this<runner_entry> {
  public:
-  runner_entry(std::shared_ptr<node_core> n, job_service::runner f, executor e)
+  runner_entry(std::shared_ptr<node_core> n, cancellable_runner f, executor e)
       : node_(std::move(n)), run_(std::move(f)), on_(std::move(e)) {}
 
   result<void> open(const std::string& key, bool bounded) {
@@ -82,7 +82,7 @@ class runner_entry final : public subscription_state, public std::enable_shared_
                           [&](const auto& r) { return executes(r) && r.second.by != std::this_thread::get_id(); });
     });
     // What the host gave goes now, unless it is what calls this.
-    job_service::runner given;
+    cancellable_runner given;
     if (std::none_of(runs_.begin(), runs_.end(), executes)) given.swap(run_);
     lock.unlock();
   }
@@ -90,14 +90,14 @@ class runner_entry final : public subscription_state, public std::enable_shared_
  private:
   struct one_run {
     std::string job;
-    std::stop_source stop;
+    std::stop_source stop, cancellation;
     std::uint64_t watch = 0;
     std::thread::id by{};  ///< none until it has begun
   };
 
   void on(const wire::response& r) {
     if (const auto* run = get_if<wire::run_job>(&r)) return begin(*run);
-    if (const auto* stop = get_if<wire::stop_job>(&r)) return end(stop->fence);
+    if (const auto* stop = get_if<wire::stop_job>(&r)) return end(stop->fence, stop->cancelled_explicitly);
     if (!holds_alternative<failure>(r)) return;
     std::vector<std::uint64_t> all;
     {
@@ -139,7 +139,7 @@ class runner_entry final : public subscription_state, public std::enable_shared_
   }
 
   /// One that waits for a thread does not begin: another node gets it at once.
-  void end(std::uint64_t fence) {
+  void end(std::uint64_t fence, bool is_cancellation = false) {
     std::uint64_t watch = 0;
     std::optional<machine::finish_run> unbegun;
     {
@@ -147,6 +147,7 @@ class runner_entry final : public subscription_state, public std::enable_shared_
       const auto it = runs_.find(fence);
       if (it == runs_.end()) return;
       watch = it->second.watch;
+      if (is_cancellation) it->second.cancellation.request_stop();
       if (it->second.by == std::thread::id{}) {
         unbegun = not_begun(it->second.job, fence);
         runs_.erase(it);  // under the same lock, so that execute() cannot start a run that is reported as unstarted
@@ -167,15 +168,17 @@ class runner_entry final : public subscription_state, public std::enable_shared_
 
   void execute(job_run& run) {
     bool told = false;
+    std::stop_token cancelled;
     {
       const std::scoped_lock lock(mutex_);
       const auto it = runs_.find(run.fence);
       if (it == runs_.end()) return;
       told = closed_;
+      cancelled = it->second.cancellation.get_token();
       if (!told) it->second.by = std::this_thread::get_id();
     }
     // One that waited for a thread until the node stopped, or its lease was over, does not begin.
-    if (!told) tell(run.stop.stop_requested() ? not_begun(run.job, run.fence) : result_of(run));
+    if (!told) tell(run.stop.stop_requested() ? not_begun(run.job, run.fence) : result_of(run, cancelled));
     forget(run.fence);
   }
 
@@ -191,10 +194,10 @@ class runner_entry final : public subscription_state, public std::enable_shared_
     node_->watch().remove(watch);
   }
 
-  machine::finish_run result_of(job_run& run) {
+  machine::finish_run result_of(job_run& run, const std::stop_token& cancelled) {
     const auto began = std::chrono::steady_clock::now();
     run.started = wall_now();
-    auto r = call(run);
+    auto r = call(run, cancelled);
     const auto took = std::chrono::duration_cast<ms>(std::chrono::steady_clock::now() - began);
     return {run.job, run.fence, to_machine(r.what), std::move(r.message), run.started, took, std::move(r.output)};
   }
@@ -205,9 +208,9 @@ class runner_entry final : public subscription_state, public std::enable_shared_
     return r;
   }
 
-  job_result call(const job_run& run) try {
+  job_result call(const job_run& run, const std::stop_token& cancelled) try {
     try {
-      return run_(run);
+      return run_(run, cancelled);
     } catch (const std::exception& e) {
       return failed_by_exception(e.what());
     } catch (...) {
@@ -229,7 +232,7 @@ class runner_entry final : public subscription_state, public std::enable_shared_
   }
 
   const std::shared_ptr<node_core> node_;
-  job_service::runner run_;
+  cancellable_runner run_;
   const executor on_;
   engine::call_id call_;
   std::mutex mutex_;
@@ -240,12 +243,16 @@ class runner_entry final : public subscription_state, public std::enable_shared_
 
 // ---- calls ---------------------------------------------------------------------------------------------------------
 
-result<subscription> add_runner(job_core& c, std::string_view key, job_service::runner f, executor e,
-                                bool bounded = false) {
+result<subscription> add_runner(job_core& c, std::string_view key, cancellable_runner f, executor e, bool bounded) {
   callback_owner owner(f, e);
   auto entry = std::make_shared<runner_entry>(c.node, std::move(f), std::move(e));
   if (auto ok = entry->open(std::string(key), bounded); !ok) return tl::unexpected(ok.error());
   return owner.subscribe(std::move(entry));
+}
+
+result<subscription> add_runner(job_core& c, std::string_view key, job_service::runner f, executor e) {
+  auto run = [f = std::move(f)](const job_run& r, const std::stop_token&) { return f(r); };
+  return add_runner(c, key, std::move(run), std::move(e), false);
 }
 
 result<wire::add_job> job_to_add(job_core& c, std::string_view id, const job_config& config, const job_terms& terms,
@@ -378,7 +385,7 @@ errand<std::vector<run_details>> history_of(std::string_view id, std::size_t max
 
 }  // namespace
 
-subscription register_bounded_runner(const job_service& jobs, std::string_view key, job_service::runner f) {
+subscription register_bounded_runner(const job_service& jobs, std::string_view key, cancellable_runner f) {
   return runtime::or_throw(add_runner(maker::core_of(jobs), key, std::move(f), {}, true));
 }
 

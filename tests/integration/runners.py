@@ -10,7 +10,7 @@ import signal
 import subprocess
 import sys
 
-from nodes import COTERIE, TIMEOUT, alive, check, cluster, eventually, finish, workspace
+from nodes import COTERIE, TIMEOUT, alive, check, cluster, eventually, finish, never, workspace
 
 NOBODY = 65534
 
@@ -100,6 +100,30 @@ def killed(c, folder):
     check("it ends with a killed node, and so does what it started", eventually(lambda: not any(map(alive, pids))))
 
 
+def unreachable(folder):
+    """Root without CAP_KILL cannot signal the commands of another user."""
+    c, file = cluster(folder, "a", prepare(folder)), folder / "there/long"
+    c.inside = ["setpriv", "--bounding-set", "-kill"]
+    c.start("a", "--bootstrap", "single", "--gate-delay", "0s")
+
+    def active():
+        return {run["scheduled"] for run in c.json("a", "job", "history", "long", "--max", "1000") if run["outcome"] is None}
+
+    try:
+        c.all_ready("a")
+        c.must("a", "job", "add", "long", "--every", "1s", "--runner", "long", "--overlap", "cancel_running")
+        pids = eventually(lambda: file.exists() and file.read_text().split())
+        check("the next run waits for a command that cannot be signalled", never(lambda: file.read_text().split() != pids, 2))
+        first = min(active())
+        c.must("a", "job", "pause", "long")
+        c.must("a", "job", "cancel", "long")
+        check("job cancel does not wait for it", eventually(lambda: first not in active()) and alive(pids[1]))
+    finally:
+        c.end()
+    for group in {pids[0], *file.read_text().split()[:1]}:
+        os.killpg(int(group), signal.SIGKILL)
+
+
 def refusals(folder):
     file = folder / "other.toml"
 
@@ -151,6 +175,8 @@ def main():
             refusals(folder)
         finally:
             c.end()
+    with workspace(prefix="coterie-runners-") as folder:
+        unreachable(pathlib.Path(folder))
     finish()
 
 

@@ -178,7 +178,7 @@ void job_calls::on_cancelled(const machine::run_cancelled& c) {
   if (c.run.session != session_.epoch()) return;
   if (const auto r = running_.find(c.run.fence); r != running_.end()) {
     if (!r->second.by.bounded) cancelled_.add(replica_->machine(), c.run, ctx_.now.steady);
-    return ctx_.reply(r->second.by.stream, wire::stop_job{c.run.job, c.run.fence}, false);
+    return ctx_.reply(r->second.by.stream, wire::stop_job{c.run.job, c.run.fence, c.run.cancelled_explicitly}, false);
   }
   if (std::erase_if(pending_, [&](const auto& p) { return p.second.run.fence == c.run.fence; }) != 0)
     hand_back(c.run, "it had not begun");

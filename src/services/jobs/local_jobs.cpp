@@ -77,7 +77,7 @@ machine::applied local_jobs::apply(machine::command_body body, bool of_session) 
     if (const auto* x = get_if<machine::run_cancelled>(&h))
       if (const auto r = running_.find(x->run.fence); r != running_.end()) {
         if (!r->second.by.bounded) cancelled_.add(state_, x->run, ctx_.now.steady);
-        ctx_.reply(r->second.by.stream, wire::stop_job{x->run.job, x->run.fence}, false);
+        ctx_.reply(r->second.by.stream, wire::stop_job{x->run.job, x->run.fence, x->run.cancelled_explicitly}, false);
       }
   }
   keep(state_.take_writes());

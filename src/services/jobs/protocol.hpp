@@ -80,6 +80,7 @@ struct run_job {
 struct stop_job {
   std::string job;
   std::uint64_t fence = 0;
+  bool cancelled_explicitly = false;
 
   static constexpr std::size_t payload_size() { return 0; }
 };

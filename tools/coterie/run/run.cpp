@@ -182,13 +182,14 @@ class foreground {
       }
       r = std::make_unique<runner>();
       r->options = o;
-      r->registered = detail::register_bounded_runner(node_.jobs(), name, [this, r = r.get()](const job_run& run) {
-        std::unique_lock lock(r->mutex);
-        const auto now = r->options;
-        lock.unlock();
-        command_output out(log_, run.job);
-        return run_command(now, run, out);
-      });
+      r->registered = detail::register_bounded_runner(
+          node_.jobs(), name, [this, r = r.get()](const job_run& run, const std::stop_token& cancelled) {
+            std::unique_lock lock(r->mutex);
+            const auto now = r->options;
+            lock.unlock();
+            command_output out(log_, run.job);
+            return run_command(now, run, cancelled, out);
+          });
     }
   }
 

@@ -49,7 +49,8 @@ std::string end_of(std::string output) {
 /// One run of a command, on the thread that the run has.
 class command_run {
  public:
-  command_run(const runner_options& o, const job_run& r, command_output& out) : opt_(o), run_(r), output_(out) {}
+  command_run(const runner_options& o, const job_run& r, const std::stop_token& cancelled, command_output& out)
+      : opt_(o), run_(r), cancelled_(cancelled), output_(out) {}
 
   job_result go() {
     std::array<int, 2> out{};
@@ -114,7 +115,7 @@ class command_run {
   job_result follow(child_process& process, int out) {
     const auto began = std::chrono::steady_clock::now();
     std::optional<std::chrono::steady_clock::time_point> kill_at;
-    bool late = false, was_stopped = false;
+    bool late = false, was_cancelled = false;
     for (;;) {
       pollfd p{out, POLLIN, 0};
       if (::poll(&p, 1, 50) > 0 && !read_from(out)) std::this_thread::sleep_for(10ms);
@@ -128,7 +129,7 @@ class command_run {
         process.signal(SIGTERM);
         kill_at = now + opt_.grace;
       }
-      if (run_.stop.stop_requested() && !std::exchange(was_stopped, true)) process.abandon_other_users();
+      if (kill_at && cancelled_.stop_requested() && !std::exchange(was_cancelled, true)) process.abandon_other_users();
       if (kill_at && now >= *kill_at) process.signal(SIGKILL);
     }
   }
@@ -165,6 +166,7 @@ class command_run {
 
   const runner_options& opt_;
   const job_run& run_;
+  const std::stop_token& cancelled_;
   command_output& output_;
   std::string last_, rest_;
   std::string kept_;  // for `job log`
@@ -172,8 +174,9 @@ class command_run {
 
 }  // namespace
 
-job_result run_command(const runner_options& o, const job_run& r, command_output& out) {
-  return command_run(o, r, out).go();
+job_result run_command(const runner_options& o, const job_run& r, const std::stop_token& cancelled,
+                       command_output& out) {
+  return command_run(o, r, cancelled, out).go();
 }
 
 }  // namespace coterie::command
