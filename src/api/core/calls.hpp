@@ -81,6 +81,7 @@ class calls {
   result<stream> open_anywhere(wire::request, on_answer rest);
   /// ask() for an answer of any kind. After `timeout` the node itself gives up.
   result<wire::response> ask_any(wire::request, std::optional<ms> patience, std::optional<ms> timeout = {});
+  ms call_timeout() const { return call_timeout_; }
 
  private:
   std::shared_ptr<runtime::driver> driver() const;

@@ -165,8 +165,12 @@ result<void> node_core::stop(ms timeout) {
   if (timeout > ms::zero()) {
     election_terms_.drain(*watch_, until - bounded(timeout) / 2);  // a stopping engine would refuse their last writes
     const auto left = bounded(std::chrono::ceil<ms>(until - std::chrono::steady_clock::now()));
+    // The engine gives work half of its time. A short stop must not close the session while a run could still finish,
+    // and an unlimited stop must end even if the cluster commits nothing.
+    const auto least = std::min<ms>(calls.call_timeout(), std::chrono::seconds(5));
+    const auto most = std::max<ms>(calls.call_timeout(), std::chrono::minutes(1));
     const auto ignore = [](const wire::response&, bool) {};
-    calls.submit(wire::stop_node{}, ignore, left);
+    calls.submit(wire::stop_node{}, ignore, std::clamp(left, least, most));
     life.wait_halted(until);
   }
   finish(bounded(timeout));
