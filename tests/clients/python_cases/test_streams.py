@@ -1,5 +1,6 @@
 """Validity, watches and cursors in situations that the conformance scenarios do not arrange."""
 
+import gc
 import socket
 import time
 
@@ -150,3 +151,17 @@ def test_closing_a_client_frees_the_views_of_its_snapshots(node):
     beside(node.cluster.close)
     assert node.next("DELETE views").respond().query["view"] == "7"
     raises(coterie.Closed, next, snapshot)
+
+
+def test_a_full_worker_resumes_after_its_dropped_item_was_collected(node):
+    route, queue = "POST work/queues", node.connect(sessions=False).queue("q")
+    worker, stream = open_stream(node, route, queue.work, {"type": "ready", "ticket": "w.0"})
+    stream.say({"type": "work", "ticket": "w.1", "entry": {"queue": "q", "id": 1}, **GRANT})
+    dropped = take(worker)
+    stream.drop()
+    assert dropped.stop.wait(PATIENCE)
+    eventually(lambda: worker._feed._bell._waiters)  # The worker waits for a free slot.
+    del dropped
+    gc.collect()
+    assert worker.take(0) is None
+    node.next(route)

@@ -45,8 +45,7 @@ class SessionShift(Shift):
     def on_poll(self, tickets: list[str]) -> None:
         # A queue counts each delivery until its result, but an overdue run is aborted before that.
         if self.source.kind == "runners" and (aborted := self.out.keys() - tickets):
-            self._feed._orphans.update(self.out[ticket] for ticket in aborted)
-            self._feed._bell.ring()
+            self._feed.add_orphans(self.out[ticket] for ticket in aborted)
 
     def deliver(self, work: Json) -> Piece:
         piece = Piece(self._feed, self, work, self._session.validity)

@@ -8,7 +8,7 @@ import math
 import sys
 import weakref
 from dataclasses import dataclass
-from typing import Any, Awaitable, Union
+from typing import Any, Awaitable, Iterable, Union
 
 from ..._outcomes import Failure
 from ...errors import Error, LockLost
@@ -308,10 +308,12 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         self._closing: asyncio.Task[None] | None = None
         self._reads = 0
         self._orphans: weakref.WeakSet[Piece] = weakref.WeakSet()  # No node counts these any more.
+        self._had_orphans = False  # The garbage collector removes an orphan without a notification.
 
     async def take(self, timeout: float | None) -> Piece | Gap | None:
         self._reads += 1
-        if self._orphans:
+        if self._had_orphans:
+            self._had_orphans = bool(self._orphans)
             self._bell.ring()
         while isinstance(item := await super().take(timeout), Piece):
             if not item.stop.is_set():
@@ -335,6 +337,11 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
     def latest_shift(self) -> Shift | None:
         """Returns the session or connection that now delivers work. This method is thread-safe."""
         return next(iter(self._shifts[-1:]), None)
+
+    def add_orphans(self, pieces: Iterable[Piece]) -> None:
+        self._orphans.update(pieces)
+        self._had_orphans = True
+        self._bell.ring()
 
     def free_slots(self) -> int:
         """Returns the slots to offer. A handler keeps its slot even after its delivery ends."""
@@ -412,7 +419,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
     def _retire(self, shift: Shift) -> None:
         shift.is_over = True
         self._shifts.remove(shift)
-        self._orphans.update(shift.out.values())
+        self.add_orphans(shift.out.values())
         self.client.lifecycle.shifts.discard(shift)
         self.client.lifecycle.on_progress()
         self._drop_waiting(shift)
