@@ -98,7 +98,8 @@ def lapse(node):
     task.await_stop()
     task.finish(outcome="done")
     equal(node.wait(CLOSE).json, {"started": ["a"]})
-    equal((node.wait(REGISTER, handle="h2").concurrency, "a" in node.results(), worker.events.empty()), ("1", False, True))
+    node.wait(REGISTER, handle="h2", concurrency="1")  # Until the handler has returned, the worker has no slot to offer.
+    equal(("a" in node.results(), worker.events.empty()), (False, True))
 
 
 @rule("Handler timeouts", "A retry keeps its backoff after a timeout")
