@@ -67,6 +67,17 @@ TEST_CASE("a reload does not make a daemon under su part of the command") {
         (status == succeeded ? kills_own_group : kills_orphan_too));
 }
 
+TEST_CASE("what an interrupted su leaves is killed, and what an earlier su has left is a daemon") {
+  keeper_rules rules(usual);
+  const process_info su{20, leader, leader, session, "su"}, left{12, keeper, 12, 21};
+  rules.decide({.descendants = {shell, su, {21, 20, 21, 21}}});
+  for (int i = 0; i < 5; ++i) rules.decide({.descendants = {shell, su, left}});
+  const int looks_without_su = GENERATE(0, 1, 2);
+  for (int i = 0; i < looks_without_su; ++i) rules.decide({.descendants = {shell, left}});
+  CHECK(rules.decide({.status = W_EXITCODE(124, 0), .descendants = {left}}).signals ==
+        (looks_without_su < 2 ? kills_orphan_too : kills_own_group));
+}
+
 TEST_CASE("a keeper kills neither the caller's group nor what a daemon runs under su") {
   const std::vector<process_info> tree{
       shell, {12, leader, caller, session}, {20, leader, 20, 20, "su"}, {21, 20, 21, 21}};

@@ -38,6 +38,7 @@ keeper_rules::keeper_rules(const setup& s) : setup_(s), sessions_{s.session}, la
 
 keeper_rules::decision keeper_rules::decide(const observation& seen) {
   if (seen.request) requests_.insert(*seen.request);
+  track_sessions(seen);
   const auto all = find_members(seen);
   if (std::ranges::any_of(all, [&](const auto& p) { return p.group == seen.foreground; }))
     last_terminal_user_ = *seen.foreground;
@@ -68,19 +69,24 @@ keeper_rules::decision keeper_rules::decide(const observation& seen) {
   return d;
 }
 
-keeper_rules::members keeper_rules::find_members(const observation& seen) {
-  std::set<pid_t> switchers, switched;
+void keeper_rules::track_sessions(const observation& seen) {
+  std::set<pid_t> switchers;
   for (const auto& p : seen.descendants) {
-    if (switchers.contains(p.parent)) switched.insert(p.session);
-    if (switches_user(p) && (sessions_.contains(p.session) || switched.contains(p.session))) switchers.insert(p.pid);
+    if (switchers.contains(p.parent)) switcher_of_[p.session] = p.parent;
+    if (switches_user(p) && (sessions_.contains(p.session) || switcher_of_.contains(p.session)))
+      switchers.insert(p.pid);
   }
-  if (seen.status ? shows_interruption(*seen.status)
-                  : requests_.contains(SIGKILL) || asks_to_stop(seen.request.value_or(0))) {
-    sessions_.insert(switched.begin(), switched.end());
-    if (seen.status) sessions_.merge(switched_sessions_);  // Ctrl-C and `timeout` bypass the keeper, and su is gone.
+  const bool is_interrupted = seen.status ? shows_interruption(*seen.status)
+                                          : requests_.contains(SIGKILL) || asks_to_stop(seen.request.value_or(0));
+  // Ctrl-C and `timeout` bypass the keeper, and end su just before the command. So a session counts for one more look.
+  for (const auto& [session, switcher] : std::exchange(switcher_of_, {})) {
+    const bool is_awaited = switchers.contains(switcher);
+    if (is_interrupted && (is_awaited || seen.status)) sessions_.insert(session);
+    if (is_awaited || (switcher != 0 && !seen.request)) switcher_of_[session] = is_awaited ? switcher : 0;
   }
-  switched_sessions_ = std::move(switched);
+}
 
+keeper_rules::members keeper_rules::find_members(const observation& seen) const {
   members all;
   for (const auto& p : seen.descendants) {
     // A child that has only just exited counts once more, because the observation may have missed its orphans.

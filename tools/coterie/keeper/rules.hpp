@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -62,7 +63,8 @@ class keeper_rules {
 
  private:
   using members = std::vector<process_info>;
-  members find_members(const observation&);
+  void track_sessions(const observation&);
+  members find_members(const observation&) const;
   bool is_finishing(const observation&) const;
   bool spares_leftovers(const observation&, const members&);
   bool has_ended(const observation&, const members&) const;
@@ -70,8 +72,8 @@ class keeper_rules {
   void share_terminal(const observation&, const members&, decision&);
 
   setup setup_;
-  std::set<pid_t> sessions_;           ///< The descendants in these sessions are members. All others are daemons.
-  std::set<pid_t> switched_sessions_;  ///< At the last look, su, runuser or sudo was waiting for these.
+  std::set<pid_t> sessions_;            ///< The descendants in these sessions are members. All others are daemons.
+  std::map<pid_t, pid_t> switcher_of_;  ///< For a session, this has its su, runuser or sudo, or 0 once that is gone.
   std::set<pid_t> terminated_groups_, stopped_;
   std::set<int> requests_;
   pid_t last_terminal_user_;
