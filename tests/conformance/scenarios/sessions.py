@@ -153,7 +153,7 @@ def revoked_session(bed: Testbed) -> None:
 
 @scenario("Sessions", "Removing an API token ends its sessions")
 def revoked_token(bed: Testbed) -> None:
-    client = bed.connect(tcp=True, token=bed.add_token("removed"), session_ttl=None)
+    client = bed.connect(tcp=True, token=bed.add_token("removed"), session_ttl=6)  # Each election restarts the TTL.
     hold = client.lock(name="token")
     bed.nodes.must("a", "token", "remove", "removed")
     bed.connect("b").lock(name="token")
