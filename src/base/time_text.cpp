@@ -1,6 +1,6 @@
 #include "base/time_text.hpp"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 namespace coterie {
 

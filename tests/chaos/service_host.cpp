@@ -10,7 +10,7 @@
 #include <syncstream>
 #include <thread>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 using namespace std::chrono_literals;
 
