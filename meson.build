@@ -17,9 +17,12 @@ cpp = meson.get_compiler('cpp')
 add_project_arguments('-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wno-maybe-uninitialized', '-Wno-restrict',
   '-Wno-stringop-overflow', '-Wno-stringop-overread', '-Wno-array-bounds', language: 'cpp')
 
-# Hosts need it, too: coterie/abi.hpp. Meson has the option for g++ only.
-debug_containers = cpp.get_id() == 'gcc' and get_option('cpp_debugstl') ? ['-DCOTERIE_DEBUG_CONTAINERS'] : []
-add_project_arguments(debug_containers, language: 'cpp')
+# Applications need these macros too, for the checks in coterie/abi.hpp. Meson has cpp_debugstl for g++ only.
+abi_arguments = cpp.get_id() == 'gcc' and get_option('cpp_debugstl') ? ['-DCOTERIE_DEBUG_CONTAINERS'] : []
+if cpp.get_define('_GLIBCXX_RELEASE', prefix: '#include <version>').version_compare('>=16')
+  abi_arguments += '-DCOTERIE_LIBSTDCXX_16'
+endif
+add_project_arguments(abi_arguments, language: 'cpp')
 
 # With -Og, g++ cannot inline the functions that xxHash 0.8.2 and later force it to inline.
 if get_option('optimization') == 'g'

@@ -113,7 +113,7 @@ if have_libcoterie
     soversion: '1',
     install: true,
   )
-  coterie_dep = declare_dependency(link_with: libcoterie, include_directories: public_include)
+  coterie_dep = declare_dependency(link_with: libcoterie, include_directories: public_include, compile_args: abi_arguments)
   meson.override_dependency('coterie', coterie_dep)
 
   # The public headers need std only, so a host needs none of our libraries' headers or .pc files.
@@ -122,7 +122,7 @@ if have_libcoterie
     filebase: 'coterie',
     description: 'An embeddable runtime that turns identical processes into one cluster',
     libraries: ['-L${libdir}', '-lcoterie'],
-    extra_cflags: ['-pthread'] + debug_containers,
+    extra_cflags: ['-pthread'] + abi_arguments,
   )
   up = []
   foreach folder : get_option('libdir').split('/')
@@ -131,6 +131,7 @@ if have_libcoterie
   cmake_words = {
     'version': meson.project_version(),
     'soname': 'libcoterie.so.1',
+    'options': ';'.join(abi_arguments),
     'include': '/'.join(up) / get_option('includedir'),
   }
   foreach file : ['coterieConfig.cmake', 'coterieConfigVersion.cmake']
