@@ -98,7 +98,7 @@ groups:
           summary: "Cluster {{ $labels.cluster }} will lose its quorum if one more voter fails"
           description: "Start or replace the missing nodes. `coterie status --replaceable` lists them."
       - alert: CoterieLeaderChanges
-        expr: sum by (cluster) (increase(coterie_raft_elections_won_total[10m]) * on (instance) group_left (cluster) coterie_node_info) > 3
+        expr: round(sum by (cluster) (increase(coterie_raft_elections_won_total[10m]) * on (instance) group_left (cluster) coterie_node_info)) > 3
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.cluster }} had {{ $value }} leader elections in 10 minutes"

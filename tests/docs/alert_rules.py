@@ -95,6 +95,7 @@ SCENARIOS = [
     Scenario("a node is down three times", [FLAPPING], {"a": {"up": [0, 1] * 3 + [1] * MINUTES}}),
     Scenario("every node restarts twice", [], {node: {"coterie_node_starts": [2] + [3] * MINUTES, "up": [0, 1] * 2 + [1] * MINUTES} for node in "abc"}),
     Scenario("one election", [], {"a": {"coterie_raft_elections_won_total": [1] * 4 + [2] * MINUTES}}),
+    Scenario("three elections, and a missed scrape", [], {node: {"coterie_raft_elections_won_total": ["_"] + [1] * 3 + [2] * MINUTES} for node in "abc"}),
     Scenario("many elections", ["CoterieLeaderChanges warning cluster=shop"],
              {node: {"coterie_raft_elections_won_total": [1] * 4 + [3] * MINUTES} for node in "ab"}),
 ]
