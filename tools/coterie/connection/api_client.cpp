@@ -11,6 +11,7 @@
 
 #include "connection/documents.hpp"
 #include "secure/tokens.hpp"
+#include "shell/json_input.hpp"
 #include "shell/text.hpp"
 
 namespace coterie::command {
@@ -19,7 +20,6 @@ namespace {
 
 constexpr ms min_connect_timeout{2'000};
 constexpr ms stream_silence_limit{15'000};  // A node sends a line at least every 10 s.
-constexpr int max_document_depth = 32;      // Copying and printing a document are recursive.
 
 std::string variable_or_empty(const char* name) {
   const char* value = std::getenv(name);
@@ -42,23 +42,6 @@ std::string load_api_token(const std::string& file) {
                                                  "printed by 'coterie token add'",
                                                  file.empty() ? "COTERIE_TOKEN" : file));
   return token;
-}
-
-bool is_nested_too_deeply(std::string_view text) {
-  int depth = 0;
-  bool in_string = false;
-  for (std::size_t i = 0; i < text.size() && depth <= max_document_depth; ++i) {
-    const char c = text[i];
-    if (c == '\\') ++i;
-    if (c == '"') in_string = !in_string;
-    if (!in_string) depth += int{c == '[' || c == '{'} - int{c == ']' || c == '}'};
-  }
-  return depth > max_document_depth;
-}
-
-/// Returns a value without keys if the text is not acceptable JSON.
-json parse_api_document(const std::string& text) {
-  return is_nested_too_deeply(text) ? json() : json::parse(text, nullptr, false);
 }
 
 command_error not_the_api() {
@@ -87,7 +70,7 @@ api_client::api_client(const std::vector<std::string>& addresses, const api_opti
 json api_client::get(const std::string& target, const char* required_key, ms timeout) {
   json document;
   request(target, timeout, [&](http_response& response, deadline until) {
-    document = parse_api_document(response.body(until));
+    document = parse_json_input(response.body(until));
     if (!document.contains(required_key)) throw not_the_api();
   });
   return document;
@@ -101,7 +84,7 @@ http_response api_client::open_stream(const std::string& target, ms timeout) {
 
 json api_client::next_document(http_response& stream) {
   const auto text = stream.next_line(in(stream_silence_limit));
-  auto document = text ? parse_api_document(*text) : json();
+  auto document = text ? parse_json_input(*text) : json();
   if (text && !document.contains("type")) throw command_error(failed, not_the_api().what());
   if (!text || text_at(document, "type") == "end") throw command_error(no_node, "the node ended the stream");
   return document;
@@ -130,7 +113,7 @@ void api_client::request(const std::string& target, ms timeout,
 }
 
 command_error api_client::error_in(http_response& response, deadline until) const {
-  const auto problem = parse_api_document(response.body(until));
+  const auto problem = parse_json_input(response.body(until));
   const auto code = text_at(problem, "code");
   const int http_status = response.status();
   const bool is_temporary = http_status >= 500 || http_status == 429;

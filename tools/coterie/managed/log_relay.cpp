@@ -3,7 +3,7 @@
 #include <array>
 #include <utility>
 
-#include "shell/output.hpp"
+#include "shell/json_input.hpp"
 
 namespace coterie::command {
 
@@ -32,7 +32,7 @@ void log_relay::forward() {
 
 // A line that is not JSON comes from a crash.
 void log_relay::forward_line(const std::string& line) const {
-  const auto record = json::parse(line, nullptr, false);
+  const auto record = parse_json_input(line);
   record.is_object() ? to_(record.value("level", "info"), record.value("message", "")) : to_("error", line);
 }
 
