@@ -24,6 +24,12 @@ def numbers(c):
         got = c.run("a", *words.split())
         check(f"{words} is refused", got[0] == 2 and "not a whole number" in got[2], got)
     check("nan is no duration", c.run("a", "status", "--timeout", "nan")[0] == 2)
+    for typed, value in [("0100MB", 10**8), ("1.5GiB", 3 << 29), ("4.35 mb", 4_350_000), ("0x10Mi", 16 << 20), ("09000000", 9_000_000)]:
+        got = c.run("a", "queue", "set", "sized", "--max-bytes", typed, "--json")
+        check(f"{typed} is {value} bytes", got[0] == 0 and c.json("a", "queue", "show", "sized")["options"]["most_bytes"] == value, got)
+    for typed in ["-1", "1.2.3MB", "20EiB"]:
+        got = c.run("a", "queue", "set", "sized", f"--max-bytes={typed}")
+        check(f"{typed} is not a size", got[0] == 2 and "not a size" in got[2], got)
 
 
 def imports(c):

@@ -66,6 +66,8 @@ CLI::Validator not_an_option_of(const CLI::App*);
 /// Transformers for a 64-bit whole number. It is decimal unless it begins with 0x.
 CLI::Validator signed_number();
 CLI::Validator unsigned_number();
+/// Transforms a size such as 500MB or 1.5GiB into a number of bytes.
+CLI::Validator byte_size();
 /// Adds one of them to every integer option of a command and its subcommands, unless that has a custom type name.
 void check_all_numbers(CLI::App&);
 /// --config, and an option for each row of settings/table.cpp.

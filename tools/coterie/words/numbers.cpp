@@ -30,10 +30,32 @@ std::string normalize_number(std::string& word) {
   return {};
 }
 
+/// Rewrites `word` as a number of bytes, rounded down. Returns an error message, or an empty string.
+std::string normalize_size(std::string& word) {
+  const auto text = CLI::detail::trim_copy(word);
+  const auto unit_begins = text.find_last_of("0123456789") + 1;
+  auto number = unit_begins == 0 && !text.empty() ? "1" : text.substr(0, unit_begins);
+  auto unit = "1" + text.substr(unit_begins);
+  // CLI11 replaces the unit with its number of bytes, or reports the units that it knows.
+  if (auto error = CLI::AsSizeValue(true)(unit); !error.empty()) return error;
+  std::uint64_t bytes = 0, divisor = 1;
+  bool is_valid = !number.empty();
+  if (const auto point = number.find('.'); point != number.npos) {
+    number.erase(point, 1);
+    for (auto i = point; i < number.size(); ++i) is_valid = is_valid && !__builtin_mul_overflow(divisor, 10u, &divisor);
+  }
+  if (!is_valid || !normalize_number<std::uint64_t>(number).empty() ||
+      __builtin_mul_overflow(std::stoull(number), std::stoull(unit), &bytes))
+    return fmt::format("'{}' is not a size, or is too large: write a number with a unit, e.g. 500MB or 1.5GiB", word);
+  word = std::to_string(bytes / divisor);
+  return {};
+}
+
 }  // namespace
 
 CLI::Validator signed_number() { return {normalize_number<std::int64_t>, ""}; }
 CLI::Validator unsigned_number() { return {normalize_number<std::uint64_t>, ""}; }
+CLI::Validator byte_size() { return {normalize_size, ""}; }
 
 void check_all_numbers(CLI::App& app) {
   for (auto* option : app.get_options()) {

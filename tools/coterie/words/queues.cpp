@@ -275,7 +275,7 @@ class queue_words : word_group {
     add_change(s, "--max-bytes,--most-bytes", &queue_options::most_bytes,
                "Limit the total size of all entries, e.g. 500MB or 2GiB [default: 1GiB]")
         ->type_name("SIZE")
-        ->transform(CLI::AsSizeValue(true).description(""));
+        ->transform(byte_size());
     add_change(s, "--warn-length", &queue_options::warn_length,
                "Warn when more than this many entries are waiting [default: 100000]");
     add_change(s, "--warn-age", &queue_options::warn_age,
