@@ -50,7 +50,8 @@ def mistakes() -> None:
     for words, message in {
         "kv set k v": "did you mean put?", "queue ls": "did you mean list?", "help kv set": "did you mean put?",
         "help nothing": "has no command 'nothing'", "run --seed a": "did you mean --seeds?", "run --seds=a": "did you mean --seeds?",
-        "kv get k --jsn": "did you mean --json?", "--nod a status": "did you mean --node?", "kv step --frobnicate": "not expected",
+        "kv get k --jsn": "did you mean --json?", "--nod a status": "did you mean --node?", "kv step --frobnicate": "has no option --frobnicate",
+        "run --join a": "did you mean --seeds?", "run --peers=a,b": "did you mean --seeds?", "run --data-dir a": "did you mean --data?",
         "completion csh": "bash,zsh,fish",
     }.items():
         done = subprocess.run([COTERIE, *words.split()], capture_output=True, text=True, timeout=60)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <utility>
 
@@ -21,6 +22,9 @@ constexpr std::array<std::string_view, 9> command_synonyms{
     "put set write",        "remove delete del rm", "list ls",
     "add create new",       "get show info read",   "run start agent server serve",
     "members nodes member", "passivate drain",      "send publish"};
+
+constexpr std::array<std::string_view, 3> option_synonyms{"seeds join retry-join peers peer initial-cluster",
+                                                          "data data-dir datadir data-directory", "name node-name"};
 
 constexpr ms completion_timeout{500};
 
@@ -79,14 +83,20 @@ parse_position position_after(const CLI::App& all, const std::vector<std::string
   return p;
 }
 
-std::optional<std::string> command_meant(const CLI::App* parent, const std::string& word) {
-  std::vector<std::string> known;
-  for (const auto* s : parent->get_subcommands(nullptr)) known.push_back(s->get_name());
-  for (const auto line : command_synonyms) {
+std::optional<std::string> known_synonym(std::span<const std::string_view> lines, const std::string& word,
+                                         const std::vector<std::string>& known) {
+  for (const auto line : lines) {
     const auto synonyms = CLI::detail::split(std::string(line), ' ');
     const auto found = std::ranges::find_first_of(synonyms, known);
     if (found != synonyms.end() && std::ranges::count(synonyms, word) > 0) return *found;
   }
+  return std::nullopt;
+}
+
+std::optional<std::string> command_meant(const CLI::App* parent, const std::string& word) {
+  std::vector<std::string> known;
+  for (const auto* s : parent->get_subcommands(nullptr)) known.push_back(s->get_name());
+  if (auto synonym = known_synonym(command_synonyms, word, known)) return synonym;
   return nearest(word, known);
 }
 
@@ -98,6 +108,7 @@ std::optional<std::string> option_meant(const CLI::App* command, const std::stri
     known.push_back(o->get_lnames().front());
     if (known.back().starts_with(typed)) longer.push_back(known.back());
   }
+  if (auto synonym = known_synonym(option_synonyms, typed, known)) return synonym;
   return longer.size() == 1 ? longer.front() : nearest(typed, known);
 }
 
@@ -152,13 +163,13 @@ std::string advice(const CLI::App& all, const std::vector<std::string>& words, b
   if (const auto meant = p.unknown_option.empty() ? std::nullopt : option_meant(p.command, p.unknown_option))
     return fmt::format("{} has no option {}: did you mean --{}?", path, p.unknown_option, *meant);
   if (!p.unknown_command.empty()) return no_such_command(p);
-  if (has_program) return {};
-  const auto name = p.command->get_name();
+  // Without the separator, an unknown option probably belongs to the user's program.
+  const auto name = has_program ? "" : p.command->get_name();
   if (name == "answer") return "write the command to run after --: coterie answer CHANNEL -- COMMAND";
   if (name == "lead") return "write the command to run after --: coterie lead NAME -- COMMAND";
   if (name == "exec" || name == "process" || name == "work")
     return fmt::format("write the command that {} runs after --: {} NAME -- COMMAND", name, path);
-  return {};
+  return p.unknown_option.empty() ? "" : fmt::format("{0} has no option {1}: see {0} --help", path, p.unknown_option);
 }
 
 std::string help_for(const std::vector<std::string>& names) {
