@@ -244,12 +244,19 @@ std::string tls_end::explain() const {
   if (certificate_of(ssl_->ssl) != nullptr || SSL_get_verify_result(ssl_->ssl) != X509_V_OK)
     return "it uses certificates, and this node has none";
   if (!key_) return fmt::format("it presented no key ({})", last_error());
+  const bool is_control = ssl_->setup.purpose_ == tls_setup::purpose::control;
+  if (role_ == role::dials && is_control)
+    return fmt::format("it does not accept our key {} for CLI connections", key_->str());
   if (role_ == role::dials)
     return fmt::format("it does not accept our key {}: compare the key files and cluster names of both nodes",
                        key_->str());
   if (!ssl_->setup.keys_->find(*key_))
     return fmt::format("it uses the key {}, which is not in our key file", key_->str());
-  return fmt::format("it has the key {}, but a different cluster name ({})", key_->str(), last_error());
+  // The secret is derived from the key, the purpose and, between nodes, the cluster name.
+  return fmt::format(
+      "it has the key {}, but {}", key_->str(),
+      is_control ? "it is a node, and the --control port is only for the CLI"
+                 : "it is either the CLI, which must use the --control port, or a node with a different cluster name");
 }
 
 std::string tls_end::explain_certificate() const {

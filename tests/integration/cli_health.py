@@ -43,7 +43,8 @@ def readme(c: cluster) -> None:
 
     check("the README shows a healthy cluster", eventually(lambda: shown() == healthy))
     check("--verbose adds the role and the log",
-          eventually(lambda: shown("--verbose"), re.compile(r"^Role: +voter.*\nLog: +term \d+, commit \d+, applied \d+$", re.M).search))
+          eventually(lambda: shown("--verbose"),
+                     re.compile(r"^Role: +voter.*\nLog: +election term \d+, committed up to entry \d+, applied up to entry \d+$", re.M).search))
     c.kill("c")
     check("the README shows a troubled cluster", eventually(lambda: shown() == troubled))
 

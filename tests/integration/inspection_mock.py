@@ -159,6 +159,14 @@ def waiting_for_votes(api: mock_api) -> None:
     api.serve("/v1/status", STATUS)
 
 
+def pending_levels(api: mock_api) -> None:
+    for member, text in {"a": "feature level 6 is held by a", "b": "level 7 needs an upgrade"}.items():
+        api.serve("/v1/status", {**STATUS, "node": "a", "level": 6, "level_supported": 7, "level_waits_for": [member]})
+        got = api.run("status")
+        check(f"status says '{text}'", text in got[1], got)
+    api.serve("/v1/status", STATUS)
+
+
 def untrusted_responses(api: mock_api) -> None:
     keys = ["name", "id", "address", "state", "role", "version", "since", "lag", "rtt_ms", "leader"]
     api.serve("/v1/members", {"items": [{**dict.fromkeys(keys, ESCAPE), "tags": {ESCAPE: ESCAPE}, "broken_links": [link(ESCAPE, ESCAPE)]},
@@ -236,6 +244,7 @@ def main() -> None:
         partitioned_address(api)
         terminal(api)
         waiting_for_votes(api)
+        pending_levels(api)
         untrusted_responses(api)
         credentials(api, folder)
         without_local_node(api)

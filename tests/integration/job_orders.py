@@ -48,6 +48,8 @@ def orders(c):
 
     c.must("a", "job", "run", "wait")
     check("a long one runs", eventually(lambda: outcomes(c, "b", "wait") == [None]))
+    log = c.run("b", "job", "log", "wait", "--run", c.json("b", "job", "history", "wait")[0]["scheduled"])
+    check("its output is still to come", "still in progress" in log[2], log)
     again = c.run("c", "job", "run", "wait")
     check("the next one is skipped", "is skipped" in again[1], again)
     stopped = c.run("c", "job", "cancel", "wait")

@@ -77,7 +77,7 @@ def steps(c: cluster) -> None:
     c.must("b", "kv", "put", "large", "-", text=large)
     check("a value of 1 MiB comes back whole", c.run("c", "kv", "get", "large")[1] == large)
     c.must("b", "kv", "put", "invitation", "yes", "--ttl", "1h")
-    check("it is said when a value ends", 3_500_000 < c.json("a", "kv", "get", "invitation")["ends_in_ms"] <= 3_601_000 and "ENDS IN" in kv("list")[1])
+    check("it is said when a value ends", 3_500_000 < c.json("a", "kv", "get", "invitation")["ends_in_ms"] <= 3_601_000 and "EXPIRES IN" in kv("list")[1])
     check("touch takes the end away", kv("touch", "invitation", "--ttl", "never")[0] == 0 and "ends_in_ms" not in c.json("b", "kv", "get", "invitation"))
     c.must("b", "kv", "touch", "invitation", "--ttl", "50ms")
     check("or moves it", eventually(lambda: c.run("c", "kv", "get", "invitation")[0] == 1))

@@ -39,7 +39,7 @@ def racing_and_crashing(folder):
     all_ = [Application(single(folder)) for _ in range(8)]
     pids = {a.outcome().get("pid") for a in all_}
     check("racing processes share one node", len(pids) == 1 and None not in pids, [a.lines for a in all_])
-    check("its log reaches one of them", eventually(lambda: sum(a.logged(" epoch 1, ") for a in all_) == 1))
+    check("its log reaches one of them", eventually(lambda: sum(a.logged("start number 1") for a in all_) == 1))
     pid, = pids
     must(folder, "kv", "put", "k", "kept")
     for target in (pid, *(a.process.pid for a in all_)):
@@ -51,7 +51,7 @@ def racing_and_crashing(folder):
         a.process.kill()
     os.kill(pid, signal.SIGKILL)
     check("a crashed node is restarted with its data", eventually(lambda: cli(folder, "kv", "get", "k") == "kept"))
-    check("the restart is logged", eventually(lambda: late.logged("being restarted") and late.logged(" epoch 2, ")))
+    check("the restart is logged", eventually(lambda: late.logged("being restarted") and late.logged("start number 2")))
     check("it has the surviving process's settings", eventually(lambda: " 7s " in cli(folder, "config")))
 
 

@@ -73,8 +73,8 @@ void print_summary(const common& c, const backup_options& o, const wire::snapsho
                {"keys", keys},
                {"bytes", size}});
   else
-    print_text(fmt::format("{}: cluster {} after entry {}, {} keys, {:.1f} MiB\n", o.file, last.cluster,
-                           last.index.value, keys, static_cast<double>(size) / (1 << 20)));
+    print_text(fmt::format("saved the state of cluster {} up to log entry {} in {} ({} bytes)\n", last.cluster,
+                           last.index.value, o.file, size));
 }
 
 /// Unlike print_text(), this fails if the reader is gone, because the backup is then incomplete.

@@ -28,8 +28,11 @@ int why(const common& c, const std::string& node) {
   }
   print_text(fmt::format("{} ({}) at {} is {}{}\n", e.who.name, e.who.id.short_str(), e.who.at.str(),
                          painted(e.who.state), e.who.since == wall_time() ? "" : " since " + clock_of(e.who.since)));
-  print_text(fmt::format("incarnation {}.{}; local health score of the reporting node: {}\n", e.epoch, e.counter,
-                         e.local_health == 0 ? "good" : fmt::format("{} (0 is good)", e.local_health)));
+  print_text(fmt::format("its gossip incarnation is {}.{}\n", e.epoch, e.counter));
+  if (e.local_health > 0)
+    print_text(fmt::format(
+        "the reporting node may be slow or poorly connected itself, so it waits {} times as long for replies\n",
+        e.local_health + 1));
   if (e.transitions.empty()) {
     print_text("no membership event was recorded for it since this node started\n");
     return ok;

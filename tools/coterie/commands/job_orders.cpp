@@ -24,6 +24,14 @@ int say(const common& c, const std::string& id, const char* key, const json& val
   return ok;
 }
 
+const char* why_no_output(const wire::run_out& r) {
+  if (r.run.output > 0) return "the output of that run is no longer retained";
+  if (!r.run.what) return "that run is still in progress, and its output is recorded when it finishes";
+  if (r.run.what == machine::outcome::lost)
+    return "that run was lost before its output was recorded: see the log of its node or worker";
+  return "no output was recorded for that run";
+}
+
 }  // namespace
 
 int job_pause(const common& c, const std::string& id, bool pause) {
@@ -66,8 +74,7 @@ int job_log(const common& c, const std::string& id, const std::string& time) {
     print(json{{"id", id}, {"scheduled", rfc3339(run->run.scheduled)}, {"node", or_null(run->node)}, {"output", text}});
     return ok;
   }
-  if (text.empty())
-    complain(run->run.output > 0 ? "the output of that run is no longer retained" : "that run printed nothing");
+  if (text.empty()) complain(why_no_output(*run));
   print_data(text);
   if (!text.empty() && text.back() != '\n') print_text("\n");
   return ok;

@@ -191,9 +191,9 @@ int kv_list(const common& c, const std::string& prefix, bool values, const wire:
     print(all);
     return ok;
   }
-  std::vector<std::string> heading{"KEY", "REVISION", "BYTES", "ENDS WITH"};
+  std::vector<std::string> heading{"KEY", "REVISION", "BYTES", "EPHEMERAL ON"};
   const bool any_ends = std::ranges::any_of(l.values, [](const wire::kv_info& v) { return v.left != ms(0); });
-  if (any_ends) heading.emplace_back("ENDS IN");
+  if (any_ends) heading.emplace_back("EXPIRES IN");
   if (values) heading.emplace_back("VALUE");
   table t(heading);
   for (const auto& v : l.values) {

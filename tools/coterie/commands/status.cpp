@@ -99,9 +99,9 @@ int show_replaceable(const common& c, ms wait) {
 int cluster_level(const common& c, std::optional<bool> hold) {
   auto node = c.connect();
   if (hold) node.ask(wire::hold_level{*hold}, c.patience());
-  const auto level = render::to_json(
-      (hold ? node.read_back(wire::get_status{}, c.patience()) : node.ask(wire::get_status{}, c.patience())).level);
-  c.as_json ? print(level) : print_text(level_line(level));
+  const auto s = hold ? node.read_back(wire::get_status{}, c.patience()) : node.ask(wire::get_status{}, c.patience());
+  const auto level = render::to_json(s.level);
+  c.as_json ? print(level) : print_text(level_line(level, visible(s.node)));
   return ok;
 }
 

@@ -67,17 +67,25 @@ std::string condition_lines(const json& c) {
          (remedy.empty() ? "" : wrapped_remedy(label.size(), remedy));
 }
 
-std::string pending_level(const json& s) {
+/// A node that supports the next level waits for itself only if it holds the current one. It cannot distinguish
+/// another node's hold from an older version.
+std::string pending_level(const json& s, const std::string& node) {
   const auto waits_for = texts_at(s, "level_waits_for");
-  return fmt::format("{} waits for {}", number_at(s, "level_supported"),
-                     waits_for.empty() ? "the leader" : fmt::format("{}", fmt::join(waits_for, ", ")));
+  const auto level = number_at(s, "level"), next = number_at(s, "level_supported");
+  if (std::ranges::count(waits_for, node) > 0)
+    return fmt::format("feature level {} is held by {}: to allow level {}, run coterie cluster level release there",
+                       level, node, next);
+  if (waits_for.empty()) return fmt::format("feature level {}: the leader has yet to raise it to {}", level, next);
+  return fmt::format("feature level {}: level {} needs an upgrade, or the release of a held level, on {}", level, next,
+                     fmt::join(waits_for, ", "));
 }
 
 std::string role_text(const json& s) {
   auto text = text_at(s, "role");
   if (const auto parent = text_at(s, "parent"); !parent.empty())
-    text += fmt::format(", fed by {} at depth {}", parent, number_at(s, "depth"));
-  if (const auto children = number_at(s, "children"); children > 0) text += fmt::format(", feeds {}", children);
+    text += fmt::format(", receives the log from {} (depth {} in the relay tree)", parent, number_at(s, "depth"));
+  if (const auto children = number_at(s, "children"); children > 0)
+    text += fmt::format(", relays the log to {} node{}", children, children == 1 ? "" : "s");
   return text;
 }
 
@@ -98,39 +106,41 @@ std::string status_text(const json& s) {
   if (const auto passive = texts_at(s, "passive"); !passive.empty())
     text += status_row("Passive", fmt::format("{} (until coterie activate)", fmt::join(passive, ", ")));
   if (const auto level = number_at(s, "level"); level > 0 && level < number_at(s, "level_supported"))
-    text += status_row("Upgrade", fmt::format("feature level {}: {}", level, pending_level(s)));
+    text += status_row("Upgrade", pending_level(s, text_at(s, "node")));
   for (const auto& c : conditions) text += "\n" + condition_lines(c);
   return text;
 }
 
 std::string status_details(const json& s, const std::string& key_in_use) {
-  auto text = status_row(
-      "Node", fmt::format("{} ({}), version {}", text_at(s, "node"), short_id_at(s, "node_id"), text_at(s, "version")));
+  auto text = status_row("Node", fmt::format("{} (id {}), version {}", text_at(s, "node"), short_id_at(s, "node_id"),
+                                             text_at(s, "version")));
   text +=
-      status_row("Cluster", fmt::format("{} ({}), view {}, feature level {}", text_at(s, "cluster"),
+      status_row("Cluster", fmt::format("{} (id {}), member list version {}, feature level {}", text_at(s, "cluster"),
                                         short_id_at(s, "cluster_id"), number_at(s, "view_id"), number_at(s, "level")));
   if (!text_at(s, "role").empty()) text += status_row("Role", role_text(s));
   if (number_at(s, "voters") > 0)
-    text += status_row("Log", fmt::format("term {}, commit {}, applied {}", number_at(s, "term"),
-                                          number_at(s, "commit_index"), number_at(s, "applied_index")));
+    text += status_row(
+        "Log", fmt::format("election term {}, committed up to entry {}, applied up to entry {}", number_at(s, "term"),
+                           number_at(s, "commit_index"), number_at(s, "applied_index")));
   if (const auto reason = text_at(s, "leader_reason"); !reason.empty() && number_at(s, "voters") > 1) {
     const auto zone = text_at(s, "lead_zone");
-    text += status_row("Elected", fmt::format("{} leads: {}{}", text_at(s, "leader"), reason,
-                                              zone.empty() ? "" : fmt::format(" (lead-from {})", zone)));
+    text +=
+        status_row("Elected", fmt::format("{} is the leader because {}{}", text_at(s, "leader"), reason,
+                                          zone.empty() ? "" : fmt::format(" (the preferred leader zone is {})", zone)));
   }
   if (!key_in_use.empty()) text += status_row("Key", "encrypts with " + visible(key_in_use));
   const auto& counters = value_at(s, "counters");
   if (const auto slow = number_at(counters, "loop.slow_turns"); slow > 0)
-    text += status_row("Loop", fmt::format("slow turns {}, longest {} ms: see the log", slow,
-                                           number_at(counters, "loop.longest_turn_us") / 1'000));
+    text += status_row("Loop", fmt::format("the event loop had {} slow iteration{}, of up to {} ms: see the log", slow,
+                                           slow == 1 ? "" : "s", number_at(counters, "loop.longest_turn_us") / 1'000));
   return text;
 }
 
-std::string level_line(const json& s) {
+std::string level_line(const json& s, const std::string& node) {
   const auto level = number_at(s, "level");
   if (level == 0) return "no feature level yet: the cluster is not formed\n";
   if (level >= number_at(s, "level_supported")) return fmt::format("feature level {}\n", level);
-  return fmt::format("feature level {}: {}\n", level, pending_level(s));
+  return pending_level(s, node) + "\n";
 }
 
 }  // namespace coterie::command

@@ -16,6 +16,6 @@ std::string status_text(const json& status_document);
 std::string status_details(const json& status_document, const std::string& key_in_use);
 
 /// Returns the feature level, and what delays the next one, as one line.
-std::string level_line(const json& status_document);
+std::string level_line(const json& status_document, const std::string& node);
 
 }  // namespace coterie::command

@@ -66,7 +66,7 @@ node start_node(const run_options& o, node_log& log) {
   settings::values n = o;
   n.description = json_text(to_json(in_force(o)));
   n.log = [&log](const std::string& line) { log.pass_on(line); };
-  add_manifests(n, [&log](const std::string& what) { log.say(log_level::warn, what); });
+  add_manifests(n, [&n](const std::string& what) { n.warnings.push_back(what); });
   if (n.memory_budget_mib == 0) n.memory_budget_mib = cgroup::memory_budget_mib();
   try {
     return node::start(settings::to_public(std::move(n)));
@@ -153,7 +153,7 @@ class foreground {
       else if (s != 0 && owner_ != nullptr)
         owner_->on_signal();
       else if (s != 0)
-        return stop("received a signal; a second one exits immediately");
+        return stop("received a signal to shut down gracefully; a second signal makes the node exit immediately");
       if (const auto why = owner_ != nullptr ? owner_->reason_to_stop(node_) : ""; !why.empty()) return stop(why);
       std::uint64_t n = 0;
       [[maybe_unused]] const auto r = ::read(over_, &n, sizeof n);
@@ -234,9 +234,8 @@ class foreground {
       const auto s = self->ask(wire::get_status{}, 2s);
       const auto http = node_.http_address();
       log_.say(log_level::info,
-               fmt::format("node {} {} epoch {}, {} at {}{}", s.node, s.self.short_str(), s.boot.value,
-                           opt_.gossip_only ? "gossip only" : "home " + opt_.local_home.string(), node_.address(),
-                           http.empty() ? "" : ", http://" + http),
+               fmt::format("node {} has the id {}, and this is its start number {}{}", s.node, s.self.short_str(),
+                           s.boot.value, http.empty() ? "" : "; its dashboard is at http://" + http),
                {{"id", s.self.str()},
                 {"epoch", s.boot.value},
                 {"home", or_null(opt_.local_home.string())},
