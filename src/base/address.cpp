@@ -11,9 +11,10 @@ std::string address::str() const {
 }
 
 result<address> address::parse(std::string_view text, std::uint16_t port_if_missing) {
-  const auto bad = [&](const char* why) {
+  const auto bad = [&](std::string_view why) {
     return fail(errc::bad_argument, fmt::format("address '{}': {}; write HOST:PORT or [IPV6]:PORT", text, why));
   };
+  if (text.find("://") != text.npos) return bad("it is a URL");
   std::string_view host = text, port;
   if (text.starts_with('[')) {
     const auto end = text.find(']');
@@ -35,13 +36,14 @@ result<address> address::parse(std::string_view text, std::uint16_t port_if_miss
   if (host.size() > 255) return bad("the host is longer than 255 bytes");
   for (const char c : host)
     if (static_cast<unsigned char>(c) <= ' ' || c == '/' || c == ',' || c == '[' || c == ']')
-      return bad("the host has a forbidden character");
+      return bad(static_cast<unsigned char>(c) <= ' ' ? "the host contains a space or a control character"
+                                                      : fmt::format("the host contains '{}'", c));
   address a{std::string(host), port_if_missing};
   if (!port.empty()) {
     unsigned value = 0;
     const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), value);
     if (error != std::errc{} || end != port.data() + port.size() || value > 65535)
-      return bad("the port is not 0-65535");
+      return bad("the port is not a number from 0 to 65535");
     a.port = static_cast<std::uint16_t>(value);
   }
   return a;

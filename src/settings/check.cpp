@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "base/address.hpp"
+#include "settings/seeds.hpp"
 #include "settings/words.hpp"
 
 namespace coterie::settings {
@@ -48,11 +49,12 @@ std::optional<std::string> refused(const setting& s, const T& value) {
   return std::nullopt;
 }
 
-texts addresses_in(const setting& s, const values& all) {
+result<void> check_addresses(const setting& s, const values& all) {
+  const auto discard = [](const auto&) {};
   if (!std::holds_alternative<an_address>(s.may)) return {};
-  if (const auto* list = std::get_if<texts values::*>(&s.where)) return all.**list;
-  const auto& one = all.*std::get<std::string values::*>(s.where);
-  return one.empty() ? texts{} : texts{one};
+  if (s.where == member(&values::seeds)) return read_seeds(all.seeds).map(discard);
+  const auto& text = all.*std::get<std::string values::*>(s.where);
+  return text.empty() ? result<void>() : address::parse(text).map(discard);
 }
 
 /// Returns true if a line of `text` begins with a key, which is 64 hexadecimal digits or the Base64 of 32 bytes.
@@ -89,9 +91,8 @@ std::string allowed(const setting& s) {
 result<void> check(const setting& s, const values& all, std::string_view called) {
   if (const auto wrong = with_value(s, all, [&](const auto& value) { return refused(s, value); }))
     return fail(errc::bad_argument, fmt::format("{} must be {}, not {}", called, allowed(s), *wrong));
-  for (const auto& text : addresses_in(s, all))
-    if (const auto parsed = address::parse(text); !parsed)
-      return fail(errc::bad_argument, fmt::format("{}: {}", called, parsed.error().message));
+  if (const auto parsed = check_addresses(s, all); !parsed)
+    return fail(errc::bad_argument, fmt::format("{}: {}", called, parsed.error().message));
   // Paths appear in messages and in diagnostics, so a key must not get any further.
   if (s.where == member(&values::key_file) && contains_key(all.key_file.native()))
     return fail(errc::bad_argument,
@@ -105,6 +106,12 @@ result<void> check(const values& all) {
   for (const auto& s : table())
     if (auto ok = check(s, all, name_for(reader_of(all), s)); !ok) return ok;
   return {};
+}
+
+texts all_warnings(const values& all) {
+  auto warnings = all.warnings;
+  if (const auto seeds = read_seeds(all.seeds); seeds && !seeds->warning.empty()) warnings.push_back(seeds->warning);
+  return warnings;
 }
 
 }  // namespace coterie::settings

@@ -13,6 +13,8 @@ namespace coterie::settings {
 result<void> check(const values&);
 /// Checks one setting. The error calls it `called`.
 result<void> check(const setting&, const values&, std::string_view called);
+/// Returns the mistakes in the settings that do not prevent a start.
+texts all_warnings(const values&);
 /// For people: "1 to 120 s", "text or json"; empty when it may be anything.
 std::string allowed(const setting&);
 

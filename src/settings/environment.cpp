@@ -58,6 +58,7 @@ std::string_view ambiguity_of(const setting& s, std::string_view value) {
       if (part.find_first_of("\"'") == 0) return "quotes, which would become part of it: remove them";
       if (trimmed(part) != part) return "a space beside '=': remove it";
     }
+    if (s.where == member(&values::seeds)) continue;  // read_seeds() accepts these separators.
     if (separator != item.npos && (is_list || (is_table && item.find('=', separator) != item.npos)))
       return "items that are not separated by commas: write A,B";
   }

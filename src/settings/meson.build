@@ -4,6 +4,7 @@ sources = files(
   'config_file.cpp',
   'environment.cpp',
   'record.cpp',
+  'seeds.cpp',
   'table.cpp',
   'text_file.cpp',
   'toml.cpp',

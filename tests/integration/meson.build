@@ -59,6 +59,7 @@ scripts = [
   'slow_consumer.py',
   'standard_names.py',
   'start_checks.py',
+  'start_input.py',
   'stored.py',
   'streams.py',
   'time_zones.py',

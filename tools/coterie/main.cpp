@@ -25,6 +25,16 @@ void spread_values(std::vector<std::string>& words) {
   }
 }
 
+/// CLI11 would take the outer brackets of `--seeds [::1],[::2]` for those of a list. A trailing comma prevents that.
+void protect_ipv6_seeds(std::vector<std::string>& words) {
+  for (std::size_t i = 1; i < words.size(); ++i) {
+    auto& word = words[i];
+    const auto first = word.substr(0, word.find(']'));
+    const bool is_list = words[i - 1] == "--seeds" || word.starts_with("--seeds=");
+    if (is_list && std::ranges::count(first, '[') == 1 && std::ranges::count(word, '[') > 1) word += ',';
+  }
+}
+
 int start(std::vector<std::string> words) {
   resume_if_keeper(words);
   if (!words.empty() && words.front() == "__complete") {  // The completion scripts call this.
@@ -42,6 +52,8 @@ int start(std::vector<std::string> words) {
   const auto says = [&](const char* first, const char* second) {
     return command != dashes && *command == first && std::find(command, dashes, second) != dashes;
   };
+  if (command != dashes && g.app.get_subcommand(*command)->get_option_no_throw("--seeds") != nullptr)
+    protect_ipv6_seeds(words);
   std::vector<std::string> behind;
   if (dashes != words.end() && (says("lock", "exec") || says("journal", "process") || says("queue", "work") ||
                                 says("answer", "answer") || says("lead", "lead"))) {

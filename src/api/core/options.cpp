@@ -5,6 +5,7 @@
 #include "kernel/members/non_voters.hpp"
 #include "runtime/start.hpp"
 #include "settings/check.hpp"
+#include "settings/seeds.hpp"
 #include "settings/words.hpp"
 
 namespace coterie::detail {
@@ -44,11 +45,9 @@ result<runtime::driver_options> driver_options_of(const settings::values& o) {
   d.engine.relay_fan_out = o.relay_fan_out;
   d.engine.name = o.name;
   d.engine.cluster = o.cluster;
-  for (const auto& s : o.seeds) {
-    auto a = address::parse(s);
-    if (!a) return tl::unexpected(a.error());
-    d.engine.seeds.push_back(std::move(*a));
-  }
+  auto seeds = settings::read_seeds(o.seeds);
+  if (!seeds) return tl::unexpected(seeds.error());
+  d.engine.seeds = std::move(seeds->addresses);
   if (!o.bind.empty()) {
     auto a = address::parse(o.bind);
     if (!a) return tl::unexpected(a.error());

@@ -79,7 +79,7 @@ TEST_CASE("a variable is trimmed, and refused if it was written for a shell") {
                                              {"NAME='a'", "quotes"},
                                              {"SEEDS=a,\"b\"", "quotes"},
                                              {"TAG=zone=\"a\"", "quotes"},
-                                             {"SEEDS=a:1;b:1", "commas"},
+                                             {"API_NAMES=a;b", "commas"},
                                              {"API_NAMES=a b", "commas"},
                                              {"TAG=zone=a rack=1", "commas"},
                                              {"TAG=zone=a;rack=1", "commas"},

@@ -23,6 +23,7 @@
 #include "net/loopback.hpp"
 #include "secure/certificate_files.hpp"
 #include "secure/key_file.hpp"
+#include "settings/seeds.hpp"
 #include "shell/output.hpp"
 
 namespace coterie::command {
@@ -253,8 +254,9 @@ findings check_network(const looked_at& l, ms patience) {
       all.push_back(port(l, fmt::format("{} port", name), fmt::format("--{}", name), *at, false));
   const auto self = address::parse(o.advertise, bind->port).value_or(*bind);
   neighbourhood n{l, {*bind, self, net::host_to_bind(bind->host).value_or("")}, {}, {}};
-  for (const auto& s : o.seeds)
-    if (const auto a = address::parse(s)) n.seeds.push_back(*a);
+  const auto listed = settings::read_seeds(o.seeds).value_or(settings::seed_list());
+  if (!listed.warning.empty()) all.emplace_back(refusal("seed syntax", listed.warning)).result = verdict::warning;
+  n.seeds = listed.addresses;
   std::sort(n.seeds.begin(), n.seeds.end());
   all.push_back(advertised(n.own, n.seeds));
   all.push_back(encryption(*bind, o));

@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "settings/seeds.hpp"
 #include "settings/toml.hpp"
 #include "shell/text.hpp"
 
@@ -110,7 +111,9 @@ planned_machine machine_in(const toml::table& file, const std::string& name) {
   m.api_port = parse_machine_address(required("api"), init_options().api_port).port;
   for (const auto& host : strings_in(file[file.contains("api_names") ? "api_names" : "api-names"]))
     m.api_names.push_back(canonical_host(host));
-  for (const auto& seed : strings_in(file["seeds"])) m.seeds.push_back(canonical_address(parse_machine_address(seed)));
+  const auto seeds = settings::read_seeds(strings_in(file["seeds"]));
+  if (!seeds) refuse_machine(seeds.error().message);
+  for (const auto& seed : seeds->addresses) m.seeds.push_back(canonical_address(parse_machine_address(seed.str())));
   return m;
 }
 

@@ -16,11 +16,16 @@
 #include "run/run_notes.hpp"
 #include "run/settings.hpp"
 #include "secure/key_file.hpp"
+#include "settings/seeds.hpp"
 
 namespace coterie::command {
 
 namespace {
 constexpr ms status_timeout{1'000}, time_for_seeds{2'000};
+
+std::vector<address> requested_seeds(const node_request& r) {
+  return settings::read_seeds(r.settings.seeds).value_or(settings::seed_list()).addresses;
+}
 
 [[noreturn]] void refuse_seeds(const node_request& r, std::string_view why) {
   throw command_error(
@@ -149,11 +154,10 @@ void refuse_what_cannot_replace(const run_options& wanted) {
 
 bool admission::is_seed(const address& at) const {
   const auto resolved = net::addresses_of(at.host);
-  return std::ranges::any_of(request_.settings.seeds, [&](const std::string& text) {
-    const auto seed = address::parse(text);
-    if (!seed || seed->port != at.port) return false;
-    const auto there = net::addresses_of(seed->host);
-    return seed->host == at.host || std::ranges::find_first_of(there, resolved) != there.end();
+  return std::ranges::any_of(requested_seeds(request_), [&](const address& seed) {
+    if (seed.port != at.port) return false;
+    const auto there = net::addresses_of(seed.host);
+    return seed.host == at.host || std::ranges::find_first_of(there, resolved) != there.end();
   });
 }
 
@@ -171,7 +175,7 @@ std::optional<json> admission::check() {
     for (const auto& other : s.other_clusters)
       if (is_seed(other.at)) refuse_seeds(request_, fmt::format("the seed {} is in another cluster", other.at.str()));
     if (!seeds_answered_ && !is_seed(members.front().at)) refuse_seeds(request_, "it is not among the seeds");
-    if (!seeds_answered_) seeds_answered_ = in(wanted.seeds.size() > 1 ? time_for_seeds : ms(0));
+    if (!seeds_answered_) seeds_answered_ = in(requested_seeds(request_).size() > 1 ? time_for_seeds : ms(0));
     if (in(ms(0)) < *seeds_answered_) return std::nullopt;
   }
   return json{{"type", "ready"},      {"data", std::filesystem::absolute(wanted.local_home).string()},

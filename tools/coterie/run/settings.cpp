@@ -224,7 +224,7 @@ int show_config(const common& c, const run_options& said) {
   const bool of_node = means_a_node(c, said);
   const auto l = look_at(c, said);
   if (!of_node && l.options.from.empty()) find_node(c.node, c.timeout);  // Reports that no node is running.
-  for (const auto& warning : l.options.warnings) complain(warning);
+  for (const auto& warning : settings::all_warnings(l.options)) complain(warning);
   if (!l.has_settings) throw command_error(failed, missing_settings(l));
   if (!of_node) check_as_node_user(l);
   const auto all = to_json(in_force(l.options));

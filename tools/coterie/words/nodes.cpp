@@ -16,8 +16,13 @@ class node_words : word_group {
 
  private:
   void nodes() {
-    auto* r = add(&app, "run", "Run a node in the foreground until it receives SIGTERM or SIGINT",
-                  [this] { return run(c, said_to(run_command_)); });
+    auto* r = add(&app, "run", "Run a node in the foreground until it receives SIGTERM or SIGINT", [this] {
+      if (!c.node.empty())
+        run_.warnings.emplace_back(
+            "coterie run ignores --node, which chooses the node that a command connects to: to name this node, use "
+            "--name");
+      return run(c, said_to(run_command_));
+    });
     add_settings(r, run_);
     run_command_ = r;
     config_command_ = add(&app, "config", "Validate a node's settings, and show each value and its source",
