@@ -42,7 +42,7 @@ struct cache_settings {
   /// If true, the cache ignores max_staleness and keeps serving values even when it may have missed invalidations.
   bool serve_unverified = false;
   /// Enables refresh-ahead: when get() finds a value older than this, it returns the value and reloads it in the
-  /// background.
+  /// background. If that load throws, the exception is logged and the old value stays.
   std::optional<ms> refresh_after_write{};
   /// The cache's capacity as a total weight, such as a size in bytes. The `weigher` function passed to
   /// cache_manager::get() computes each value's weight. Do not set both max_weight and max_entries.
@@ -101,6 +101,28 @@ struct cache_event {
 
 namespace detail {
 
+/// Moves the object at `source` into a shared value. The value's deleter is code of the *module*, the program or shared
+/// library, that contains this function. A cache therefore uses its creator's factory, so that others can be unloaded.
+using value_factory = std::shared_ptr<const void> (*)(const void* source);
+
+template <class V>
+std::shared_ptr<const void> make_value(const void* source) {
+  return std::make_shared<const V>(std::move(*const_cast<V*>(static_cast<const V*>(source))));
+}
+
+/// Refers to an object that a cache may move from.
+struct value_source {
+  const void* object;
+  value_factory fallback;  ///< Serves a cache that was created with the headers of 1.0.0 or earlier.
+};
+
+template <class V>
+value_source source_of(std::type_identity_t<V>&& v) noexcept {
+  return {std::addressof(v), &make_value<V>};
+}
+
+struct config_cache;
+
 /// The type-erased implementation of cache<K, V>, with serialized keys and opaque values.
 class [[gnu::visibility("default")]] cache_core {
  public:
@@ -129,6 +151,11 @@ class [[gnu::visibility("default")]] cache_core {
   std::vector<value> get_all(const std::vector<std::string>& keys,
                              const std::function<std::vector<value>(const std::vector<std::size_t>&)>& load);
   value peek(const std::string& key) const;
+  /// Constructs a value with the code of the cache's creator. Call it only during a load, or while holding a value.
+  value construct(value_source) const;
+  void put(const std::string& key, value_source);
+  bool put_if_absent(const std::string& key, value_source);
+  // Programs that were built with the headers of 1.0.0 or earlier call these two.
   void put(const std::string& key, value);
   bool put_if_absent(const std::string& key, value);
   /// Replaces the key's value only if the cached value is still the same object as `expected`. Returns true if it did.
@@ -235,7 +262,8 @@ class cache {
   std::shared_ptr<const V> get(const K& key) {
     if (auto v = detail::with_key(key, [&](std::string_view k) { return core_.find(k); })) return cast(std::move(v));
     return cast(core_.get(detail::encode_key(key), [&]() -> detail::cache_core::value {
-      return std::make_shared<const V>((*static_cast<const std::function<V(const K&)>*>(core_.loader()))(key));
+      return core_.construct(
+          detail::source_of<V>((*static_cast<const std::function<V(const K&)>*>(core_.loader()))(key)));
     }));
   }
   /// Calls `f` with the key's value, loading it on a miss, and returns the result of `f`. This is faster than get()
@@ -253,20 +281,8 @@ class cache {
   /// which must return one value per key, in order. Fails with errc::bad_argument if it returns a different number.
   std::vector<std::shared_ptr<const V>> get_all(const std::vector<K>& keys,
                                                 const std::function<std::vector<V>(const std::vector<K>&)>& load) {
-    std::vector<std::string> encoded;
-    for (const auto& k : keys) encoded.push_back(detail::encode_key<K>(k));
-    const auto found = core_.get_all(encoded, [&](const std::vector<std::size_t>& places) {
-      std::vector<K> absent;
-      for (const auto i : places) absent.push_back(keys[i]);
-      auto loaded = load(absent);
-      if (loaded.size() != absent.size())
-        throw error(make_error_code(errc::bad_argument), "the get_all loader must return exactly one value per key");
-      std::vector<detail::cache_core::value> values;
-      for (std::size_t i = 0; i < loaded.size(); ++i) values.push_back(std::make_shared<const V>(std::move(loaded[i])));
-      return values;
-    });
     std::vector<std::shared_ptr<const V>> r;
-    for (const auto& v : found) r.push_back(cast(v));
+    for (const auto& v : find_or_load(keys, load)) r.push_back(cast(v));
     return r;
   }
   /// Returns the cached value, or null on a miss. Does not call the loader or count as an access.
@@ -276,20 +292,20 @@ class cache {
 
   /// Stores the value on this node and invalidates the key on the other nodes. If cache_settings::by_copy is set, the
   /// other nodes receive the value instead.
-  void put(const K& key, V v) { core_.put(detail::encode_key(key), std::make_shared<const V>(std::move(v))); }
+  void put(const K& key, V v) { core_.put(detail::encode_key(key), detail::source_of<V>(std::move(v))); }
   /// Stores the value as put() does, unless the key is already cached on this node. Returns true if it was stored.
   bool put_if_absent(const K& key, V v) {
-    return core_.put_if_absent(detail::encode_key(key), std::make_shared<const V>(std::move(v)));
+    return core_.put_if_absent(detail::encode_key(key), detail::source_of<V>(std::move(v)));
   }
   /// Stores `v` as put() does, but only if this node's cached value equals `expected`. Returns true if `v` was stored.
   bool replace(const K& key, const V& expected, V v) requires std::equality_comparable<V> {
     const auto encoded = detail::encode_key(key);
-    const auto fresh = std::make_shared<const V>(std::move(v));
-    for (;;) {
-      const auto now = core_.peek(encoded);
-      if (!now || !(*cast(now) == expected)) return false;
+    auto now = core_.peek(encoded);
+    if (!now) return false;
+    const auto fresh = core_.construct(detail::source_of<V>(std::move(v)));
+    for (; now && *cast(now) == expected; now = core_.peek(encoded))
       if (core_.replace_if(encoded, now, fresh)) return true;
-    }
+    return false;
   }
 
   /// Invalidates the key on this node immediately and on the other nodes asynchronously. A node that misses the
@@ -394,6 +410,23 @@ class cache {
  private:
   friend class cache_manager;
   explicit cache(detail::cache_core core) : core_(std::move(core)) {}
+  // In get_all(), this lambda would have the symbol of a released one with other captures, and a linker could mix them.
+  std::vector<detail::cache_core::value> find_or_load(
+      const std::vector<K>& keys, const std::function<std::vector<V>(const std::vector<K>&)>& load) {
+    std::vector<std::string> encoded;
+    for (const auto& k : keys) encoded.push_back(detail::encode_key<K>(k));
+    return core_.get_all(encoded, [&](const std::vector<std::size_t>& places) {
+      std::vector<K> absent;
+      for (const auto i : places) absent.push_back(keys[i]);
+      auto loaded = load(absent);
+      if (loaded.size() != absent.size())
+        throw error(make_error_code(errc::bad_argument), "the get_all loader must return exactly one value per key");
+      std::vector<detail::cache_core::value> values;
+      for (std::size_t i = 0; i < loaded.size(); ++i)
+        values.push_back(core_.construct(detail::source_of<V>(std::move(loaded[i]))));
+      return values;
+    });
+  }
   static std::shared_ptr<const V> cast(detail::cache_core::value v) {
     return std::static_pointer_cast<const V>(std::move(v));
   }
@@ -418,8 +451,8 @@ class local_cache {
       auto e = core_.find(at.text());
       if (!e)
         e = core_.get(std::string(at.text()), [&]() -> detail::cache_core::value {
-          return std::make_shared<const entry>(
-              entry{key, (*static_cast<const std::function<V(const K&)>*>(core_.loader()))(key)});
+          entry loaded{key, (*static_cast<const std::function<V(const K&)>*>(core_.loader()))(key)};
+          return core_.construct(detail::source_of<entry>(std::move(loaded)));
         });
       if (auto v = value_of(e, key)) return v;
       core_.remove_if(std::string(at.text()), e);  // The entry belongs to a different key with the same hash.
@@ -441,7 +474,7 @@ class local_cache {
   bool contains(const K& key) const { return peek(key) != nullptr; }
   /// Stores the value, replacing any cached value of the key.
   void put(const K& key, V v) {
-    core_.put(std::string(place(key).text()), std::make_shared<const entry>(entry{key, std::move(v)}));
+    core_.put(std::string(place(key).text()), detail::source_of<entry>(entry{key, std::move(v)}));
   }
   /// Invalidates the key. Returns true if it was cached.
   bool remove(const K& key) {
@@ -499,7 +532,7 @@ class cached_reference {
   std::shared_ptr<const V> get() {
     if (auto v = core_.find({})) return cast(std::move(v));
     return cast(core_.get({}, [&]() -> detail::cache_core::value {
-      return std::make_shared<const V>((*static_cast<const std::function<V()>*>(core_.loader()))());
+      return core_.construct(detail::source_of<V>((*static_cast<const std::function<V()>*>(core_.loader()))()));
     }));
   }
   /// Calls `f` with the value, loading it if necessary, and returns the result of `f`. This is faster than get()
@@ -518,6 +551,7 @@ class cached_reference {
 
  private:
   friend class cache_manager;
+  friend struct detail::config_cache;
   explicit cached_reference(detail::cache_core core) : core_(std::move(core)) {}
   static std::shared_ptr<const V> cast(detail::cache_core::value v) {
     return std::static_pointer_cast<const V>(std::move(v));
@@ -566,7 +600,7 @@ class [[gnu::visibility("default")]] cache_manager {
       of_entry = [f = std::move(per_entry)](const std::string& key, const void* v) {
         return f(detail::decode_key<K>(key), *static_cast<const V*>(v));
       };
-    return cache<K, V>(open(name, std::move(t), settings, std::move(of_entry)));
+    return cache<K, V>(open(name, std::move(t), settings, std::move(of_entry), &detail::make_value<V>));
   }
   /// Returns the named cache with cache_settings::by_copy enabled. The call does not compile unless `S` is a serializer
   /// for `V`, whereas the overload above reports that mistake at run time with errc::bad_argument.
@@ -604,18 +638,14 @@ class [[gnu::visibility("default")]] cache_manager {
         const auto& e = *static_cast<const entry*>(v);
         return f(e.key, e.value);
       };
-    return local_cache<K, V>(open(name, std::move(t), settings, std::move(of_entry)));
+    return local_cache<K, V>(open(name, std::move(t), settings, std::move(of_entry), &detail::make_value<entry>));
   }
   /// Returns the named single-value cache, creating it on the first call. The cache calls `supplier` to load the value
   /// whenever it is needed and not cached. See get() for errors.
   template <class V>
   cached_reference<V> reference(std::string_view name, std::function<V()> supplier, cache_settings settings = {}) {
-    const auto load = std::make_shared<const std::function<V()>>(std::move(supplier));
-    detail::cache_types t{
-        typeid(cached_reference<V>), load,
-        [load](const std::string&, const detail::cache_core::value&) { return std::make_shared<const V>((*load)()); }};
-    t.one_key = true;
-    return cached_reference<V>(open(name, std::move(t), settings));
+    return cached_reference<V>(
+        open(name, reference_types<V>(std::move(supplier)), settings, {}, &detail::make_value<V>));
   }
 
   /// Removes the named cache from this node, and returns false if there is none. Call it before you destroy anything
@@ -635,7 +665,23 @@ class [[gnu::visibility("default")]] cache_manager {
 
  private:
   friend struct detail::maker;
+  friend struct detail::config_cache;
   explicit cache_manager(std::shared_ptr<impl>) noexcept;
+  template <class V>
+  static detail::cache_types reference_types(std::function<V()> supplier) {
+    const auto load = std::make_shared<const std::function<V()>>(std::move(supplier));
+    detail::cache_types t{
+        typeid(cached_reference<V>), load,
+        [load](const std::string&, const detail::cache_core::value&) { return std::make_shared<const V>((*load)()); }};
+    t.one_key = true;
+    return t;
+  }
+  detail::cache_core open(std::string_view name, detail::cache_types, const cache_settings&, detail::terms_function,
+                          detail::value_factory);
+  /// Returns a local cache that only callers with the same `module_id` share. It is removed with its last handle.
+  detail::cache_core open_in_module(const void* module_id, std::string_view name, detail::cache_types,
+                                    detail::value_factory);
+  // Programs that were built with the headers of 1.0.0 or earlier call these two.
   detail::cache_core open(std::string_view name, detail::cache_types, const cache_settings&);
   detail::cache_core open(std::string_view name, detail::cache_types, const cache_settings&, detail::terms_function);
   std::shared_ptr<impl> impl_;

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -105,6 +106,19 @@ class config_entries {
   }
 };
 
+/// Its address identifies the program or shared library, because each of them has its own copy.
+[[gnu::visibility("hidden")]] inline char this_module = 0;
+
+/// Opens the cache of a coterie::config. Each module has its own, so that none depends on the code of another.
+struct config_cache {
+  template <class V>
+  static cached_reference<V> open(cache_manager& caches, const void* module_id, std::string_view name,
+                                  std::function<V()> read) {
+    return cached_reference<V>(
+        caches.open_in_module(module_id, name, cache_manager::reference_types<V>(std::move(read)), &make_value<V>));
+  }
+};
+
 }  // namespace detail
 
 /// A handle to a named configuration value of type `T` that is replicated to all nodes. All handles with the same name
@@ -123,9 +137,9 @@ class config {
   config(node& n, std::string_view name, T initial = {})
       : journal_(n.open_journal(name)),
         initial_(std::make_shared<const T>(std::move(initial))),
-        newest_(n.caches().template reference<content>(
-            "config/" + std::to_string(S::schema_version) + '/' + std::string(name), [j = journal_] { return read(j); },
-            {.local = true})),
+        newest_(detail::config_cache::open<content>(
+            n.caches(), &detail::this_module, "config/" + std::to_string(S::schema_version) + '/' + std::string(name),
+            [j = journal_] { return read(j); })),
         changed_(std::make_shared<const subscription>(journal_.on_ready([r = newest_]() mutable { r.reset(); }))) {}
 
   /// Returns the latest value that this node has received. A set() on another node usually becomes visible within
@@ -134,12 +148,14 @@ class config {
   /// The first get() after a change reads from disk. That read fails with errc::in_callback if it is made on the node's
   /// callback thread, and with errc::unavailable if the node has not received the replicated log yet.
   std::shared_ptr<const T> get() {
+    check_open();
     auto c = newest_.get();
     return c->value ? std::shared_ptr<const T>(c, &*c->value) : initial_;
   }
   /// Stores a value of up to 64 KiB, and blocks until it is durable on a quorum. The value is retained for ten years.
   /// If two calls race, the last writer wins. Has the same errors as journal::append().
   void set(const T& value) {
+    check_open();
     bytes out;
     S().encode(value, out);
     std::vector<journal_item> items;
@@ -149,8 +165,19 @@ class config {
     journal_.append(items);
     newest_.reset();
   }
+  /// Closes this handle, so that its get() and set() fail with errc::closed. Other handles, including copies of this
+  /// one, and the stored value are not affected. Closing a handle again does nothing.
+  ///
+  /// The destructor also closes the handle, and like it, this function must not run while another thread uses the same
+  /// object. A plugin can be unloaded once the handles that it opened, and their copies, are closed.
+  void close() noexcept { [[maybe_unused]] const config closed(std::move(*this)); }
 
  private:
+  void check_open() const {
+    if (!initial_)
+      throw error(make_error_code(errc::closed), std::string("the config handle is closed: open a new one") + '\0');
+  }
+
   struct content {
     std::optional<T> value;
   };

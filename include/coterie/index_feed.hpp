@@ -28,7 +28,7 @@ struct index_rebuild {
 
 /// The callbacks through which an index_feed applies journal entries to the application's index, such as a search
 /// index. They run one at a time on the feed's thread and may make blocking calls. If a callback throws, the feed
-/// reports the error and backs off. It then calls `position` to find out where to resume.
+/// logs the exception and backs off. It then calls `position` to find out where to resume.
 struct index_functions {
   /// A callback that must return the id of the last journal entry that was indexed, or 0 if there is no index yet.
   /// Store this id atomically with the index so that the two cannot diverge.

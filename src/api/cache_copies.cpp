@@ -4,6 +4,8 @@
 #include <span>
 #include <utility>
 
+#include "threads/callbacks.hpp"
+
 namespace coterie::detail {
 
 namespace {
@@ -66,7 +68,8 @@ bool cache_copies::hear(const wire::invalidation_out& i, local::cache_contents& 
   });
 }
 
-void cache_copies::apply(local::cache_contents& contents, local::cache_contents::time now) {
+void cache_copies::apply(local::cache_contents& contents, local::cache_contents::time now,
+                         const std::function<void(const std::string&)>& report) {
   decltype(arrived_) all;
   {
     const std::scoped_lock lock(mutex_);
@@ -78,11 +81,10 @@ void cache_copies::apply(local::cache_contents& contents, local::cache_contents:
       const std::scoped_lock lock(mutex_);
       return order_.is_latest(k, s);
     };
-    try {
-      contents.put(key, types_.decode(std::as_bytes(std::span(a.value.data(), a.value.size()))), now, is_latest, true);
-    } catch (...) {
-      // Bytes that this host can't read are as none: the key was forgotten, and is loaded when it is asked for.
-    }
+    // The key has been invalidated, so after an exception, the next get() loads it.
+    runtime::guarded(report, "decoding or storing another node's value", [&, &k = key, &encoded = a.value] {
+      contents.put(k, types_.decode(std::as_bytes(std::span(encoded))), now, is_latest, true);
+    });
   }
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -32,8 +33,9 @@ class cache_copies {
 
   /// What the loop hears, in force when it returns. True: have apply() called soon.
   bool hear(const wire::invalidation_out&, local::cache_contents&);
-  /// Puts the values that have come since. Runs the host's code.
-  void apply(local::cache_contents&, local::cache_contents::time now);
+  /// Puts the values that have come since. Runs the host's code, and passes its exceptions to `report`.
+  void apply(local::cache_contents&, local::cache_contents::time now,
+             const std::function<void(const std::string&)>& report);
 
  private:
   struct arrival {

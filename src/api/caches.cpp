@@ -28,6 +28,7 @@
 #include "api/cache_copies.hpp"
 #include "api/core/callback_owner.hpp"
 #include "api/core/under_way.hpp"
+#include "api/module_caches.hpp"
 #include "base/hash.hpp"
 #include "local/cache_contents.hpp"
 #include "machine/check.hpp"
@@ -159,13 +160,14 @@ struct cache_threads {
 
 struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   impl(std::shared_ptr<node_core> n, cache_threads t, std::string the_name, cache_types the_types,
-       const cache_settings& s, terms_function the_terms, std::optional<node_id> copies_as)
+       const cache_settings& s, terms_function the_terms, value_factory the_factory, std::optional<node_id> copies_as)
       : node(std::move(n)),
         threads(std::move(t)),
         name(std::move(the_name)),
         types(std::move(the_types)),
         settings(s),
         terms_of(std::move(the_terms)),
+        factory(the_factory),
         now(clock_for(s, terms_of != nullptr)),
         activation(node->life.activations()),
         contents(options(), [this](local::cache_contents::happening h) {
@@ -173,6 +175,12 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
         }) {
     if (copies_as) copies.emplace(*copies_as, types, node->max_cached);
   }
+
+  std::string subject() const { return fmt::format("cache '{}'", name); }
+  std::function<void(const std::string&)> error_log() const { return node->host->error_log(subject()); }
+
+  value to_value(value_source s) const { return (factory != nullptr ? factory : s.fallback)(s.object); }
+  static value to_value(value v) { return v; }
 
   cache_contents::options options() {
     auto o = contents_options(settings);
@@ -188,8 +196,10 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
       const auto again = [self = shared_from_this(), key] {
         const cache_use use(self->gate);
         if (!use) return;
-        self->contents.refresh(
-            key, [&](const value& old) { return self->types.reload(key, old); }, self->now);
+        runtime::guarded(self->error_log(), "a background refresh", [&] {
+          self->contents.refresh(
+              key, [&](const value& old) { return self->types.reload(key, old); }, self->now);
+        });
       };
       try {
         threads.refresher->post(again);
@@ -219,7 +229,7 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
     if (!use) return;
     const runtime::callback_scope scope(node->host.get());  // values are foreign code
     contents.tidy();
-    if (copies) copies->apply(contents, now());
+    if (copies) copies->apply(contents, now(), error_log());
   }
 
   /// Drops what has expired, now and from time to time.
@@ -255,6 +265,7 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
     gate.close();
     const std::scoped_lock lock(closing);
     if (std::exchange(is_emptied, true)) return;
+    if (modules) modules->remove(name, this);
     // Calls that were running needed the invalidations until now.
     node->calls.cancel_and_wait(call);
     for (const auto& listener : live_listeners()) listener->release();
@@ -337,11 +348,12 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
         });
   }
 
-  /// Does something here and tells the others if it changed anything. `fresh`: what the key has then; null = nothing.
-  template <class F>
-  bool change(const std::string& key, const value& fresh, F f) {
+  /// Does something here and tells the others if it changed anything. `source` is the key's new value, or null.
+  template <class Source, class F>
+  bool change(const std::string& key, Source source, F f) {
     const cache_use use(gate);
     runtime::or_throw(usable(key));
+    const auto fresh = to_value(std::move(source));
     follow_node();
     std::optional<wire::cache_copy> copy;
     cache_contents::permit may;
@@ -352,14 +364,27 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
         return true;
       };
     }
-    if (!f(may)) return false;
+    if (!f(fresh, may)) return false;
     runtime::or_throw(tell(key, settings.synchronous, std::move(copy)));
     return true;
+  }
+  void put(const std::string& key, auto source) {
+    change(key, std::move(source), [&](const value& v, const auto& may) {
+      contents.put(key, v, now(), may);
+      return true;
+    });
+  }
+  bool put_if_absent(const std::string& key, auto source) {
+    return change(key, std::move(source),
+                  [&](const value& v, const auto& may) { return contents.put_if_absent(key, v, now(), may); });
   }
   std::optional<wire::cache_copy> clear() {
     std::optional<wire::cache_copy> copy;
     if (copies) copy = wire::cache_copy{.time = copies->stamp_all()};
     contents.clear();
+    if (modules)
+      for (const auto& other : modules->others(name, this))
+        if (const cache_use use(other->gate); use) other->contents.clear();
     return copy;
   }
 
@@ -371,6 +396,8 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   cache_types types;
   const cache_settings settings;
   terms_function terms_of;
+  const value_factory factory;  // It is null if the cache's creator was built with the headers of 1.0.0 or earlier.
+  std::shared_ptr<module_caches> modules;  // It is null unless this is a local cache of a single value.
   const clock_reading now;
   const bool needs_contact = !settings.local && !settings.serve_unverified;  // others may invalidate what it has
   const cache_contents::span staleness = std::min(settings.max_staleness, ever);
@@ -430,27 +457,26 @@ cache_core::value cache_core::peek(const std::string& key) const {
   return impl_->contents.peek(key, impl_->now());
 }
 
-void cache_core::put(const std::string& key, value v) {
-  impl_->change(key, v, [&](const auto& may) {
-    impl_->contents.put(key, v, impl_->now(), may);
-    return true;
+cache_core::value cache_core::construct(value_source s) const { return impl_->to_value(s); }
+
+void cache_core::put(const std::string& key, value_source s) { impl_->put(key, s); }
+void cache_core::put(const std::string& key, value v) { impl_->put(key, std::move(v)); }
+bool cache_core::put_if_absent(const std::string& key, value_source s) { return impl_->put_if_absent(key, s); }
+bool cache_core::put_if_absent(const std::string& key, value v) { return impl_->put_if_absent(key, std::move(v)); }
+bool cache_core::replace_if(const std::string& key, const value& expected, value v) {
+  return impl_->change(key, std::move(v), [&](const value& fresh, const auto& may) {
+    return impl_->contents.replace_if(key, expected, fresh, impl_->now(), may);
   });
 }
-bool cache_core::put_if_absent(const std::string& key, value v) {
-  return impl_->change(key, v,
-                       [&](const auto& may) { return impl_->contents.put_if_absent(key, v, impl_->now(), may); });
-}
-bool cache_core::replace_if(const std::string& key, const value& expected, value v) {
-  return impl_->change(
-      key, v, [&](const auto& may) { return impl_->contents.replace_if(key, expected, v, impl_->now(), may); });
-}
 bool cache_core::remove_if(const std::string& key, const value& expected) {
-  return impl_->change(key, nullptr,
-                       [&](const auto& may) { return impl_->contents.remove_if(key, expected, impl_->now(), may); });
+  return impl_->change(key, nullptr, [&](const value&, const auto& may) {
+    return impl_->contents.remove_if(key, expected, impl_->now(), may);
+  });
 }
+
 bool cache_core::remove(const std::string& key) {
   bool was_here = false;
-  impl_->change(key, nullptr, [&](const auto& may) {
+  impl_->change(key, nullptr, [&](const value&, const auto& may) {
     was_here = impl_->contents.remove(key, impl_->now(), may);
     return true;
   });
@@ -587,7 +613,7 @@ subscription cache_core::on_event(std::function<void(const happening&)> f, execu
     std::erase_if(impl_->listeners, [](const auto& listener) { return listener.expired(); });
     impl_->listeners.insert(impl_->listeners.end(), owner.callbacks().begin(), owner.callbacks().end());
   }
-  auto calls = impl_->node->host->make_strand(std::move(e));
+  auto calls = impl_->node->host->make_strand(std::move(e), impl_->subject());
   const auto id = impl_->events.add(calls, std::move(f));
   return owner.subscribe(
       std::make_shared<runtime::strand_subscription>(calls, [i = impl_, id] { i->events.remove(id); }));
@@ -608,7 +634,7 @@ struct cache_manager::impl {
   explicit impl(std::shared_ptr<detail::node_core> n) : node(std::move(n)) {}
 
   result<cache_ptr> open(std::string_view name, detail::cache_types types, cache_settings s,
-                         detail::terms_function terms) {
+                         detail::terms_function terms, detail::value_factory factory) {
     s.local |= node->local_caches_only;
     if (auto ok = machine::check_name("cache", name); !ok) return tl::unexpected(ok.error());
     if (auto ok = detail::check(name, types, s); !ok) return tl::unexpected(ok.error());
@@ -633,7 +659,7 @@ struct cache_manager::impl {
     const bool unbounded = !terms && detail::is_unbounded(types, s);
     const bool expires = terms || s.expire_after_access || s.expire_after_write;
     auto c = std::make_shared<detail::cache_core::impl>(node, threads_for(s, expires), std::string(name),
-                                                        std::move(types), s, std::move(terms), copies_as);
+                                                        std::move(types), s, std::move(terms), factory, copies_as);
     if (c->copies) c->copies->start_after(last_removed_stamp);
     if (!s.local) {
       // Before the first load, so that no invalidation can be missed.
@@ -656,9 +682,33 @@ struct cache_manager::impl {
     } else if (unbounded) {  // for the warning
       node->calls.submit(wire::register_cache{.cache = c->name, .unbounded = true, .local = true});
     }
+    if (s.local && c->types.one_key) {  // The headers of 1.0.0 and earlier open the cache of a config in this way.
+      c->modules = modules;
+      modules->add(c->name, c);
+    }
     caches.emplace(c->name, c);
     if (expires) c->threads.cleaner->post([c] { c->drop_expired(); });
     return c;
+  }
+
+  result<cache_ptr> open_in_module(const void* module_id, const std::string& name, detail::cache_types types,
+                                   detail::value_factory factory) {
+    if (auto ok = machine::check_name("cache", name); !ok) return tl::unexpected(ok.error());
+    if (auto handle = modules->find(name, module_id)) {
+      if (handle->types.type == types.type) return handle;
+      return fail(errc::exists,
+                  fmt::format("{} is already open with a different type: use the same type, or another name", name));
+    }
+    // If two threads race to this point, the module gets two caches, which is harmless.
+    const auto c =
+        std::make_shared<detail::cache_core::impl>(node, detail::cache_threads{}, name, std::move(types),
+                                                   cache_settings{.local = true}, nullptr, factory, std::nullopt);
+    const cache_ptr handle(c.get(), [c](const void*) {
+      if (c->node->calls.here()) c->close();
+    });
+    c->modules = modules;
+    modules->add(name, c, module_id, handle);
+    return handle;
   }
 
   result<bool> remove(std::string_view name) {
@@ -708,6 +758,7 @@ struct cache_manager::impl {
   }
 
   const std::shared_ptr<detail::node_core> node;
+  const std::shared_ptr<detail::module_caches> modules = std::make_shared<detail::module_caches>();
   mutable std::mutex mutex;
   std::map<std::string, cache_ptr, std::less<>> caches;
   std::vector<cache_ptr> being_removed;  // Their names are free, but another remove() must wait for them too.
@@ -722,7 +773,16 @@ detail::cache_core cache_manager::open(std::string_view name, detail::cache_type
 }
 detail::cache_core cache_manager::open(std::string_view name, detail::cache_types types, const cache_settings& s,
                                        detail::terms_function terms) {
-  return detail::cache_core(runtime::or_throw(impl_->open(name, std::move(types), s, std::move(terms))));
+  return open(name, std::move(types), s, std::move(terms), nullptr);
+}
+detail::cache_core cache_manager::open(std::string_view name, detail::cache_types types, const cache_settings& s,
+                                       detail::terms_function terms, detail::value_factory factory) {
+  return detail::cache_core(runtime::or_throw(impl_->open(name, std::move(types), s, std::move(terms), factory)));
+}
+detail::cache_core cache_manager::open_in_module(const void* module_id, std::string_view name,
+                                                 detail::cache_types types, detail::value_factory factory) {
+  return detail::cache_core(
+      runtime::or_throw(impl_->open_in_module(module_id, std::string(name), std::move(types), factory)));
 }
 
 bool cache_manager::remove(std::string_view name) { return runtime::or_throw(impl_->remove(name)); }

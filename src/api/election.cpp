@@ -71,7 +71,8 @@ class candidate final : public detail::subscription_state, public std::enable_sh
     const auto withdrawn = withdrawn_.get_token();
     for (ms pause(0); node_.life.wait_active(pause, withdrawn);) {
       pause = after_a_failed_term;
-      runtime::guarded(node_.host->error_log(), "an election's leader callback", [&] { pause = stand(withdrawn); });
+      runtime::guarded(node_.host->error_log(fmt::format("election '{}'", name_)), "the leader callback",
+                       [&] { pause = stand(withdrawn); });
     }
   }
 
@@ -167,7 +168,7 @@ subscription election::watch(std::function<void(const std::optional<lock_info>&)
   const auto& node = locks_->node();
   if (node->life.over()) runtime::raise(detail::node_closed(node->calls.here()));
   detail::callback_owner owner(f, e);
-  auto strand = node->host->make_strand(std::move(e));
+  auto strand = node->host->make_strand(std::move(e), fmt::format("watch of election '{}'", name_));
   // The stream begins with an event, which causes the first look.
   const auto id = node->calls.submit(
       wire::follow_events{.lock = name_},

@@ -66,6 +66,18 @@ struct index_feed::impl : std::enable_shared_from_this<impl> {
   result<bool> wait_current(ms timeout);
 
  private:
+  std::string subject() const { return "index feed of journal '" + name + "'"; }
+  /// Calls one of the application's callbacks, and logs its exception, unless that is its response to stop().
+  template <class F>
+  auto logged(const char* callback, const F& f) {
+    try {
+      return f();
+    } catch (...) {
+      if (!ending.stop_requested()) node->host->log_exception(subject(), callback);
+      throw;
+    }
+  }
+  std::uint64_t stored_position() { return logged("the callback 'position'", index.position); }
   void run();
   void go_on();
   void rebuild();
@@ -165,7 +177,7 @@ void index_feed::impl::run() {
 
 void index_feed::impl::go_on() {
   if (!position) {
-    position = index.position();
+    position = stored_position();
     idle = false;
     if (*position == 0) replaying = emptied;  // Otherwise, a replay continues after an error.
     if (ending.stop_requested()) return;      // by that function, maybe: the index may be gone
@@ -189,7 +201,7 @@ void index_feed::impl::take(wire::entries found) {
     batch.reserve(found.list.size());
     for (auto& e : found.list) batch.push_back({e.id, name, e.created, std::move(e.type), std::move(e.message)});
     const runtime::signals_of_host as_the_host;
-    index.add(batch);
+    logged("the callback 'add'", [&] { index.add(batch); });
     emptied = false;
   }
   position = next;
@@ -222,14 +234,14 @@ void index_feed::impl::rebuild() {
   };
   try {
     const runtime::signals_of_host as_the_host;
-    index.rebuild({now->next, ending.get_token(), told});
+    logged("the callback 'rebuild'", [&] { index.rebuild({now->next, ending.get_token(), told}); });
     if (ending.stop_requested()) return;
   } catch (...) {
     const std::scoped_lock lock(mutex);
     anew = true;  // half an index is none
     throw;
   }
-  position = index.position();
+  position = stored_position();
   emptied = *position == 0;
   expired_at_rebuild = now->trimmed;
   replaying = *position < now->next;

@@ -114,7 +114,7 @@ async_call<instance_list> instance_registry::async_list(std::string_view applica
 subscription instance_registry::watch(std::string_view application, std::function<void(const instance_list&)> f,
                                       executor e) const {
   detail::callback_owner owner(f, e);
-  const auto strand = core_->host->make_strand(std::move(e));
+  const auto strand = core_->host->make_strand(std::move(e), "instance watch '" + std::string(application) + "'");
   const auto watcher = std::make_shared<instance_watch>(core_, application, strand, std::move(f));
   const auto on_change = [watcher](const wire::response& r, bool) {
     if (holds_alternative<wire::done>(r)) watcher->refresh();

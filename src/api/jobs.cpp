@@ -130,8 +130,7 @@ class runner_entry final : public subscription_state, public std::enable_shared_
     }
     bool taken = false;
     auto task = [self = shared_from_this(), run]() mutable { self->execute(run); };
-    const auto report = [this](const std::string& what) { node_->host->report(log_level::error, what); };
-    runtime::guarded(report, "starting a run", [&] {
+    runtime::guarded(node_->host->error_log(subject_of(run)), "starting a run", [&] {
       on_ ? on_(std::move(task)) : node_->runs(r.local).post(std::move(task));
       taken = true;
     });
@@ -202,7 +201,11 @@ class runner_entry final : public subscription_state, public std::enable_shared_
     return {run.job, run.fence, to_machine(r.what), std::move(r.message), run.started, took, std::move(r.output)};
   }
 
-  static job_result failed_by_exception(std::string why) {
+  static std::string subject_of(const job_run& run) { return fmt::format("job '{}'", run.job); }
+
+  job_result failed_by_exception(const job_run& run, std::string why) {
+    // The history may already have recorded such a run as lost or aborted.
+    if (run.stop.stop_requested()) node_->host->log_exception(subject_of(run), "a runner that was asked to stop");
     auto r = job_result::failed(std::move(why));
     r.output = machine::stack_trace_of(describe_exception(std::current_exception()));
     return r;
@@ -212,10 +215,10 @@ class runner_entry final : public subscription_state, public std::enable_shared_
     try {
       return run_(run, cancelled);
     } catch (const std::exception& e) {
-      return failed_by_exception(e.what());
+      return failed_by_exception(run, e.what());
     } catch (...) {
       runtime::rethrow_thread_exit();
-      return failed_by_exception(unknown_exception);
+      return failed_by_exception(run, unknown_exception);
     }
   } catch (...) {
     on_thread_exit(run);

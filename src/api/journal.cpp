@@ -512,16 +512,18 @@ journal_page journal::read(std::uint64_t after, std::size_t max, std::error_code
 subscription journal::follow(std::uint64_t after, std::function<void(const journal_page&)> f, executor e) const {
   or_throw(machine::check_journal(name_));
   detail::callback_owner owner(f, e);
-  auto s = std::make_shared<following>(core_, wire::read_journal{.journal = name_, .after = after, .wait = true},
-                                       core_->host->make_strand(std::move(e)), std::move(f));
+  auto s = std::make_shared<following>(
+      core_, wire::read_journal{.journal = name_, .after = after, .wait = true},
+      core_->host->make_strand(std::move(e), fmt::format("follower of journal '{}'", name_)), std::move(f));
   s->read();
   return owner.subscribe(std::move(s));
 }
 
 subscription journal::on_ready(std::function<void()> f, executor e) {
   detail::callback_owner owner(f, e);
-  auto w = std::make_shared<watch>(core_, wire::watch_journal{name_, consumer_}, core_->host->make_strand(std::move(e)),
-                                   std::move(f));
+  auto w = std::make_shared<watch>(
+      core_, wire::watch_journal{name_, consumer_},
+      core_->host->make_strand(std::move(e), fmt::format("listener of journal '{}'", name_)), std::move(f));
   or_throw(w->begin());
   return owner.subscribe(std::move(w));
 }

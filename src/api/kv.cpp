@@ -201,7 +201,9 @@ class kv_watch final : public detail::subscription_state, public std::enable_sha
 
 subscription begin_watch(const std::shared_ptr<node_core>& n, wire::watch_kv w, kv_store::handler f, executor e) {
   detail::callback_owner owner(f, e);
-  auto s = std::make_shared<kv_watch>(n, n->host->make_strand(std::move(e)), std::move(f));
+  auto s = std::make_shared<kv_watch>(
+      n, n->host->make_strand(std::move(e), (w.prefix ? "watch of prefix '" : "watch of key '") + w.key + "'"),
+      std::move(f));
   or_throw(s->begin(std::move(w)));
   return owner.subscribe(std::move(s));
 }

@@ -55,8 +55,10 @@ void lock_core::begin() {
     const auto self = weak.lock();
     if (!self) return;
     self->release(g);
-    self->node_->host->report(log_level::warn,
-                              fmt::format("a thread exited while holding lock {}: the lock was released", g.name));
+    self->node_->host->report(
+        log_level::warn,
+        fmt::format("a thread of the application exited without unlocking '{}', so the node released that lock",
+                    g.name));
     self->events_.emit({lock_event::kind::released_at_exit_of_thread, g.name, g.fence});
   };
   holds_ = std::make_shared<local::lock_holds>(at_exit, [born = runtime::birthplace()] { return !born.here(); });
@@ -443,7 +445,7 @@ errand<void> take_away(std::string_view name, std::uint64_t fence) {
 
 subscription lock_core::on_event(std::function<void(const lock_event&)> f, executor e) {
   callback_owner owner(f, e);
-  auto calls = node_->host->make_strand(std::move(e));
+  auto calls = node_->host->make_strand(std::move(e), "lock listener");
   const auto id = events_.add(calls, std::move(f));
   return owner.subscribe(std::make_shared<runtime::strand_subscription>(
       calls, [self = shared_from_this(), id] { self->events_.remove(id); }));

@@ -117,7 +117,7 @@ member member_from(wire::member_info m) {
 subscription watch_members(const std::shared_ptr<node_core>& core, std::function<void(const member_event&)> f,
                            executor e) {
   callback_owner owner(f, e);
-  const auto strand = core->host->make_strand(std::move(e));
+  const auto strand = core->host->make_strand(std::move(e), "member watch");
   const auto on_event = [watch = std::make_shared<member_watch>(strand, std::move(f))](const wire::response& r, bool) {
     if (const auto* event = get_if<wire::membership_event>(&r)) watch->add(*event);
   };

@@ -37,7 +37,7 @@ void messenger::publish(std::string_view channel, std::string_view body, std::er
 subscription messenger::listen(std::string_view channel, std::function<void(const message&)> f, executor e) {
   or_throw(told(*core_, check_channel(core_->messages, channel)));
   detail::callback_owner owner(f, e);
-  auto calls = core_->host->make_strand(std::move(e));
+  auto calls = core_->host->make_strand(std::move(e), "listener of channel '" + std::string(channel) + "'");
   // From when the node has said that it listens.
   const auto stream = core_->calls.open_anywhere(
       wire::listen{std::string(channel)}, [calls, f = std::move(f)](const wire::response& r, bool) {

@@ -103,15 +103,23 @@ async_call<T> ask_later(const std::shared_ptr<detail::node_core>& n, wire::ask_n
       });
 }
 
-/// Calls the host's function, if somebody still waits for what it says.
-wire::answer_question answer_to(const wire::question_out& q, const std::function<std::string(const message&)>& f) {
+std::string request_handler_of(std::string_view channel) {
+  return "request handler of channel '" + std::string(channel) + "'";
+}
+
+/// Calls the host's function, if somebody still waits for what it says. After `deadline`, an exception would reach no
+/// caller, so it passes through to the strand, which logs it.
+wire::answer_question answer_to(const wire::question_out& q, const std::function<std::string(const message&)>& f,
+                                std::chrono::steady_clock::time_point deadline) {
   wire::answer_question a{q.question, false, {}};
   try {
     a.body = f({q.channel, q.body, q.sender});
   } catch (const std::exception& e) {
+    if (std::chrono::steady_clock::now() >= deadline) throw;
     a = {q.question, true, e.what()};
   } catch (...) {
     runtime::rethrow_thread_exit();
+    if (std::chrono::steady_clock::now() >= deadline) throw;
     a = {q.question, true, "the handler threw an object that is not a std::exception"};
   }
   return a;
@@ -141,7 +149,7 @@ const char* to_string(node_answer::kind k) noexcept {
 
 subscription messenger::answer(std::string_view channel, std::function<std::string(const message&)> f, executor e) {
   detail::callback_owner owner(f, e);
-  auto calls = core_->host->make_strand(std::move(e));
+  auto calls = core_->host->make_strand(std::move(e), request_handler_of(channel));
   const auto stream =
       core_->calls.open_anywhere(wire::take_questions{std::string(channel)},
                                  [calls, weak = std::weak_ptr(core_),
@@ -154,7 +162,7 @@ subscription messenger::answer(std::string_view channel, std::function<std::stri
                                        [weak, f, q = *q, until] {
                                          if (std::chrono::steady_clock::now() >= until)
                                            return;  // nobody waits any more
-                                         auto a = answer_to(q, *f);
+                                         auto a = answer_to(q, *f, until);
                                          if (const auto core = weak.lock()) core->calls.submit(std::move(a));
                                        },
                                        q->body.size());

@@ -115,7 +115,9 @@ class queue_worker final : public subscription_state, public std::enable_shared_
 
   void on_failure(const failure& f) {
     if (f.code != errc::closed)
-      node_->host->report(log_level::error, fmt::format("a worker of the queue {} has stopped: {}", name_, f.message));
+      node_->host->report(
+          log_level::error,
+          fmt::format("a worker of queue '{}' has stopped and takes no more entries: {}", name_, f.message));
     const std::scoped_lock lock(mutex_);
     hand_back_waiting();
     for (auto& [fence, r] : running_) stop(r);
@@ -192,13 +194,20 @@ class queue_worker final : public subscription_state, public std::enable_shared_
     running_.erase(at);
   }
 
-  handler_outcome call(const queue_delivery& e, std::stop_token token) try {
+  handler_outcome call(const queue_delivery& e, const std::stop_token& token) try {
     const runtime::callback_scope scope(node_->host.get(), true);
     return or_failed([&] {
       const progress show = [weak = weak_from_this(), fence = e.fence](std::string_view text) {
         if (const auto self = weak.lock(); self && self->born.here()) self->on_progress(fence, std::string(text));
       };
-      return handler_(e, std::move(token), show);
+      try {
+        return handler_(e, token, show);
+      } catch (...) {
+        // Such a failure is not an attempt, so the entry's history omits it.
+        if (token.stop_requested())
+          node_->host->log_exception(fmt::format("queue '{}'", name_), "a handler that was asked to stop");
+        throw;
+      }
     });
   } catch (...) {
     on_thread_exit(e);

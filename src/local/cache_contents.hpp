@@ -100,6 +100,7 @@ class cache_contents {
   result<std::vector<value>> get_all(const std::vector<std::string>& keys, time now, const load_many& load,
                                      const std::function<time()>& clock);
   /// Loads an entry again that is there. Until that has ended it is given as before; if it fails, for as long again.
+  /// The exception of a failed load passes through.
   void refresh(const std::string& key, const std::function<value(const value& old)>& load,
                const std::function<time()>& clock);
   /// No load, no access. Null when it is absent.

@@ -222,6 +222,7 @@ void cache_contents::refresh(const std::string& key, const std::function<value(c
               1 + static_cast<std::uint32_t>((clock() - e->written) / std::max(span(1), *opt_.refresh_after_write));
     }
     if (mine->promise) mine->promise->set_exception(std::current_exception());
+    throw;
   }
 }
 

@@ -64,3 +64,31 @@ TEST_CASE("it is there after a restart") {
     c.set(i + 1);
   }
 }
+
+TEST_CASE("close() affects neither other handles, nor copies, nor the stored value") {
+  one_node w;
+  config<int> first(w.n, "number"), second(w.n, "number");
+  auto copy = first;
+  first.set(1);
+  const auto held = first.get();
+  first.close();
+  first.close();
+  CHECK(code_of([&] { first.get(); }) == errc::closed);
+  CHECK(code_of([&] { first.set(2); }) == errc::closed);
+  CHECK(code_of([&] { config<std::string>(w.n, "number").get(); }) == errc::exists);
+  CHECK(*second.get() == 1);
+  copy.set(3);
+  CHECK(*second.get() == 3);
+  copy.close();
+  second.close();
+  CHECK(*held == 1);
+  CHECK(*config<int>(w.n, "number").get() == 3);
+}
+
+TEST_CASE("set() also resets the cache that the headers of 1.0.0 open for the same name") {
+  one_node w;
+  auto older = w.n.caches().reference<int>("config/1/number", [] { return 0; }, {.local = true});
+  older.get();
+  config<int>(w.n, "number").set(1);
+  CHECK(older.peek() == nullptr);
+}

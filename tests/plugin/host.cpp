@@ -12,6 +12,7 @@
 #include <future>
 #include <iterator>
 #include <memory>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -23,6 +24,8 @@
 
 #include <coterie/coterie.hpp>
 
+#include "plugin/host_objects.hpp"
+#include "support/eventually.hpp"
 #include "support/log_file.hpp"
 #include "support/temporary_directory.hpp"
 
@@ -53,19 +56,47 @@ coterie::node start(const std::filesystem::path& data, const std::string& seed =
   return node;
 }
 
+/// Reads and destroys the values that an unloaded plugin has loaded or stored.
+void empty_caches(host_objects& own) {
+  require(own.cache.keys().size() == 7 && *own.cache.get(6) == "replaced", "the cache lost the plugin's values");
+  require(own.local.keys().size() == 3 && *own.local.get(3) == "put", "the local cache lost the plugin's values");
+  require(own.reference.peek() != nullptr, "the reference lost its value");
+  own.cache.remove_all();
+  own.local.remove_all();
+  own.reference.reset();
+}
+
+void require_working(coterie::config<int>& config, coterie::node& peer, const std::string& name, int generation) {
+  require(*config.get() == generation, name + " lost the value that the plugin set");
+  coterie::config<int>(peer, name).set(-generation);
+  coterie::test::eventually([&] { return *config.get(); }, -generation);
+}
+
 void reload(const std::filesystem::path& plugin, const std::filesystem::path& data) {
   const auto is_mapped = [&] { return read_file("/proc/self/maps").find(plugin.string()) != std::string::npos; };
   auto node = start(data / "host");
   auto peer = start(data / "peer", node.address());
+  const auto load = [](const auto&...) { return std::string("loaded"); };
+  std::optional<coterie::config<int>> second;
+  host_objects own{node.caches().get<int, std::string>("host.cache", load, host_cache_settings),
+                   node.caches().local<int, std::string>("host.local", load, host_cache_settings),
+                   node.caches().reference<std::string>("host.reference", load, host_cache_settings),
+                   coterie::config<int>(node, "host.first"),
+                   [&]() -> coterie::config<int>& { return second.emplace(node, "plugin.first"); }};
+  const auto own_caches = node.caches().names();
   for (int generation = 1; generation <= 10; ++generation) {
     void* library = ::dlopen(plugin.c_str(), RTLD_NOW);
     require(library != nullptr && is_mapped(), "the plugin cannot be loaded");
-    const auto use =
-        reinterpret_cast<void (*)(coterie::node&, coterie::node&, int)>(::dlsym(library, "use_every_service"));
+    const auto use = reinterpret_cast<void (*)(coterie::node&, coterie::node&, host_objects&, int)>(
+        ::dlsym(library, "use_every_service"));
     require(use != nullptr, "the plugin has no entry point");
-    use(node, peer, generation);
+    use(node, peer, own, generation);
     require(::dlclose(library) == 0 && !is_mapped(), "dlclose did not unmap the plugin");
-    require(node.caches().names().empty(), "the plugin left a cache");
+    require(node.caches().names() == own_caches, "the plugin left a cache");
+    empty_caches(own);
+    require_working(own.config, peer, "host.first", generation);
+    require_working(second.value(), peer, "plugin.first", generation);
+    second.reset();
     node.kv().put("plugin/key", "from the host");
     peer.messages().publish("plugin.news", "from the host");
     node.caches().flush_all();

@@ -9,7 +9,7 @@ if have_libcoterie
     endif
   endif
   reloaded_plugin = shared_module('reloaded_plugin', 'plugin.cpp',
-    dependencies: coterie_dep,
+    dependencies: [coterie_dep, asio_dep],
     cpp_args: address_sanitizer,
     link_args: address_sanitizer + ['-Wl,--version-script=' + meson.current_source_dir() / 'plugin.map'],
     link_depends: 'plugin.map',

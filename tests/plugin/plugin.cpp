@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <span>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -16,9 +17,13 @@
 #include <utility>
 #include <vector>
 
+#include <asio/bind_executor.hpp>
+#include <asio/io_context.hpp>
+#include <coterie/asio.hpp>
 #include <coterie/coterie.hpp>
 
 #include "../support/eventually.hpp"
+#include "host_objects.hpp"
 
 namespace {
 
@@ -71,6 +76,11 @@ class plugin {
       event.wait_for_calls();
     }
     end(listener, event);
+    auto timed = node_.locks().get("plugin/timed");
+    require(timed.try_lock_for(patience), "the lock is not free");
+    timed.unlock();
+    require(timed.try_lock_shared_until(std::chrono::steady_clock::now() + patience), "the lock is not free");
+    timed.unlock_shared();
 
     const probe term("the leader callback");
     const probe change("the leader watch");
@@ -111,6 +121,15 @@ class plugin {
         2, executor(delivery));
     std::ignore = node_.kv().commit(coterie::kv_transaction().enqueue("plugin.tasks", {.message = "task"}));
     end(worker, delivery);
+
+    const probe typed("the handler that takes a queue_delivery");
+    auto deliveries = node_.open_queue("plugin.deliveries");
+    worker = deliveries.work([typed](const coterie::queue_delivery&, const std::stop_token&, const coterie::progress&) {
+      typed();
+      return coterie::work_result::done();
+    });
+    deliveries.add({.message = "task"});
+    end(worker, typed);
   }
 
   void use_journal() {
@@ -130,6 +149,10 @@ class plugin {
     indexed.require_no_copies();
     end(follower, page);
     end(listener, ready);
+    const auto count = [](std::span<const coterie::journal_entry> batch) {
+      return std::pair(batch.size(), coterie::processed::partial(batch.back().id));
+    };
+    require(journal.consumer("counter").process_as(10, count) == 1, "the entry was not processed");
   }
 
   void use_keys_and_messages() {
@@ -197,9 +220,64 @@ class plugin {
         .get<int, std::string>(coterie::by_copy, "plugin.copies", [load](const int&) { return std::string(); },
                                {.max_entries = 1})
         .put(1, "copy");
-    for (const auto& name : caches.names()) require(caches.remove(name), name + " was not removed");
+    for (const auto& name : caches.names())
+      if (name.starts_with("plugin.")) require(caches.remove(name), name + " was not removed");
     load.require_no_copies();
     event.require_no_copies();
+  }
+
+  /// Each call leaves a value in a cache of the host, which destroys it after the plugin has been unloaded.
+  void use_host_caches(host_objects& host) {
+    const probe event("the listener of the host's cache");
+    const auto ignore = [](const std::string&) {};
+    auto listener = host.cache.on_event(event, executor(event));
+    host.cache.get(1);
+    host.cache.visit(2, ignore);
+    host.cache.get_all({3}, [](const std::vector<int>&) { return std::vector<std::string>{"batch"}; });
+    host.cache.put(4, "put");
+    host.cache.put_if_absent(5, "put");
+    host.cache.replace(6, *host.cache.get(6), "replaced");
+    node_.caches()
+        .get<int, std::string>(
+            "host.cache", [event](const int&) { return "unused"; }, host_cache_settings)
+        .get(7);
+    end(listener, event);
+    host.local.get(1);
+    host.local.visit(2, ignore);
+    host.local.put(3, "put");
+    host.reference.visit(ignore);
+  }
+
+  void use_configs(host_objects& host) {
+    // Only the plugin uses this name, and it relies on the destructor.
+    coterie::config<std::vector<int>> own(node_, "plugin.only");
+    require(std::cmp_equal(own.get()->size(), generation_ - 1), "the previous plugin's value is lost");
+    own.set(std::vector<int>(generation_));
+    own.get();
+
+    coterie::config<int> first(node_, "plugin.first"), second(node_, "host.first");
+    set_and_close(first, host.open_second());
+    set_and_close(second, host.config);
+    auto copy = host.config;
+    set_and_close(copy, host.config);
+  }
+
+  void use_asio() {
+    const probe change("the watch on an Asio executor");
+    const probe done("the Asio handler");
+    {
+      asio::io_context io;
+      const auto keep_running = asio::make_work_guard(io);
+      auto watch = node_.kv().watch("asio/key", {}, change, coterie::on(io.get_executor()));
+      node_.kv().async_put("asio/key", "value")(asio::bind_executor(io, done));
+      eventually([&] {
+        io.poll();
+        return change.was_called() && done.was_called();
+      });
+      end(watch, change);
+      require(node_.wait_for_completions(60s), "a completion did not return");
+    }
+    done.require_no_copies();
   }
 
   void use_completions() {
@@ -220,6 +298,12 @@ class plugin {
   }
 
  private:
+  void set_and_close(coterie::config<int>& own, coterie::config<int>& of_host) const {
+    of_host.get();
+    own.set(generation_);
+    require(*of_host.get() == generation_ && *own.get() == generation_, "a handle missed a set() on its own node");
+    own.close();
+  }
   /// Returns an executor that is code of the plugin.
   coterie::executor executor(const probe& of) const {
     return [of, on = node_.bound_executor()](std::function<void()> task) { on(std::move(task)); };
@@ -238,7 +322,7 @@ class plugin {
 }  // namespace
 
 extern "C" [[gnu::visibility("default")]] void use_every_service(coterie::node& node, coterie::node& peer,
-                                                                 int generation) {
+                                                                 host_objects& host, int generation) {
   plugin p(node, peer, generation);
   p.use_locks();
   p.use_jobs();
@@ -247,5 +331,8 @@ extern "C" [[gnu::visibility("default")]] void use_every_service(coterie::node& 
   p.use_keys_and_messages();
   p.use_membership();
   p.use_caches();
+  p.use_host_caches(host);
+  p.use_configs(host);
+  p.use_asio();
   p.use_completions();
 }

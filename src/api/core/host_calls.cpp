@@ -48,13 +48,16 @@ host_calls::host_calls(options o) : opt_(std::move(o)), executor_(opt_.callbacks
   executor_ = [t = callback_thread_](std::function<void()> f) { t->post(std::move(f)); };
 }
 
-std::shared_ptr<runtime::strand> host_calls::make_strand(executor e) {
+std::shared_ptr<runtime::strand> host_calls::make_strand(executor e, std::string subject) {
   const bool may_wait = e || opt_.callbacks;
   const auto retry = [weak = weak_from_this()](std::function<void()> f) {
     if (const auto self = weak.lock()) self->retry_later(std::move(f));
   };
-  auto s = std::make_shared<runtime::strand>(runtime::strand::options{
-      .run = e ? std::move(e) : executor_, .node = this, .report = error_log(), .may_wait = may_wait, .retry = retry});
+  auto s = std::make_shared<runtime::strand>(runtime::strand::options{.run = e ? std::move(e) : executor_,
+                                                                      .node = this,
+                                                                      .report = error_log(std::move(subject)),
+                                                                      .may_wait = may_wait,
+                                                                      .retry = retry});
   const std::scoped_lock lock(mutex_);
   if (strands_.size() >= most_strands_) {
     std::erase_if(strands_, [](const auto& w) { return w.expired(); });
@@ -73,13 +76,13 @@ void host_calls::retry_later(std::function<void()> f) {
 }
 
 void host_calls::call(std::function<void()> f) {
-  runtime::guarded(error_log(), "an executor", [&] {
+  runtime::guarded(completion_log(), "an executor", [&] {
     executor_([self = shared_from_this(), shared = std::make_shared<std::function<void()>>(std::move(f))] {
       const runtime::callback_gate::pass running(self->completions);
       // The executor may keep copies of this task. The handler is destroyed outside the scope, as it may own the node.
       const auto handler = std::exchange(*shared, nullptr);
       const runtime::callback_scope scope(self.get(), self->opt_.callbacks != nullptr);
-      runtime::guarded(self->error_log(), "a callback", handler);
+      runtime::guarded(self->completion_log(), "a callback", handler);
     });
   });
 }
@@ -90,7 +93,7 @@ void host_calls::call_surely(std::function<void()> f) {
     const std::scoped_lock lock(mutex_);
     if (!is_closed_) return call(std::move(f));
   }
-  runtime::guarded(error_log(), "a callback", f);
+  runtime::guarded(completion_log(), "a callback", f);
 }
 
 void host_calls::report(log_level level, const std::string& text) const {
@@ -101,10 +104,24 @@ void host_calls::report(log_level level, const std::string& text) const {
         fmt::format("coterie{}{}: {}{}", opt_.name.empty() ? "" : " ", opt_.name, prefix(level), worded(text)));
 }
 
-std::function<void(const std::string&)> host_calls::error_log() const {
-  return [weak = weak_from_this()](const std::string& what) {
-    if (const auto self = weak.lock()) self->report(log_level::error, what);
+std::function<void(const std::string&)> host_calls::error_log(std::string subject) const {
+  return [weak = weak_from_this(), subject = std::move(subject)](const std::string& message) {
+    const auto self = weak.lock();
+    if (!self) return;
+    // A forked child may have inherited a locked mutex.
+    if (!self->born_.here()) return self->report(log_level::error, subject + ": " + message);
+    std::unique_lock lock(self->exceptions_mutex_);
+    const auto lines = self->exceptions_.lines_for(subject, message, std::chrono::steady_clock::now());
+    lock.unlock();
+    for (const auto& line : lines) self->report(log_level::error, line);
   };
+}
+
+void host_calls::log_exception(std::string subject, const char* thrower) {
+  runtime::rethrow_thread_exit();
+  if (!born_.here()) return;
+  if (const std::scoped_lock lock(mutex_); is_closed_) return;
+  runtime::guarded(error_log(std::move(subject)), thrower, [] { throw; });
 }
 
 void host_calls::close() {

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "api/core/exception_limit.hpp"
 #include "base/log.hpp"
 #include "coterie/node_settings.hpp"
 #include "runtime/log_thread.hpp"
@@ -31,8 +32,8 @@ class host_calls : public std::enable_shared_from_this<host_calls> {
   };
   explicit host_calls(options);
 
-  /// A strand on the given executor, or on the node's; closed when the node ends.
-  std::shared_ptr<runtime::strand> make_strand(executor);
+  /// A strand on the given executor, or on the node's; closed when the node ends. See error_log() for `subject`.
+  std::shared_ptr<runtime::strand> make_strand(executor, std::string subject);
   /// One call on the node's executor.
   void call(std::function<void()>);
   /// The same, but here and now when the node's own thread for that has ended.
@@ -47,8 +48,14 @@ class host_calls : public std::enable_shared_from_this<host_calls> {
   }
 
   void report(log_level, const std::string&) const;
-  /// Reports as errors what runtime::guarded catches. The function may outlive the node.
-  std::function<void(const std::string&)> error_log() const;
+  /// Returns a function that logs what runtime::guarded catches, within the exception_limit. It may outlive the node.
+  /// `subject` names the owner of the application's code, such as "cache 'prices'".
+  std::function<void(const std::string&)> error_log(std::string subject) const;
+  /// Returns the error_log() for the completion handlers of asynchronous calls, and for their executors.
+  std::function<void(const std::string&)> completion_log() const { return error_log("async call"); }
+  /// Passes the exception that the caller has caught to error_log(). It does nothing after close(), when a handler that
+  /// was left running may have outlived the application's log.
+  void log_exception(std::string subject, const char* thrower);
   /// A message that names settings as this host knows them.
   std::string worded(std::string message) const { return settings::worded(opt_.reader, std::move(message)); }
   failure worded(failure f) const { return settings::worded(opt_.reader, std::move(f)); }
@@ -68,6 +75,9 @@ class host_calls : public std::enable_shared_from_this<host_calls> {
   std::unique_ptr<runtime::log_thread> log_;                   // null when the host has none
   std::shared_ptr<runtime::callback_thread> callback_thread_;  // null when the host gave an executor
   executor executor_;
+
+  mutable std::mutex exceptions_mutex_;
+  mutable exception_limit exceptions_;
 
   std::mutex mutex_;
   std::vector<std::weak_ptr<runtime::strand>> strands_;

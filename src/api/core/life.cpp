@@ -95,7 +95,7 @@ void life::on_halted(const engine::halted& h) {
 
 subscription life::on_state(const std::shared_ptr<life>& self, std::function<void(node_state)> f, executor e) {
   callback_owner owner(f, e);
-  auto strand = self->host_.make_strand(std::move(e));
+  auto strand = self->host_.make_strand(std::move(e), "state listener");
   const std::scoped_lock lock(self->state_mutex_);
   const auto id = self->state_hub_.add(strand, f);
   strand->post([f, s = self->state_.load()] { f(s); });
@@ -153,7 +153,7 @@ bool life::wait_halted(std::chrono::steady_clock::time_point until) {
 
 /// Hosts ask again and again: they are told once.
 void life::report_missing(const wire::status_info& s) {
-  auto what = fmt::format("it is {}", to_string(s.state));
+  auto what = fmt::format("its state is '{}'", to_string(s.state));
   for (const auto& w : s.warnings) what += "; " + w;
   {
     const std::scoped_lock lock(state_mutex_);
@@ -238,7 +238,7 @@ executor life::bound_executor(std::weak_ptr<life> of) {
     if (!self->gate()) runtime::raise({errc::passive, refusal_of_tasks(self->state()), 0, 0});
     self->work_.post([host = self->host_.shared_from_this(), f = std::move(f)]() mutable {
       const runtime::callback_gate::pass running(host->completions);
-      runtime::guarded(host->error_log(), "a task posted to the node", std::exchange(f, nullptr));
+      runtime::guarded(host->error_log("bound executor"), "a task", std::exchange(f, nullptr));
     });
   };
 }

@@ -12,6 +12,7 @@
 #include "api/core/options.hpp"
 #include "api/shared_home.hpp"
 #include "runtime/doors/api_server.hpp"
+#include "settings/check.hpp"
 #include "settings/record.hpp"
 
 namespace coterie::detail {
@@ -45,8 +46,8 @@ result<std::shared_ptr<node_core>> node_core::start(const settings::values& o, b
   if (!options) return tl::unexpected(options.error());
   std::shared_ptr<node_core> c(new node_core(o, with_old_headers));
   options->log = [to = c->host.get()](const log_line& l) { to->report(l.level, l.text); };
-  for (const auto& warning : o.warnings) c->host->report(log_level::warn, warning);
   auto driver = runtime::driver::start(std::move(*options));
+  for (const auto& warning : settings::all_warnings(o)) c->host->report(log_level::warn, warning);
   if (!driver) return tl::unexpected(c->host->worded(driver.error()));
   c->begin(std::move(*driver));
   if (const auto ok = c->serve_pages(o.http); !ok) {
@@ -205,16 +206,17 @@ void node_core::finish(ms patience) {
   http_.reset();
   life.set_stopped();
   watch_->stop();
+  const auto warn_of = [this](const char* work) {
+    host->report(
+        log_level::warn,
+        fmt::format("the node has stopped, but {} did not return in time, so its thread was left running", work));
+  };
   const bool ended = runs_.stop(patience);
-  if (!local_runs_.stop(ended ? patience : ms(0)) || !ended)
-    host->report(log_level::warn, "some job runs ignored their stop token: their threads were left running");
-  if (!candidates_.stop(patience))
-    host->report(log_level::warn, "an election's leader callback ignored its stop token: its thread was left running");
+  if (!local_runs_.stop(ended ? patience : ms(0)) || !ended) warn_of("a job runner");
+  if (!candidates_.stop(patience)) warn_of("an election's leader callback");
   // Threads without work end at once, and are waited for also by who has no patience.
-  if (!workers_.stop(workers_.wait_idle({}) ? idle_patience : patience))
-    host->report(log_level::warn, "some queue handlers ignored their stop token: their threads were left running");
-  if (!life.stop_work(patience))
-    host->report(log_level::warn, "some tasks posted to the node have not finished: their threads were left running");
+  if (!workers_.stop(workers_.wait_idle({}) ? idle_patience : patience)) warn_of("a queue handler");
+  if (!life.stop_work(patience)) warn_of("a task of bound_executor()");
   std::vector<std::function<void()>> closers;
   {
     const std::scoped_lock lock(lists_mutex_);

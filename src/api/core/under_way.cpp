@@ -43,7 +43,7 @@ void under_way::ask_again(wire::request r) {
 
 void under_way::cancel() noexcept {
   if (node_->calls.here())
-    runtime::guarded(node_->host->error_log(), "an executor", [&] { break_off(cancellation()); });
+    runtime::guarded(node_->host->completion_log(), "an executor", [&] { break_off(cancellation()); });
 }
 
 // A second at a time: no timer outlives its call for long.
@@ -79,7 +79,7 @@ bool under_way::end() noexcept {
 
 void under_way::end_as_closed() noexcept {
   if (end())
-    runtime::guarded(node_->host->error_log(), "an executor",
+    runtime::guarded(node_->host->completion_log(), "an executor",
                      [&] { tell_failure(failure_for_host(node_closed(true))); });
 }
 

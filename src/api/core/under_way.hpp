@@ -7,6 +7,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <thread>
 #include <utility>
 
 #include "api/core/errand.hpp"
@@ -48,7 +49,7 @@ class open_call : public call_state {
   }
   void cancel() noexcept override {
     if (!node_->calls.here() || is_over_.exchange(true)) return;
-    runtime::guarded(node_->host->error_log(), "an executor", [&] {
+    runtime::guarded(node_->host->completion_log(), "an executor", [&] {
       node_->calls.cancel(call_);
       finish_(failed_call<T>(cancellation()));
     });
@@ -131,16 +132,28 @@ class errand_under_way final : public under_way {
 /// What stays of a call that is cancelled.
 enum class effect { none, some };
 
+/// `f` is code of the application, so it is destroyed right after its call, whoever still has a copy of the result. The
+/// exception of its executor can reach a caller only on the thread that started the call.
+template <class T>
+finish<T> tracked(const std::shared_ptr<host_calls>& host, finish<T> f) {
+  return
+      [host, once = std::make_shared<finish<T>>(std::move(f)), starter = std::this_thread::get_id()](call_result<T> r) {
+        const runtime::callback_gate::pass running(host->completions);
+        try {
+          std::exchange(*once, nullptr)(std::move(r));
+        } catch (...) {
+          if (std::this_thread::get_id() == starter) throw;
+          runtime::guarded(host->completion_log(), "an executor", [] { throw; });
+        }
+      };
+}
+
 /// `begin` takes the caller's limit and a finish<T>, and gives a pending_call.
 template <class T, class Begin>
 async_call<T> beginning_with(const node_core& n, effect e, Begin begin) {
   const executor callbacks = [host = n.host](std::function<void()> f) { host->call_surely(std::move(f)); };
-  // The finish<T> is code of the application, so it is destroyed right after its call, whoever still has a copy.
   auto begin_tracked = [host = n.host, begin = std::move(begin)](std::optional<ms> limit, finish<T> f) mutable {
-    return begin(limit, [host, once = std::make_shared<finish<T>>(std::move(f))](call_result<T> r) {
-      const runtime::callback_gate::pass running(host->completions);
-      std::exchange(*once, nullptr)(std::move(r));
-    });
+    return begin(limit, tracked<T>(host, std::move(f)));
   };
   return made<async_call<T>>(std::move(begin_tracked), callbacks, e == effect::none);
 }

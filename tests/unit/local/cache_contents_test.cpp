@@ -431,7 +431,7 @@ TEST_CASE("a refresh that fails leaves the old value, and is tried again after t
   w.get("a", [] { return 1; });
   w.now += 10s;
   w.get("a", [] { return 2; });
-  w.refresh([](int) -> int { throw std::runtime_error("no"); });
+  CHECK_THROWS_AS(w.refresh([](int) -> int { throw std::runtime_error("no"); }), std::runtime_error);
   CHECK(w.cache.stats().load_failures == 1);
   w.now += 9s;
   CHECK(w.get("a", [] { return 2; }) == 1);
