@@ -119,3 +119,4 @@ nav:
           - internals/decisions/0037-managed-nodes-have-a-pure-core.md
           - internals/decisions/0038-a-position-names-its-history.md
           - internals/decisions/0039-each-command-has-a-keeper.md
+          - internals/decisions/0040-a-subscription-waits-for-its-executor.md

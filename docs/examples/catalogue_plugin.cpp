@@ -10,29 +10,45 @@
 #include <random>
 #include <set>
 #include <span>
+#include <stdexcept>
 #include <string>
+#include <system_error>
 #include <thread>
 #include <tuple>
+#include <utility>
 
 using namespace std::chrono_literals;
 
 namespace {
 
 /// Removes a cache with its loader. A cache has no subscription, so it would otherwise outlive the plugin.
-struct cache_owner {
-  coterie::cache_manager& caches;
-  std::string name;
-  ~cache_owner() { caches.remove(name); }
+class cache_owner {
+ public:
+  /// Refuses a name that is in use, because the destructor would remove the cache of a plugin that is still running.
+  cache_owner(coterie::cache_manager& caches, std::string name) : caches_(caches), name_(std::move(name)) {
+    for (const auto& existing : caches.names())
+      if (existing == name_) throw std::logic_error("destroy the running plugin before you create the next one");
+  }
+  cache_owner(const cache_owner&) = delete;
+  cache_owner& operator=(const cache_owner&) = delete;
+  ~cache_owner() {
+    std::error_code ignored;  // A destructor must not throw, and the call fails in a forked child.
+    caches_.remove(name_, ignored);
+  }
+
+ private:
+  coterie::cache_manager& caches_;
+  std::string name_;
 };
 
 class catalogue_plugin {
  public:
   explicit catalogue_plugin(coterie::node& node)
       : node_(node),
+        titles_owner_(node.caches(), "catalogue.titles"),
         titles_(node.caches().get<std::string, std::string>("catalogue.titles",
                                                             [this](const std::string& id) { return load_title(id); },
                                                             {.max_entries = 10'000, .expire_after_write = 10min})),
-        titles_owner_{node.caches(), titles_.name()},
         feed_(node.open_journal("catalogue.articles"), index_callbacks()) {
     const auto importer = [this](const coterie::queue_delivery& entry, const std::stop_token&,
                                  const coterie::progress&) { return import_article(entry); };
@@ -61,19 +77,23 @@ class catalogue_plugin {
     return stored ? stored->value : "";
   }
 
-  /// This index is kept in memory, so it starts at position 0 and the feed replays the journal.
+  /// This index is kept in memory, so each load rebuilds it. It is rebuilt from the keys, because the journal retains
+  /// only recent entries.
   coterie::index_functions index_callbacks() {
     const auto add = [this](std::span<const coterie::journal_entry> batch) {
       const std::scoped_lock lock(index_mutex_);
       for (const auto& entry : batch) index_.insert(entry.message);
       position_ = batch.back().id;
     };
-    const auto clear = [this](const coterie::index_rebuild&) {
+    const auto rebuild = [this](const coterie::index_rebuild& request) {
+      const std::string prefix = "title/";
+      const auto titles = node_.kv().list(prefix);
       const std::scoped_lock lock(index_mutex_);
       index_.clear();
-      position_ = 0;
+      for (const auto& title : titles.entries) index_.insert(title.key.substr(prefix.size()));
+      position_ = request.position;
     };
-    return {.position = [this] { return position_; }, .add = add, .rebuild = clear};
+    return {.position = [this] { return position_; }, .add = add, .rebuild = rebuild};
   }
 
   /// Runs the job. The write is fenced, so it fails if this node has lost the lock.
@@ -91,14 +111,14 @@ class catalogue_plugin {
     return index_;
   }
 
-  // Members are destroyed from the last to the first. Each of the last four waits for its running callbacks, so they
-  // must follow everything that those callbacks use.
+  // Members are destroyed from the last to the first. The cache's owner, the feed and the subscriptions wait for their
+  // running callbacks, so each must follow everything that its callbacks use.
   coterie::node& node_;
   mutable std::mutex index_mutex_;
   std::set<std::string> index_;
   std::uint64_t position_ = 0;
-  coterie::cache<std::string, std::string> titles_;
   cache_owner titles_owner_;
+  coterie::cache<std::string, std::string> titles_;
   coterie::index_feed feed_;
   coterie::subscription worker_, runner_;
 };

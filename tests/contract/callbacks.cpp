@@ -1,6 +1,8 @@
 // Callbacks on an executor of the host may wait for their node, in clusters of 1, 3 and 5.
 #include "threads/callbacks.hpp"
 
+#include <future>
+
 #include "contract/hosts.hpp"
 
 using namespace coterie;
@@ -108,4 +110,27 @@ TEST_CASE("wait_for_completions() waits for a running completion handler, and fo
   may_return.put(true);
   CHECK(w[0].wait_for_completions(patience));
   CHECK(handler.expired());
+}
+
+TEST_CASE("the end of a subscription waits for a running call of its executor, and destroys the executor") {
+  mailbox<bool> entered, may_return;
+  one_node w;
+  auto of_callback = std::make_shared<int>(), of_executor = std::make_shared<int>();
+  const std::weak_ptr<int> callback_alive = of_callback, executor_alive = of_executor;
+  auto numbers = w.n.caches().get<int, int>("numbers", {}, {.max_entries = 1, .local = true});
+  auto listener = numbers.on_event([kept = std::move(of_callback)](const auto&) {},
+                                   [&, kept = std::move(of_executor)](const auto&) {
+                                     entered.put(true);
+                                     may_return.take();
+                                   });
+  const auto writer = std::async(std::launch::async, [&] { numbers.put(1, 1); });
+  entered.take();
+  auto ended = std::async(std::launch::async, [&] {
+    listener = {};
+    return executor_alive.expired();
+  });
+  REQUIRE(eventually([&] { return callback_alive.expired(); }));
+  CHECK_FALSE(executor_alive.expired());
+  may_return.put(true);
+  CHECK(ended.get());
 }
