@@ -231,8 +231,18 @@ def older_forms(*options: str) -> list[str]:
     return wrong + [f"with {options}: {message}" for message in said if status != 0 or not any(f".cpp:{line}:" in message for line in expected)]
 
 
+def library_mismatch() -> list[str]:
+    """Returns what is wrong with the note about a library from the other side of libstdc++ 16. It must fail no build."""
+    command = [*os.environ.get("CXX", "c++").split(), "-std=c++20", "-fsyntax-only", "-Werror", f"-I{INCLUDE}", "-xc++", "-"]
+    runs = [subprocess.run(command + options, input="#include <coterie/abi.hpp>\n", capture_output=True, text=True, check=False)
+            for options in ([], ["-DCOTERIE_LIBSTDCXX_16"])]
+    if all(run.returncode == 0 for run in runs) and sum("can hang" in run.stderr for run in runs) == 1:
+        return []
+    return [f"exactly one of two successful builds must mention the hang: {runs}"]
+
+
 def main() -> int:
-    wrong = []
+    wrong = library_mismatch()
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         cases = [(header, option) for header in HEADERS for option in OTHERWISE]
         wrong += [what for what in pool.map(lambda case: refused(*case), cases) if what]
@@ -256,7 +266,7 @@ def main() -> int:
             wrong.append(f"{statement} warns: {told.get(line)}")
     for what in wrong:
         print(what)
-    print(f"{len(cases) + len(IGNORED) + len(OLDER) + 3 - len(wrong)} passed, {len(wrong)} failed")
+    print(f"{len(cases) + len(IGNORED) + len(OLDER) + 4 - len(wrong)} passed, {len(wrong)} failed")
     return 1 if wrong else 0
 
 
