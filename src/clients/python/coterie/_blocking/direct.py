@@ -6,8 +6,8 @@ such connection is free, it passes the request and the failure to the loop, and 
 
 from __future__ import annotations
 
-import functools
-from typing import TYPE_CHECKING, Awaitable, Callable, TypeVar, cast
+from functools import partial, update_wrapper
+from typing import TYPE_CHECKING, Awaitable, Callable, TypeVar
 
 from .._core.common import native
 from .._core.common.clock import monotonic
@@ -37,25 +37,23 @@ def direct_call(method: Callable[Concatenate[S, P], Awaitable[T]],
                 operation: Callable[..., Operation[T]]) -> Callable[Concatenate[Facade[S], P], T]:
     """Returns the blocking form of an asyncio method that only performs `operation`."""
     def blocking(self: Facade[S], /, *args: P.args, **options: P.kwargs) -> T:
-        thread, client = self._thread, self._inner._client
-        return _perform(thread, client, operation(client, *args, **options))
-    functools.update_wrapper(blocking, method)
+        thread, client = self._get_thread(), self._inner._owner.client()
+        steps = operation(client, *args, **options)
+        try:
+            request = next(steps)
+            tries = client.tries_for(request)
+            while True:
+                try:
+                    reply = _send(thread, client, request, tries)
+                except Error as error:
+                    request = steps.throw(error)
+                else:
+                    request = steps.send(reply)
+        except StopIteration as finished:
+            result: T = finished.value
+            return result
+    update_wrapper(blocking, method)
     return blocking
-
-
-def _perform(thread: LoopThread, client: Client, operation: Operation[T]) -> T:
-    try:
-        request = next(operation)
-        tries = client.tries_for(request)
-        while True:
-            try:
-                reply = _send(thread, client, request, tries)
-            except Error as error:
-                request = operation.throw(error)
-            else:
-                request = operation.send(reply)
-    except StopIteration as finished:
-        return cast(T, finished.value)
 
 
 def _may_block(request: Request) -> bool:
@@ -78,14 +76,13 @@ def _send(thread: LoopThread, client: Client, request: Request, tries: Tries) ->
         return _write(thread, client, session, request, tries)
     needs_session = request.method != "GET" and (has_sessions or request.needs_session)
     if needs_session or transport.on_answer or not _may_block(request):
-        return thread.run(lambda: client.send(request, tries))
+        return thread.run(partial(client.send, request, tries))
     timing = transport.timing_of_call(request, tries, has_sessions, 0, tries.end)
     outcome = _attempt(thread, client, request, timing)
     if isinstance(outcome, Reply):
         return outcome
-    failure = outcome
-    return _continue(thread, request, failure,
-                     lambda: transport.call(request, tries=tries, failure=failure))
+    return _continue(thread, request, outcome,
+                     partial(transport.call, request, tries=tries, failure=outcome))
 
 
 def _write(thread: LoopThread, client: Client, session: Session, request: Request,
@@ -94,7 +91,7 @@ def _write(thread: LoopThread, client: Client, session: Session, request: Reques
     try:
         return begin_write(thread, client, session, write, request, tries) or _continue(
             thread, request, write.direct_failure,
-            lambda: client.sessions.resume(session, write, request, tries))
+            partial(client.sessions.resume, session, write, request, tries))
     except _ORDINARY_OUTCOMES:
         session.window.resolve(write)
         raise
@@ -126,7 +123,7 @@ def _attempt(thread: LoopThread, client: Client, request: Request,
         connection = pool.blocking.take()
         if not connection and pool.has_room_for_blocking():
             timeout = min(pool.connect_timeout, timing.patience())
-            if connection := thread.run(lambda: pool.connect_blocking(timeout)):
+            if connection := thread.run(partial(pool.connect_blocking, timeout)):
                 connection.shake_hands(min(timeout, timing.patience()))
         if not connection:
             return None

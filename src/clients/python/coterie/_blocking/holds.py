@@ -109,7 +109,7 @@ def _acquire(thread: LoopThread, acquisition: Acquisition) -> Hold:
         with holders.calling_from_thread():
             return thread.run(lambda: acquisition._make(begun, spent), undo=aio.Hold.release)._held
 
-    client, request = acquisition._owner.client, acquisition._request
+    client, request = acquisition._owner.client(), acquisition._request
     ms(acquisition._wait)  # This raises BadArgument for an invalid duration.
     if client.lifecycle.is_closed or not (session := direct.session_for(client, request)):
         return Hold(thread, on_loop())

@@ -13,7 +13,7 @@ from .thread import LoopThread
 def manage(first: LoopThread, owner: Owner) -> Callable[[], LoopThread]:
     """Returns a function that returns the client's thread, and starts one in a forked child."""
     def attach(thread: LoopThread) -> LoopThread:
-        client = owner.client
+        client = owner.client()
         exits.track(client)
         when_collected(owner, lambda: thread.begin_stopping(client.close))
         return thread

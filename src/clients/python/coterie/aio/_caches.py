@@ -30,7 +30,7 @@ class LocalCache(Generic[K, V]):
         cache = weakref.ref(self)
 
         def new_replica(inherited: object = None) -> Replica[V]:
-            replica: Replica[V] = Replica(owner.client, name, bounds, policy)
+            replica: Replica[V] = Replica(owner.client(), name, bounds, policy)
             when_collected(cache(), lambda: replica.client.schedule(replica.unsubscribe))
             return replica
 

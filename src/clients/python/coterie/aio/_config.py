@@ -29,7 +29,7 @@ class Config(Service, Generic[T]):
         config = weakref.ref(self)
 
         def new_watch(inherited: object = None) -> WatchedKey:
-            watch = WatchedKey(owner.client, name)
+            watch = WatchedKey(owner.client(), name)
             when_collected(config(), lambda: watch.client.schedule(watch._abort))
             return watch
 

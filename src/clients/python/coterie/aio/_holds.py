@@ -118,7 +118,7 @@ class Acquisition(Opening[Hold]):
 
     async def _make(self, begun: Claim | None = None, spent: float = 0) -> Hold:
         ms(self._wait)  # This raises BadArgument for an invalid duration.
-        client, holder = self._owner.client, holders.caller()
+        client, holder = self._owner.client(), holders.caller()
         if not begun:
             await client.holders.admit(holder)
         held = await acquire(client, self._request, self._fallback, self._wait, begun, spent)

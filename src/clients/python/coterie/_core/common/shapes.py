@@ -56,6 +56,8 @@ def time_of(text: str) -> datetime:
 
 
 def as_bytes(data: bytes | str) -> bytes:
+    if type(data) is bytes:
+        return data
     return data.encode() if isinstance(data, str) else bytes(memoryview(data))
 
 

@@ -23,11 +23,7 @@ class Owner:
 
     def __init__(self, client: Client) -> None:
         client.runtime.owner = weakref.ref(self)
-        self._clients = PerProcess(_owned(client), lambda parent: _owned(parent.for_child()))
-
-    @property
-    def client(self) -> Client:
-        return self._clients.get()
+        self.client = PerProcess(_owned(client), lambda parent: _owned(parent.for_child())).get
 
 
 def _owned(client: Client) -> Client:
@@ -43,7 +39,7 @@ class Service:
 
     @property
     def _client(self) -> Client:
-        return self._owner.client
+        return self._owner.client()
 
 
 class NamedService(Service):

@@ -19,7 +19,7 @@ from .transactions import transaction_body
 
 
 def key_of(key: object) -> str:
-    return as_text(checked_name(key))
+    return key if type(key) is str else as_text(checked_name(key))
 
 
 def get(client: Client, key: str | bytes, *, stale: bool = False,

@@ -301,9 +301,10 @@ class Session:
 
     def on_reply(self, write: Write, reply: Reply) -> None:
         """Notes the success of a write. This method is thread-safe."""
-        if "coterie-index" in reply.headers:
-            self.seen_index = max(self.seen_index, reply.index)
-            self.window.committed = max(self.window.committed, write.number)
+        if reply.index > self.seen_index:
+            self.seen_index = reply.index
+        if reply.index and write.number > self.window.committed:
+            self.window.committed = write.number
 
     async def send(self, write: Write, request: Request, tries: Tries) -> Reply:
         """Retries a write until its outcome is known. Raises Indeterminate if it stays unknown."""

@@ -21,7 +21,7 @@ from .replies import foreign, object_in
 MOST_AHEAD = 256 << 10  # is read from the socket before somebody asks for it
 READ_SIZE = 32 << 10  # This exceeds a TLS record, so a read leaves no decrypted data behind.
 WRITE_SIZE = 64 << 10  # A request is written in pieces of this size, so that its progress shows.
-CLOSE_CHECK = 0.2  # A blocked thread notices within this many seconds that its client has closed.
+CLOSE_CHECK_MS = 200  # A blocked thread notices within this time that its client has closed.
 
 TIMED_OUT = "did not respond in time"
 _CLOSED = "closed the connection"
@@ -39,7 +39,7 @@ class BaseConnection:
         self.response = Response()
         self._socket = sock
         self._is_readable = sockets.poller(sock)
-        self._unsent = memoryview(b"")
+        self._unsent: bytes | memoryview = b""
         self._failure: str | None = None  # The reason why nothing more can be received.
 
     def close(self) -> None:
@@ -228,7 +228,7 @@ class BlockingConnection(BaseConnection):
 
     def exchange(self, request: bytes, timing: Timing) -> Response:
         """Sends a request and returns its whole response, or raises Indeterminate."""
-        self._unsent = memoryview(request)
+        self._unsent = request
         while self._unsent and (count := self._perform(self._socket.send, self._unsent, timing)):
             self._unsent = self._unsent[count:]
         if self._unsent:
@@ -253,7 +253,8 @@ class BlockingConnection(BaseConnection):
     def _perform(self, operation: Callable[[Any], Any], argument: object, timing: Timing,
                  is_ready: sockets.Poller | None = None) -> Any:
         """Waits for `is_ready`, and returns an operation's result or records its error."""
-        deadline = min(monotonic() + timing.silence, timing.deadline)
+        silence_end = monotonic() + timing.silence
+        deadline = silence_end if silence_end < timing.deadline else timing.deadline
         while not is_ready or self._wait(is_ready, deadline):
             try:
                 return operation(argument)
@@ -272,7 +273,9 @@ class BlockingConnection(BaseConnection):
         return None
 
     def _wait(self, is_ready: sockets.Poller, deadline: float) -> bool:
-        while not is_ready(min(max(deadline - monotonic(), 0), CLOSE_CHECK)):
-            if monotonic() >= deadline or self._is_client_closed():
-                return bool(is_ready(0))  # A signal handler may have used up the time.
-        return True
+        while (left_ms := (deadline - monotonic()) * 1000) > 0:
+            if is_ready(left_ms if left_ms < CLOSE_CHECK_MS else CLOSE_CHECK_MS):
+                return True
+            if self._is_client_closed():
+                break
+        return bool(is_ready(0))  # A signal handler may have used up the time.

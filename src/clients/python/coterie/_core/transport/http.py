@@ -7,13 +7,11 @@ import math
 import os
 import re
 from dataclasses import dataclass, field
-from typing import NamedTuple
 from urllib.parse import quote
 
 from ...errors import BadArgument
 from ..common.clock import monotonic
 from ..common.shapes import Json, as_text
-from .nodes import Node
 
 # A node gets this share of an attempt's time, so that its own error arrives before the timeout.
 NODE_SHARE = 0.8
@@ -48,7 +46,8 @@ class Path(enum.Enum):
     PINNED = enum.auto()  # It is alone, and only pinned requests reuse its connection.
 
 
-class Timing(NamedTuple):
+@dataclass
+class Timing:
     """The time limits of one attempt."""
 
     timeout_ms: int | None  # The node gives up after this long. A stream has no such limit.
@@ -62,7 +61,7 @@ class Timing(NamedTuple):
     def node_time(self) -> int | None:
         """Returns `timeout_ms`, shortened so that the node's error arrives before the deadline."""
         left = (self.deadline - monotonic()) * 1000 * NODE_SHARE
-        return self.timeout_ms and max(int(min(self.timeout_ms, left)), 1)
+        return max(int(left), 1) if self.timeout_ms and left < self.timeout_ms else self.timeout_ms
 
 
 @dataclass
@@ -70,11 +69,7 @@ class Reply:
     headers: dict[str, str]
     body: bytes
     json: Json
-
-    @property
-    def index(self) -> int:
-        """The log index at which a session's write was committed."""
-        return int(self.headers["coterie-index"])
+    index: int  # The log index at which a session's write was committed, or else 0.
 
 
 @dataclass
@@ -132,12 +127,3 @@ class Request:
             check_key(self.key)
             text += f"{separator}Idempotency-Key: {self.key}"
         return text
-
-    def encoded(self, node: Node, token: str | None, timeout_ms: int | None) -> bytes:
-        head = (f"{self.method} {node.prefix}{self.target(timeout_ms)} HTTP/1.1\r\n"
-                f"Host: {node.authority}\r\nAccept-Encoding: identity")
-        if self.method != "GET":
-            head += f"\r\nContent-Length: {len(self.body)}"
-        if token and not node.path:
-            head += f"\r\nAuthorization: Bearer {token}"
-        return (head + self.fields("\r\n") + "\r\n\r\n").encode() + self.body

@@ -8,11 +8,11 @@ from typing import Callable
 
 MAX_HEAD = 64 << 10  # This limits the heads, including interim ones, and the trailers together.
 MAX_BODY = 160 << 20  # This limits unconsumed bytes. JSON makes up to six of each of 24 MiB.
+MAX_LENGTH_DIGITS = 18
 
 _STATUS_LINE = re.compile(r"HTTP/1\.([0-9]) ([1-5][0-9][0-9])(?: [^\r\n]*)?")
-_FIELD = re.compile(r"([!#$%&'*+.^_`|~0-9A-Za-z-]+):([^\0\r\n]*)")
+_FIELD_NAME = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
 _FOLD = re.compile(r"\r\n[ \t]+")
-_LENGTH = re.compile(r"[0-9]{1,18}")
 _CHUNK_SIZE = re.compile(rb"0*([0-9a-fA-F]{1,15})[ \t]*(?:;[^\r\n]*)?")
 
 
@@ -23,9 +23,17 @@ class ProtocolError(Exception):
 @functools.lru_cache(maxsize=64)
 def field_of(line: str) -> tuple[str, str]:
     """Returns a field's name in lower case, and its value."""
-    if not (match := _FIELD.fullmatch(line)):
+    name, colon, value = line.partition(":")
+    if not colon or "\0" in value or "\r" in value or "\n" in value:
         raise ProtocolError("an invalid header field")
-    return match[1].lower(), match[2].strip(" \t")
+    return _field_name(name), value.strip(" \t")
+
+
+@functools.lru_cache(maxsize=64)
+def _field_name(name: str) -> str:
+    if not _FIELD_NAME.fullmatch(name):
+        raise ProtocolError("an invalid header field")
+    return name.lower()
 
 
 @functools.lru_cache(maxsize=16)
@@ -41,6 +49,14 @@ def _members(value: str) -> list[str]:
     return [member for part in value.lower().split(",") if (member := part.strip(" \t"))]
 
 
+def _line_end(data: bytes, start: int, limit: int) -> int:
+    """Returns the position of the CRLF that ends a line of at most `limit` bytes, or -1."""
+    end = data.find(b"\r\n", start)
+    if (len(data) if end < 0 else end + 2) - start > limit:
+        raise ProtocolError("oversized headers")
+    return end
+
+
 class Response:
     """`status` is 0 until the final head has arrived. The reader may consume `body` at any time."""
 
@@ -52,17 +68,19 @@ class Response:
         self.is_complete = False
         self.is_persistent = False  # The connection can carry another request afterwards.
         self.ends_with_connection = False
-        self._input = bytearray()
-        self._step: Callable[[Response], bool] = Response._head  # It returns False for more input.
+        self._unparsed = b""
+        # A step returns the position up to which it has parsed, or its start to wait for input.
+        self._step: Callable[[Response, bytes, int], int] = Response._head
         self._head_room = MAX_HEAD
         self._left = 0  # The missing bytes of the body or of the current chunk.
 
     def feed(self, data: bytes | memoryview) -> None:
         """Parses further bytes. After a ProtocolError, discard the connection."""
         self.is_started = True
-        self._input += data
-        while self._input and self._step(self):
-            pass
+        data, start = self._unparsed + data, 0
+        while start < len(data) and (end := self._step(self, data, start)) > start:
+            start = end
+        self._unparsed = data[start:]
         if len(self.body) > MAX_BODY:
             raise ProtocolError(f"more than {MAX_BODY >> 20} MiB")
 
@@ -70,32 +88,25 @@ class Response:
         """Notes that the peer has closed the connection gracefully, and not with a reset."""
         self.is_complete |= self.ends_with_connection
 
-    def _take_through(self, end: bytes, limit: int) -> bytearray | None:
-        at = self._input.find(end)
-        if (len(self._input) if at < 0 else at + len(end)) > limit:
+    def _head(self, data: bytes, start: int) -> int:
+        head, separator, _ = data[start:].partition(b"\r\n\r\n")
+        if (size := len(head) + len(separator)) > self._head_room:
             raise ProtocolError("oversized headers")
-        if at < 0:
-            return None
-        found = self._input[:at]
-        del self._input[:at + len(end)]
-        return found
-
-    def _head(self) -> bool:
-        if (head := self._take_through(b"\r\n\r\n", self._head_room)) is None:
-            return False
-        self._head_room -= len(head) + 4
+        if not separator:
+            return start
+        self._head_room -= size
         text = head.decode("latin-1")
         if "\n " in text or "\n\t" in text:
             text = _FOLD.sub(" ", text)
-        first, *lines = text.split("\r\n")
-        status, is_legacy = _status_of(first)
+        lines = text.split("\r\n")
+        status, is_legacy = _status_of(lines.pop(0))
         if status >= 200:  # Interim responses are skipped (RFC 9110, 15.2).
             self.headers = dict(map(field_of, lines))
             if len(self.headers) < len(lines):
                 self._combine_repeated(lines)
             self._choose_framing(status, is_legacy)
             self.status = status
-        return True
+        return start + size
 
     def _combine_repeated(self, lines: list[str]) -> None:
         headers = self.headers = {}
@@ -118,10 +129,10 @@ class Response:
                 raise ProtocolError("an unsupported or conflicting Transfer-Encoding")
             self._step = Response._chunk_size
         elif length is not None:
-            if not _LENGTH.fullmatch(length):
-                lengths = set(_members(length))
-                if len(lengths) != 1 or not _LENGTH.fullmatch(length := lengths.pop()):
-                    raise ProtocolError("an invalid Content-Length")
+            if "," in length and len(lengths := set(_members(length))) == 1:
+                length = lengths.pop()
+            if not length.isdecimal() or len(length) > MAX_LENGTH_DIGITS:
+                raise ProtocolError("an invalid Content-Length")
             self._left, self._step = int(length), Response._sized_body
             if not self._left:
                 self._complete()
@@ -129,54 +140,50 @@ class Response:
             self.ends_with_connection, self.is_persistent = True, False
             self._step = Response._open_body
 
-    def _take_data(self) -> bool:
-        """Moves input to the body, and returns whether nothing is missing any more."""
-        count = min(self._left, len(self._input))
-        self.body += self._input[:count]
-        del self._input[:count]
-        self._left -= count
-        return not self._left
+    def _sized_body(self, data: bytes, start: int) -> int:
+        """Reads a body with a Content-Length, or one chunk."""
+        piece = data[start:start + self._left]
+        self.body += piece
+        self._left -= len(piece)
+        if not self._left:
+            if "transfer-encoding" in self.headers:
+                self._step = Response._chunk_end
+            else:
+                self._complete()
+        return start + len(piece)
 
-    def _sized_body(self) -> bool:
-        if self._take_data():
-            self._complete()
-        return True
+    def _open_body(self, data: bytes, start: int) -> int:
+        self.body += data[start:]
+        return len(data)
 
-    def _open_body(self) -> bool:
-        self.body += self._input
-        self._input.clear()
-        return True
-
-    def _chunk_size(self) -> bool:
-        if (line := self._take_through(b"\r\n", MAX_HEAD)) is None:
-            return False
-        if not (match := _CHUNK_SIZE.fullmatch(line)):
+    def _chunk_size(self, data: bytes, start: int) -> int:
+        if (end := _line_end(data, start, MAX_HEAD)) < 0:
+            return start
+        if not (match := _CHUNK_SIZE.fullmatch(data, start, end)):
             raise ProtocolError("an invalid chunk")
         self._left = int(match[1], 16)
-        self._step = Response._chunk_data if self._left else Response._trailer
-        return True
+        self._step = Response._sized_body if self._left else Response._trailer
+        return end + 2
 
-    def _chunk_data(self) -> bool:
-        if not self._take_data() or len(self._input) < 2:
-            return False
-        if not self._input.startswith(b"\r\n"):
+    def _chunk_end(self, data: bytes, start: int) -> int:
+        if len(data) < start + 2:
+            return start
+        if not data.startswith(b"\r\n", start):
             raise ProtocolError("an invalid chunk")
-        del self._input[:2]
         self._step = Response._chunk_size
-        return True
+        return start + 2
 
-    def _trailer(self) -> bool:
-        if (line := self._take_through(b"\r\n", self._head_room)) is None:
-            return False
-        self._head_room -= len(line) + 2
-        if not line:
+    def _trailer(self, data: bytes, start: int) -> int:
+        if (end := _line_end(data, start, self._head_room)) < 0:
+            return start
+        self._head_room -= end + 2 - start
+        if end == start:
             self._complete()
-        return True
+        return end + 2
 
     def _complete(self) -> None:
         self.is_complete, self._step = True, Response._excess
 
-    def _excess(self) -> bool:
+    def _excess(self, data: bytes, start: int) -> int:
         self.is_persistent = False
-        self._input.clear()
-        return True
+        return len(data)

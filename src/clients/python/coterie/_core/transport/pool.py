@@ -71,7 +71,8 @@ class Pool:
         self.on_restart: Callable[[], None] = lambda: None  # It applies only to a Unix socket.
         self._socket_file: tuple[int, int] | None = None
         self._runtime = runtime
-        self._token = token
+        self._fields = f"\r\nHost: {node.authority}\r\nAccept-Encoding: identity"
+        self._credentials = f"\r\nAuthorization: Bearer {token}" if token and not node.path else ""
         self._tls = tls if node.tls else None
         self._idle: Idle[Connection] = Idle(runtime)
         self._pinned: Idle[Connection] = Idle(runtime)
@@ -85,7 +86,10 @@ class Pool:
     # ---- exchanges
 
     def encode(self, request: Request, timing: Timing) -> bytes:
-        return request.encoded(self.node, self._token, timing.node_time())
+        target, fields = request.target(timing.node_time()), request.fields("\r\n")
+        length = "" if request.method == "GET" else f"\r\nContent-Length: {len(request.body)}"
+        return (f"{request.method} {self.node.prefix}{target} HTTP/1.1{self._fields}{length}"
+                f"{self._credentials}{fields}\r\n\r\n").encode() + request.body
 
     def reply(self, request: Request, response: Response) -> Reply:
         self.responded = monotonic()

@@ -13,7 +13,7 @@ from .nodes import Node
 
 PROBLEM_TYPE = "application/problem+json"
 
-_NUMBER = re.compile("[0-9]{1,20}")
+_DECODER = json.JSONDecoder()
 _ETAG = re.compile('(W/)?"[0-9]{1,20}"')
 
 # A success of these routes has this field. A route that ends in "/" has a name. Every other read
@@ -56,13 +56,18 @@ def required_field(method: str, route: str) -> str | None:
     return _FIELDS.get((method, route), "items" if method == "GET" else None)
 
 
+def _number_in(field: str) -> int | None:
+    return int(field) if field.isdecimal() and len(field) <= 20 else None
+
+
 def object_in(data: bytes | bytearray) -> Json:
     """Returns the JSON object in `data`, or an empty one if there is none."""
     try:
-        found = json.loads(data.decode())
+        text = data.decode().strip(" \t\r\n")
+        found, end = _DECODER.raw_decode(text)
     except (ValueError, RecursionError):
         return {}
-    return found if isinstance(found, dict) else {}
+    return found if isinstance(found, dict) and end == len(text) else {}
 
 
 def foreign(node: Node, status: int) -> Error:
@@ -81,8 +86,8 @@ def error_in(node: Node, status: int, headers: dict[str, str], body: bytes) -> E
         return foreign(node, status)
     problem = {"title": f"{node} responded with HTTP status {status}", **problem, "status": status}
     for header, name in (("retry-after", "retry_after"), ("coterie-index", "log_index")):
-        if _NUMBER.fullmatch(number := headers.get(header, "")):
-            problem[name] = int(number)
+        if (number := _number_in(headers.get(header, ""))) is not None:
+            problem[name] = number
     return error_of(problem)
 
 
@@ -100,9 +105,9 @@ def reply_to(request: Request, node: Node, status: int, headers: dict[str, str],
         is_valid = field in members
     else:
         is_valid = status in (202, 204)
-    index = headers.get("coterie-index")
-    if index is not None or (request.method, route) in _INDEXED:
-        is_valid &= bool(_NUMBER.fullmatch(index or ""))
-    if not is_valid:
+    index: int | None = 0
+    if "coterie-index" in headers or (request.method, route) in _INDEXED:
+        index = _number_in(headers.get("coterie-index", ""))
+    if not is_valid or index is None:
         raise foreign(node, status)
-    return Reply(headers, body, members)
+    return Reply(headers, body, members, index)

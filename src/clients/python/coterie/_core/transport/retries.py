@@ -85,6 +85,7 @@ class Tries:
     # Most calls need one attempt, so the state of the retries starts with these shared values.
     _failures = _timeouts = 0
     _failing_since = _times_out_at = math.inf
+    _attempt_factor = 1
     _longest = 0.02
     _error: Error | None = None  # The error of the latest attempt that was sent.
     _too_large: Error | None = None  # A proxy's 413, after which each address is tried.
@@ -96,7 +97,8 @@ class Tries:
                  in_background: bool = False) -> None:
         timeout = failover.timeout if timeout is None else timeout
         self._is_in_background = in_background or timeout == math.inf
-        self._timeout = min(timeout, _time_limit.get())
+        limit = _time_limit.get()
+        self._timeout = limit if limit < timeout else timeout
         self.end = monotonic() + self._timeout
         self._failover = failover
         self._is_urgent = urgent
@@ -112,7 +114,7 @@ class Tries:
 
     def begin_attempt(self) -> float:
         """Returns the attempt's timeout, which doubles whenever three attempts have timed out."""
-        limit: float = self._failover.attempt_time * 2 ** min(self._timeouts // 3, 5)
+        limit = self._failover.attempt_time * self._attempt_factor
         self._times_out_at = monotonic() + limit * NODE_SHARE
         return limit
 
@@ -146,6 +148,7 @@ class Tries:
         now = monotonic()
         self._failures += 1
         self._timeouts += now >= self._times_out_at
+        self._attempt_factor = 2 ** min(self._timeouts // 3, 5)
         self._times_out_at = math.inf
         self._failing_since = min(self._failing_since, now)
         if (self._is_in_background and self._failures >= failover.attempts_per_round

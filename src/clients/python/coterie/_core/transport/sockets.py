@@ -9,14 +9,14 @@ import select
 import socket
 import ssl
 import weakref
-from typing import Any, Callable
+from typing import Any, Callable, cast
 
 from ..common import native
 from ..common.blocking_calls import call_in_thread
 from ..common.waiting import within
 from .nodes import Node
 
-# It waits for up to this many seconds, and returns a true value if the socket is ready.
+# It waits for up to this many milliseconds, and returns a true value if the socket is ready.
 Poller = Callable[[float], object]
 
 MAX_UNSENT = 64 << 10  # The system buffers this much of an upload, so that its progress shows.
@@ -44,10 +44,10 @@ def poller(sock: socket.socket, for_writing: bool = False) -> Poller:
     if not hasattr(select, "poll"):
         wait = native.original("select", "select")
         reading, writing = ((), (sock,)) if for_writing else ((sock,), ())
-        return lambda seconds: any(wait(reading, writing, (), seconds))
+        return lambda timeout_ms: any(wait(reading, writing, (), timeout_ms / 1000))
     events = native.original("select", "poll")()
     events.register(sock, select.POLLOUT if for_writing else select.POLLIN)
-    return lambda seconds: events.poll(seconds * 1000)
+    return cast(Poller, events.poll)
 
 
 async def connected(node: Node, timeout: float) -> socket.socket:
