@@ -31,6 +31,12 @@ if isinstance(answer, int):
     sys.exit(answer)
 print(answer)
 """
+# This replaces tests/bench/instructions.py. It notes its options, and reads the count from the command's file.
+COUNTER = """import json, os, sys
+with open(os.environ["CALLS"], "a") as calls, open(sys.argv[1]) as command:
+    print(*sys.argv[2:], file=calls)
+    print(json.dumps({"rows": [{"what": "node, lone get", "instructions": int(command.read())}]}))
+"""
 results = []
 
 
@@ -119,8 +125,22 @@ def versions(folder):
     check("what is no version is an error", done.returncode == 1 and "nothing is neither a file nor a commit" in done.stderr, done)
 
 
+def instructions(folder: pathlib.Path) -> None:
+    tool = script(folder / "tree/tools/bench_compare", TOOL.read_text())
+    script(folder / "tree/tests/bench/instructions.py", COUNTER)
+    # The old commit has no Python client, and must not be credited with that of the tree around it.
+    old, new = script(folder / "tree/build/compare/old/build/coterie", "900"), script(folder / "tree/build/coterie", "600")
+    client = folder / "tree/src/clients/python"
+    client.mkdir(parents=True)
+    (folder / "tree/build/compare/old/src").mkdir()
+    done, lines, calls = compare(folder, old, new, 1, "instructions", tool)
+    check("instruction counts are compared", [line[:5] for line in lines] == [["node, lone get", "instructions", "900", "600", "-33.3 %"]], done)
+    check("each version is counted with its own Python client", calls == ["--only node", f"--client {client.resolve()}"], calls)
+
+
 with tempfile.TemporaryDirectory(prefix="coterie-compare-") as place:
     verdicts(pathlib.Path(place))
     versions(pathlib.Path(place))
+    instructions(pathlib.Path(place))
 print(f"{results.count(True)} passed, {results.count(False)} failed")
 sys.exit(0 if all(results) else 1)
