@@ -2,8 +2,13 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.UncheckedIOException;
-import java.net.Socket;
+import java.net.InetSocketAddress;
+import java.net.StandardSocketOptions;
 import java.net.URI;
+import java.net.UnixDomainSocketAddress;
+import java.nio.ByteBuffer;
+import java.nio.channels.Channels;
+import java.nio.channels.SocketChannel;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -16,7 +21,7 @@ import java.util.function.BiConsumer;
  * cheaper than any library. The queue is a stream, of which each thread is one consumer.
  */
 final class RedisStore implements Driver.Store {
-  private final List<Socket> sockets = new ArrayList<>();
+  private final List<SocketChannel> sockets = new ArrayList<>();
   private final List<BufferedReader> readers = new ArrayList<>();
   private final String prefix;
   private final int replicas;
@@ -25,13 +30,11 @@ final class RedisStore implements Driver.Store {
   RedisStore(String address, String prefix, int threads, int replicas) throws IOException {
     this.prefix = prefix;
     this.replicas = replicas;
-    var url = URI.create(address);
     for (int i = 0; i < threads; i++) {
-      var socket = new Socket(url.getHost(), url.getPort());
-      socket.setTcpNoDelay(true);
+      var socket = connect(address);
       sockets.add(socket);
       readers.add(new BufferedReader(
-          new InputStreamReader(socket.getInputStream(), StandardCharsets.ISO_8859_1)));
+          new InputStreamReader(Channels.newInputStream(socket), StandardCharsets.ISO_8859_1)));
     }
     send(0, "XGROUP CREATE " + prefix + " workers 0 MKSTREAM");
     unlockScript = send(0, "SCRIPT LOAD \"return redis.call('get', KEYS[1]) == ARGV[1]"
@@ -90,6 +93,16 @@ final class RedisStore implements Driver.Store {
     send(0, "DEL " + prefix);
   }
 
+  /** Connects to a URL, or to the path of a Unix socket. */
+  private static SocketChannel connect(String address) throws IOException {
+    if (!address.contains("://")) {
+      return SocketChannel.open(UnixDomainSocketAddress.of(address));
+    }
+    var url = URI.create(address);
+    return SocketChannel.open(new InetSocketAddress(url.getHost(), url.getPort()))
+        .setOption(StandardSocketOptions.TCP_NODELAY, true);
+  }
+
   private String addCommand() {
     return "XADD " + prefix + " * message " + Driver.VALUE;
   }
@@ -106,7 +119,7 @@ final class RedisStore implements Driver.Store {
   private List<Object> send(int thread, String... commands) {
     try {
       var text = String.join("\r\n", commands) + "\r\n";
-      sockets.get(thread).getOutputStream().write(text.getBytes(StandardCharsets.ISO_8859_1));
+      sockets.get(thread).write(ByteBuffer.wrap(text.getBytes(StandardCharsets.ISO_8859_1)));
       return read(readers.get(thread), commands.length);
     } catch (IOException e) {
       throw new UncheckedIOException(e);

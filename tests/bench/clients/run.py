@@ -9,7 +9,7 @@ they use the single Redis. Each round starts new servers and rotates the order o
 three nodes with the replicated Redis and with a follower of three etcd servers. For bullmq-replicated, the driver waits
 for the replicas after each add. The case `hit` reads from the near cache of the Keyv store; compare it with a Redis get.
 
---managed compares a managed node, which clients reach through its Unix socket, with one Redis over TCP. Each language
+--managed compares a managed node with one Redis, and clients reach both through Unix sockets. Each language
 makes one call at a time, and blocking Python also calls from 16 threads. Add --baseline to include a release in the run.
 
 COTERIE names the CLI. The Python driver runs in this interpreter. The servers store their data under TMPDIR, which must
@@ -165,7 +165,7 @@ def start_server(args: argparse.Namespace, system: System, folder: pathlib.Path)
         return servers.managed(folder, system.program)
     if system.library == "coterie":
         return servers.coterie(folder, system.program, args.node_option, "a" if system.server == "coterie-single" else "abc")
-    return servers.etcd(folder) if system.library == "etcd" else servers.redis(folder, args.redis_server, system.replicas)
+    return servers.etcd(folder) if system.library == "etcd" else servers.redis(folder, args.redis_server, system.replicas, over_unix_socket=args.managed)
 
 
 def run_round(args: argparse.Namespace, number: int, drivers: dict[Row, builds.Driver]) -> Iterator[tuple[Row, Sample]]:
@@ -217,6 +217,9 @@ def parse_arguments() -> argparse.Namespace:
     if any(number is not None and number <= 0 for number in (args.rounds, args.scale, args.concurrency)):
         parser.error("--rounds, --scale and --concurrency must be positive")
     args.systems = args.systems or list(LIKE_FOR_LIKE_SYSTEMS if args.like_for_like else ["coterie-managed", "redis"] if args.managed else DEFAULT_SYSTEMS)
+    for name in args.systems:
+        if not SYSTEMS[name].server.startswith("redis") and (name == "coterie-managed") != args.managed:
+            parser.error(f"all systems must use the same kind of socket, so {name} {'excludes' if args.managed else 'requires'} --managed")
     if args.like_for_like:
         args.languages = ["node"]
     for name in [name for name in args.systems if SYSTEMS[name].library == "coterie"]:

@@ -75,9 +75,10 @@ def managed(folder: pathlib.Path, program: str) -> Iterator[Server]:
 
 
 @contextlib.contextmanager
-def redis(folder: pathlib.Path, program: str, replicas: int) -> Iterator[Server]:
+def redis(folder: pathlib.Path, program: str, replicas: int, over_unix_socket: bool) -> Iterator[Server]:
     """Runs a primary and its replicas. Each flushes every write, and none rewrites its log."""
     ports = free_ports(1 + replicas)
+    socket_path = str(folder / "redis.sock")
 
     def ready() -> bool:
         try:
@@ -95,12 +96,14 @@ def redis(folder: pathlib.Path, program: str, replicas: int) -> Iterator[Server]
                        "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0"]
             if port != ports[0]:
                 command += ["--replicaof", "127.0.0.1", str(ports[0])]
+            elif over_unix_socket:
+                command += ["--unixsocket", socket_path]
             with open(folder / f"{port}.log", "w") as log:
                 process = stack.enter_context(subprocess.Popen(command, stdout=log, stderr=log))
             stack.callback(process.kill)
             pids.append(process.pid)
         eventually(ready)
-        yield Server(pids, lambda: f"redis://127.0.0.1:{ports[0]}")
+        yield Server(pids, lambda: socket_path if over_unix_socket else f"redis://127.0.0.1:{ports[0]}")
 
 
 @contextlib.contextmanager
