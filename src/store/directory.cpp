@@ -90,6 +90,10 @@ result<data_directory> data_directory::open(const fs::path& given) {
       spare_descriptors::use([&] { return ::open((path / "lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600); }));
   if (!lock) {
     const int error = errno;
+    if (error == EACCES && fs::exists(path / "lock", ignored))
+      return fail(errc::bad_argument, fmt::format("the files in {} can't be written ({}): make this user their owner "
+                                                  "with chown -R, or choose another --data",
+                                                  name, reason(error)));
     return fail(errc::bad_argument,
                 fmt::format("{} can't be written ({}): {}", name, reason(error),
                             error == ENOSPC || error == EDQUOT ? "free some space, or choose another --data"

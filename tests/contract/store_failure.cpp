@@ -322,13 +322,19 @@ TEST_CASE("a directory that can't be used is refused with a reason and a remedy"
   fs::create_directory(t.path() / "closed");
   REQUIRE(::chmod((t.path() / "closed").c_str(), 0) == 0);
   REQUIRE(::chmod(t.path().c_str(), 0755) == 0);
-  std::string closed, below;
+  fs::create_directory(t.path() / "restored");
+  std::ofstream(t.path() / "restored/lock").close();
+  REQUIRE(::chmod((t.path() / "restored").c_str(), 0777) == 0);
+  REQUIRE(::chmod((t.path() / "restored/lock").c_str(), 0) == 0);
+  std::string closed, below, restored;
   {
     const unprivileged other;
     closed = refusal(t.path() / "closed");
     below = refusal(t.path() / "closed/below");
+    restored = refusal(t.path() / "restored");
   }
   fs::remove(t.path() / "closed");  // Only root could remove it recursively.
+  CHECK(restored.starts_with("the files in " + name + "/restored can't be written (Permission denied)"));
   CHECK(closed ==
         name + "/closed can't be written (Permission denied): make this user its owner, or choose another --data");
   CHECK(below == name +
