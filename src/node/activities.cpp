@@ -36,9 +36,12 @@ void activities::look(node_id id) {
   const auto now = of(id);
   if (now == unknown) return;
   const bool changed = now == active ? passive_.erase(id) > 0 : passive_.insert(id).second;
-  if (changed)
-    all_.events.say(now == active ? "member.active" : "member.passive",
-                    {{"node", all_.names.of(id)}, {"id", id.str()}});
+  if (!changed) return;
+  all_.events.say(now == active ? "member.active" : "member.passive", {{"node", all_.names.of(id)}, {"id", id.str()}});
+  if (id != ctx_.self)
+    all_.incidents.on_member_change(
+        {incident_log::aspect::activity, all_.names.of(id), now == active ? "is active again" : "is passive"},
+        ctx_.now.steady);
 }
 
 bool activities::is_about_activity(const swim::user_datum& d) { return d.key == passive_datum; }

@@ -11,6 +11,7 @@
 #include "kernel/log/replica.hpp"
 #include "kernel/members/names.hpp"
 #include "node/activity.hpp"
+#include "node/incident_log.hpp"
 #include "swim/membership.hpp"
 #include "wire/states.hpp"
 
@@ -24,6 +25,7 @@ class activities {
     const coterie::engine::names& names;
     const activity& own;
     event_feed& events;
+    incident_log& incidents;
   };
   activities(context& c, const parts& p) : ctx_(c), all_(p) {}
 

@@ -233,9 +233,8 @@ void activity::stand_by() {
   }
   if (!waits_ || phase_ != passive || !next_.empty() || ctx_.now.steady < next_try_ || !knows_others()) return;
   next_try_ = ctx_.now.steady + look_period;
-  const auto before = std::exchange(waits_for_, obstacle());
-  if (!waits_for_) return next_.push_back({.call = {}, .active = true, .deadline = ctx_.now.steady + own_patience});
-  if (before != waits_for_) ctx_.log(log_level::warn, message_of(*waits_for_));
+  waits_for_ = obstacle();
+  if (!waits_for_) next_.push_back({.call = {}, .active = true, .deadline = ctx_.now.steady + own_patience});
 }
 
 /// Work goes when there is a reason to stand back, and comes again without it.

@@ -34,6 +34,7 @@ bool node::settle_log() {
 
 // A new leader takes no commands yet, and a new cluster raises its level before its nodes are ready.
 void node::on_new_leader() {
+  report.log_leader();
   session.hurry();
   clients.renewals.on_new_leader();
   if (replica->core().leader_commits() && replica->machine().globals().level == opt.level) session.open_now();
@@ -99,8 +100,11 @@ void node::on_kernel_happening(const machine::happening& h) {
                },
                [&](const machine::key_bound& x) { members.bind(x.id, x.key); },
                [&](const machine::level_raised& x) {
-                 ctx.log(log_level::info,
-                         fmt::format("every member supports feature level {}: the cluster now uses it", x.level));
+                 if (replica->core().applied() > ctx.recovered_end)  // Otherwise, a restart is replaying the entry.
+                   ctx.log(
+                       log_level::info,
+                       fmt::format("the versions of all members support feature level {}, so the cluster now uses it",
+                                   x.level));
                  levels.on_level();
                  // A new single-node cluster, such as a test fixture, has nobody else to wait for.
                  if (x.level == opt.level && replica->machine().members().size() == 1) session.open_now();
@@ -110,7 +114,9 @@ void node::on_kernel_happening(const machine::happening& h) {
 
 void node::on_installed() {
   const auto& m = replica->machine();
-  ctx.log(log_level::info, fmt::format("snapshot received: log at {}", replica->core().applied()));
+  ctx.log(log_level::info,
+          fmt::format("snapshot received: this node was behind, and now has the cluster's data up to entry {}",
+                      replica->core().applied()));
   events.say("state.received", {});
   for (const auto& [id, x] : m.members())
     if (!x.removed && id != ctx.self && !links.up(id)) links.learn(id, x.at);

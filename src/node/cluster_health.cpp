@@ -61,6 +61,17 @@ void cluster_health::watch() {
   if (k_.replica) applications_.watch(k_.replica->machine(), k_.ctx.now.steady);
 }
 
+void cluster_health::chore() {
+  if (k_.opt.gossip_only) has_reached_seed_ = has_reached_seed();
+}
+
+bool cluster_health::has_reached_seed() const {
+  return has_reached_seed_ || std::ranges::any_of(k_.ctx.seeds.all(), [this](const address& seed) {
+           const auto id = k_.links.answered_at(seed);
+           return id && id != k_.ctx.self;
+         });
+}
+
 bool cluster_health::has_quorum() const {
   return k_.replica && outbox::quorum_contact(&*k_.replica, k_.ctx.now.steady);
 }
@@ -69,14 +80,8 @@ bool cluster_health::has_met_members() const { return k_.ctx.now.steady - starte
 
 // ---- the views -----------------------------------------------------------------------------------------------------
 
-void cluster_health::add_to(wire::status_info& s) const {
+wire::conditions cluster_health::conditions() const {
   auto all = of_members();
-  if (s.may_fail) {
-    const auto found = risks(all);
-    const auto counts = [&](node_id id) { return k_.members.lives(id) && !found.impaired.contains(id); };
-    if (!found.reason.empty())
-      s.may_fail = std::min(*s.may_fail, may_fail(k_.replica->core().conf(), counts, found.broken));
-  }
   k_.clones.add_conditions(all);
   if (k_.opt.encryption == encryption::none && !k_.opt.advertise.is_loopback())
     all.push_back(wire::make_condition("unencrypted",
@@ -84,13 +89,25 @@ void cluster_health::add_to(wire::status_info& s) const {
                                        "reach its port can join the cluster and read its data",
                                        "give all nodes a cluster key, and remove that option"));
   if (k_.replica) {
-    if (!has_quorum()) s.without_quorum_ms = static_cast<std::uint64_t>((k_.ctx.now.steady - k_.ctx.had_quorum) / 1ms);
     if (const auto& found = k_.zones.warning()) all.push_back(*found);
     applications_.add_condition(k_.ctx.now.steady, all);
     add_quota_conditions(k_.replica->machine(), all);
     add_queue_conditions(*k_.replica, all);
     add_job_conditions(k_.replica->machine(), all);
   }
+  return all;
+}
+
+void cluster_health::add_to(wire::status_info& s) const {
+  auto all = conditions();
+  if (s.may_fail) {
+    const auto found = risks(all);
+    const auto counts = [&](node_id id) { return k_.members.lives(id) && !found.impaired.contains(id); };
+    if (!found.reason.empty())
+      s.may_fail = std::min(*s.may_fail, may_fail(k_.replica->core().conf(), counts, found.broken));
+  }
+  if (k_.replica && !has_quorum())
+    s.without_quorum_ms = static_cast<std::uint64_t>((k_.ctx.now.steady - k_.ctx.had_quorum) / 1ms);
   auto& other_plugins = s.counters["setup.other_components"];
   auto& other_homes = s.counters["setup.other_shared_home"];
   for (auto& c : all) {
@@ -153,6 +170,7 @@ wire::conditions cluster_health::of_members() const {
   if (k_.genesis && !k_.replica && !k_.healer)
     all.push_back(wire::make_condition("forming", k_.genesis->situation(),
                                        "if this lasts, run coterie doctor on each seed", {k_.opt.name}));
+  if (k_.opt.gossip_only && !has_reached_seed()) add_unreached_seeds(all);
   if (k_.replica) {
     add_quorum(all);
     add_sole_voter(all);
@@ -165,6 +183,17 @@ wire::conditions cluster_health::of_members() const {
   plugins_.add_conditions(all);
   add_missing_keys(k_.members, all);
   return all;
+}
+
+// The node stays ready, because a deployment may start the other seeds only when the first one is.
+void cluster_health::add_unreached_seeds(wire::conditions& all) const {
+  name_list others;
+  for (const auto& seed : k_.ctx.seeds.all())
+    if (seed != k_.opt.advertise && k_.links.answered_at(seed) != k_.ctx.self) others.push_back(seed.str());
+  if (others.empty()) return;
+  all.push_back(wire::make_condition(
+      "forming", fmt::format("this node has not reached any of its seeds ({})", wire::some_names(others)),
+      "start one of them, or check --seeds and the network", {k_.opt.name}));
 }
 
 /// Returns the voters that are gone, and whose names belong to live nodes with new ids.

@@ -22,10 +22,12 @@ class cluster_health {
 
   void on_member(const swim::event&);
   void on_forgotten(node_id id) { stopped_.erase(id); }
-  bool has_announced_stop(node_id id) const { return stopped_.contains(id); }
   /// It must be called after every turn.
   void watch();
+  void chore();
 
+  /// Returns all conditions, in no particular order.
+  wire::conditions conditions() const;
   /// Adds the conditions and the time without a quorum, and lowers `may_fail` by the risks to the quorum.
   void add_to(wire::status_info&) const;
   /// Adds each member's lag, broken links and conditions.
@@ -34,12 +36,14 @@ class cluster_health {
  private:
   bool has_quorum() const;
   bool has_met_members() const;
+  bool has_reached_seed() const;
   quorum_risks risks(const wire::conditions&) const;
   std::map<node_id, observation> laggards() const;
   std::vector<std::string> replaced_voters() const;
 
   /// Returns the conditions that concern members, in no particular order.
   wire::conditions of_members() const;
+  void add_unreached_seeds(wire::conditions&) const;
   void add_quorum(wire::conditions&) const;
   void add_sole_voter(wire::conditions&) const;
   /// Returns false if the missing quorum has another cause.
@@ -56,6 +60,7 @@ class cluster_health {
   const activities& activities_;
   passive_applications applications_;
   const instant started_ = k_.ctx.now.steady;
+  bool has_reached_seed_ = false;       // A seed name may later resolve to other addresses.
   std::map<node_id, instant> stopped_;  // The members that have announced their shutdown, and when.
 };
 

@@ -12,6 +12,7 @@ sources = files(
   'codec_response.cpp',
   'ending.cpp',
   'engine.cpp',
+  'incident_log.cpp',
   'member_feed.cpp',
   'new_cluster.cpp',
   'overview.cpp',

@@ -12,6 +12,7 @@
 #include "node/activity.hpp"
 #include "node/cluster_health.hpp"
 #include "node/ending.hpp"
+#include "node/incident_log.hpp"
 #include "node/member_feed.hpp"
 #include "node/overview.hpp"
 #include "node/report.hpp"
@@ -23,13 +24,15 @@ namespace coterie::engine {
 struct node_parts {
   kernel& base;
   service_list& services;
+  incident_log incidents{[&ctx = base.ctx](log_line line) { ctx.emit(std::move(line)); }};
   coterie::engine::overview overview{
       base.ctx, {base.links, base.members, base.names, services.journals.calls, services.messages.bus, base.events}};
   coterie::engine::key_changes key_changes{base.ctx, base.links, base.members, base.replica};
   coterie::engine::plugins plugins{base.ctx, {base.links, base.members, base.names, base.events}};
   coterie::engine::activity activity{base.ctx, base.disk, base.outbox,  base.session,
                                      services, plugins,   base.replica, base.initial.passive};
-  coterie::engine::activities activities{base.ctx, {base.members, base.replica, base.names, activity, base.events}};
+  coterie::engine::activities activities{base.ctx,
+                                         {base.members, base.replica, base.names, activity, base.events, incidents}};
   coterie::engine::ending ending{
       base.ctx,
       {base.members, base.replica, base.session, base.outbox, base.leadership, base.electorate, base.joining,
@@ -40,10 +43,10 @@ struct node_parts {
                   base.events,
                   {base.members, base.genesis, base.replica, base.healer, base.session, base.joining, base.relay,
                    base.tree, base.levels, base.names, activity, activities, base.other_clusters, base.reads,
-                   cluster_health, base.disk_watch}};
+                   cluster_health, base.disk_watch, incidents}};
   coterie::engine::member_feed member_feed{base.ctx, {base.replica, activities, report}};
 };
-COTERIE_COMPONENTS(node_parts, base, services, overview, key_changes, plugins, activity, activities, ending,
+COTERIE_COMPONENTS(node_parts, base, services, incidents, overview, key_changes, plugins, activity, activities, ending,
                    own_conditions, cluster_health, report, member_feed)
 
 struct node : kernel, service_list, node_parts {

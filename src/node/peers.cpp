@@ -202,7 +202,8 @@ void node::form() {
     begin_log(r);
   else
     healer.emplace(ctx, links, disk, std::move(r));
-  ctx.log(log_level::info, fmt::format("formed: cluster {}", a.id));
+  ctx.log(log_level::info, fmt::format("this node belongs to the cluster '{}' with the id {}", opt.cluster, a.id));
+  if (!whole) report.log_conditions();
   hellos.on_formed();
   if (whole) replica->tick();
 }

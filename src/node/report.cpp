@@ -11,13 +11,15 @@
 #include "kernel/leader/vote_report.hpp"
 #include "kernel/log/replica.hpp"
 #include "kernel/members/key_names.hpp"
-#include "kernel/members/non_voters.hpp"
 #include "kernel/requests/outbox.hpp"
+#include "services/queues/queues.hpp"
 
 namespace coterie::engine {
 
 namespace {
 constexpr duration tolerated_lag = 1s;
+// Evaluating the conditions visits each member and queue. The period grows with their number to keep an idle node idle.
+constexpr duration min_conditions_period = 1s, max_conditions_period = 20s, conditions_period_per_subject = 50ms;
 
 wire::member_standing standing_of(swim::member_state s) {
   using enum wire::member_standing;
@@ -215,13 +217,8 @@ void reporter::say(const swim::event& e) {
                                                {"evidence", e.evidence}};
   if (e.accuser) fields["by"] = all_.names.of(e.accuser);
   events_.say("member." + what, fields);
-  if (e.kind == swim::event_kind::unreachable) {
-    const bool is_expected = all_.health.has_announced_stop(e.who.info.id) && is_non_voter(e.who.info.id, all_.members);
-    ctx_.log(is_expected ? log_level::info : log_level::warn,
-             fmt::format("{} is unreachable: {}", e.who.info.name, e.evidence));
-  }
-  if (e.kind == swim::event_kind::joined)
-    ctx_.log(log_level::info, fmt::format("{} joined at {}", e.who.info.name, e.who.info.at.str()));
+  const bool is_registered = all_.replica && all_.replica->machine().member(e.who.info.id) != nullptr;
+  if (e.who.info.id != ctx_.self) all_.incidents.on_gossip(e, is_registered, ctx_.now.steady);
 }
 
 void reporter::announce(const machine::happening& h) {
@@ -236,6 +233,9 @@ void reporter::announce(const machine::happening& h) {
                  events_.say("session.ended", {{"node", all_.names.of(x.node)},
                                                {"epoch", number(x.epoch.value)},
                                                {"how", x.expired ? "expired" : "closed"}});
+                 if (x.expired)
+                   log_agreed(x.node, {incident_log::aspect::session, all_.names.of(x.node),
+                                       "did not renew its session in time, so any locks that it held were released"});
                },
                [](const machine::activity_changed&) {},  // node/activities.cpp
                [&](const machine::member_changed& x) {
@@ -248,6 +248,11 @@ void reporter::announce(const machine::happening& h) {
                                               {"node", x.member.name},
                                               {"id", x.member.id.str()},
                                               {"change", to_string(x.what)}});
+                 if (x.what == machine::member_change::removed)
+                   log_agreed(x.member.id, {incident_log::aspect::membership, x.member.name,
+                                            x.member.forgotten ? "was away for too long, and is no longer a member"
+                                                               : "was removed from the cluster",
+                                            "node id " + x.member.id.short_str()});
                },
                [](const machine::key_bound&) {},
                [&](const machine::level_raised& x) {
@@ -279,12 +284,44 @@ void reporter::watch_phase() {
     return p == wire::node_phase::unknown ? std::string() : std::string(to_string(p));
   };
   events_.say("node.state", {{"state", text_of(now)}, {"before", text_of(before)}});
-  if (now == wire::node_phase::passive)
-    ctx_.log(log_level::info, "passive: this node accepts no locks or job runs until it is activated");
-  if (now != wire::node_phase::active || !all_.replica) return;
-  const auto leader = all_.replica->leader();
-  ctx_.log(log_level::info, fmt::format("ready: active, leader {}, log at {}",
-                                        leader ? all_.names.of(leader) : "unknown", all_.replica->core().applied()));
+  if (all_.replica) log_phase(now, before);
+}
+
+// ---- the log -------------------------------------------------------------------------------------------------------
+
+void reporter::chore() {
+  if (ctx_.now.steady >= next_conditions_) log_conditions();
+}
+
+void reporter::log_conditions() {
+  if (ctx_.end == end_wanted::stop) return;  // A node that stops loses its quorum and its peers on purpose.
+  const auto queues = all_.replica ? queues_in(all_.replica->machine()).all().size() : 0;
+  const auto period = conditions_period_per_subject * static_cast<int>(all_.members.everybody().size() + queues);
+  next_conditions_ = ctx_.now.steady + std::clamp(period, min_conditions_period, max_conditions_period);
+  all_.incidents.on_conditions(all_.health.conditions(), ctx_.now.steady);
+}
+
+void reporter::log_leader() {
+  const auto& c = all_.replica->core();
+  auto text = fmt::format("{} is the leader in term {}", all_.names.of(c.leader()), c.leader_term());
+  all_.incidents.on_change("leader", {log_level::info, std::move(text)}, ctx_.now.steady);
+}
+
+// Until its first session opens, a node applies entries that may be much older than its start.
+void reporter::log_agreed(node_id id, incident_log::member_change change) {
+  if (has_had_session_ && id != ctx_.self) all_.incidents.on_member_change(std::move(change), ctx_.now.steady);
+}
+
+void reporter::log_phase(wire::node_phase now, wire::node_phase before) {
+  const auto say = [this](const char* text) {
+    all_.incidents.on_change("state", {log_level::info, text}, ctx_.now.steady);
+  };
+  if (now == wire::node_phase::active)
+    say("ready: this node is an active member of the cluster");
+  else if (now == wire::node_phase::passive)
+    say("passive: this node accepts no locks or job runs until it is activated");
+  else if (now == wire::node_phase::joining && before == wire::node_phase::active)
+    say("not ready: this node lost contact with the cluster");
 }
 
 }  // namespace coterie::engine

@@ -21,6 +21,7 @@
 #include "node/activities.hpp"
 #include "node/activity.hpp"
 #include "node/cluster_health.hpp"
+#include "node/incident_log.hpp"
 #include "swim/genesis.hpp"
 #include "swim/membership.hpp"
 
@@ -45,6 +46,7 @@ class reporter {
     coterie::engine::reads& reads;
     const cluster_health& health;
     const coterie::engine::disk_watch& disk_watch;
+    incident_log& incidents;
   };
   reporter(context& c, event_feed& e, const parts& p) : ctx_(c), events_(e), all_(p) {}
 
@@ -61,10 +63,17 @@ class reporter {
   /// Whoever drives the node, and those who follow it, hear how far it has come.
   void watch_phase();
 
+  void chore();
+  /// Logs the changes of the health conditions now, instead of in a later chore, by which time they may be over.
+  void log_conditions();
+  void log_leader();
+
  private:
   wire::node_phase phase() const;
   bool keeps_up() const;
   void watch_log();
+  void log_agreed(node_id, incident_log::member_change);
+  void log_phase(wire::node_phase now, wire::node_phase before);
   context& ctx_;
   event_feed& events_;
   parts all_;
@@ -72,6 +81,7 @@ class reporter {
   wire::node_phase shown_ = wire::node_phase::unknown;
   bool shown_open_ = false;
   bool has_had_session_ = false;  // since this start
+  instant next_conditions_ = instant::min();
   struct mark {
     log_index committed;
     instant at = instant::min();

@@ -73,11 +73,17 @@ void node::handle(event& e) {
                  [&](const disk_failed& x) { on_disk_failed(x); },
                  [&](const disk_probed& x) { disk_watch.on_probed(x); },
                  [&](const data_deleted&) { on_data_deleted(); },
-                 [&](const disk_space& x) { handovers.on_disk_space(x.low); },
+                 [&](const disk_space& x) {
+                   handovers.on_disk_space(x.low);
+                   report.log_conditions();
+                 },
                  [&](const disk_pace& x) { kv.pace.on_pace(x); },
                  [&](const shared_home_seen& x) { plugins.on_home(x); },
                  [&](const zones_in& x) { zones.on_read(x); },
-                 [&](local_conditions& x) { ctx.local_conditions = std::move(x.all); },
+                 [&](local_conditions& x) {
+                   ctx.local_conditions = std::move(x.all);
+                   report.log_conditions();
+                 },
                  [&](const keys_in& x) { tell_keys(members, x.names, ctx.now); },
                  [&](const key_file_changed& x) { key_changes.on_changed(x); },
                  [&](call& x) { on_call(x); },
@@ -95,7 +101,7 @@ void node::on_disk_failed(const disk_failed& f) {
 // From now on, the other nodes see a member that gossips but is partitioned from the log.
 void node::on_data_deleted() {
   ctx.is_data_deleted = true;
-  ctx.log(log_level::error, message_of(own_conditions.list().front()));
+  report.log_conditions();
   next_chores = ctx.now.steady;
 }
 

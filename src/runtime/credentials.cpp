@@ -44,8 +44,8 @@ std::vector<std::string> names_of(const secure::keyring& keys) {
 
 std::string in_words(const credentials& c) {
   const auto names = names_of(*c.keys);
-  auto text = fmt::format("encrypts with the key {}{}{}", names.front(), names.size() > 1 ? "; also accepts " : "",
-                          fmt::join(names.begin() + 1, names.end(), ", "));
+  auto text = fmt::format("this node encrypts with the key {}{}{}", names.front(),
+                          names.size() > 1 ? "; also accepts " : "", fmt::join(names.begin() + 1, names.end(), ", "));
   if (const auto& own = c.certificates.own)
     text += fmt::format("; has a certificate for {} until {}", fmt::join(own->names(), ", "), utc_day(own->ends()));
   return text;

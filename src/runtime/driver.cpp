@@ -14,7 +14,6 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <asio/executor_work_guard.hpp>
 #include <asio/io_context.hpp>
 #include <asio/post.hpp>
@@ -22,25 +21,20 @@
 
 #include "base/overloaded.hpp"
 #include "net/control_place.hpp"
-#include "net/loopback.hpp"
-#include "net/resolver.hpp"
 #include "net/transport.hpp"
 #include "node/protocol.hpp"
 #include "runtime/busy_poll.hpp"
 #include "runtime/busy_wait.hpp"
 #include "runtime/clocks.hpp"
-#include "runtime/credential_thread.hpp"
-#include "runtime/credentials.hpp"
+#include "runtime/credential_reloader.hpp"
 #include "runtime/disk_prober.hpp"
 #include "runtime/doors/api_server.hpp"
 #include "runtime/doors/control_doors.hpp"
 #include "runtime/doors/control_names.hpp"
 #include "runtime/inbox.hpp"
-#include "runtime/memory_watch.hpp"
-#include "runtime/periodic.hpp"
+#include "runtime/periodic_checks.hpp"
 #include "runtime/start.hpp"
 #include "runtime/store_thread.hpp"
-#include "runtime/throttle_watch.hpp"
 #include "runtime/turn_meter.hpp"
 #include "runtime/warning_list.hpp"
 #include "runtime/zone_thread.hpp"
@@ -64,9 +58,6 @@ constexpr std::size_t intake_beside_backlog = 128;
 constexpr duration contact_step = 10ms;  // threads that read of it wait for each change
 constexpr duration shortest_wait = std::chrono::microseconds(100);
 constexpr duration longest_wait = std::chrono::hours(1);
-constexpr std::chrono::milliseconds upkeep_period{5'000};
-constexpr int upkeeps_to_join = 6;  // after which a node that has no cluster logs why
-constexpr std::chrono::milliseconds own_names_ttl{60'000};
 }  // namespace
 
 struct driver::impl {
@@ -83,13 +74,7 @@ struct driver::impl {
   result<void> serve_control(const std::shared_ptr<const secure::keyring>&);
   result<void> serve_api();
   void mend_doors();
-  void check_files();
-  void check_address();
-  void warn(warning_list::source, wire::conditions);
-  void tell_missing();
-  credential_thread::sinks credential_sinks();
-  void take_keys(result<std::shared_ptr<const secure::keyring>>);
-  void take_certificates(result<secure::certified>);
+  void use_credentials();
 
   void run() noexcept;
   bool wait_busily(instant since);
@@ -131,9 +116,9 @@ struct driver::impl {
     try {
       f();
     } catch (const std::exception& e) {
-      log(log_level::error, fmt::format("an exception from {}: {}", what, e.what()));
+      log(log_level::error, fmt::format("internal error in {}: {}", what, e.what()));
     } catch (...) {
-      log(log_level::error, fmt::format("{} threw an exception that is not a std::exception", what));
+      log(log_level::error, fmt::format("internal error in {}: an exception that is not a std::exception", what));
     }
   }
 
@@ -160,10 +145,12 @@ struct driver::impl {
   std::unique_ptr<net::transport> network;
   std::unique_ptr<control_names> names;
   std::unique_ptr<control_doors> control;
-  credentials proof;
-  warning_list warnings;
-  const std::shared_ptr<net::resolver> own_names =
-      std::make_shared<net::resolver>(io, net::resolver::options{.ttl = own_names_ttl});
+  warning_list warnings{[this](engine::local_conditions c) { events.push_back(std::move(c)); }};
+  credential_reloader reloader{
+      io,
+      opt,
+      warnings,
+      {[this] { use_credentials(); }, [this](engine::key_file_changed c) { events.push_back(std::move(c)); }}};
   std::shared_ptr<const secure::keyring> new_keys;  // that clients at the port for administrators don't go by yet
   std::vector<engine::event> events, batch;         // of the next turn, and of this one: both keep their memory
   std::size_t gathered = 0;                         // what came for the next turn, in bytes
@@ -192,13 +179,10 @@ struct driver::impl {
   std::optional<home_of_this_process> own_home;
   std::unique_ptr<control_names> api_names;
   std::unique_ptr<api_server> api;
-  std::unique_ptr<store_thread> disk_thread;      // null without a home
-  std::optional<disk_prober> prober;              // empty without a data directory
-  std::unique_ptr<zone_thread> zone_reader;       // null where there are no jobs
-  std::unique_ptr<credential_thread> key_reader;  // null without keys
-  throttle_watch throttling;                      // the upkeep thread owns it
-  memory_watch memory_usage;                      // and this one
-  std::optional<periodic> upkeep;
+  std::unique_ptr<store_thread> disk_thread;  // null without a home
+  std::optional<disk_prober> prober;          // empty without a data directory
+  std::unique_ptr<zone_thread> zone_reader;   // null where there are no jobs
+  std::optional<periodic_checks> checks;
   std::thread loop;
 };
 
@@ -207,23 +191,16 @@ struct driver::impl {
 result<void> driver::impl::start() {
   if (auto ok = check(opt); !ok) return ok;
   if (auto able = secure::check_algorithms(); !able) return able;
-  auto marks = marks_of(credential_files(opt));  // before: a change while they are read is found later
-  auto keys = load_keys(opt);
-  if (!keys) return tl::unexpected(keys.error());
-  auto certificates = load_certificates(opt);
-  if (!certificates) return tl::unexpected(certificates.error());
-  proof = {std::move(*keys), std::move(*certificates)};
+  if (auto loaded = reloader.load(); !loaded) return loaded;
+  const auto& proof = reloader.current();
   if (proof.keys) {
     opt.engine.encryption = opt.accept_unencrypted ? engine::encryption::of_some : engine::encryption::of_all;
     opt.engine.swim.max_datagram -= secure::datagram_guard::overhead;
-    log(log_level::info, in_words(proof));
-    warn(warning_list::source::certificates, warnings_of(proof.certificates, read_clocks().wall));
   }
   const signals_blocked deaf;  // RocksDB starts threads
   own_home.emplace(opt.home);
   auto home = open_home(opt);
   if (!home) return tl::unexpected(home.error());
-  if (!home->warning.empty()) log(log_level::warn, home->warning);
   self = home->state.self;
   opt.engine.swim.notary = secure::notary_of(std::exchange(home->state.node_key, {}));
 
@@ -234,16 +211,20 @@ result<void> driver::impl::start() {
                                       .plain_too = opt.accept_unencrypted,
                                       .seeds = opt.engine.seeds},
                                      network_handlers());
-  if (!opened) return tl::unexpected(opened.error());
-  network = std::move(*opened);
-  bound = network->bound();
+  bound = opened ? (*opened)->bound() : opt.bind;
   if (!opt.engine.advertise) opt.engine.advertise = bound;
   if (opt.engine.advertise.port == 0) opt.engine.advertise.port = bound.port;
+  if (opened) log(log_level::info, first_log_line(opt, bound));
+  if (!home->warning.empty()) log(log_level::warn, home->warning);  // The next start would not repeat it.
+  if (!opened) return tl::unexpected(opened.error());
+  network = std::move(*opened);
+  if (proof.keys) log(log_level::info, in_words(proof));
   // Nobody else knows a port that was free just now. On loopback answers come at once.
   if (opt.engine.advertise.is_loopback()) opt.engine.genesis.listen = opt.bind.port == 0 ? 0ms : 1'500ms;
   asks = opt.engine.rejoin && home->has_cluster;
   has_settled = !asks;
-  if (!proof.keys && !bound.is_loopback())
+  // With any other advertised address, the condition `unencrypted` says this.
+  if (!proof.keys && !bound.is_loopback() && opt.engine.advertise.is_loopback())
     log(log_level::warn,
         fmt::format(
             "listening on {} without encryption: anyone who can reach this address can read and change everything",
@@ -277,23 +258,19 @@ result<void> driver::impl::start() {
         std::make_unique<zone_thread>(zones::system_folder(), [this](std::shared_ptr<const calendar::zone_set> z) {
           asio::post(io, [this, z = std::move(z)]() mutable { events.push_back(engine::zones_in{std::move(z)}); });
         });
-  if (proof.keys) key_reader = std::make_unique<credential_thread>(opt, std::move(marks), credential_sinks());
-  warn(warning_list::source::api_certificate, api->check_certificate());
-  check_address();
+  reloader.start();
+  checks.emplace(periodic_checks::parts{io, opt, *network, reloader, warnings,
+                                        [this](log_line line) { log(line.level, std::move(line.text)); },
+                                        [this] { mend_doors(); }, [this] { return api->check_certificate(); }});
   events.push_back(engine::wake{});
   loop = start_thread("coterie-loop", [this] { run(); });
-  upkeep.emplace("coterie-names", upkeep_period, [this, rounds = 0]() mutable {
-    if (++rounds == upkeeps_to_join) tell_missing();
-    mend_doors();
-    check_files();
-  });
   return {};
 }
 
 /// The engine's first turn applies the stored log, which can take seconds. It runs before the listeners open, so that
 /// clients are refused and can go elsewhere instead of waiting beyond their timeouts. The loop performs its actions.
 void driver::impl::replay_log() {
-  if (proof.keys) batch.push_back(engine::keys_in{names_of(*proof.keys)});
+  if (const auto& keys = reloader.current().keys) batch.push_back(engine::keys_in{names_of(*keys)});
   batch.push_back(engine::wake{});
   node->step(batch, read_clocks(), actions);
 }
@@ -306,40 +283,6 @@ void driver::impl::mend_doors() {
   });
 }
 
-/// Reads the files on the upkeep thread, so that a slow file system does not block the loop.
-void driver::impl::check_files() {
-  throttling.add_sample(cgroup::cpu_quotas("self"));
-  memory_usage.add_sample(sample_memory());
-  asio::post(
-      io, [this, of_api = api->check_certificate(), of_cpu = throttling.warning(), of_memory = memory_usage.warning()] {
-        warn(warning_list::source::api_certificate, of_api);
-        warn(warning_list::source::cpu, of_cpu);
-        warn(warning_list::source::memory, of_memory);
-        warn(warning_list::source::certificates, warnings_of(proof.certificates, read_clocks().wall));
-        check_address();
-      });
-}
-
-/// Never waits for a name server: a name that is not known yet counts in a later call.
-void driver::impl::check_address() {
-  const auto known = [this](const std::string& host) {
-    std::vector<std::string> all;
-    for (const auto& a : own_names->known(host)) all.push_back(a.to_string());
-    return all;
-  };
-  const auto found = net::find_loopback({opt.bind, opt.engine.advertise, bound.host}, opt.engine.seeds, known);
-  warn(warning_list::source::address,
-       found ? wire::conditions{wire::make_condition("loopback_address", found->what, found->remedy)}
-             : wire::conditions());
-}
-
-void driver::impl::warn(warning_list::source of, wire::conditions found) {
-  auto change = warnings.set(of, std::move(found));
-  if (!change) return;
-  for (auto& text : change->added) log(log_level::warn, std::move(text));
-  events.push_back(std::move(change->now));
-}
-
 /// With `rejoin` a node may ask for some seconds whether it goes over to another cluster.
 bool driver::impl::moves() {
   constexpr std::chrono::seconds longest(15);
@@ -348,50 +291,13 @@ bool driver::impl::moves() {
   return told.wait_for(longest) == std::future_status::ready && told.get();
 }
 
-credential_thread::sinks driver::impl::credential_sinks() {
-  return {[this](result<std::shared_ptr<const secure::keyring>> keys, result<secure::certified> certificates) {
-            asio::post(io, [this, keys = std::move(keys), certificates = std::move(certificates)]() mutable {
-              take_certificates(std::move(certificates));
-              take_keys(std::move(keys));
-            });
-          },
-          [this](engine::key_file_changed what, std::shared_ptr<const secure::keyring> keys) {
-            asio::post(io, [this, what = std::move(what), keys = std::move(keys)]() mutable {
-              if (keys) take_keys(std::move(keys));
-              events.push_back(std::move(what));
-            });
-          }};
-}
-
-void driver::impl::take_certificates(result<secure::certified> now) {
-  if (now)
-    if (auto why = why_kept(proof.certificates, *now, read_clocks().wall); !why.empty())
-      now = fail(errc::unavailable, std::move(why));
-  warn(warning_list::source::certificate_files,
-       reload_warnings("the node keeps using its previous certificate", now ? "" : now.error().message));
-  if (now) proof.certificates = std::move(*now);
-  warn(warning_list::source::certificates, warnings_of(proof.certificates, read_clocks().wall));
-}
-
-void driver::impl::take_keys(result<std::shared_ptr<const secure::keyring>> now) {
+void driver::impl::use_credentials() {
   if (over) return;
-  warn(warning_list::source::key_file,
-       reload_warnings("the node keeps using its previous keys", now ? "" : now.error().message));
-  if (now) proof.keys = std::move(*now);
+  const auto& proof = reloader.current();
   network->use(proof.keys, proof.certificates);
   new_keys = proof.keys;
   log(log_level::info, in_words(proof));
   events.push_back(engine::keys_in{names_of(*proof.keys)});
-}
-
-/// To whoever neither waits for the node nor looks at its status.
-void driver::impl::tell_missing() {
-  const auto told = [this](const wire::response& r, bool) {
-    const auto* s = get_if<wire::status_info>(&r);
-    if (s == nullptr || (s->state != wire::node_phase::forming && s->state != wire::node_phase::joining)) return;
-    log(log_level::warn, fmt::format("the node is still {}: {}", to_string(s->state), fmt::join(s->warnings, "; ")));
-  };
-  submit(wire::get_status{}, told, {});
 }
 
 result<void> driver::impl::serve_control(const std::shared_ptr<const secure::keyring>& keys) {
@@ -444,14 +350,13 @@ result<void> driver::impl::serve_api() {
 }
 
 driver::impl::~impl() {
-  upkeep.reset();
   zone_reader.reset();
   if (loop.joinable()) {
     asio::post(io, [this] { stopping = true; });
     loop.join();
   }
-  own_names->stop();
-  key_reader.reset();  // the loop gave it orders
+  checks.reset();
+  reloader.stop();
   page->set({});
   close_calls({errc::closed, "the node has stopped"});
   if (control) control->flush();
@@ -473,7 +378,7 @@ void driver::impl::run() noexcept {
   loop_id = std::this_thread::get_id();
   for (auto idle = read_steady(), woke = idle; !stopping;) {
     gathering = true;
-    guarded("the loop", [&] {
+    guarded("the event loop", [&] {
       if (events.empty() && !more_calls && !std::exchange(due, false) && !wait_busily(idle)) io.run_one();
       woke = read_steady();
       gather_more();
@@ -566,6 +471,7 @@ net::transport::handlers driver::impl::network_handlers() {
           },
       .up =
           [this](std::uint64_t id, const net::transport::arrival& a) {
+            if (!a.dialled) checks->on_accepted(a.remote);
             events.push_back(
                 engine::stream_up{stream_id(id), a.dialled, a.remote, a.encrypted, a.names, a.channel, a.ambiguous});
           },
@@ -580,7 +486,7 @@ net::transport::handlers driver::impl::network_handlers() {
           },
       .unreachable = [this](const address& to) { events.push_back(engine::unreachable_in{to}); },
       .dropped = [this](std::uint32_t count) { events.push_back(engine::datagrams_dropped{count}); },
-      .stranger = [this](const std::string& who) { log(log_level::warn, who); },
+      .stranger = [this](const std::string& who) { log(log_level::warn, who + " [peer_refused]"); },
       .seed_resolved =
           [this](const address& seed, const std::vector<address>& several) {
             events.push_back(engine::seed_resolved{seed, several});
@@ -611,12 +517,7 @@ void driver::impl::perform(std::vector<engine::action>& todo) {
       [this](engine::dial& a) { network->dial(a.id.value, a.to); },
       [this](engine::send_frame& a) { network->send(a.id.value, std::move(a.frame), a.bulk); },
       [this](engine::hang_up& a) { network->close(a.id.value); },
-      [this](engine::change_key_file& a) {
-        if (key_reader && !opt.key_data) return key_reader->order(std::move(a));
-        const auto* why =
-            opt.key_data ? "it has no key file: change its COTERIE_NODE_KEY_DATA and restart it" : "it has no key file";
-        events.push_back(engine::key_file_changed{a.id, wire::key_outcome::refused, why});
-      },
+      [this](engine::change_key_file& a) { reloader.change_key_file(std::move(a)); },
       [this](engine::probe_disk& a) { prober ? prober->submit(a) : events.push_back(engine::disk_probed{}); },
       [this](engine::answer& a) { answer(a); },
       [this](engine::lease& a) { set_lease(a); },

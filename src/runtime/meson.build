@@ -1,5 +1,6 @@
 sources = files(
   'clocks.cpp',
+  'credential_reloader.cpp',
   'credential_thread.cpp',
   'credentials.cpp',
   'disk_prober.cpp',
@@ -8,6 +9,7 @@ sources = files(
   'lease_page.cpp',
   'log_thread.cpp',
   'memory_watch.cpp',
+  'periodic_checks.cpp',
   'standard_error.cpp',
   'start.cpp',
   'store_thread.cpp',

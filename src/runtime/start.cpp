@@ -192,6 +192,13 @@ result<void> dry_start(driver_options o) {
   return secure::server_certificate::load(o.api.certificate, o.api.key).map([](const auto&) {});
 }
 
+std::string first_log_line(const driver_options& o, const address& bound) {
+  const auto& e = o.engine;
+  return fmt::format("coterie {} is starting as the node '{}' at {}{}, {}", e.version, e.name, e.advertise.str(),
+                     bound == e.advertise ? "" : fmt::format(" (bind address {})", bound.str()),
+                     o.home.empty() ? "without a data directory" : "with the data directory " + o.home.string());
+}
+
 std::uint64_t random_word() {
   std::uint64_t word = 0;
   ssize_t n = -1;

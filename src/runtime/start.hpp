@@ -43,4 +43,7 @@ struct opened_home {
 };
 result<opened_home> open_home(const driver_options&);
 
+/// Returns the line that names the version, the node, its address and its data directory.
+std::string first_log_line(const driver_options&, const address& bound);
+
 }  // namespace coterie::runtime

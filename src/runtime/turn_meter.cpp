@@ -67,8 +67,8 @@ std::optional<std::string> turn_meter::ended(duration wall, std::span<const engi
   slow_.longest = std::max(slow_.longest, took);
   if (took < 2 * told_) return std::nullopt;
   told_ = took;
-  return fmt::format("the event loop was busy for {} ms and could not receive messages: {}", took / 1ms,
-                     kinds_of(handled));
+  return fmt::format("the event loop was busy for {} ms and could not receive messages; it was handling: {}",
+                     took / 1ms, kinds_of(handled));
 }
 
 /// Never more than it was. A turn that was short on the wall needs no other clock; those since the last reading are

@@ -1,11 +1,10 @@
-// Collects the driver's conditions by their source, and turns changes into events for the engine and lines for the log.
+// Collects the driver's conditions by their source, and turns changes into events for the engine.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
-#include <optional>
-#include <string>
-#include <vector>
+#include <utility>
 
 #include "kernel/seam.hpp"
 
@@ -15,14 +14,13 @@ class warning_list {
  public:
   enum class source : std::uint8_t { address, key_file, certificate_files, certificates, api_certificate, cpu, memory };
 
-  struct change {
-    engine::local_conditions now;
-    std::vector<std::string> added;  ///< The messages of the new conditions.
-  };
-  /// Replaces the conditions of one source. Returns nothing if they are the same as before.
-  std::optional<change> set(source, wire::conditions);
+  explicit warning_list(std::function<void(engine::local_conditions)> changed) : changed_(std::move(changed)) {}
+
+  /// Replaces the conditions of one source. If they differ from before, it passes those of all sources to `changed`.
+  void set(source, wire::conditions);
 
  private:
+  std::function<void(engine::local_conditions)> changed_;
   std::map<source, wire::conditions> by_source_;
 };
 

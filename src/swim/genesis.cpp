@@ -393,7 +393,7 @@ void genesis::report(instant now) {
   next_report_ = now + 1s;
   std::string text = situation();
   if (text == reported_) return;
-  say(log_level::info, (state_.committed ? "" : "forming: ") + text);
+  say(state_.committed ? log_level::debug : log_level::info, (state_.committed ? "" : "forming: ") + text);
   reported_ = std::move(text);
 }
 
@@ -469,8 +469,8 @@ void genesis::when_formed(instant now) {
     if (s.answer && s.answer->cluster_known == state_.id) s.acknowledged = true;
   }
   const auto listed = std::ranges::count_if(r.seeds, [](const seed_slot& s) { return static_cast<bool>(s.id); });
-  say(log_level::info, fmt::format("cluster {} is {} by {} seeds, {} of them voters", state_.id.short_str(),
-                                   is_founder ? "formed" : "found; it was formed", listed, r.voters.size()));
+  say(log_level::debug, fmt::format("cluster {} is {} by {} seeds, {} of them voters", state_.id.short_str(),
+                                    is_founder ? "formed" : "found; it was formed", listed, r.voters.size()));
   emit(gen_formed{r, is_founder});
 }
 
@@ -549,7 +549,7 @@ result<std::uint64_t> genesis::discard(cluster_id record, instant now) {
             record.str(),
             state_.accepted ? "the one held is " + state_.accepted->id().str() : std::string("none is held")));
   }
-  say(log_level::warn, "init --discard: the accepted record " + record.str() + " was erased by the operator");
+  say(log_level::warn, "init --discard: the bootstrap record " + record.str() + " was erased by the operator");
   state_.accepted.reset();
   state_.accepted_ballot = {};
   attempt_.reset();

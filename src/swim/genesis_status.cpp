@@ -56,13 +56,12 @@ std::string genesis::forming_situation() const {
   if (!seed) return "all seeds are responding, and this node is not one of them: waiting for them to form a cluster";
   if (slots_.size() == 1) return "the only seed is this node itself: a cluster of one needs --bootstrap single";
   if (!attempt_) return fmt::format("all {} seeds are responding and about to form the cluster", slots_.size());
-  if (attempt_->proposed) return fmt::format("ballot {}: waiting for a majority to accept", attempt_->b.round);
-  std::vector<node_id> silent;
-  for (const node_id id : attempt_->ids) {
-    if (id && !attempt_->promises.count(id)) silent.push_back(id);
+  if (attempt_->proposed) return "the seeds are agreeing on the new cluster, waiting for a majority to store it";
+  std::vector<address> silent;
+  for (const slot& s : slots_) {
+    if (!s.dropped && s.answers() && !attempt_->promises.contains(occupant(s))) silent.push_back(s.at);
   }
-  return fmt::format("ballot {}: waiting for the promise of {}", attempt_->b.round,
-                     join(silent, [](node_id id) { return id.short_str(); }));
+  return "the seeds are agreeing on the new cluster" + (silent.empty() ? "" : ", waiting for " + show(silent));
 }
 
 std::string genesis::silent_seeds() const {

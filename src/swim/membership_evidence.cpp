@@ -68,7 +68,7 @@ bool membership::hear(const statement& said, const heard& h, const times& now) {
       take_verdict(*r, s, h, now);
     } else {
       const auto teller = s.info.id == h.from ? "itself" : name_of(h.from);
-      turn(*r, s, now, fmt::format("reported by {}, incarnation {}.{}", teller, s.inc.epoch, s.inc.counter), h.quiet);
+      turn(*r, s, now, fmt::format("reported by {}", teller), h.quiet);
     }
   }
   return false;
@@ -85,9 +85,10 @@ bool membership::hear_of_self(const statement& s) {
   if (s.inc.epoch > epoch_ || (s.inc > mine && s.inc.counter - mine.counter > absurd_jump)) {
     counters_.add("absurd_incarnations");
     if (!std::exchange(absurd_warned_, true)) {
-      say(log_level::error, fmt::format("other nodes know this node by incarnation {}.{}, but its own is {}.{}: check "
-                                        "whether its disk was restored from an old copy or cloned",
-                                        s.inc.epoch, s.inc.counter, mine.epoch, mine.counter));
+      say(log_level::error,
+          fmt::format("other nodes have seen a later state of this node ({}.{}) than its own ({}.{}): check "
+                      "whether its disk was restored from an old copy or cloned",
+                      s.inc.epoch, s.inc.counter, mine.epoch, mine.counter));
     }
     return false;
   }
@@ -386,15 +387,14 @@ void membership::condemn(record& r, const times& now) {
   turn(r, accusation(r, member_state::unreachable), now, blame(r, now));
 }
 
-/// "no ack to 3 direct, 3 indirect and 1 TCP probes in 1.2 s; its answers took 0.3 ms before; accused by b, c; local
-/// health 0".
+/// Returns the evidence against a member, such as its unanswered probes and the members that suspect it.
 std::string membership::blame(const record& r, const times& now) const {
   std::string out;
   const auto add = [&](const std::string& part) { out += (out.empty() ? "" : "; ") + part; };
   const auto& f = r.failed;
   if (f.direct > 0) {
-    add(fmt::format("no ack to {} direct, {} indirect and {} TCP probes in {:.1f} s", f.direct, f.indirect, f.stream,
-                    seconds(now.steady - f.since)));
+    add(fmt::format("no response to {} direct, {} indirect and {} TCP probes in {:.1f} s", f.direct, f.indirect,
+                    f.stream, seconds(now.steady - f.since)));
   }
   if (r.rtt.mean) add(fmt::format("its previous round-trip time was {:.1f} ms", 1e3 * seconds(*r.rtt.mean)));
   if (r.refused) add("its address refuses connections");
@@ -403,8 +403,8 @@ std::string membership::blame(const record& r, const times& now) const {
     for (const auto id : r.doubt->accusers()) names += (names.empty() ? "" : ", ") + name_of(id);
     add("suspected by " + names);
   }
-  add(fmt::format("local health {}", health_.score()));
-  return out;
+  if (health_.score() > 0) add("this node may itself be slow or cut off");
+  return out.empty() ? "it does not respond" : out;
 }
 
 // ---- user data -----------------------------------------------------------------------------------------------------

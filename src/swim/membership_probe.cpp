@@ -168,8 +168,8 @@ void membership::round_due(record& r, const times& now) {
     counters_.add("stream_only");
     ++stream_only_probes_;
     if (!std::exchange(r.stream_warned, true)) {
-      say(log_level::warn, fmt::format("{} reaches {} by TCP, but not by UDP: check that firewalls allow {}/udp",
-                                       self().name, r.m.info.name, r.m.info.at.str()));
+      say(log_level::debug, fmt::format("{} reaches {} by TCP, but not by UDP: check that firewalls allow {}/udp",
+                                        self().name, r.m.info.name, r.m.info.at.str()));
     }
     succeed(r, now);
   } else {

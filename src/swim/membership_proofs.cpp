@@ -124,7 +124,6 @@ bool membership::doubt_word(const char* counter, const statement& s, const heard
     forgeries_told_ = last_.steady + forgeries_pause;
     last_forgery_ = fmt::format("{} sent gossip in the name of {} without a valid signature", name_of(h.from),
                                 name_of(is_accusation(s.state) && s.accuser ? s.accuser : s.info.id));
-    say(log_level::warn, last_forgery_);
   }
   return false;
 }

@@ -137,6 +137,11 @@ def own_names(folder: pathlib.Path) -> None:
             check(f"status names the {kind} address", eventually(lambda: cause in str(status(c, name).get("warnings"))))
             found = doctor("--node", str(folder / name), "doctor")["advertised address"]
             check("and so does doctor", cause in found["value"], found)
+        subprocess.run(["ip", "address", "add", "10.0.1.1/32", "dev", "lo"], check=True)
+        c.seeds, c.hosts["peer"] = f"10.0.1.1:{c.ports['b']}", "10.0.1.1"
+        c.start("peer", "--insecure")
+        check("the warning about the advertised name ends when a peer reaches the node",
+              eventually(lambda: status(c, "b"), lambda found: found and "loopback_address" not in str(found["conditions"])))
         found = doctor("doctor", "--data", str(folder / "c"), "--seeds", "all.test", "--bootstrap-expect", "2")["seed list"]
         same("with bootstrap-expect, each address of a name is a seed", found["value"], "2 seeds, and this node is one of them")
     finally:

@@ -137,7 +137,7 @@ def main():
                 c.all_ready("c")
                 c.stop("c")
             log = (pathlib.Path(folder) / "c.log").read_text()
-            check("and has said so once", log.count("the node's data is damaged (") == log.count("healed: received a snapshot") == 1, log[-2_000:])
+            check("and has said so once", log.count("--rejoin to discard it") == log.count("healed: received a snapshot") == 1, log[-2_000:])
             any_byte(folder, draw, home, written)
         finally:
             c.end()

@@ -141,7 +141,10 @@ def renamed(folder):
     c.inside = ["unshare", "--mount", "--propagation", "private", "sh", "-c", f"mount --bind {hosts} /etc/hosts && exec \"$@\"", "sh"]
     c.seeds = ",".join(f"{n}.coterie.test:{p}" for n, p in c.ports.items())
     lead = lambda **where: hosts.write_text("".join(f"{a} {n}.coterie.test\n" for n, a in where.items()))
-    begin = lambda n: c.start(n, "--advertise", f"{n}.coterie.test:{c.ports[n]}")
+
+    def begin(n: str) -> None:
+        c.start(n, "--advertise", f"{n}.coterie.test:{c.ports[n]}", "--log", "debug")
+
     lead(a="127.0.0.1")
     if os.geteuid() != 0 or subprocess.run([*c.inside, "true"], capture_output=True).returncode != 0:
         skip("host names that change", "a file can't be mounted without the rights to")

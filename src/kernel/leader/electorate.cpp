@@ -162,8 +162,8 @@ void electorate::reconcile() {
   if (swaps) next_spread_ = now + rules.dead_grace;
   std::string voters;
   for (const auto id : next->voters) voters += (voters.empty() ? "" : ", ") + names_.of(id);
-  ctx_.log(log_level::info, fmt::format("configuration changes to {} voters ({}), {} standbys", next->voters.size(),
-                                        voters, next->learners.size()));
+  ctx_.log(log_level::info, fmt::format("the voting configuration changes to the voters {}, with {} standby{}", voters,
+                                        next->learners.size(), next->learners.size() == 1 ? "" : "s"));
 }
 
 // A member may dial all others, and tell an address where nobody reaches it. Datagrams that are answered from there are
@@ -219,10 +219,6 @@ std::vector<machine::command_body> electorate::forgettable(wall_time lived) cons
     const bool gone = lived - m.away >= (is_transient ? rules.forget_transient_after : rules.forget_after);
     if (!gone || conf.is_voter(id) || silent_for(id) < rules.dead_grace || replica_->machine().has_session(id))
       continue;
-    const auto hours = std::chrono::duration_cast<std::chrono::hours>(lived - m.away).count();
-    ctx_.log(is_transient ? log_level::info : log_level::warn,
-             fmt::format("{} ({}) {} and is no longer a member", m.name, id.short_str(),
-                         is_transient ? "has stopped" : fmt::format("was unreachable for {} h", hours)));
     out.emplace_back(machine::remove_member{id, false, true});
     if (out.size() >= most_forgotten) break;
   }
@@ -246,7 +242,6 @@ void electorate::chore() {
   const bool urgent = !tells_ || r.may_fail < told_.may_fail;
   if (tells_ && (r == told_ || (!urgent && ctx_.now.steady < next_told_))) return;
   next_told_ = ctx_.now.steady + told_again;
-  if (!r.warning.empty() && r.warning != told_.warning) ctx_.log(log_level::warn, r.warning);
   std::ignore =
       members_.set_user(std::string(votes_key), encode(r, ctx_.opt->swim.max_user_bytes - votes_key.size()), ctx_.now);
   publish_finding("address_unreachable", found, members_, ctx_.now);

@@ -37,9 +37,6 @@ void handovers::on_disk_space(bool low) {
   if (low == std::exchange(ctx_.low_disk, low)) return;
   next_relief_ = ctx_.now.steady + relief_patience;
   std::ignore = members_.set_user(std::string(low_disk_key), low ? to_bytes("low") : bytes(), ctx_.now);
-  ctx_.log(
-      low ? log_level::error : log_level::info,
-      low ? "the disk is nearly full: free space, because the node stops if it fills up" : "there is disk space again");
 }
 
 void handovers::relieve() {

@@ -132,7 +132,9 @@ void joining::on_answer(const wire::join_answer& a) {
     case wire::join_verdict::accepted:
       return;
     case wire::join_verdict::later:
-      if (std::exchange(told_to_wait_, a.reason) != a.reason) ctx_.log(log_level::info, "waiting to join: " + a.reason);
+      // A member asks too when it has no leader, in case it was removed.
+      if (std::exchange(told_to_wait_, a.reason) != a.reason)
+        ctx_.log(is_member() ? log_level::debug : log_level::info, "waiting to join: " + a.reason);
       return;
     case wire::join_verdict::elsewhere:
       if (std::exchange(told_to_wait_, a.reason) != a.reason) ctx_.log(log_level::error, a.reason);

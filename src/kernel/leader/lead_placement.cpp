@@ -190,8 +190,10 @@ void lead_placement::look() {
   if (!core.transfer_leadership(verdict.better, now, static_cast<std::uint8_t>(verdict.why))) return;
   damper_.on_attempt(now);
   ctx_.stats.add("leader.moves");
-  ctx_.log(log_level::info, fmt::format("transferring leadership to {}: it {}", all_.names.of(verdict.better),
-                                        why_it_goes(verdict.why)));
+  const auto why = verdict.why == motive::unfit ? "this node is passive, stopping or unable to store new data"
+                                                : fmt::format("it {}", why_it_goes(verdict.why));
+  ctx_.log(log_level::info,
+           fmt::format("transferring leadership to {}, because {}", all_.names.of(verdict.better), why));
 }
 
 // Without figures, and without names of any length: gossip carries it to all members whenever it changes.
@@ -206,7 +208,7 @@ std::string lead_placement::reason(const lead_damper::verdict& v) const {
   if (!all_.replica->machine().globals().lead_zone.empty())
     return fmt::format("{}; no voter in the preferred leader zone is eligible", came);
   if (own != ranking_.end() && !own->fit) return fmt::format("{}; no other voter is eligible", came);
-  return fmt::format("{}; no eligible voter is much nearer to the members", came);
+  return fmt::format("{}, and no other voter would respond notably faster", came);
 }
 
 }  // namespace coterie::engine

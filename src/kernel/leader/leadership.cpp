@@ -61,7 +61,6 @@ bool leadership::on_role() {
   leader_ = c.leader();
   const auto name = leader_ ? names_.of(leader_) : std::string();
   events_.say("leader.changed", {{"leader", name}, {"term", fmt::format("{}", c.current_term())}});
-  if (leader_) ctx_.log(log_level::info, fmt::format("leader is {} in term {}", name, c.leader_term()));
   return leader_ != node_id{};
 }
 
@@ -108,7 +107,6 @@ void leadership::settle() {
     for (const auto e : keeper_.due(replica_->machine().sessions())) {
       if (!propose({machine::expire_session{e, replica_->core().current_term()}})) break;
       keeper_.on_expiring(e);
-      ctx_.log(log_level::info, fmt::format("session of {} expires", names_.of(e)));
     }
     expire_clients();
     reconcile_votes();
@@ -304,7 +302,6 @@ void leadership::chore() {
   auto text = sentence_of(found);
   const bool change = text.empty() != told_clocks_.empty();
   if (text == told_clocks_ || (!change && ctx_.now.steady < next_clocks_)) return;
-  if (change) ctx_.log(log_level::warn, text.empty() ? "the clocks of all voters and standbys agree again" : text);
   next_clocks_ = ctx_.now.steady + clocks_period;
   std::ignore = members_.set_user(std::string(clocks_key), to_bytes(text), ctx_.now);
   publish_finding("clock_skew", found, members_, ctx_.now);

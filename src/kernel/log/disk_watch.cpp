@@ -29,11 +29,7 @@ void disk_watch::chore() {
   }
   const auto waited = std::max(disk_.sync_lag(), is_probing_ ? now - probed_ : duration());
   is_hung_ = waited >= hung_disk_time && (is_hung_ || now - running_since_ >= hung_disk_time);
-  auto found = evaluate();
-  if (found == condition_) return;
-  condition_ = std::move(found);
-  ctx_.log(condition_ ? log_level::error : log_level::info,
-           condition_ ? message_of(*condition_) : "the disk stores data again");
+  condition_ = evaluate();
 }
 
 void disk_watch::on_probed(const disk_probed& result) {

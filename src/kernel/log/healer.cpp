@@ -11,17 +11,10 @@ namespace coterie::engine {
 namespace {
 constexpr duration chunk_patience = 5s;  // from one chunk to the next
 constexpr duration ask_pause = 200ms;    // from one peer that can't help to the next one
-constexpr duration word_period = 30s;
 }  // namespace
 
 healer::healer(context& c, links& l, disk_queue& d, recovered_state r)
-    : ctx_(c),
-      links_(l),
-      disk_(d),
-      state_(std::move(r)),
-      deadline_(c.now.steady),
-      next_question_(c.now.steady),
-      next_word_(c.now.steady) {}
+    : ctx_(c), links_(l), disk_(d), state_(std::move(r)), deadline_(c.now.steady), next_question_(c.now.steady) {}
 
 wire::condition healer::condition() const {
   return wire::make_condition(
@@ -34,10 +27,6 @@ wire::condition healer::condition() const {
 
 void healer::tick() {
   const auto now = ctx_.now.steady;
-  if (now >= next_word_) {
-    next_word_ = now + word_period;
-    ctx_.log(log_level::error, message_of(condition()));
-  }
   if (receiving_ && receiving_->committing) return void(deadline_ = now + chunk_patience);
   if (asked_ && (now >= deadline_ || !links_.up(asked_))) turn_to_next();
   if (asked_ || now < next_question_) return;
@@ -131,8 +120,9 @@ std::optional<recovered_state> healer::on_state_written() {
   s.log.applied = s.log.commit = s.log.snapshot.index;
   s.log.hard.current = std::max(s.log.hard.current, s.log.snapshot.term);
   ctx_.stats.add("heal.done");
-  ctx_.log(log_level::info, fmt::format("healed: received a snapshot from {} at entry {}; the log ends at entry {}",
-                                        r.from.short_str(), s.log.applied, s.log.last()));
+  ctx_.log(log_level::info,
+           fmt::format("healed: received a snapshot up to entry {} from a peer, which replaces the damaged data",
+                       s.log.applied));
   return s;
 }
 

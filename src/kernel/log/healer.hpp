@@ -44,7 +44,7 @@ class healer {
   recovered_state state_;
   node_id asked_;  ///< zero = nobody now
   std::uint64_t question_ = 0;
-  instant deadline_, next_question_, next_word_;
+  instant deadline_, next_question_;
   std::optional<reception> receiving_;
   bool kept_ = false;  ///< the end of the log stays
 };

@@ -51,7 +51,7 @@ void clones::on_twin(stream_id id, const swim::hello& h) {
   warn_until_ = ctx_.now.steady + twin_memory;
   if (warning_) return;
   std::ignore = members_.set_user(std::string(twin_key), to_bytes(h.advertise.str()), ctx_.now);
-  warn(std::move(found));
+  warning_ = std::move(found);
 }
 
 bool clones::on_claim(stream_id id) {
@@ -71,21 +71,17 @@ void clones::quarantine(const address& original) {
   original_ = original;
   suspend_leading();
   for (const auto id : links_.connected()) links_.close_to(id);
-  warn(wire::make_condition("cloned_node",
-                            fmt::format("node {} is alive at {}, and this node runs on a copy of its data directory, "
-                                        "so this clone stays out of the cluster",
-                                        ctx_.self.short_str(), original.str()),
-                            "stop it, and start it with an empty data directory"));
+  warning_ =
+      wire::make_condition("cloned_node",
+                           fmt::format("node {} is alive at {}, and this node runs on a copy of its data directory, "
+                                       "so this clone stays out of the cluster",
+                                       ctx_.self.short_str(), original.str()),
+                           "stop it, and start it with an empty data directory");
 }
 
 void clones::suspend_leading() {
   suspended_until_ = ctx_.now.steady + twin_memory;
   if (replica_) replica_->core().stand_back(ctx_.now.steady + twin_memory, ctx_.now.steady);
-}
-
-void clones::warn(wire::condition found) {
-  ctx_.log(log_level::error, message_of(found));
-  warning_ = std::move(found);
 }
 
 void clones::chore() {

@@ -38,7 +38,6 @@ class clones {
   bool has_other_members() const;
   void quarantine(const address& original);
   void suspend_leading();
-  void warn(wire::condition);
 
   context& ctx_;
   links& links_;

@@ -67,6 +67,8 @@ result<void> levels::has(feature_level needed, bool& for_good) const {
 
 void levels::hold(call_id id, bool hold) {
   held_ = hold;
+  ctx_.log(log_level::info, hold ? "the feature level is held: an upgrade enables no new features until it is released"
+                                 : "this node no longer holds the feature level");
   disk_.write({mark_level_held(hold)}, true, nobody{});
   members_.set_protocol(supported(), ctx_.now);
   ctx_.reply(id, wire::done{});

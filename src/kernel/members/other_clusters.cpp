@@ -69,20 +69,16 @@ void other_clusters::on_other(const swim::hello& h, const address& at, const std
     if (now - kept_ > kept_each) keep();
     return;
   }
-  const bool known = std::ranges::any_of(all_, [&](const seen& s) { return s.what.id == h.cluster_known; });
   if (it == all_.end() && all_.size() >= max_other_clusters) return ctx_.stats.add("other_clusters.over_limit");
   auto& s = it == all_.end() ? all_.emplace_back() : *it;
   const bool same = s.what.id == h.cluster_known;
   s = {
       {h.cluster_known, h.name, at, same ? s.what.since : now}, now, !h.unused, same && s.accepted, is_origin, is_copy};
-  if (!known) ctx_.log(log_level::warn, message_of(describe(s)));
   keep();
 }
 
 void other_clusters::on_ours(const address& at) {
-  if (std::erase_if(all_, [&](const seen& s) { return s.what.at == at; }) == 0) return;
-  ctx_.log(log_level::info, fmt::format("{} is in this cluster now", at.str()));
-  keep();
+  if (std::erase_if(all_, [&](const seen& s) { return s.what.at == at; }) > 0) keep();
 }
 
 void other_clusters::look(bool lone) {

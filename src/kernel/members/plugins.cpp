@@ -166,9 +166,6 @@ void plugins::look_at_home(node_id id, other& o, bool counts) {
   const bool differs = counts && home_ && o.says.home && o.says.home != home_;
   if (std::exchange(o.home_shown, differs) == differs || !counts) return;
   all_.events.say(differs ? "home.differs" : "home.agrees", {{"node", all_.names.of(id)}});
-  if (differs)
-    ctx_.log(log_level::warn, fmt::format("the shared home {} is a different directory on {}", ctx_.opt->shared_home,
-                                          all_.names.of(id)));
 }
 
 void plugins::look(node_id id, other& o) {
@@ -188,7 +185,6 @@ void plugins::look(node_id id, other& o) {
   o.differs_since = never;
   const auto what = words_of(o.says);
   all_.events.say("components.differ", {{"node", all_.names.of(id)}, {"differences", what}});
-  ctx_.log(log_level::warn, fmt::format("{} has different plugins: {}", all_.names.of(id), what));
 }
 
 void plugins::look() {
@@ -203,12 +199,6 @@ void plugins::chore() {
     for (const auto& [id, o] : others_) used.insert(o.says.plugins);
     std::erase_if(contents_, [&](const auto& c) { return !used.contains(c.first); });
   }
-  const auto trouble = home_trouble();
-  if (trouble == home_logged_) return;
-  home_logged_ = trouble;
-  ctx_.log(trouble.empty() ? log_level::info : log_level::warn,
-           fmt::format("the shared home {}: {}", ctx_.opt->shared_home,
-                       trouble.empty() ? "it is available again" : trouble));
 }
 
 // ---- what people and other parts ask -------------------------------------------------------------------------------

@@ -91,7 +91,6 @@ class plugins {
   home_mark home_;
   std::string trouble_;
   std::optional<instant> home_seen_;
-  std::string home_logged_;
   bool must_tell_;  // others can't take silence for an answer
   bool has_told_ = false;
   std::map<node_id, other> others_;

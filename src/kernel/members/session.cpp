@@ -39,7 +39,7 @@ void session::abandon(bool close) { give_up(close); }
 void session::lapse() {
   if (epoch_)
     ctx_.log(log_level::warn,
-             "the session expired because no renewal was confirmed in time: this node has lost its locks");
+             "the session expired because no renewal was confirmed in time: this node has lost any locks that it held");
   give_up(true);
 }
 

@@ -50,7 +50,6 @@ void zone_watch::chore() {
   if (found == warning_) return;
   warning_ = std::move(found);
   const auto now = sentence_of(warning_);
-  if (leads) ctx_.log(log_level::warn, now.empty() ? "all nodes have the same time zone rules again" : now);
   if (now.empty())
     events_.say("zones.agree", {{"version", leaders}});
   else

@@ -239,7 +239,8 @@ void relay::on_fork(node_id from, const wire::fetched& f, const replica& r) {
   }
   if (!suspicious_)
     ctx_.log(log_level::error,
-             "this node's log has diverged from its parent's in the relay tree: checking with the voters");
+             "this node's replicated log differs from that of the member that it copies from: asking the voters which "
+             "one is right");
   turn_to_next("relay.forked_parents");
   if (!std::exchange(suspicious_, true)) at_ = 0;
 }
@@ -266,8 +267,9 @@ void relay::on_fetch(node_id from, const wire::fetch& f, replica* r) {
   if (const auto chain = prev <= have ? r->chain_at(prev) : std::nullopt; chain && *chain != f.chain) {
     // It asks again and again, until it knows who is wrong.
     if (ctx_.stats.get("relay.forked_children") % 64 == 0)
-      ctx_.log(log_level::error, fmt::format("the log of {} has diverged from this node's at or before entry {}",
-                                             from.short_str(), prev));
+      ctx_.log(log_level::error,
+               fmt::format("the replicated log of node {} has diverged from this node's at or before entry {}",
+                           from.short_str(), prev));
     ctx_.stats.add("relay.forked_children");
     return answer(from, f.id, fork, r);
   }

@@ -275,7 +275,7 @@ void api_server::impl::run() noexcept {
       flush();
       serve_urgent();
     } catch (const std::exception& e) {
-      log(log_level::error, fmt::format("an exception from the API: {}", e.what()));
+      log(log_level::error, fmt::format("internal error in the HTTP API: {}", e.what()));
     }
     if (std::exchange(is_sooner_, false)) arm();
   }

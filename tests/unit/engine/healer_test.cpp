@@ -118,7 +118,7 @@ TEST_CASE("without the others it stays silent, says so, and clients are told") {
   w.run(40s);
   CHECK(!w.spoke);
   CHECK(w[w.hurt].look().raft == nullptr);
-  CHECK(w.logged(w.hurt, "--rejoin to discard it") >= 2);
+  CHECK(w.logged(w.hurt, "--rejoin to discard it") == 1);
   const auto s = expect<wire::status_info>(w.ask(w.hurt, wire::get_status{}));
   CHECK(s.state == wire::node_phase::joining);
   CHECK_FALSE(s.ready);

@@ -18,6 +18,7 @@ sources = files(
   'gate_test.cpp',
   'healer_test.cpp',
   'health_test.cpp',
+  'incident_log_test.cpp',
   'instance_questions_test.cpp',
   'job_calls_test.cpp',
   'job_intake_test.cpp',

@@ -333,8 +333,9 @@ TEST_CASE("nodes that see different shared homes are named, until they see the s
   w.run(30s);
   CHECK_THAT(w.warnings(0), ContainsSubstring("it is not responding"));
   CHECK(w.is_active(0));
-  CHECK(w.logged(0, "it is not responding") == 1);
+  CHECK(w.logged(0, "on a, b, c, the shared home /mnt/shop: it is not responding") == 1);
+  const auto resolved = w.logged(0, "resolved after");
   look();
-  w.run(1s);
-  CHECK(w.logged(0, "it is available again") == 1);
+  w.run(3s);
+  CHECK(w.logged(0, "resolved after") == resolved + 1);
 }

@@ -137,7 +137,7 @@ TEST_CASE("a node warns of what is wrong with where it runs") {
   w.tell(0, engine::disk_space{false});
   w.settle();
   REQUIRE(!w.warns(0, "the disk is nearly full"));
-  REQUIRE(w.logged(0, "there is disk space again") == 1);
+  REQUIRE(w.logged(0, "resolved after 0 s: \"on a, the disk is nearly full") == 1);
 
   REQUIRE(w.warns(0, "without encryption"));
   report_world home(0);

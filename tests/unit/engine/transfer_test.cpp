@@ -83,7 +83,7 @@ TEST_CASE("a node that was away too long gets the state in chunks, and the journ
   REQUIRE(w.chunks.size() > 3);
   REQUIRE(w.chunks.back().last);
   REQUIRE(expect<wire::entries>(w.ask(w.behind, wire::peek_journal{"orders"})).list.size() == 60);
-  REQUIRE(w.logged(w.behind, "snapshot received: log at"));
+  REQUIRE(w.logged(w.behind, "snapshot received: this node was behind"));
   // What it got is on its disk.
   w.restart(w.behind);
   REQUIRE(w.run_until([&] { return w.same(); }));

@@ -255,6 +255,17 @@ TEST_CASE("a node whose log is damaged below what the tables have comes back as 
   CHECK(started(o)->self() != self);
 }
 
+TEST_CASE("the first log line names the version, the node, its address and its data directory") {
+  fixture f;
+  std::vector<std::string> lines;
+  auto o = f.alone();
+  o.engine.version = "1.2.3";
+  o.log = [&](const log_line& line) { lines.push_back(line.text); };
+  const auto bound = started(o)->bound();
+  CHECK(lines.at(0) ==
+        "coterie 1.2.3 is starting as the node 'a' at " + bound.str() + ", with the data directory " + o.home.string());
+}
+
 TEST_CASE("a gossip-only node needs no home") {
   fixture f;
   auto o = f.options("g");

@@ -818,7 +818,7 @@ TEST_CASE("the evidence of an event names probes and accusers", "[swim][events]"
     CHECK(w[i].events[1].what.kind == event_kind::unreachable);
     CHECK(w[i].events[1].what.who.since >= w[i].events[0].what.who.since);
     CHECK(w[i].events[1].what.evidence.find("suspected by n") != std::string::npos);
-    CHECK(w[i].events[1].what.evidence.find("local health") != std::string::npos);
+    CHECK(w[i].events[1].what.evidence.find("may itself be slow") == std::string::npos);
     CHECK(w[i].events[1].what.evidence.find("direct") != std::string::npos);
     CHECK(w[i].events[1].what.evidence.find("round-trip time was 0.") != std::string::npos);
   }
