@@ -133,6 +133,14 @@ TEST_CASE("api: a request has 10 s, however it trickles, and an idle connection 
   CHECK(s.calls.empty());
 }
 
+TEST_CASE("api: an empty chunked body may arrive byte by byte") {
+  stage s;
+  player c(s);
+  for (const char b : std::string_view("PUT /v1/values/a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"))
+    c.talk->on_bytes({&b, 1});
+  CHECK(s.asked<wire::set_kv>().change.key == "a");
+}
+
 TEST_CASE("api: a request is the same byte by byte") {
   stage s;
   player c(s);
