@@ -196,10 +196,12 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
       const auto again = [self = shared_from_this(), key] {
         const cache_use use(self->gate);
         if (!use) return;
-        runtime::guarded(self->error_log(), "a background refresh", [&] {
+        try {
           self->contents.refresh(
               key, [&](const value& old) { return self->types.reload(key, old); }, self->now);
-        });
+        } catch (...) {
+          self->node->host->log_exception(self->subject(), "a background refresh");
+        }
       };
       try {
         threads.refresher->post(again);
@@ -694,12 +696,12 @@ struct cache_manager::impl {
   result<cache_ptr> open_in_module(const void* module_id, const std::string& name, detail::cache_types types,
                                    detail::value_factory factory) {
     if (auto ok = machine::check_name("cache", name); !ok) return tl::unexpected(ok.error());
-    if (auto handle = modules->find(name, module_id)) {
-      if (handle->types.type == types.type) return handle;
-      return fail(errc::exists,
-                  fmt::format("{} is already open with a different type: use the same type, or another name", name));
-    }
-    // If two threads race to this point, the module gets two caches, which is harmless.
+    const std::scoped_lock lock(mutex);
+    for (const auto& other : modules->others(name, nullptr))
+      if (const runtime::callback_gate::pass use(other->gate); use && other->types.type != types.type)
+        return fail(errc::exists,
+                    fmt::format("{} is already open with a different type: use the same type, or another name", name));
+    if (auto handle = modules->find(name, module_id)) return handle;
     const auto c =
         std::make_shared<detail::cache_core::impl>(node, detail::cache_threads{}, name, std::move(types),
                                                    cache_settings{.local = true}, nullptr, factory, std::nullopt);
@@ -791,7 +793,9 @@ bool cache_manager::remove(std::string_view name, std::error_code& ec) {
 }
 
 void cache_manager::flush_all() {
-  for (const auto& c : impl_->all())
+  auto all = impl_->all();
+  for (auto& c : impl_->modules->of_modules()) all.push_back(std::move(c));
+  for (const auto& c : all)
     if (const runtime::callback_gate::pass use(c->gate); use && c->settings.flushable) c->contents.clear();
 }
 

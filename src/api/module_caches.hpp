@@ -49,6 +49,16 @@ class module_caches {
     return found;
   }
 
+  /// Returns the caches that were added with a module's id.
+  std::vector<cache_ptr> of_modules() const {
+    std::vector<cache_ptr> found;
+    const std::scoped_lock lock(mutex_);
+    for (const auto& [name, named] : by_name_)
+      for (const auto& [address, e] : named)
+        if (auto open = e.module_id != nullptr ? e.cache.lock() : nullptr) found.push_back(std::move(open));
+    return found;
+  }
+
  private:
   struct entry {
     std::weak_ptr<cache_core::impl> cache, handle;
