@@ -193,7 +193,7 @@ void cluster_health::add_unreached_seeds(wire::conditions& all) const {
   if (others.empty()) return;
   all.push_back(wire::make_condition(
       "forming", fmt::format("this node has not reached any of its seeds ({})", wire::some_names(others)),
-      "start one of them, or check --seeds and the network", {k_.opt.name}));
+      "start one of them, check the network, or list running members in --seeds", {k_.opt.name}));
 }
 
 /// Returns the voters that are gone, and whose names belong to live nodes with new ids.
@@ -387,7 +387,7 @@ void cluster_health::add_gossiped_state(wire::conditions& all) const {
         std::chrono::abs(k_.ctx.now.wall - m.since) >= settling_time)
       lagging.push_back(m.info.name);
   }
-  add_for(std::move(full), all, "disk_full", "on {}, the disk is nearly full, and the node stops if it fills up",
+  add_for(std::move(full), all, "disk_full", "on {}, the disk is nearly full, and the node may stop if it fills up",
           "free space, or enlarge the disk");
   add_for(std::move(suspect), all, "member_suspect", "{} missed a probe and may be down",
           "wait while other members check it");

@@ -36,6 +36,10 @@ void incident_log::on_conditions(const wire::conditions& all, instant now) {
   std::map<std::string, wire::conditions> groups;
   for (const auto& c : all)
     if (c.level != wire::severity::notice) groups[c.code].push_back(c);
+  // Only a leader reports these, so their absence means nothing while there is none.
+  if (std::ranges::any_of(all, [](const auto& c) { return c.is("awaiting_leader") || c.is("no_quorum"); }))
+    for (const auto* code : {"clock_skew", "address_unreachable"})
+      if (const auto open = open_.find(code); open != open_.end()) groups.try_emplace(code, open->second.logged);
 
   for (const auto& [code, open] : open_)
     if (!groups.contains(code) && !open.logged.empty())
@@ -148,6 +152,13 @@ void incident_log::flush(instant now) {
   const auto is_idle = [now](const auto& t) { return t.second.changes == 0 && t.second.lines.full_at <= now; };
   std::erase_if(topics_, is_idle);
   std::erase_if(member_topics_, is_idle);
+}
+
+void incident_log::on_stopping(instant now) {
+  member_lines_.full_at = now;
+  for (auto& [key, topic] : member_topics_) topic.lines.full_at = now;
+  for (auto& [name, topic] : topics_) topic.lines.full_at = now;
+  flush(now);
 }
 
 void incident_log::allowance::take(instant now) { full_at = std::max(full_at, now) + refill; }

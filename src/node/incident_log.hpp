@@ -38,6 +38,8 @@ class incident_log {
   void on_member_change(member_change, instant now);
   /// Takes the new state of any other topic, such as the leader.
   void on_change(const std::string& topic, log_line, instant now);
+  /// Logs the lines that wait for a rate limit, which would otherwise be lost.
+  void on_stopping(instant now);
   void on_forgotten(node_id id) { members_.erase(id); }
 
  private:

@@ -285,6 +285,7 @@ void reporter::watch_phase() {
   };
   events_.say("node.state", {{"state", text_of(now)}, {"before", text_of(before)}});
   if (all_.replica) log_phase(now, before);
+  if (ctx_.end != end_wanted::none) all_.incidents.on_stopping(ctx_.now.steady);
 }
 
 // ---- the log -------------------------------------------------------------------------------------------------------

@@ -60,4 +60,6 @@ def test_an_example_of_the_readme_prints_what_it_says(nodes, folder, path):
     # On a loaded machine, -X dev reports slow callbacks of asyncio.
     output = re.sub(rf"(?m)^(Executing .* took|this is a development node|.*{PAUSE_WARNING}).*\n",
                     "", output)
+    # The node warns of the dead letter that one example creates.
+    output = re.sub(r"(?m)^.*the queue mail has 1 dead letter.*\[dead_letters\]\n", "", output)
     assert output == path.with_suffix(".txt").read_text()

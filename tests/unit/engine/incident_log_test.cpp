@@ -79,6 +79,21 @@ TEST_CASE("a condition that ends because its member is down is not called resolv
   CHECK(r.hold({}).at(1) == "no longer reported while n1 cannot be reached: \"full on n1\" [disk_full]");
 }
 
+TEST_CASE("a finding of the leader is not called resolved during an election") {
+  log_rules r;
+  r.hold({wire::make_condition("clock_skew", "skew", "")});
+  CHECK(r.hold({wire::make_condition("awaiting_leader", "a notice", "")}).empty());
+  CHECK(r.hold({}) == log_texts{"resolved after 2 s: \"skew\" [clock_skew]", all_clear});
+}
+
+TEST_CASE("a line that waits for its rate limit is logged when the node stops") {
+  log_rules r;
+  for (int i = 1; i <= 11; ++i) r.log.on_change("leader", {log_level::info, std::to_string(i)}, r.now);
+  CHECK(r.texts.back() == "10");
+  r.log.on_stopping(r.now);
+  CHECK(r.texts.back() == "11");
+}
+
 TEST_CASE("forming is logged as a warning only if it lasts") {
   log_rules r;
   const auto forming = wire::make_condition("forming", "waiting", "");
