@@ -47,6 +47,7 @@ std::string normalize_size(std::string& word) {
   if (!is_valid || !normalize_number<std::uint64_t>(number).empty() ||
       __builtin_mul_overflow(std::stoull(number), std::stoull(unit), &bytes))
     return fmt::format("'{}' is not a size, or is too large: write a number with a unit, e.g. 500MB or 1.5GiB", word);
+  if (bytes > 0 && bytes < divisor) return fmt::format("'{}' is less than one byte: add a unit, e.g. 0.5GiB", word);
   word = std::to_string(bytes / divisor);
   return {};
 }
