@@ -183,6 +183,7 @@ arguments arguments::of_object(json object, std::string_view shape) {
 }
 
 const json* arguments::find(const char* name) const {
+  if (all_.empty()) return nullptr;
   const auto it = all_.find(name);
   return it == all_.end() || it->is_null() ? nullptr : &*it;
 }

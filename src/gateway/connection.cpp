@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include <fmt/compile.h>
 #include <fmt/format.h>
 
 #include "gateway/exchange.hpp"
@@ -50,20 +51,6 @@ std::string with_crlf(std::string_view text) {
     if (c != '\r') out += c;
   }
   return out;
-}
-
-/// RFC 9110, 5.6.7. The names must not depend on the application's locale.
-std::string http_date(wall_time t) {
-  constexpr std::string_view weekdays = "SunMonTueWedThuFriSat", months = "JanFebMarAprMayJunJulAugSepOctNovDec";
-  constexpr std::size_t letters = 3;
-  const auto day = std::chrono::floor<std::chrono::days>(t);
-  const std::chrono::year_month_day date(day);
-  const auto second = (t - day) / 1s;
-  return fmt::format("{}, {:02} {} {} {:02}:{:02}:{:02} GMT",
-                     weekdays.substr(letters * std::chrono::weekday(day).c_encoding(), letters),
-                     static_cast<unsigned>(date.day()),
-                     months.substr(letters * (static_cast<unsigned>(date.month()) - 1), letters),
-                     static_cast<int>(date.year()), second / 3'600, second / 60 % 60, second % 60);
 }
 
 }  // namespace
@@ -168,7 +155,7 @@ bool connection::read_head() {
   auto& head = parser_->head();
   keeps_alive_ = head.keep_alive && !door_.is_surplus;
   is_old_ = head.is_old;
-  head_only_ = head.method == "HEAD";
+  head_only_ = head.method == "HEAD"sv;
   stage_ = stage::admission;
   const auto x = exchange_ = std::make_shared<exchange>(hub_, *this, std::move(head));
   if (parser_->has_all()) {
@@ -254,18 +241,24 @@ void connection::give_up(const problem& why) {
 
 // ---- answers -------------------------------------------------------------------------------------------------------
 
-void connection::write_head(unsigned status, std::string_view type, std::string_view headers) {
+void connection::write_head(unsigned status, std::string_view type, std::string_view headers,
+                            std::optional<std::size_t> length) {
   keeps_alive_ = keeps_alive_ && status != 401 && (!parser_ || streams_);
-  link_.write(fmt::format(
-      "HTTP/1.1 {} {}\r\nDate: {}\r\n{}{}{}Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n{}{}\r\n",
-      status, phrase_of(status), http_date(hub_.node.now().wall), type.empty() ? "" : "Content-Type: ", type,
-      type.empty() ? "" : "\r\n", keeps_alive_ ? "" : "Connection: close\r\n", headers));
+  fmt::memory_buffer head;
+  const fmt::appender out(head);
+  fmt::format_to(out, FMT_COMPILE("HTTP/1.1 {} {}\r\nDate: {}\r\n"), status, phrase_of(status),
+                 hub_.date.at(hub_.node.now().wall));
+  if (!type.empty()) fmt::format_to(out, FMT_COMPILE("Content-Type: {}\r\n"), type);
+  head.append("Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"sv);
+  if (!keeps_alive_) head.append("Connection: close\r\n"sv);
+  head.append(headers);
+  if (length) fmt::format_to(out, FMT_COMPILE("Content-Length: {}\r\n"), *length);
+  head.append("\r\n"sv);
+  link_.write({head.data(), head.size()});
 }
 
 void connection::answer(unsigned status, std::string_view type, std::string_view body, std::string_view headers) {
-  write_head(status, type,
-             status == 204 || status == 304 ? std::string(headers)
-                                            : fmt::format("{}Content-Length: {}\r\n", headers, body.size()));
+  write_head(status, type, headers, status == 204 || status == 304 ? std::nullopt : std::optional(body.size()));
   if (!head_only_) link_.write(body);
   on_answered();
 }

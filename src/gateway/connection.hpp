@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -63,7 +64,8 @@ class connection final : public requester {
   void begin_body();
   bool read_more_body();
   void give_up(const problem&);
-  void write_head(unsigned status, std::string_view type, std::string_view headers);
+  void write_head(unsigned status, std::string_view type, std::string_view headers,
+                  std::optional<std::size_t> length = {});
   void on_answered();
   void on_late();
   void leave_exchange(bool in_order);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <exception>
 
+#include <fmt/compile.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -61,7 +62,7 @@ std::string loggable(std::string_view text) {
 void activity::on_gone(bool) { x.finish(); }
 void activity::beat() { x.say_text(R"({"type":"beat"})"); }
 
-exchange::exchange(hub& h, connection& c, request r)
+exchange::exchange(hub& h, connection& c, request&& r)
     : all(h),
       asked(std::move(r)),
       peer_pid(c.entrance().pid),
@@ -71,9 +72,8 @@ exchange::exchange(hub& h, connection& c, request r)
       began_(h.now()),
       account_(c.payer()) {}
 
-exchange::exchange(const exchange& batch, requester& item, request r)
+exchange::exchange(const exchange& batch, requester& item)
     : all(batch.all),
-      asked(std::move(r)),
       who(batch.who),
       peer_pid(batch.peer_pid),
       client_(&item),
@@ -102,10 +102,12 @@ std::function<void()> exchange::guarded(std::function<void()> f) {
   return [this, f = std::move(f)] { guard_run(f); };
 }
 
+void exchange::on_alarm(void (exchange::*handler)()) { guard_run(std::bind_front(handler, this)); }
+
 // ---- the way in ----------------------------------------------------------------------------------------------------
 
 void exchange::admit() {
-  all.exchanges.emplace(this, shared_from_this());
+  in_hub_ = all.exchanges.insert(all.exchanges.end(), shared_from_this());
   guard_run([this] {
     if (all.options.monitoring) return serve_monitoring(*this);
     if (connection_ == nullptr) {
@@ -131,14 +133,16 @@ void exchange::refuse_as_item() const {
 }
 
 void exchange::find_route() {
-  if (!asked.path().starts_with(version_1)) return;
+  if (!asked.target.starts_with(version_1)) return;
   const auto path = asked.path().substr(version_1.size());
-  const auto method = asked.method == "HEAD" ? std::string_view("GET") : asked.method;
-  const bool named_apart = asked.target.find("?name=") != path.npos || asked.target.find("&name=") != path.npos;
+  const auto method = asked.method == "HEAD"sv ? "GET"sv : asked.method;
+  const auto named_apart = [&] {
+    return asked.target.find("?name=") != path.npos || asked.target.find("&name=") != path.npos;
+  };
   for (const auto& [r, parameters] : routes_near(path)) {
-    const bool fits = r->has_name()
-                          ? path.starts_with(r->path) || (named_apart && path == r->path.substr(0, r->path.size() - 1))
-                          : path == r->path;
+    const bool fits =
+        r->has_name() ? path.starts_with(r->path) || (path == r->path.substr(0, r->path.size() - 1) && named_apart())
+                      : path == r->path;
     if (!fits) continue;
     if (r->method == method) {
       route_ = r;
@@ -179,7 +183,7 @@ void exchange::let_in() {
   if (route_->needs && who.may < *route_->needs)
     throw problem{"not_allowed", fmt::format("permission denied: this route requires the role {}",
                                              render::role_names.at(static_cast<std::size_t>(*route_->needs)))};
-  if (!route_->may_be_item || asked.method == "HEAD") refuse_as_item();
+  if (!route_->may_be_item || asked.method == "HEAD"sv) refuse_as_item();
   const auto path = asked.path();
   if (const auto rest = std::string_view(asked.target).substr(path.size()); rest.size() > 1)
     query = arguments::of_query(rest.substr(1), parameters_);
@@ -188,7 +192,7 @@ void exchange::let_in() {
     name = decoded(path.substr(std::min(version_1.size() + route_->path.size(), path.size())));
     if (!name.empty() && query.has("name"))
       refuse(errc::bad_argument, "the resource name is specified in both the URL path and ?name=: remove one of them");
-    name = query.text("name", name);
+    if (name.empty()) name = query.text("name");
     if (name.empty())
       refuse(errc::bad_name, "the resource name is empty: append it to the URL path, or pass it as ?name=");
   }
@@ -389,39 +393,48 @@ void exchange::read_in_turn(wire::request r, std::optional<milliseconds> timeout
   }));
 }
 
+// The connection charges the bytes that `f` writes, and `f` may begin the next read.
+void exchange::deliver_read(const hub::on_answer_of& f, const wire::response& a, bool last) {
+  if (last || holds_alternative<wire::entries>(a)) release_response();
+  f(a, last);
+}
+
+// A read must not wait for an event while it has memory reserved.
+void exchange::read_reserved(wire::request r, std::optional<milliseconds> timeout, bool is_stream,
+                             hub::on_answer_of f) {
+  const auto size = std::max(wire::response_limit(r), wire::small_payload);
+  if (auto* journal = get_if<wire::read_journal>(&r)) journal->wait = false;
+  if (auto* poll = get_if<wire::client_poll>(&r)) poll->wait = 0ms;
+  reserve_response(size, [=, this, whole = std::move(r), then = std::move(f)] {
+    submit(whole, timeout, is_stream, std::bind_front(&exchange::deliver_read, this, then));
+  });
+}
+
 // Most reads that could be large are small. Such a read is first tried with a size limit, without waiting. Only if it
 // exceeds that limit does it reserve memory for the largest response, and run again.
-call_number exchange::call(wire::request r, std::optional<milliseconds> timeout, expects kind, hub::on_answer_of f) {
+call_number exchange::call(wire::request&& r, std::optional<milliseconds> timeout, expects kind,
+                           hub::on_answer_of&& f) {
   const bool is_stream = kind == expects::stream, is_long_poll = waits_for_event(r);
   if (is_long_poll) refuse_as_item();
   is_long_poll_ = is_long_poll_ || is_long_poll;
-  const auto limit = wire::response_limit(r), size = std::max(limit, wire::small_payload);
+  const auto limit = wire::response_limit(r);
   const bool has_unknown_size = kind == expects::any_size && limit == 0 && !traits_of(r).writes();
   if (has_unknown_size && is_in_ && route_->sheddable && !lasts() && !is_finished_)
     return read_in_turn(std::move(r), timeout, std::move(f)), 0;
   // A connection has one request at a time, but a batch starts all its items, so their small responses add up.
   const bool is_small = limit <= (connection_ != nullptr ? wire::small_payload : 0);
   if (is_small || is_finished_) return submit(std::move(r), timeout, is_stream, std::move(f));
-  // The connection charges the bytes that `f` writes, and `f` may begin the next read.
-  const hub::on_answer_of deliver = [this, then = std::move(f)](const wire::response& a, bool last) {
-    if (last || holds_alternative<wire::entries>(a)) release_response();
-    then(a, last);
-  };
-  auto limited = r;
-  if (auto* journal = get_if<wire::read_journal>(&r)) journal->wait = false;
-  if (auto* poll = get_if<wire::client_poll>(&r)) poll->wait = 0ms;
-  auto read_all = [=, this, whole = std::move(r)] { submit(whole, timeout, is_stream, deliver); };
-  auto* max_bytes = max_bytes_of(limited);
-  if (max_bytes == nullptr) return reserve_response(size, std::move(read_all)), 0;
+  if (max_bytes_of(r) == nullptr) return read_reserved(std::move(r), timeout, is_stream, std::move(f)), 0;
   const bool has_room = !is_long_poll && response_memory_.try_reserve(usual_response * wire::payload_copies);
   admitted_response_ = std::max(admitted_response_, response_memory_.size());
   const auto unreserved = connection_ != nullptr ? wire::small_payload : unreserved_item_response;
-  *max_bytes = static_cast<std::uint32_t>(has_room ? usual_response : unreserved);
+  auto limited = r;
+  *max_bytes_of(limited) = static_cast<std::uint32_t>(has_room ? usual_response : unreserved);
   submit(std::move(limited), timeout, is_stream,
-         [=, this, again = std::move(read_all)](const wire::response& a, bool last) {
+         [=, this, whole = std::move(r), then = std::move(f)](const wire::response& a, bool last) {
            const auto* why = get_if<failure>(&a);
-           why != nullptr&& is_limit(*why, limit_kind::response_too_large) ? reserve_response(size, again)
-                                                                           : deliver(a, last);
+           if (why == nullptr || !is_limit(*why, limit_kind::response_too_large)) return deliver_read(then, a, last);
+           read_reserved(whole, timeout, is_stream, then);
          });
   return 0;
 }
@@ -433,24 +446,30 @@ call_number exchange::submit(wire::request r, std::optional<milliseconds> timeou
   r.client = session;
   // An invalidation that has reached only some nodes is as harmless as one that has reached none.
   has_written_ = has_written_ || (traits_of(r).writes() && !holds_alternative<wire::invalidate_cache>(r));
-  const auto own = std::make_shared<call_number>();
-  *own = all.call(std::move(r), timeout, [this, own, f = std::move(f)](const wire::response& a, bool last) {
-    if (last) std::erase_if(calls_, [&](const auto& c) { return c.first == *own; });
-    guard_run([&] {
-      if (holds_alternative<wire::client_gone>(a))
-        throw problem{"session_ended", "the session has expired, was closed or revoked, or belongs to another caller"};
-      if (const auto* committed = get_if<wire::client_committed>(&a))
-        commit_header_ = fmt::format("Coterie-Index: {}\r\n", committed->index.value);
-      else
-        f(a, last);
-    });
+  auto then = std::make_shared<hub::on_answer_of>(std::move(f));
+  const auto number = all.call(std::move(r), timeout,
+                               [this](call_number n, const wire::response& a, bool last) { on_answer(n, a, last); });
+  calls_.push_back({number, is_stream, std::move(then)});
+  return number;
+}
+
+void exchange::on_answer(call_number number, const wire::response& a, bool last) {
+  const auto open = std::ranges::find(calls_, number, &open_call::number);
+  COTERIE_ASSERT(open != calls_.end());
+  const auto then = open->then;
+  if (last) calls_.erase(open);
+  guard_run([&] {
+    if (holds_alternative<wire::client_gone>(a))
+      throw problem{"session_ended", "the session has expired, was closed or revoked, or belongs to another caller"};
+    if (const auto* committed = get_if<wire::client_committed>(&a))
+      commit_header_ = fmt::format(FMT_COMPILE("Coterie-Index: {}\r\n"), committed->index.value);
+    else
+      (*then)(a, last);
   });
-  calls_.emplace_back(*own, is_stream);
-  return *own;
 }
 
 void exchange::cancel(call_number number) {
-  std::erase_if(calls_, [&](const auto& c) { return c.first == number; });
+  std::erase_if(calls_, [&](const auto& c) { return c.number == number; });
   all.forget(number, true);
 }
 
@@ -468,14 +487,14 @@ void exchange::observe_latency() const {
 void exchange::finish() {
   if (std::exchange(is_finished_, true)) return;
   observe_latency();
-  for (const auto& [number, is_stream] : std::exchange(calls_, {})) all.forget(number, is_stream);
+  for (const auto& c : std::exchange(calls_, {})) all.forget(c.number, c.is_stream);
   if (const auto it = all.named.find(named_); it != all.named.end() && it->second == this) all.named.erase(it);
   for (auto* a : {&beat_, &memory_deadline_, &token_expiry_}) a->set(never);
   body_memory_.release();
   response_memory_.release();
   turn_.end();
   if (unanswered_) account_->unanswered.erase(*unanswered_);
-  all.exchanges.erase(this);
+  if (in_hub_) all.exchanges.erase(*in_hub_);
 }
 
 // ---- the answer ----------------------------------------------------------------------------------------------------
@@ -601,7 +620,7 @@ void exchange::on_drained() {
 void exchange::on_gone(bool in_order) {
   client_ = nullptr;
   // The node carries out a change that it has received. Its outcome belongs in the log, and its memory in the budget.
-  const auto is_single = [](const auto& c) { return !c.second; };
+  const auto is_single = [](const auto& c) { return !c.is_stream; };
   const bool waits = needs_answer || (route_ != nullptr && route_->method != "GET");
   if (is_in_ && !activity_ && waits && std::ranges::any_of(calls_, is_single)) return;
   guard_run([&] { activity_ && !response_memory_.is_waiting() ? activity_->on_gone(in_order) : finish(); });

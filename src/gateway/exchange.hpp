@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <span>
@@ -54,9 +55,9 @@ class activity {
 
 class exchange : public std::enable_shared_from_this<exchange> {
  public:
-  exchange(hub&, connection&, request);
-  /// Creates an item of a batch. It has the same caller as the batch, and cannot stream.
-  exchange(const exchange& batch, requester&, request);
+  exchange(hub&, connection&, request&&);
+  /// Creates an item of a batch. It has the same caller as the batch, and cannot stream. The batch fills in `asked`.
+  exchange(const exchange& batch, requester&);
 
   hub& all;
   request asked;
@@ -174,10 +175,18 @@ class exchange : public std::enable_shared_from_this<exchange> {
 
  private:
   enum class expects : std::uint8_t { fixed_size, any_size, stream };
+  struct open_call {
+    call_number number;
+    bool is_stream;
+    std::shared_ptr<hub::on_answer_of> then;  // It is shared, because the function may end its own call.
+  };
   /// Admits a call to the node. Every route's reads pass through here, and its response through reply().
-  call_number call(wire::request, std::optional<milliseconds> timeout, expects, hub::on_answer_of);
+  call_number call(wire::request&&, std::optional<milliseconds> timeout, expects, hub::on_answer_of&&);
   void read_in_turn(wire::request, std::optional<milliseconds> timeout, hub::on_answer_of);
+  void read_reserved(wire::request, std::optional<milliseconds> timeout, bool is_stream, hub::on_answer_of);
+  void deliver_read(const hub::on_answer_of&, const wire::response&, bool last);
   call_number submit(wire::request, std::optional<milliseconds> timeout, bool is_stream, hub::on_answer_of);
+  void on_answer(call_number, const wire::response&, bool last);
   void reserve(reservation&, std::size_t size, std::function<void()> then);
   void limit_wait();
   void on_waited_too_long();
@@ -187,6 +196,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   void watch_expiry();
   template <class F>
   void guard_run(F);
+  void on_alarm(void (exchange::*handler)());
   void refuse_as_item() const;
   void find_route();
   void look_up_token();
@@ -207,8 +217,9 @@ class exchange : public std::enable_shared_from_this<exchange> {
   std::span<const std::string_view> parameters_;  // those that the route accepts
   const instant began_;
   std::optional<milliseconds> timeout_;
-  std::uint64_t token_lists_ = 0;                    // as the hub counted them when the token was taken
-  std::vector<std::pair<call_number, bool>> calls_;  // with whether each is a stream
+  std::uint64_t token_lists_ = 0;  // as the hub counted them when the token was taken
+  std::vector<open_call> calls_;
+  std::optional<std::list<std::shared_ptr<exchange>>::iterator> in_hub_;  // admit() sets it.
   std::string named_, other_methods_;
   std::string commit_header_;  // marks the response as the committed outcome of a session's write
   std::shared_ptr<account> account_;
@@ -216,9 +227,9 @@ class exchange : public std::enable_shared_from_this<exchange> {
   reservation body_memory_{account_}, response_memory_{account_};
   std::size_t admitted_response_ = 0;  // the largest reservation that was granted for the response
   read_turn turn_{all};
-  alarm beat_{all, guarded([this] { on_beat(); })};
-  alarm memory_deadline_{all, guarded([this] { on_waited_too_long(); })};
-  alarm token_expiry_{all, guarded([this] { watch_expiry(); })};
+  alarm beat_{all, [this] { on_alarm(&exchange::on_beat); }};
+  alarm memory_deadline_{all, [this] { on_alarm(&exchange::on_waited_too_long); }};
+  alarm token_expiry_{all, [this] { on_alarm(&exchange::watch_expiry); }};
   bool is_in_ = false, streams_ = false, has_spoken_ = false, is_finished_ = false, is_long_poll_ = false;
   bool has_lines_ = true, is_reading_in_turn_ = false;
   bool has_written_ = false;  // The node has received a call that may change something.

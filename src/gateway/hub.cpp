@@ -27,16 +27,15 @@ hub::hub(surroundings& s, hub_options o)
 
 hub::~hub() {
   processes.reset();  // it has alarms
-  while (!exchanges.empty()) std::shared_ptr(exchanges.begin()->second)->finish();
+  while (!exchanges.empty()) std::shared_ptr(exchanges.front())->finish();
   for (const auto& [number, c] : calls_) node.cancel(c.of_node);
 }
 
-call_number hub::call(wire::request r, std::optional<std::chrono::milliseconds> timeout, on_answer_of f) {
+call_number hub::call(wire::request&& r, std::optional<std::chrono::milliseconds> timeout, receiver f) {
   const auto number = ++last_call_;
   const auto* acquire = get_if<wire::acquire_lock>(&r);
-  auto lock = acquire != nullptr ? acquire->name : std::string();
-  calls_[number] = {node.submit(number, std::move(r), timeout), std::make_shared<on_answer_of>(std::move(f)),
-                    std::move(lock)};
+  auto lock = acquire != nullptr ? std::optional(acquire->name) : std::nullopt;
+  calls_.emplace(number, open_call{node.submit(number, std::move(r), timeout), std::move(f), std::move(lock)});
   return number;
 }
 
@@ -46,8 +45,8 @@ void hub::forget(call_number number, bool cancel) {
   const auto gone = calls_.extract(number);
   if (!gone || !cancel) return;
   node.cancel(gone.mapped().of_node);
-  if (gone.mapped().awaited_lock.empty()) return;
-  cancelled_waits_.emplace_back(number, std::move(gone.mapped().awaited_lock));
+  if (!gone.mapped().awaited_lock) return;
+  cancelled_waits_.emplace_back(number, std::move(*gone.mapped().awaited_lock));
   if (cancelled_waits_.size() > max_cancelled_waits) cancelled_waits_.pop_front();
 }
 
@@ -66,16 +65,16 @@ void hub::end_runner(call_number number) {
 void hub::on_answer(call_number number, const wire::response& what, bool last) {
   const auto it = calls_.find(number);
   if (it == calls_.end()) return release_unseen(number, what);
-  it->second.awaited_lock.clear();
+  it->second.awaited_lock.reset();
   const auto f = it->second.answer;
   // The driver itself ends a stream that comes quicker than it is passed on.
   if (last) forget(number, holds_alternative<failure>(what));
-  (*f)(what, last);
+  f(number, what, last);
 }
 
 void hub::on_passive(bool is) {
   if (std::exchange(passive_, is) || !is) return;
-  for (const auto& [at, x] : std::map(exchanges)) x->on_passive();
+  for (const auto& x : std::list(exchanges)) x->on_passive();
 }
 
 void hub::tick() {
@@ -112,14 +111,14 @@ bool hub::is_overdrawn(const account& a) const {
 
 // A node that has no state yet refuses.
 void hub::follow_tokens() {
-  call(wire::follow_tokens{}, {}, [this](const wire::response& r, bool last) {
+  call(wire::follow_tokens{}, {}, [this](call_number, const wire::response& r, bool last) {
     if (last && !halted_) ask_again_.set_in(1s);
     const auto* list = get_if<wire::token_list>(&r);
     if (list == nullptr) return;
     tokens_.clear();
     ++token_lists_;
     for (const auto& t : list->tokens) tokens_.emplace(t.id, t);
-    for (const auto& [at, x] : std::map(exchanges)) x->check_token();
+    for (const auto& x : std::list(exchanges)) x->check_token();
   });
 }
 

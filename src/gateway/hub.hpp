@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -17,6 +18,7 @@
 
 #include "base/log.hpp"
 #include "base/time.hpp"
+#include "gateway/http_date.hpp"
 #include "gateway/monitoring.hpp"
 #include "gateway/quotas.hpp"
 #include "services/tokens/types.hpp"
@@ -88,6 +90,8 @@ class alarm {
 class hub {
  public:
   using on_answer_of = std::function<void(const wire::response&, bool last)>;
+  /// The hub calls a copy, so that the function may end its call. It therefore cannot keep state of its own.
+  using receiver = std::function<void(call_number, const wire::response&, bool last)>;
 
   hub(surroundings&, hub_options);
   ~hub();
@@ -109,7 +113,7 @@ class hub {
   bool has_halted() const { return halted_; }
   bool is_passive() const { return passive_; }
 
-  call_number call(wire::request, std::optional<std::chrono::milliseconds> timeout, on_answer_of);
+  call_number call(wire::request&&, std::optional<std::chrono::milliseconds> timeout, receiver);
   /// Nobody waits for the answer.
   void tell(wire::request);
   /// No answer comes any more. With `cancel` the node ends the call, too.
@@ -141,18 +145,19 @@ class hub {
   /// These are the views in which callers list keys with one request for each page.
   std::map<std::uint64_t, open_view> views;
   /// Exchanges that are not finished, which may outlive their connections.
-  std::map<exchange*, std::shared_ptr<exchange>> exchanges;
+  std::list<std::shared_ptr<exchange>> exchanges;
   /// Those that other requests can name: holds by their lock and fence, work by its ticket.
   std::map<std::string, exchange*, std::less<>> named;
   std::uint64_t last_worker = 0;
+  http_date date;
   std::unique_ptr<local_clients> processes;
 
  private:
   friend alarm;
   struct open_call {
     std::uint64_t of_node = 0;
-    std::shared_ptr<on_answer_of> answer;
-    std::string awaited_lock{};  // the lock that the call waits for, until its first answer
+    receiver answer;
+    std::optional<std::string> awaited_lock{};  // the lock that the call waits for, until its first answer
   };
   void follow_tokens();
   void admit_waiting();

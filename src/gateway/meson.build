@@ -3,6 +3,7 @@ sources = files(
   'arguments.cpp',
   'connection.cpp',
   'exchange.cpp',
+  'http_date.cpp',
   'hub.cpp',
   'local_clients.cpp',
   'monitoring.cpp',

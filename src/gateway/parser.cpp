@@ -28,7 +28,8 @@ std::optional<std::string>* place_of(request& r, std::string_view name) {
 }  // namespace
 
 const char* add_header(request& r, std::string_view name, std::string_view value) {
-  const auto field = lowered(name);
+  const auto lowercase = lowered(name);
+  const std::string_view field = lowercase;
   if (field == "content-encoding" && lowered(value) != "identity")
     return "Content-Encoding is not supported: send the body uncompressed";
   if (field == "content-range") return "Content-Range is not supported: send the whole body";
@@ -56,7 +57,7 @@ struct parser::beast final : bh::basic_parser<true> {
   void on_request_impl(bh::verb, text method, text target, int version, error&) override {
     head.method.assign(method.data(), method.size());
     head.target.assign(target.data(), target.size());
-    split_absolute_target();
+    if (!head.target.starts_with('/')) split_absolute_target();
     head.is_old = version < 11;
   }
   /// RFC 9112, 3.2.2: the authority of an absolute target replaces the Host header.

@@ -10,6 +10,8 @@
 
 namespace coterie::gateway {
 
+using namespace std::string_view_literals;
+
 /// It implies `batch=true`, so that a client that was generated from OpenAPI cannot forget that parameter.
 inline constexpr const char* batch_media_type = "application/vnd.coterie.batch+json";
 

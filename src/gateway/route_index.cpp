@@ -1,6 +1,6 @@
 #include "gateway/route_index.hpp"
 
-#include <map>
+#include <unordered_map>
 
 #include "base/ascii.hpp"
 #include "gateway/shapes.hpp"
@@ -11,7 +11,7 @@ std::span<const indexed_route> routes_near(std::string_view path) {
   constexpr auto first_segment = [](std::string_view p) { return p.substr(0, p.find('/')); };
   // Like the table of routes, the index is never destroyed.
   static const auto* const index = [&] {
-    auto* all = new std::map<std::string_view, std::vector<indexed_route>>;
+    auto* all = new std::unordered_map<std::string_view, std::vector<indexed_route>>;
     for (const auto& r : routes()) {
       auto& names = (*all)[first_segment(r.path)].emplace_back(indexed_route{&r, {"timeout_ms"}}).parameters;
       if (r.has_name()) names.emplace_back("name");

@@ -32,7 +32,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (!c.got.empty() && !c.got.starts_with("HTTP/1.1 ")) std::abort();
   }
   // A change outlives its client until the node answers, because its outcome belongs in the audit log.
-  for (const auto& [key, x] : s.hub->exchanges)
+  for (const auto& x : s.hub->exchanges)
     if (x->asked.method == "GET" || x->lasts()) std::abort();
   refuse_all();
   if (!s.errors.empty() || !s.hub->exchanges.empty() || s.hub->options.budget->used != 0 || s.hub->next_wake() != never)

@@ -2,10 +2,9 @@
 // so this file only frames requests and responses.
 #include <algorithm>
 #include <deque>
-#include <iterator>
-#include <optional>
 #include <utility>
 
+#include <fmt/compile.h>
 #include <fmt/format.h>
 
 #include "gateway/exchange.hpp"
@@ -27,9 +26,9 @@ std::string_view take_until(std::string_view& text, char separator) {
   return part;
 }
 
-/// Removes one item from the front of `rest`. Returns nothing if its first line is too long, which fails only that
-/// item.
-std::optional<request> take_item(std::string_view& rest, std::size_t index) {
+/// Moves one item from the front of `rest` to `item`. Returns false if its first line is too long, which fails only
+/// that item.
+bool take_item(std::string_view& rest, std::size_t index, request& item) {
   const auto require = [index](bool holds, std::string_view what) {
     if (!holds) refuse(errc::bad_argument, fmt::format("item {} of the batch is invalid: {}", index, what));
   };
@@ -39,7 +38,6 @@ std::optional<request> take_item(std::string_view& rest, std::size_t index) {
   require(std::ranges::none_of(head, [](unsigned char c) { return (c < ' ' && c != '\t') || c == 0x7f; }),
           "its first line contains a control character");
   auto start = take_until(head, '\t');
-  request item;
   item.method = take_until(start, ' ');
   item.target = take_until(start, ' ');
   const auto length = decimal_in(start);
@@ -57,48 +55,47 @@ std::optional<request> take_item(std::string_view& rest, std::size_t index) {
   item.length = *length;
   item.body = rest.substr(0, *length);
   rest.remove_prefix(*length);
-  return is_too_long ? std::nullopt : std::optional(std::move(item));
-}
-
-std::deque<std::optional<request>> items_of(std::string_view body) {
-  std::deque<std::optional<request>> items;
-  for (;;) {
-    body.remove_prefix(std::min(body.find_first_not_of("\r\n"), body.size()));
-    if (body.empty()) return items;
-    if (items.size() == max_batch_items)
-      throw oversized(fmt::format("a batch may have at most {} items", max_batch_items));
-    items.push_back(take_item(body, items.size()));
-  }
+  return !is_too_long;
 }
 
 /// Collects the responses that complete together, and sends them as one part of its own response.
 class request_batch final : public activity {
  public:
-  using activity::activity;
+  /// Parses all items before any of them runs, so that a malformed batch has no effect.
+  explicit request_batch(exchange& of) : activity(of) {
+    for (std::string_view rest = x.asked.body;;) {
+      rest.remove_prefix(std::min(rest.find_first_not_of("\r\n"), rest.size()));
+      if (rest.empty()) return;
+      if (unanswered_ == max_batch_items)
+        throw oversized(fmt::format("a batch may have at most {} items", max_batch_items));
+      items_.emplace_back(*this, unanswered_++, rest);
+    }
+  }
 
-  void run(std::deque<std::optional<request>> requests) {
-    unanswered_ = requests.size();
+  void run() {
     flush_.set_in(0s);
-    for (auto& r : requests) items_.emplace_back(*this, items_.size()).begin(std::move(r));
+    for (auto& i : items_) i.begin();
   }
 
  private:
   class item final : requester {
    public:
-    item(request_batch& of, std::size_t index) : batch_(of), index_(index) {}
+    item(request_batch& of, std::size_t index, std::string_view& rest)
+        : batch_(of), index_(index), exchange_(std::make_shared<exchange>(of.x, static_cast<requester&>(*this))) {
+      if (!take_item(rest, index, exchange_->asked)) exchange_.reset();
+    }
     ~item() {
       if (exchange_) exchange_->on_gone(false);
     }
     item(const item&) = delete;
     item& operator=(const item&) = delete;
 
-    void begin(std::optional<request> r) {
-      if (!r)
+    void begin() {
+      if (!exchange_)
         return answer_problem(
             {"limit", fmt::format("the item's first line is too large: the limit is {} bytes", most_head_bytes),
              nullptr, false, 431});
-      const auto started = exchange_ =
-          std::make_shared<exchange>(batch_.x, static_cast<requester&>(*this), std::move(*r));
+      const auto started = exchange_;
       started->admit();
     }
 
@@ -115,26 +112,29 @@ class request_batch final : public activity {
 
     request_batch& batch_;
     const std::size_t index_;
-    std::shared_ptr<exchange> exchange_;  // It is null once the item has its response.
+    std::shared_ptr<exchange> exchange_;  // It is null if the item is too long, or has its response.
   };
 
   // If the token ends, each item reports its own outcome.
   bool ends_with_token() const override { return false; }
 
   void add_response(std::size_t index, unsigned status, std::string_view body, std::string_view headers) {
-    if (output_.empty()) flush_.set_in(0s);
-    fmt::format_to(std::back_inserter(output_), "{} {} {}", index, status, body.size());
+    if (output_.size() == 0) flush_.set_in(0s);
+    fmt::format_to(fmt::appender(output_), FMT_COMPILE("{} {} {}"), index, status, body.size());
     while (!headers.empty()) {
-      output_.append(1, '\t').append(take_until(headers, '\r'));
+      output_.push_back('\t');
+      output_.append(take_until(headers, '\r'));
       take_until(headers, '\n');
     }
-    output_.append(1, '\n').append(body);
+    output_.push_back('\n');
+    output_.append(body);
     memory_.resize(output_.size());
     --unanswered_;
   }
 
   void flush() {
-    const auto part = std::exchange(output_, {});
+    const auto taken = std::exchange(output_, fmt::memory_buffer());
+    const std::string_view part(taken.data(), taken.size());
     memory_.release();
     if (unanswered_ == 0 && !x.is_streaming()) return x.reply(responses_type, part, "");
     if (!part.empty()) x.send_part(responses_type, part);
@@ -142,7 +142,7 @@ class request_batch final : public activity {
   }
 
   std::size_t unanswered_ = 0;
-  std::string output_;
+  fmt::memory_buffer output_;
   reservation memory_{x.payer()};
   alarm flush_{x.all, x.guarded([this] { flush(); })};
   std::deque<item> items_;
@@ -150,8 +150,7 @@ class request_batch final : public activity {
 
 void serve_batch(exchange& x) {
   if (x.asked.require_quorum) refuse(errc::bad_argument, "set Coterie-Require-Quorum on the items of a batch instead");
-  auto items = items_of(x.asked.body);
-  x.start<request_batch>().run(std::move(items));
+  x.start<request_batch>().run();
 }
 
 }  // namespace

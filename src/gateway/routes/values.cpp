@@ -1,4 +1,5 @@
 // Values by key: single ones, lists and transactions.
+#include <fmt/compile.h>
 #include <fmt/format.h>
 
 #include "gateway/exchange.hpp"
@@ -43,9 +44,11 @@ bool matches_revision(std::string_view tags, std::uint64_t revision) {
   refuse(errc::not_found, fmt::format("there is no key '{}'", key));
 }
 
+std::string etag_header(std::uint64_t revision) { return fmt::format(FMT_COMPILE("ETag: \"{}\"\r\n"), revision); }
+
 void reply_revision(exchange& x, std::uint64_t revision) {
-  x.reply("application/json", fmt::format("{{\"key\":{},\"revision\":{}}}\n", text_of(x.name), revision),
-          fmt::format("ETag: \"{}\"\r\n", revision));
+  x.reply("application/json", fmt::format(FMT_COMPILE("{{\"key\":{},\"revision\":{}}}\n"), text_of(x.name), revision),
+          etag_header(revision));
 }
 
 void change_value(exchange& x, std::optional<std::string> value) {
@@ -166,7 +169,7 @@ void get_value(exchange& x) {
     if (l.values.empty()) has_no_value(x.name);
     const auto& v = l.values.front();
     if (x.asked.if_match && !matches_revision(*x.asked.if_match, v.revision)) has_other_revision(x.name, v.revision);
-    const auto tag = fmt::format("ETag: \"{}\"\r\n", v.revision);
+    const auto tag = etag_header(v.revision);
     if (x.asked.if_none_match && matches_revision(*x.asked.if_none_match, v.revision)) return x.reply("", "", tag, 304);
     x.reply("application/octet-stream", v.value, tag);
   });

@@ -151,6 +151,7 @@ TEST_CASE("api: a wait for a lock ends when its token expires") {
   wire::token_list all;
   const player c(s, head("POST /v1/locks/a", add_token(s, all, "brief", wall_time(9s))), at_port);
   s.pass(8999ms);
+  CHECK(player(s, head("GET /v1/nothing")).has("Date: Thu, 01 Jan 1970 00:00:08 GMT"));
   CHECK(c.got.empty());
   s.pass(1ms);
   CHECK(c.has("no_token"));
