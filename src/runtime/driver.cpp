@@ -565,7 +565,7 @@ void driver::impl::answer(engine::answer& a) {
     for (const auto& c : {network->stats(), control->stats()})
       for (const auto& [name, n] : c.all()) s->counters[std::string(name)] += n;
   }
-  if (const auto f = calls.find(a.id, a.last); f && *f) (*f)(a.what, a.last);
+  if (const auto f = calls.find(a.id, a.last); f && *f) (*f)(std::move(a.what), a.last);
 }
 
 void driver::impl::set_lease(const engine::lease& l) {

@@ -51,7 +51,7 @@ class driver {
   static result<std::unique_ptr<driver>> start(driver_options);
   ~driver();  ///< stops at once (like a crash, but files closed); stop() first for a graceful end
 
-  using on_answer = std::function<void(const wire::response&, bool last)>;
+  using on_answer = std::function<void(wire::response&&, bool last)>;
   /// From any thread. Answers come on the loop thread, in order, and must not block; after `last` none comes. A driver
   /// that is over answers failure{closed} at once, on the calling thread; and one that has too much to do
   /// (inbox_limits) failure{limit}, unless the loop itself asks, or the request ends something. `timeout`: of this

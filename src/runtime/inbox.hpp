@@ -35,7 +35,7 @@ struct inbox_limits {
 /// the loop would wait with it.
 class inbox {
  public:
-  using on_answer = std::function<void(const wire::response&, bool last)>;
+  using on_answer = std::function<void(wire::response&&, bool last)>;
   using handler = std::shared_ptr<const on_answer>;
   using item = std::variant<engine::call, engine::cancel_call, std::function<void()>>;
   struct added {

@@ -119,8 +119,8 @@ result<wire::response> calls::ask_any(wire::request r, std::optional<ms> patienc
   auto answer = promise->get_future();
   const auto id = submit(
       std::move(r),
-      [promise](const wire::response& a, bool last) {
-        if (last) promise->set_value(a);
+      [promise](wire::response&& a, bool last) {
+        if (last) promise->set_value(std::move(a));
       },
       timeout);
   if (patience && answer.wait_for(bounded(*patience)) != std::future_status::ready) {
@@ -156,13 +156,13 @@ result<calls::stream> calls::open_anywhere(wire::request r, on_answer rest) {
   const auto limit = holds_alternative<wire::begin_process>(r) ? runtime::call_limit() : std::nullopt;
   auto promise = std::make_shared<std::promise<wire::response>>();
   auto answer = promise->get_future();
-  const auto id = submit(std::move(r),
-                         [promise, rest = std::move(rest), begun = false](const wire::response& a, bool last) mutable {
-                           if (std::exchange(begun, true))
-                             rest(a, last);
-                           else
-                             promise->set_value(a);
-                         });
+  const auto id =
+      submit(std::move(r), [promise, rest = std::move(rest), begun = false](wire::response&& a, bool last) mutable {
+        if (std::exchange(begun, true))
+          rest(std::move(a), last);
+        else
+          promise->set_value(std::move(a));
+      });
   if (on_loop_thread()) return stream{id};
   if (limit && answer.wait_for(bounded(*limit)) != std::future_status::ready) {
     cancel(id);

@@ -48,9 +48,10 @@ class api_mail {
   }
 
   /// Returns true if the reader must be woken. It then calls take_turn() until that returns false.
-  bool add(sender& from, const wire::response& what, bool last) {
+  bool add(sender& from, wire::response what, bool last) {
     if (from.is_over) return false;
-    letter l{from.call, what, last, sizeof(letter) + wire::response_size(what)};
+    const auto size = sizeof(letter) + wire::response_size(what);
+    letter l{from.call, std::move(what), last, size};
     const bool is_first = !std::exchange(from.has_sent, true);
     const std::scoped_lock lock(mutex_);
     if (from.is_urgent) {
@@ -59,7 +60,7 @@ class api_mail {
     } else if (is_first && last && l.bytes > bytes_a_turn) {
       pages_.push_back(std::move(l));  // its request has reserved the memory
     } else {
-      from.is_over = is_pushed(what) && bytes_ > std::max(budget_->limit / 2, min_backlog);
+      from.is_over = is_pushed(l.what) && bytes_ > std::max(budget_->limit / 2, min_backlog);
       if (from.is_over)
         l = {from.call, failure{errc::unavailable, "the node cannot send events as fast as they occur: reconnect"}};
       bytes_ += l.bytes;

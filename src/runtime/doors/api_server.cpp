@@ -83,8 +83,8 @@ class api_server::impl final : gateway::surroundings {
     asio::post(io_, [this, is] { hub_->on_passive(is); });
   }
   wire::conditions check_certificate();
-  void on_answer(api_mail::sender& from, const wire::response& what, bool last) {
-    if (mail_.add(from, what, last)) read_mail_soon();
+  void on_answer(api_mail::sender& from, wire::response&& what, bool last) {
+    if (mail_.add(from, std::move(what), last)) read_mail_soon();
   }
   address port;
   route_latencies latencies;
@@ -117,7 +117,7 @@ class api_server::impl final : gateway::surroundings {
   std::uint64_t submit(gateway::call_number call, wire::request r,
                        std::optional<std::chrono::milliseconds> t) override {
     const auto told = [this, from = api_mail::sender{call, api_mail::is_urgent(r)}](
-                          const wire::response& a, bool last) mutable { on_answer(from, a, last); };
+                          wire::response&& a, bool last) mutable { on_answer(from, std::move(a), last); };
     return node_.submit(std::move(r), told, t).value;
   }
   void cancel(std::uint64_t call) override { node_.cancel(engine::call_id(call)); }

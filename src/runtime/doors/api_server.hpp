@@ -24,7 +24,7 @@ class api_server {
  public:
   /// As the driver has them; called on the server's thread, until it ends.
   struct node {
-    std::function<engine::call_id(wire::request, std::function<void(const wire::response&, bool last)>,
+    std::function<engine::call_id(wire::request, std::function<void(wire::response&&, bool last)>,
                                   std::optional<std::chrono::milliseconds> timeout)>
         submit;
     std::function<void(engine::call_id)> cancel, end_runner;

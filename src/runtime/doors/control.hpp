@@ -35,7 +35,7 @@ class control_server {
  public:
   struct handlers {
     /// As driver::submit: answers may come at once.
-    std::function<engine::call_id(wire::request&&, std::function<void(const wire::response&, bool last)>,
+    std::function<engine::call_id(wire::request&&, std::function<void(wire::response&&, bool last)>,
                                   std::optional<std::chrono::milliseconds> timeout)>
         submit;
     std::function<void(engine::call_id)> cancel;

@@ -210,7 +210,7 @@ namespace {
 
 /// A server whose calls are answered by the test.
 struct served {
-  using on_answer = std::function<void(const wire::response&, bool)>;
+  using on_answer = std::function<void(wire::response&&, bool)>;
   test::temporary_directory place;
   asio::io_context io;
   std::map<std::uint64_t, std::pair<wire::request, on_answer>> calls;
