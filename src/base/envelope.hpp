@@ -72,8 +72,9 @@ class envelope {
   using list_of = typename Descriptor::template list_of<T>;
 
   envelope() = default;
-  template <class T, class = list_of<T>>
-  envelope(T value) : type_(&type_of<T>), value_(new T(std::move(value))) {}  // NOLINT(*-explicit-*): as a variant
+  template <class Value, class T = std::remove_cvref_t<Value>, class = list_of<T>>
+  // NOLINTNEXTLINE(*-explicit-*,bugprone-forwarding-reference-overload): it converts only the listed types
+  envelope(Value&& value) : type_(&type_of<T>), value_(new T(std::forward<Value>(value))) {}
   envelope(const envelope& other)
       : type_(other.type_), value_(other.value_ != nullptr ? type_->copy(other.value_) : nullptr) {}
   envelope(envelope&& other) noexcept : type_(other.type_), value_(std::exchange(other.value_, nullptr)) {}

@@ -144,9 +144,8 @@ bool activity::put_down() {
 
 void activity::settle() {
   if (ctx_.end != end_wanted::none) return;
-  const failure late{
-      errc::timeout,
-      "the cluster did not confirm the activation in time, so this node stays passive: see coterie status"};
+  const auto* late =
+      "the cluster did not confirm the activation in time, so this node stays passive: see coterie status";
   const bool as_told = changed_ && settled() && told_phase_ && (phase_ != activating || knows_others());
   if (phase_ == passivating && ctx_.now.steady >= close_at_) open_ = false;
   if (phase_ == passivating && close_at_ == never && put_down() && as_told) end(passive);
@@ -159,11 +158,11 @@ void activity::settle() {
     end(wire::node_phase::active);
   } else if (phase_ == activating && ctx_.now.steady >= now_->deadline) {
     close(true);
-    end(passive, late);
+    end(passive, failure{errc::timeout, late});
   }
   std::erase_if(next_, [&](const change& c) {
     const bool over = ctx_.now.steady >= c.deadline;
-    if (over) ctx_.reply(c.call, late);
+    if (over) ctx_.refuse(c.call, errc::timeout, late);
     return over;
   });
   if (ctx_.opt->refuse_on_plugin_mismatch && !now_ && replica_) stand_by();

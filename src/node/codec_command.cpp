@@ -15,7 +15,8 @@ std::size_t transaction_size(const machine::step_kv& v) {
 /// About how many bytes it takes; rather too many.
 std::size_t body_hint_of(const machine::command& v) {
   if (const auto* f = get_if<machine::finish_run>(&v.body)) return 512 + f->output.size();
-  if (const auto* c = get_if<machine::change_kv>(&v.body)) return 512 + (c->value ? c->value->size() : 0);
+  if (const auto* c = get_if<machine::change_kv>(&v.body))
+    return (c->guard ? 512 : 192) + c->key.size() + (c->value ? c->value->size() : 0);
   if (const auto* s = get_if<machine::step_kv>(&v.body)) return 512 + transaction_size(*s);
   if (const auto* a = get_if<machine::queue_add>(&v.body)) return 192 + a->queue.size() + size_of(a->items);
   if (const auto* e = get_if<machine::queue_end>(&v.body)) return 512 + 48 * e->ends.size();

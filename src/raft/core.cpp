@@ -195,9 +195,9 @@ ready core::take() {
   ready r;
   hand_out_persist(r.persist);
   hand_out_committed(r.committed);
-  r.send_now = std::exchange(send_now_, {});
-  r.send_after_persist = std::exchange(send_after_persist_, {});
-  r.reads = std::exchange(reads_, {});
+  r.send_now.swap(send_now_);
+  r.send_after_persist.swap(send_after_persist_);
+  r.reads.swap(reads_);
   r.role_changed = std::exchange(changed_, false);
   return r;
 }
@@ -301,8 +301,11 @@ instant core::leader_since() const { return lead_ ? lead_->since : instant(); }
 instant core::last_leader_contact() const { return role_ == role::leader ? quorum_contact() : last_leader_contact_; }
 instant core::last_fed() const { return last_fed_; }
 bool core::has_quorum_contact(instant now) const {
+  if (!leader_) return false;
   const int patience = log_.conf().contains(self_) ? 1 : 2;
-  return leader_ && now - std::min(now, last_leader_contact()) <= patience * longest_election_timeout();
+  const auto since = now - patience * longest_election_timeout();
+  if (role_ != role::leader) return last_leader_contact_ >= since;
+  return is_quorum(log_.conf(), [&](node_id id) { return last_contact(id) >= since; });
 }
 duration core::longest_election_timeout() const { return stretched(options_.election_timeout_max); }
 log_index core::commit() const { return commit_; }

@@ -325,6 +325,7 @@ class core {
   void await_leases();
   bool awaits_leases();
   instant quorum_contact() const;
+  instant last_contact(node_id) const;
 
   // ---- replication.cpp: both ends of append and snapshot ----
   log_index append_own(entry_kind, shared_bytes payload, configuration conf);

@@ -229,11 +229,14 @@ void core::tick_leader() {
 
 /// When the last quorum was heard, this node included if it is a voter.
 instant core::quorum_contact() const {
-  return quorum_value(log_.conf(), [this](node_id id) {
-    if (id == self_) return now_;
-    const auto it = lead_->followers.find(id);
-    return it == lead_->followers.end() ? lead_->since : it->second.last_contact;
-  });
+  return quorum_value(log_.conf(), [this](node_id id) { return last_contact(id); });
+}
+
+/// Returns when this leader last heard from the node.
+instant core::last_contact(node_id id) const {
+  if (id == self_) return now_;
+  const auto it = lead_->followers.find(id);
+  return it == lead_->followers.end() ? lead_->since : it->second.last_contact;
 }
 
 void core::on_unreachable(node_id id, bool crashed, instant now) {

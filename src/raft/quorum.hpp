@@ -34,7 +34,10 @@ auto quorum_value(const configuration& conf, F&& value_of) {
 /// Whether the nodes that satisfy `p` are a quorum.
 template <class P>
 bool is_quorum(const configuration& conf, P&& p) {
-  return !conf.voters.empty() && quorum_value(conf, [&](node_id id) { return p(id) ? 1 : 0; }) == 1;
+  const auto is_majority = [&](const std::vector<node_id>& group) {
+    return static_cast<std::size_t>(std::ranges::count_if(group, p)) >= majority_of(group.size());
+  };
+  return is_majority(conf.voters) && (!conf.joint() || is_majority(conf.outgoing));
 }
 
 enum class tally : std::uint8_t { pending, won, lost };

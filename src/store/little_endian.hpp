@@ -10,7 +10,9 @@ namespace coterie {
 /// In place of what is there.
 template <class T>
 void put_at(std::string& to, std::size_t at, T v) {
-  for (std::size_t i = 0; i < sizeof v; ++i) to[at + i] = static_cast<char>(v >> (8 * i));
+  char* const out = &to[at];
+#pragma GCC unroll 8
+  for (std::size_t i = 0; i < sizeof v; ++i) out[i] = static_cast<char>(v >> (8 * i));
 }
 template <class T>
 void put(std::string& to, T v) {

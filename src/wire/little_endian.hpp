@@ -15,6 +15,7 @@ T load(const std::byte* from) {
 
 template <std::unsigned_integral T>
 void store(std::byte* to, T v) {
+#pragma GCC unroll 8
   for (std::size_t i = 0; i < sizeof(T); ++i) to[i] = static_cast<std::byte>(v >> (8 * i));
 }
 

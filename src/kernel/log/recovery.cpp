@@ -330,7 +330,9 @@ std::string farewell(end_of_identity e) {
 namespace {
 // Four bytes of a number, for a version that has several logs.
 bytes of_log(std::uint8_t number, log_index i) {
-  bytes key{{}, {}, {}, std::byte(number)};
+  bytes key;
+  key.reserve(4 + sizeof i.value);
+  key = {{}, {}, {}, std::byte(number)};
   put_big_endian(key, i.value);
   return key;
 }

@@ -107,6 +107,7 @@ void journal_service::announce(const machine::happening& h) {
 // A batch may have thousands of appends, so consumers are notified once per journal.
 void journal_service::on_log_settled() {
   history.on_log_settled();
+  if (grown.empty()) return;
   for (const auto& [journal, last] : std::exchange(grown, {})) {
     calls.on_grew(journal, last, *k.replica);
     k.events.say("journal.appended", {{"journal", journal}, {"last", std::to_string(last)}});

@@ -246,6 +246,7 @@ void queue_work::on_lapsed() {
 // ---- at the end of a round -----------------------------------------------------------------------------------------
 
 void queue_work::settle() {
+  if (to_look_at_.empty()) return;
   for (const auto& name : std::exchange(to_look_at_, {})) {
     const auto it = queues_.find(name);
     auto& q = it->second;
