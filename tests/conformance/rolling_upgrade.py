@@ -27,11 +27,17 @@ INCREMENTS_PER_NODE = 200
 def upgrade(name: str, old: str, new: str) -> None:
     nodes.COTERIE, door.described = old, None
     with open_testbed(list(LANGUAGES)) as bed, bed.case(f"{name}: no application loses a hold or a write, or repeats one"):
+        send = bed.http
+
+        def send_to_any_version(*arguments, **query):
+            door.described = None  # Each response follows the OpenAPI document of its own node.
+            return send(*arguments, **query)
+
+        bed.http = send_to_any_version
         applications = [Application(bed.connect(NODES, language=language, tcp=True), language.lower()) for language in LANGUAGES]
         nodes.COTERIE = new
         for node in NODES:
             survive(bed, applications, "restart", node, INCREMENTS_PER_NODE)
-        door.described = None  # Responses now follow this version's OpenAPI document.
         supported = bed.http("a", "GET", "status")["level_supported"]
         eventually(lambda: [bed.http(node, "GET", "status")["level"] for node in NODES], equals([supported] * len(NODES)))
         survive(bed, applications, "kill", eventually(bed.nodes.leader), INCREMENTS_PER_NODE)
