@@ -116,15 +116,15 @@ final class BlockingCallsTest extends Fixture {
 
   @Test
   void interruptClosesNoConnectionAndIsKept() throws Exception {
-    var put = start(() -> plain.values().put("k", "v") == 1 && Thread.interrupted());
-    put.thread.interrupt();
-    eventually(() -> isIn(put.thread, "park"));
-    SUCCESS.to(put.request);
-    assertTrue(done(put.result));
-    var next = plain.values().putAsync("k", "v");
-    assertEquals(put.request.channel(), mock.next().channel());
-    SUCCESS.to(put.request);
-    assertEquals(1, done(next));
+    // These writes are never retried, so each succeeds only if its connection stays open. The
+    // interrupt arrives during the first one, and is still pending when the second one starts.
+    var puts = start(() -> plain.values().put("k", "v") + plain.values().put("k", "w") == 2
+        && Thread.interrupted());
+    puts.thread.interrupt();
+    eventually(() -> isIn(puts.thread, "park"));
+    SUCCESS.to(puts.request);
+    SUCCESS.to(mock.next());
+    assertTrue(done(puts.result));
   }
 
   @Test
