@@ -58,6 +58,14 @@ using read_done = decltype(done_of(&rocksdb::FSRandomAccessFile::ReadAsync));
 
 bool is_table(std::string_view file) { return file.ends_with(".sst"); }
 
+/// Returns whether a file name begins with a number at which RocksDB would abort. It numbers its files from 1, has 62
+/// bits for that, and continues after the highest number that it finds.
+bool has_foreign_number(std::string_view name) {
+  constexpr std::uint64_t highest = std::uint64_t{1} << 61;
+  std::uint64_t n = 0;
+  return std::from_chars(name.data(), name.data() + name.size(), n).ec == std::errc() && (n == 0 || n > highest);
+}
+
 /// Reads a manifest's number from a file name, or from what `CURRENT` says.
 std::optional<std::uint64_t> manifest_number(std::string_view name) {
   if (!name.starts_with(manifest_prefix)) return std::nullopt;
@@ -334,7 +342,9 @@ IOStatus checked_files::NewDirectory(const std::string& name, const rocksdb::IOO
 
 IOStatus checked_files::GetChildren(const std::string& name, const rocksdb::IOOptions& o, std::vector<std::string>* to,
                                     rocksdb::IODebugContext* d) {
-  return opened(name, [&] { return FileSystemWrapper::GetChildren(name, o, to, d); });
+  auto s = opened(name, [&] { return FileSystemWrapper::GetChildren(name, o, to, d); });
+  std::erase_if(*to, has_foreign_number);
+  return s;
 }
 
 IOStatus checked_files::DeleteFile(const std::string& name, const rocksdb::IOOptions& o, rocksdb::IODebugContext* d) {

@@ -397,6 +397,20 @@ TEST_CASE("a damaged database is refused with what to do", "[store]") {
   }
 }
 
+TEST_CASE("a file with a number that RocksDB cannot have assigned is left alone", "[store]") {
+  for (const auto* name : {"0.log", "000000.blob", "4611686018427387903.log", "18446744073709551615.log"}) {
+    INFO(name);
+    const temporary_directory t;
+    fill(t.path(), 3);
+    std::ofstream(t.path() / "db" / name).flush();
+    const auto s = must(store::open(t.path()));
+    CHECK(prefix_in(*s) == 3);
+    must(s->install_begin());
+    must(s->install_commit({}));  // This writes tables, which need new numbers.
+    CHECK(fs::exists(t.path() / "db" / name));
+  }
+}
+
 TEST_CASE("a table that is damaged stops the store at the read", "[store]") {
   temporary_directory t;
   {
