@@ -47,12 +47,12 @@ def slow_renewals(node):
 def late_renewal(node):
     node.driver = Driver(*node.driver.arguments)
     node.cleanup.callback(node.driver.kill)
-    node.grant.update(ttl_ms=600, valid_ms=3000)
+    node.grant.update(ttl_ms=3000, valid_ms=8000)
     held = node.connect().lock(name="x")
     node.on(RENEW, hold)
     node.wait(RENEW, is_held=True)
     node.driver.process.send_signal(signal.SIGSTOP)
-    time.sleep(3)  # The validity ends while the application is frozen.
+    time.sleep(8)  # The validity ends while the application is frozen.
     node.on(RENEW, lambda request: node.renew(request, valid_ms=FOREVER_MS))
     asking = held.begin("held")
     node.driver.process.send_signal(signal.SIGCONT)
