@@ -81,6 +81,15 @@ def config(folder):
 # ---- doctor without a node ------------------------------------------------------------------------------------------
 
 
+def doctor_with_one_stalled_sync(folder):
+    source = "#include <unistd.h>\nint fdatasync(int fd) { static int calls; if (calls++ == 0) sleep(1); return fsync(fd); }"
+    subprocess.run(["c++", "-shared", "-fPIC", "-xc++", "-", "-o", folder / "stall.so"], input=source, text=True, check=True)
+    environment = os.environ | {"LD_PRELOAD": str(folder / "stall.so"), "ASAN_OPTIONS": "verify_asan_link_order=0"}
+    value = doctor("--data", folder / "data", "--bind", "127.0.0.1:0", env=environment)[1]["disk speed"]["value"]
+    median, longest = map(float, re.findall(r"([\d.]+) ms", value))
+    check("one stalled sync is reported as the maximum, and not as the median", longest >= 1000 and median < longest, value)
+
+
 def doctor_alone(folder):
     data, (port, http) = folder / "data", free_ports(2)
     words = ["--data", data, "--bind", f"127.0.0.1:{port}", "--bootstrap", "single"]
@@ -311,7 +320,7 @@ def main():
         place = pathlib.Path(place)
         os.environ["XDG_RUNTIME_DIR"] = str(place)  # no node of this user is found
         os.environ.pop("COTERIE_NODE", None)
-        for part in (seeds, hanging_node) if TIMING else (config, doctor_alone, directories, beside_nodes):
+        for part in (seeds, hanging_node) if TIMING else (config, doctor_alone, doctor_with_one_stalled_sync, directories, beside_nodes):
             print(f"-- {part.__name__}", flush=True)
             (place / part.__name__).mkdir()
             part(place / part.__name__)

@@ -248,6 +248,7 @@ std::optional<std::uint64_t> writes_of(dev_t device) {
 }
 
 findings speed(const fs::path& at) {
+  constexpr std::size_t fewest = 3;  // A single stalled sync must not become the median.
   constexpr std::size_t most = 100, size = 4'096;
   const int fd = nameless_file(at);
   if (fd < 0)
@@ -263,7 +264,7 @@ findings speed(const fs::path& at) {
   std::vector<std::chrono::microseconds> took;
   const auto before = writes_of(file.st_dev);
   const auto until = std::chrono::steady_clock::now() + 1s;
-  while (good && took.size() < most && (took.empty() || std::chrono::steady_clock::now() < until)) {
+  while (good && took.size() < most && (took.size() < fewest || std::chrono::steady_clock::now() < until)) {
     const auto began = std::chrono::steady_clock::now();
     good = ::pwrite(fd, block.data(), size, static_cast<off_t>(took.size() * size)) == static_cast<ssize_t>(size) &&
            ::fdatasync(fd) == 0;
