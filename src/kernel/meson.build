@@ -26,6 +26,7 @@ sources = files(
   'log/pace.cpp',
   'log/packed_records.cpp',
   'log/promises.cpp',
+  'log/proposals.cpp',
   'log/reception.cpp',
   'log/recovery.cpp',
   'log/replica.cpp',
