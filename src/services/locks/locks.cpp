@@ -207,6 +207,7 @@ void lock_table::pass_on(turn& t, map::iterator it, const registry& who, grant_i
     grant(t, l, *next, before);
     granted = true;
   }
+  if (next != l.waiters.begin()) changed_.mark(l.name);
   l.waiters.erase(l.waiters.begin(), next);
   if (!l.holder && l.sharers.empty()) {
     locks_.erase(it);
@@ -214,7 +215,6 @@ void lock_table::pass_on(turn& t, map::iterator it, const registry& who, grant_i
     const auto& w = l.waiters.front();
     t.happened.emplace_back(lock_waited{l.name, l.holder ? *l.holder : l.sharers.front(), w.session, w.shared});
   }
-  if (granted) changed_.mark(l.name);
 }
 
 std::vector<std::string> lock_table::names_of(session_epoch epoch, std::size_t most) const {

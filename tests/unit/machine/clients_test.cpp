@@ -204,6 +204,15 @@ TEST_CASE("clients: a pause applies to one session, and a passivation to the who
   CHECK_FALSE(w.is_active(c));
 }
 
+TEST_CASE("clients: a waiter that is passivated together with the lock's holder is gone after a restart") {
+  client_world w;
+  auto holder = w.connect(), waiter = w.connect();
+  REQUIRE(w.next(holder, lock_acquire{"l", false, "", true}).ok());
+  REQUIRE(w.next(waiter, acquire("l")).ok());
+  REQUIRE(w.next(holder, update_client{.passive = true}).ok());
+  w.restart();
+}
+
 TEST_CASE("clients: a cursor has one holder, outlives it, and expires only while it is unused") {
   limits max;
   max.instances = max.cursors_per_instance = 1;
