@@ -292,6 +292,22 @@ void reporter::watch_phase() {
 
 void reporter::chore() {
   if (ctx_.now.steady >= next_conditions_) log_conditions();
+  if (all_.replica) log_raft_violations();
+}
+
+void reporter::log_raft_violations() {
+  const auto log = [this](const char* counter, std::string_view what) {
+    const auto unlogged = all_.replica->core().stats().get(counter) - logged_violations_.get(counter);
+    if (unlogged == 0) return;
+    logged_violations_.add(counter, unlogged);
+    auto text = fmt::format(
+        "{}, so the replicas may differ: run coterie cluster verify, and report this as a bug in coterie unless a "
+        "voter's disk was copied or rolled back [{}]",
+        what, counter);
+    all_.incidents.on_change(counter, {log_level::error, std::move(text)}, ctx_.now.steady);
+  };
+  log("raft_two_leaders", "two nodes claim to be the leader of the same term");
+  log("raft_conflict_below_commit", "another node's log contradicts an entry that is committed here");
 }
 
 void reporter::log_conditions() {

@@ -72,6 +72,7 @@ class reporter {
   wire::node_phase phase() const;
   bool keeps_up() const;
   void watch_log();
+  void log_raft_violations();
   void log_agreed(node_id, incident_log::member_change);
   void log_phase(wire::node_phase now, wire::node_phase before);
   context& ctx_;
@@ -82,6 +83,7 @@ class reporter {
   bool shown_open_ = false;
   bool has_had_session_ = false;  // since this start
   instant next_conditions_ = instant::min();
+  counters logged_violations_;
   struct mark {
     log_index committed;
     instant at = instant::min();

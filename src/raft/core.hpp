@@ -345,6 +345,7 @@ class core {
   static constexpr std::uint64_t largest_term = std::uint64_t{1} << 62;
   static bool well_formed(log_index prev, term_number prev_term, const std::vector<entry>&, term_number newest);
   bool append_entries(const append_request&, std::size_t skip);
+  void drop_conflict(const append_request&, log_index at);
   void acknowledge(const append_request&, node_id leader, log_index verified);
   void reject(const append_request&, node_id leader);
   append_response with_time(append_response, const append_request&) const;
@@ -390,6 +391,8 @@ class core {
   lease_times lease_;
   log_index commit_;        ///< <= log_.last(), never falls
   log_index handed_apply_;  ///< applied_ <= handed_apply_ <= commit_
+  /// The entries up to here are known to have been committed in the current term or an earlier one.
+  log_index settled_;
   bool replacing_ = false;  ///< the state, by a received one
   log_index applied_;
 

@@ -157,6 +157,7 @@ void core::maybe_commit() {
   const bool own = log_.term_at(replicated) == hard_.current;
   if (!own && options_.bug != planted_bug::commit_old_term) return;
   advance_commit(replicated);
+  settled_ = replicated;
   lead_->moved_at = now_;
   after_commit();
 }
@@ -198,13 +199,14 @@ void core::on_append_request(const message& m, const append_request& a) {
   const auto skip = std::min<std::uint64_t>(distance(a.prev_index, base), a.entries.size());
   const bool behind = a.prev_index < base;
   if (!behind && log_.term_at(a.prev_index) != a.prev_term) {
-    if (a.prev_index <= commit_) return drop("raft_conflict_below_commit");
+    if (a.prev_index <= commit_) return drop_conflict(a, a.prev_index);
     return reject(a, m.from);
   }
-  if (!append_entries(a, skip)) return drop("raft_conflict_below_commit");
+  if (!append_entries(a, skip)) return;
   // Never beyond what this message showed to be equal (paper figure 2, AppendEntries 5).
   const auto verified = std::max(a.prev_index + a.entries.size(), commit_);
   advance_commit(std::clamp(a.commit, commit_, verified));
+  if (a.commit > settled_ && log_.term_at(a.commit) == m.term) settled_ = a.commit;
   acknowledge(a, m.from, verified);
 }
 
@@ -213,11 +215,21 @@ bool core::append_entries(const append_request& a, std::size_t skip) {
   auto e = a.entries.begin() + static_cast<std::ptrdiff_t>(skip);
   while (e != a.entries.end() && log_.term_at(e->index) == e->term) ++e;
   if (e == a.entries.end()) return true;
-  if (e->index <= commit_) return false;
+  if (e->index <= commit_) {
+    drop_conflict(a, e->index);
+    return false;
+  }
   log_.truncate(e->index);
   for (; e != a.entries.end(); ++e) log_.append(*e);
   lease_.received();
   return true;
+}
+
+/// A relay does not say in which term its entries were committed, so a leader that contradicts them may merely have
+/// been deposed (paper figure 8). Safety is violated only if that leader must have the entry, or has committed its own.
+void core::drop_conflict(const append_request& a, log_index at) {
+  if (at <= std::max(settled_, a.commit)) return drop("raft_conflict_below_commit");
+  drop("raft_stale_leader");
 }
 
 append_response core::with_time(append_response answer, const append_request& a) const {

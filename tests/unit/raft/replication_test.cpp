@@ -143,6 +143,18 @@ TEST_CASE("paper 5.3: what is committed can't be contradicted") {
   CHECK(f.core.term_at(log_index(1)) == term_number(1));
 }
 
+TEST_CASE("a deposed leader that contradicts a relayed commit is no violation") {
+  // The leader of term 4 has committed the entry of term 2, which the leader of term 3 never had (paper figure 8).
+  follower f(with_log(voters({1, 2, 3}), 3, {command(1, 1)}));
+  REQUIRE(f.core.on_relayed({log_index(0), {command(1, 1), command(2, 2)}, {}, {}, {}}, start));
+  f.append(3, 1, 1, {command(3, 2)}, 1);
+  f.append(3, 2, 3, {}, 1);
+  CHECK(f.core.stats().get("raft_conflict_below_commit") == 0);
+  f.append(3, 2, 3, {}, 2);
+  CHECK(f.core.stats().get("raft_conflict_below_commit") == 1);
+  CHECK(f.core.term_at(log_index(2)) == term_number(2));
+}
+
 TEST_CASE("paper 5.3: a second leader in one term is not believed (craft#386)", "[lesson]") {
   follower f(with_log(voters({1, 2, 3}), 1, {}));
   f.append(1, 0, 0, {command(1, 1)});
