@@ -49,6 +49,7 @@ nav:
       - Rotate keys: how-to/rotate-keys.md
       - Upgrade: how-to/upgrade.md
       - Backup and disaster recovery: how-to/backup-and-disaster-recovery.md
+      - Verify and repair replicas: how-to/verify-replicas.md
       - Troubleshooting: how-to/troubleshooting.md
       - Python applications: how-to/python-applications.md
       - Django: how-to/django.md
@@ -120,3 +121,4 @@ nav:
           - internals/decisions/0038-a-position-names-its-history.md
           - internals/decisions/0039-each-command-has-a-keeper.md
           - internals/decisions/0040-a-subscription-waits-for-its-executor.md
+          - internals/decisions/0041-replicas-are-compared.md

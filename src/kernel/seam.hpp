@@ -84,6 +84,7 @@ struct read_done {
   read_id id;
   std::vector<disk::item> items;
   bool more = false;
+  std::string error{};  ///< Only a read with `may_fail` can have one.
 };
 
 /// The disk has failed: nothing may be written, voted or acknowledged any more.
@@ -204,6 +205,8 @@ struct read {  ///< answered by read_done; sees every write before it
   std::size_t max_items = 1'000, max_bytes = 1 << 20;  ///< at least one item is returned when there is one
   bool reverse = false;                                ///< newest first: from the end of the range
   std::uint64_t view = 0;                              ///< a view from open_view; 0 = the present state
+  /// An error is returned in read_done, instead of failing the disk.
+  bool may_fail = false;
 };
 
 /// A frozen view of the disk as of now, until close_view.

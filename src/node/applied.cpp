@@ -12,7 +12,7 @@ namespace coterie::engine {
 bool node::settle_log() {
   if (!replica) return false;
   bool busy = false;
-  while (replica->settle()) busy = true;
+  while (replica->settle() || comparisons.take_marker()) busy = true;
   if (!replica->beyond().empty()) return ctx.halt(node_end::failed, replica->beyond()), false;
   if (replica->take_installed()) on_installed();
   if (replica->take_role_changed()) {
@@ -115,8 +115,8 @@ void node::on_kernel_happening(const machine::happening& h) {
 void node::on_installed() {
   const auto& m = replica->machine();
   ctx.log(log_level::info,
-          fmt::format("snapshot received: this node was behind, and now has the cluster's data up to entry {}",
-                      replica->core().applied()));
+          fmt::format("snapshot received: this node was behind, and now has the cluster's data up to entry {} from {}",
+                      replica->core().applied(), names.of(replica->snapshot_source())));
   events.say("state.received", {});
   for (const auto& [id, x] : m.members())
     if (!x.removed && id != ctx.self && !links.up(id)) links.learn(id, x.at);

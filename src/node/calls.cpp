@@ -39,6 +39,7 @@ void node::on_call(call& c) {
   const admitted_call admitted{c.id, c.what.client, rule.level, timeout, ctx.now.steady + timeout};
   if (c.what.is_in<wire::cluster_requests>()) return on_cluster_call(admitted, c.what);
   if (holds_alternative<wire::get_services>(c.what)) return overview.get(c.id, replica);
+  if (c.what.is_in<wire::comparison_requests>()) return comparisons.on_call(admitted, c.what);
   bool is_served = false;
   each_service(*this, [&]<class Service>(Service& service) {
     if (!c.what.is_in<typename Service::requests>()) return;

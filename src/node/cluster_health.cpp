@@ -45,8 +45,9 @@ std::string recover_command(const options& o, std::string_view new_directory) {
 }
 }  // namespace
 
-cluster_health::cluster_health(kernel& k, const own_conditions& own, const plugins& p, const activities& a)
-    : k_(k), own_(own), plugins_(p), activities_(a) {
+cluster_health::cluster_health(kernel& k, const own_conditions& own, const plugins& p, const activities& a,
+                               const comparisons& c)
+    : k_(k), own_(own), plugins_(p), activities_(a), comparisons_(c) {
   k.gate.find_risks = [this] { return risks(of_members()); };
 }
 
@@ -176,6 +177,7 @@ wire::conditions cluster_health::of_members() const {
     add_sole_voter(all);
     add_findings_of_leader(all);
     add_no_active_node(all);
+    comparisons_.add_condition(all);
   }
   add_missing_members(all);
   add_reported(all);

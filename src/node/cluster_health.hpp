@@ -9,6 +9,7 @@
 #include "kernel/kernel.hpp"
 #include "kernel/members/plugins.hpp"
 #include "node/activities.hpp"
+#include "node/comparisons.hpp"
 #include "node/own_conditions.hpp"
 #include "services/clients/passive_applications.hpp"
 #include "wire/cluster_requests.hpp"
@@ -17,7 +18,7 @@ namespace coterie::engine {
 
 class cluster_health {
  public:
-  cluster_health(kernel&, const own_conditions&, const plugins&, const activities&);
+  cluster_health(kernel&, const own_conditions&, const plugins&, const activities&, const comparisons&);
   cluster_health(const cluster_health&) = delete;
 
   void on_member(const swim::event&);
@@ -58,6 +59,7 @@ class cluster_health {
   const own_conditions& own_;
   const plugins& plugins_;
   const activities& activities_;
+  const comparisons& comparisons_;
   passive_applications applications_;
   const instant started_ = k_.ctx.now.steady;
   bool has_reached_seed_ = false;       // A seed name may later resolve to other addresses.

@@ -10,6 +10,7 @@ sources = files(
   'codec_record.cpp',
   'codec_request.cpp',
   'codec_response.cpp',
+  'comparisons.cpp',
   'ending.cpp',
   'engine.cpp',
   'incident_log.cpp',
@@ -20,7 +21,10 @@ sources = files(
   'peers.cpp',
   'quotas.cpp',
   'report.cpp',
+  'scan_report.cpp',
   'services.cpp',
+  'state_hash.cpp',
+  'state_scan.cpp',
   'turns.cpp',
 )
 uses = [services_dep, kernel_dep, wire_dep, machine_dep, base_dep]

@@ -11,6 +11,7 @@
 #include "node/activities.hpp"
 #include "node/activity.hpp"
 #include "node/cluster_health.hpp"
+#include "node/comparisons.hpp"
 #include "node/ending.hpp"
 #include "node/incident_log.hpp"
 #include "node/member_feed.hpp"
@@ -38,7 +39,9 @@ struct node_parts {
       {base.members, base.replica, base.session, base.outbox, base.leadership, base.electorate, base.joining,
        base.handovers, base.member_waits, services, activity}};
   coterie::engine::own_conditions own_conditions{base, plugins, activity, services.journals.sharing};
-  coterie::engine::cluster_health cluster_health{base, own_conditions, plugins, activities};
+  state_scan scan{base.ctx};
+  coterie::engine::comparisons comparisons{base, scan};
+  coterie::engine::cluster_health cluster_health{base, own_conditions, plugins, activities, comparisons};
   reporter report{base.ctx,
                   base.events,
                   {base.members, base.genesis, base.replica, base.healer, base.session, base.joining, base.relay,
@@ -47,7 +50,7 @@ struct node_parts {
   coterie::engine::member_feed member_feed{base.ctx, {base.replica, activities, report}};
 };
 COTERIE_COMPONENTS(node_parts, base, services, incidents, overview, key_changes, plugins, activity, activities, ending,
-                   own_conditions, cluster_health, report, member_feed)
+                   own_conditions, scan, comparisons, cluster_health, report, member_feed)
 
 struct node : kernel, service_list, node_parts {
   node(const options&, recovered_state, const times& now, std::uint64_t seed);

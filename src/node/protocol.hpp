@@ -1,10 +1,12 @@
-// The overview of all services: its request, its response, and what nodes exchange for it.
+// The requests, responses and messages that span all services: the overview, and the comparison of replicas.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "services/clients/protocol.hpp"
@@ -83,5 +85,56 @@ struct services_report {
 using overview_messages = type_list<services_question, services_report>;
 template <listed_in<overview_messages> T>
 struct peer_list<T> : overview_messages {};
+
+enum class replica_verdict : std::uint8_t { not_compared, pending, equal, different };
+
+constexpr std::string_view to_string(replica_verdict v) {
+  return std::array{"not compared", "pending", "equal", "different"}[static_cast<std::size_t>(v)];
+}
+
+struct compared_member {
+  node_id id;
+  std::string name;
+  replica_verdict verdict = replica_verdict::not_compared;
+  std::string reason{};                   ///< Why it has no hash, or why its hash was not compared.
+  std::vector<std::string> differs_in{};  ///< The parts of the state, such as "queues".
+  std::string hash{};                     ///< It is empty unless the member's scan is complete.
+  std::string snapshot_source{};          ///< The member that sent it its last snapshot since its start, if any.
+  std::uint64_t records = 0;              ///< The progress of its scan. Equal replicas need not have the same number.
+};
+
+struct comparison_info {
+  log_index index;          ///< It is 0, and there are no members, if the node knows of no comparison.
+  bool is_running = false;  ///< Some members are pending, and the verdicts of the others are not final.
+  std::vector<compared_member> members{};
+
+  static constexpr std::size_t payload_size() { return 0; }
+};
+
+using comparison_responses = type_list<comparison_info>;
+template <listed_in<comparison_responses> T>
+struct response_list<T> : comparison_responses {};
+
+/// Makes all members compare their replicas, unless they are doing so already. It responds when that has begun.
+struct start_comparison {
+  using response_type = done;
+  static constexpr operation traits() {
+    return {access_mode::write, prerequisite::formed_cluster, first_level, admitted::normally,
+            "it is an operator's task, and makes every member read all its data"};
+  }
+};
+
+/// Returns the progress or the result of the newest comparison.
+struct get_comparison {
+  using response_type = comparison_info;
+  static constexpr operation traits() {
+    return {access_mode::read, prerequisite::formed_cluster, first_level, admitted::normally,
+            "the status has the result as a condition"};
+  }
+};
+
+using comparison_requests = type_list<start_comparison, get_comparison>;
+template <listed_in<comparison_requests> T>
+struct request_list<T> : comparison_requests {};
 
 }  // namespace coterie::wire

@@ -71,9 +71,10 @@ struct lists_of<void> {
 
 template <class... Service>
 struct service_types {
-  using requests =
-      decltype(((wire::cluster_requests() + wire::overview_requests()) + ... + typename Service::requests()));
-  using responses = decltype(((wire::common_responses() + wire::cluster_responses() + wire::overview_responses()) +
+  using requests = decltype(((wire::cluster_requests() + wire::overview_requests() + wire::comparison_requests()) +
+                             ... + typename Service::requests()));
+  using responses = decltype(((wire::common_responses() + wire::cluster_responses() + wire::overview_responses() +
+                               wire::comparison_responses()) +
                               ... + typename Service::responses()));
   using messages =
       decltype(((wire::kernel_messages() + wire::overview_messages()) + ... + typename Service::messages()));

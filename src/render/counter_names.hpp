@@ -165,6 +165,8 @@ inline constexpr std::array known_counters = std::to_array<counter_info>({
     {"relay.stale_parents",
      "Times this observer tried another parent because one lagged or had lost contact with the leader"},
     {"relay.state_from_observers", "Snapshots that this observer offered to other observers"},
+    {"replica.comparisons", "Comparisons of the replicas in which this node's replica was found equal or different"},
+    {"replica.differences", "Comparisons of the replicas in which this node's replica was found different"},
     {"secure.changed",
      "UDP datagrams that failed authentication because they were altered or use another cluster name"},
     {"secure.plain",

@@ -167,14 +167,17 @@ void store_thread::do_one(const engine::read& r) {
                                   .max_items = r.max_items,
                                   .max_bytes = r.max_bytes,
                                   .reverse = r.reverse,
-                                  .view = r.view});
+                                  .view = r.view,
+                                  .may_fail = r.may_fail});
   if (!scan) return fail_disk(scan.error().message);
-  reads_.submit({r.id, std::move(*scan)});
+  reads_.submit({r.id, std::move(*scan), r.may_fail});
 }
 
 /// On the reading thread.
 void store_thread::read_page(const range_read& r) try {
   auto page = r.scan.read();
+  if (!page && r.may_fail && !store_->failed())
+    return sink_({engine::read_done{r.id, {}, false, page.error().message}});
   if (!page) return fail_disk(page.error().message);
   std::vector<engine::event> done;
   done.emplace_back(engine::read_done{r.id, std::move(page->items), page->more});

@@ -48,6 +48,7 @@ class store_thread {
   struct range_read {
     engine::read_id id;
     store::scan scan;
+    bool may_fail;
   };
 
   void run();

@@ -22,6 +22,7 @@ std::string either(texts all) {
 }
 
 std::pair<std::int64_t, std::string_view> with_unit(std::int64_t milliseconds) {
+  if (milliseconds > 7'200'000 && milliseconds % 3'600'000 == 0) return {milliseconds / 3'600'000, " h"};
   if (milliseconds > 120'000 && milliseconds % 60'000 == 0) return {milliseconds / 60'000, " min"};
   if (milliseconds % 1'000 == 0) return {milliseconds / 1'000, " s"};
   return {milliseconds, " ms"};

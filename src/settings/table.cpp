@@ -164,6 +164,9 @@ constexpr setting rows[] = {
      "",
      "Let each node forward committed Raft log entries to at most this many other nodes; use the same value on all "
      "nodes"},
+    {"verify-interval", "", &values::verify_interval, range{0, 8'760 * 3'600'000LL}, "1.2.0", membership_heading, "",
+     "Compare the replicas of the voters and standbys this often, or never if it is 0; use the same value on all nodes",
+     "", "`coterie cluster verify` compares all members, regardless of this setting."},
     {"job-concurrency", "", &values::job_places, range{1, 1'000}, "0.3.0", resource_heading, "",
      "Run at most this many jobs at once on this node"},
     {"memory-budget", "start_options::memory_budget_mib", &values::memory_budget_mib, range{0, 1'048'576}, "0.4.0",

@@ -9,7 +9,15 @@
 
 namespace coterie {
 
+namespace {
+thread_local bool is_latch_bypassed = false;
+}  // namespace
+
+failure_latch::bypass::bypass() { is_latch_bypassed = true; }
+failure_latch::bypass::~bypass() { is_latch_bypassed = false; }
+
 void failure_latch::close(const rocksdb::Status& s) {
+  if (is_latch_bypassed) return;
   // No harm if it can't be written: then the same is found again.
   if (s.IsCorruption()) std::ofstream(std::filesystem::path(directory_) / suspect_file) << s.ToString() << '\n';
   close(s.ToString());

@@ -19,6 +19,14 @@ inline constexpr const char* suspect_file = "suspect";
 /// found damaged the file `suspect` in the directory says so to the next start. Thread-safe.
 class failure_latch {
  public:
+  /// While this object exists, RocksDB's errors on its thread leave the latch open. The thread must only read.
+  struct bypass {
+    bypass();
+    ~bypass();
+    bypass(const bypass&) = delete;
+    bypass& operator=(const bypass&) = delete;
+  };
+
   explicit failure_latch(std::string directory) : directory_(std::move(directory)) {}
   void close(const rocksdb::Status&);
   void close(const std::string& reason);

@@ -282,6 +282,8 @@ result<store::page> store::impl::read(const query& q, const view& v) {
   read.snapshot = v.snapshot.get();
   read.fill_cache = q.view == 0;  // sending a snapshot reads everything once
   read.verify_checksums = false;  // what comes from the disk has been compared already (checked_files.hpp)
+  std::optional<failure_latch::bypass> bypass;
+  if (q.may_fail) bypass.emplace();
   const std::unique_ptr<rocksdb::Iterator> it(database.db->NewIterator(read, database[q.in]));
   std::size_t used = 0;
   for (q.reverse ? it->SeekToLast() : it->SeekToFirst(); it->Valid(); q.reverse ? it->Prev() : it->Next()) {
@@ -295,6 +297,7 @@ result<store::page> store::impl::read(const query& q, const view& v) {
     const auto* d = reinterpret_cast<const std::byte*>(value.data());
     r.items.emplace_back(bytes(k + in.prefix.size(), k + key.size()), bytes(d, d + value.size()));
   }
+  if (q.may_fail && !it->status().ok()) return fail(errc::unavailable, it->status().ToString());
   if (auto ok = checked(it->status()); !ok) return tl::unexpected(ok.error());
   return r;
 }

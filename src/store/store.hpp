@@ -48,6 +48,7 @@ class store {
     std::size_t max_bytes = 1 << 20;  ///< bytes of keys and values; one item is returned however large it is
     bool reverse = false;             ///< from the end of the range
     std::uint64_t view = 0;           ///< a view from open_view; 0 = the present state
+    bool may_fail = false;            ///< An error fails only this read, and not the store.
   };
   /// The items in the asked order; `more`: a limit cut the range, go on after the last key.
   struct page {

@@ -34,6 +34,7 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"sole_voter_down", severity::critical, "node"},
     {"no_quorum", severity::critical, "node"},
     {"several_clusters", severity::critical, "node"},
+    {"replicas_differ", severity::critical, "node"},
 
     {"forming", severity::warning, "node"},
     {"cloned_node", severity::warning, "cluster"},

@@ -431,6 +431,8 @@ def run(r, o):
     quiet.append([time.monotonic_ns(), 0])
     time.sleep(5)
     quiet[1][1] = time.monotonic_ns()
+    status, *printed = r.run(r.names[0], "cluster", "verify")
+    check("all replicas are equal", status == 0, printed)
     judge_services(r)
     drain(r)
     runs, until = works(r)

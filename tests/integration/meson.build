@@ -64,6 +64,7 @@ scripts = [
   'streams.py',
   'time_zones.py',
   'unread.py',
+  'verify.py',
   'program_packages.py',
   'replace.py',
   'web_details.py',

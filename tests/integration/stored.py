@@ -26,6 +26,11 @@ def fence(c, name, lock, how):
     return int(c.must(name, "lock", "exec", lock, *how, "--", "sh", "-c", "echo $COTERIE_FENCE"))
 
 
+def check_replicas(c, what):
+    status, *printed = c.run("a", "cluster", "verify")
+    check(f"{what}: the replicas are equal", status == 0, printed)
+
+
 def opens(what, home, facts):
     """Data directories of format 6 or later, and a snapshot of their cluster."""
     key = ["--key", str(home / facts["key"])] if facts["key"] else []
@@ -38,6 +43,7 @@ def opens(what, home, facts):
         ids = {m["name"]: m["id"] for m in c.json("b", "members")}
         check(f"{what}: of the same nodes", ids == facts["ids"], ids)
         still_hold(c, what, facts["asked"])
+        check_replicas(c, what)
         for lock, was in facts["fences"].items():
             now = fence(c, "a", lock, was["how"])
             check(f"{what}: fences of {lock} go on rising", now > was["fence"], (now, was))
@@ -86,6 +92,7 @@ def opens_first(what, home, facts):
             check(f"{what}: cursors stand where they stood", same(count, facts["count_b"]), count)
         now = fence(c, "a", "deploy", [])
         check(f"{what}: fences go on rising", now > int(facts["fence"]), (now, facts["fence"]))
+        check_replicas(c, what)
     finally:
         c.end()
 

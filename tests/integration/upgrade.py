@@ -5,6 +5,7 @@ If this version has the same feature level, the cluster is then rolled back. Oth
 """
 
 import argparse
+import json
 import os
 import pathlib
 import subprocess
@@ -29,6 +30,13 @@ def check_existence(told, at, level):
         told("a transaction with that condition is refused", answer.code == "not_found" and answer.body["required_level"] == 6, answer.body)
     else:
         told("a transaction with that condition is applied", [answer.status, at("GET", "values/existing").status] == [200, 404], answer.body)
+
+
+def compare_replicas(c, program):
+    """Returns the result of each member, as the first upgraded node reports it."""
+    c.wait(3, "a")
+    done = subprocess.run([program, *c.command("a", "cluster", "verify", "--json")[1:]], stdout=subprocess.PIPE, timeout=TIMEOUT)
+    return [m["result"] for m in json.loads(done.stdout)["members"]]
 
 
 def roll_back(told: Callable[..., bool], c: cluster, work: load, old: str) -> None:
@@ -109,12 +117,15 @@ def upgrade(name, old, new, home):
                     told(f"{leader} leads both versions", status == 0, err)
                     before = len(work.appended)
                     told("and takes appends", eventually(lambda: len(work.appended) > before + 10))
+                wanted = ["equal", "equal", "not_compared"] if n == "b" else ["not_compared"] * 3
+                told("only nodes of one version are compared", (found := compare_replicas(c, new)) == wanted, found)
         nodes.COTERIE = new
         unread = {n: c.json(n, "status")["counters"].get("frame.undecodable", 0) for n in "abc"}
         told("each version reads what the other says", not any(unread.values()), unread)
         supported = c.json("a", "status")["level_supported"]
         level = eventually(lambda: all((c.json(n, "status") or {}).get("level") == supported for n in "abc"))
         told(f"after the last node, the cluster has level {supported}", level)
+        told("all replicas are equal", (found := compare_replicas(c, new)) == ["equal"] * 3, found)
         if supported == was:
             roll_back(told, c, work, old)
         work.settle()

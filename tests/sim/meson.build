@@ -14,6 +14,7 @@ world_sources = files(
   'pipeline.cpp',
   'queue_checker.cpp',
   'queue_checker_entries.cpp',
+  'replica_checks.cpp',
   'restored.cpp',
   'roaming_client.cpp',
   'scenario.cpp',
@@ -124,6 +125,8 @@ foreach bug : ['repeated_client_write', 'stale_renewal', 'silent_isolation', 'mi
 endforeach
 # Managed nodes announce stops, and reverse them.
 test('sim_reloads', sim, args: ['--clients', '--reloads', '--seeds', '20', '--repeat-every', '10'], suite: 'sim', timeout: 300)
+# Replicas are also compared during the faults.
+test('sim_comparisons', sim, args: ['--clients', '--comparisons', '--seeds', '10', '--repeat-every', '10'], suite: 'sim', timeout: 300)
 # Two nodes transfer their vote at stops, passivations and requests.
 test('sim_pairs', sim, args: ['--pairs', '--reloads', '--seeds', '10', '--repeat-every', '10', '--marks', files('pair_marks.txt')],
   suite: 'sim', timeout: 300)

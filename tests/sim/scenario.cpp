@@ -14,6 +14,7 @@
 #include "services/jobs/jobs.hpp"
 #include "services/kv/kv.hpp"
 #include "services/locks/locks.hpp"
+#include "sim/replica_checks.hpp"
 #include "sim/side_worlds.hpp"
 #include "sim/workload.hpp"
 #include "sim/world.hpp"
@@ -63,6 +64,7 @@ class scenario {
     if (!over()) heal();
     judge_history();
     sum_up();
+    check_alarms(out_, world_);
     return std::move(out_);
   }
 
@@ -372,6 +374,7 @@ class scenario {
     for (auto& c : copies_)
       if (!over() && out_.violations.empty()) misplace(c);
     if (saved_ && out_.violations.empty()) restore_saved();
+    if (out_.violations.empty()) compare_replicas(world_);
   }
 
   void judge(const side_world& w, const std::string& where) {

@@ -273,6 +273,7 @@ void world::start(std::size_t i) {
   o.voters.max_voters = set_.max_voters;
   o.voters.standbys = set_.standbys;
   o.transfer_vote_on_stop = set_.transfer_vote != 0 && !n.old;
+  o.verify_interval = std::chrono::milliseconds(set_.verify_ms);
   o.relay_fan_out = set_.fan_out;
   if (set_.fan_out < 4) o.job_places = 1 + i % 2;  // in some worlds runs wait for a place
   if (set_.keys != 0) o.swim.max_datagram -= secure::datagram_guard::overhead;

@@ -97,7 +97,7 @@ void world::do_disk_work(std::size_t i) {
   };
   std::visit(overloaded{
                  [&](const engine::read& r) {
-                   if (std::exchange(n.read_fails, false))
+                   if (!r.may_fail && std::exchange(n.read_fails, false))
                      return disk_done(i, engine::disk_failed{"read: input/output error"}, 0ns);
                    auto p = n.disk.range(r);
                    disk_done(i, engine::read_done{r.id, std::move(p.items), p.more}, 0ns);

@@ -198,6 +198,7 @@ class memory_disk {
   bool contains(disk::space in, const bytes& key) const { return spaces_[at(in)]->contains(key); }
   std::size_t size(disk::space in) const { return spaces_[at(in)]->size(); }
   std::uint64_t syncs() const { return syncs_; }
+  std::size_t open_views() const { return views_.size(); }
 
  private:
   using map = std::map<bytes, shared_bytes>;

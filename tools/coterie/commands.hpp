@@ -189,6 +189,9 @@ int show_replaceable(const common&, ms wait);
 /// Shows the feature level, after holding or releasing it if `hold` is set.
 int cluster_level(const common&, std::optional<bool> hold);
 
+// ---- verify.cpp
+int cluster_verify(const common&);
+
 // ---- dashboard.cpp
 int dashboard(const common&, std::uint16_t port, bool opens_browser);
 

@@ -46,6 +46,7 @@ sources = files(
   'commands/status_text.cpp',
   'commands/talk.cpp',
   'commands/token.cpp',
+  'commands/verify.cpp',
   'connection/api_client.cpp',
   'connection/api_relay.cpp',
   'connection/client.cpp',

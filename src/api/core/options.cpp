@@ -42,6 +42,7 @@ result<runtime::driver_options> driver_options_of(const settings::values& o) {
   d.engine.voters.max_voters = o.max_voters;
   d.engine.voters.standbys = o.standbys == 0 && o.transfer_vote_on_stop ? 1 : o.standbys;
   d.engine.transfer_vote_on_stop = o.transfer_vote_on_stop;
+  d.engine.verify_interval = o.verify_interval;
   d.engine.relay_fan_out = o.relay_fan_out;
   d.engine.name = o.name;
   d.engine.cluster = o.cluster;

@@ -129,10 +129,10 @@ void keep_what_follows(const disk::image& image, recovered_state& r) {
 }
 
 constexpr std::array<std::string_view, 5> end_names = {"left", "removed", "outdated", "given up", "forgotten"};
-constexpr std::string_view former_key = "former", others_key = "other_clusters";
+constexpr std::string_view former_key = "former", others_key = "other_clusters", comparisons_key = "comparisons";
 
 // meta keys: identity, node_key, boot_epoch, ended, acceptor, data_groups, level_held, passive, former, other_clusters,
-// lease_grantor; of the log hard_state, log_base, applied.
+// lease_grantor, comparisons; of the log hard_state, log_base, applied.
 result<void> load_log(const disk::image& image, recovered_state& r, bool salvage) {
   const auto in_meta = [&](std::string_view what) { return find(image.meta, as_text(log_meta_key(what))); };
   if (const auto* v = in_meta("hard_state")) {
@@ -263,6 +263,12 @@ former_cluster former_of(const recovered_state& r) {
 
 disk::op forget_former() { return disk::erase(disk::space::meta, to_bytes(former_key)); }
 disk::op keep_other_clusters(bytes b) { return disk::put(disk::space::meta, to_bytes(others_key), std::move(b)); }
+
+disk::op keep_comparisons(const comparison_history& h) {
+  auto value = big_endian(static_cast<std::uint64_t>(h.last_marker.time_since_epoch().count()));
+  value.push_back(static_cast<std::byte>(h.is_suspect));
+  return disk::put(disk::space::meta, to_bytes(comparisons_key), std::move(value));
+}
 
 bytes state_memory_begin() { return machine::memory_begin(); }
 bytes state_memory_end() { return machine::memory_end(); }
@@ -436,6 +442,9 @@ result<void> load_living(const disk::image& image, const bytes& identity, recove
   r.passive = was_passivated(image);
   if (const auto* v = find(image.meta, "node_key")) r.node_key = copy(*v);
   if (const auto* v = find(image.meta, others_key)) r.other_clusters = copy(*v);
+  if (const auto* v = find(image.meta, comparisons_key); v != nullptr && v->size() == 9)
+    r.comparisons = {wall_time(std::chrono::milliseconds(*from_big_endian(byte_view(*v).first(8)))),
+                     v->back() != std::byte{0}};
   if (const auto* v = find(image.meta, former_key); v != nullptr && v->size() == 16)
     r.former = {std::chrono::milliseconds(*from_big_endian(byte_view(*v).first(8))),
                 log_index(*from_big_endian(byte_view(*v).last(8)))};

@@ -82,6 +82,13 @@ struct damage {
   hash128_value chain;  ///< running hash after the first of recovered_state::log's entries
 };
 
+/// What a node remembers of the comparisons of replicas across restarts.
+struct comparison_history {
+  wall_time last_marker{};  ///< The log time of the newest marker that it has applied.
+  bool is_suspect = false;  ///< Its replica was different when it was last compared.
+};
+disk::op keep_comparisons(const comparison_history&);
+
 struct recovered_state {
   node_id self;
   boot_epoch boot;  ///< this start's epoch, already durable
@@ -101,6 +108,7 @@ struct recovered_state {
   std::string left_out;  ///< why salvage() left some entries out
   std::optional<former_cluster> former;
   bytes other_clusters;  ///< as other_clusters.hpp keeps them
+  comparison_history comparisons;
 };
 /// Nobody else ever had a place in its cluster, so that nobody else was promised anything by it.
 bool always_alone(const recovered_state&);

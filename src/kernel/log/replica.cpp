@@ -234,7 +234,7 @@ bool replica::has_budget() const {
 
 /// Does the next part of applying or saving. Returns false if there is none, or if this turn has done enough.
 bool replica::work_off_backlog() {
-  if (installing() || !beyond_.empty()) return false;
+  if (installing() || marker_ || !beyond_.empty()) return false;
   if (!saving_ && std::exchange(may_compact_, false)) compact_if_long();
   // A starting node regains its former state before it serves anyone.
   if (core_.applied() < recovered_commit_) work_done_ = 0;
@@ -253,7 +253,7 @@ void replica::apply() {
   const bool reversed = ctx_.opt->bug == planted_bug::unordered_apply;
   if (unsaved_ == 0) save_by_ = ctx_.now.steady + save_period;
   auto last = before;
-  for (; last < backlog_.last && (has_budget() || reversed); ++last) {
+  for (; last < backlog_.last && ((has_budget() && !marker_) || reversed); ++last) {
     const auto& e = *core_.entry_at(reversed ? before + distance(last, backlog_.last) : last.next());
     if (e.kind == raft::entry_kind::configuration) {
       applied_conf_ = e.conf;
@@ -316,6 +316,7 @@ bool replica::apply_commands(const raft::entry& e) {
     auto& applied = applied_.emplace_back(applied_command{c.session, c.seq});
     applied.outcome = machine_.apply(e.index, e.term, std::move(c));
     applied.body = std::move(c.body);  // NOLINT(bugprone-use-after-move): apply() leaves the envelope in place
+    if (is_marker(applied.body) && !applied.outcome.duplicate) marker_ = {e.index, !applied.session};
     // A short command may have many effects, such as the removal of all keys with a prefix.
     work_done_ += std::max(traits.cost.work, applied.outcome.happened.size());
     if (auto format = raises ? format_of(machine_.globals().level) : std::nullopt)

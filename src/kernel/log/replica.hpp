@@ -11,6 +11,7 @@
 
 #include "kernel/context.hpp"
 #include "kernel/links.hpp"
+#include "kernel/log/comparison_marker.hpp"
 #include "kernel/log/disk_queue.hpp"
 #include "kernel/log/held_reads.hpp"
 #include "kernel/log/log_time.hpp"
@@ -91,6 +92,8 @@ class replica final : public disk_reader {
   /// Set when the log has something that this version does not know: the node can't go on, nor past it.
   const std::string& beyond() const { return beyond_; }
   bool take_role_changed() { return std::exchange(role_changed_, false); }
+  /// The replica applies nothing after a marker until it has been taken.
+  std::optional<comparison_marker> take_marker() { return std::exchange(marker_, std::nullopt); }
 
   raft::core& core() { return core_; }
   const raft::core& core() const { return core_; }
@@ -109,6 +112,8 @@ class replica final : public disk_reader {
   bool unused() const { return !used_ && machine_.members().size() <= 1; }
   const promises& promised() const { return promises_; }
   bool installing() const { return receiving_ && receiving_->committing; }
+  /// Returns the node that sent the last snapshot which this replica has installed, or zero.
+  node_id snapshot_source() const { return snapshot_source_; }
   /// Starts to send the state to a node that asked for entries before the log's start; false when too many transfers
   /// are under way. True when one to it is already.
   bool offer_state(node_id);
@@ -221,6 +226,8 @@ class replica final : public disk_reader {
   unsigned short_saves_ = 0;  ///< so many follow before it waits for many records again
   instant save_by_ = never;
   std::string beyond_;
+  std::optional<comparison_marker> marker_;
+  node_id snapshot_source_;
   bool used_;
   bool installed_ = false, role_changed_ = false;
 };

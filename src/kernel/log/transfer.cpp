@@ -183,6 +183,7 @@ void replica::on_chunk(node_id from, const wire::snapshot_chunk& c, bool expecte
   auto& r = *receiving_;
   r.committing = true;
   backlog_ = {};  // the snapshot covers these entries
+  marker_.reset();
   receiving_continues_ = core_.term_at(r.meta.index) == r.meta.term;
   disk_.install_commit(r.last_writes(receiving_continues_));
   core_.on_snapshot_taken();
@@ -211,6 +212,7 @@ void replica::on_state_written() {
   applied_conf_ = r.meta.conf;
   core_.on_snapshot_installed(r.meta, ctx_.now.steady);
   installed_ = true;
+  snapshot_source_ = r.from;
   ctx_.stats.add("snapshot.installed");
   links_.send(r.from, wire::snapshot_ack{r.id, r.next - 1, true, true});
 }

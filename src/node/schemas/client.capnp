@@ -418,6 +418,8 @@ struct Request $C.variant("wire") {
     clientExited @215 :Void;
     getInstanceState @216 :InstanceId $C.member("instance");
     setDelivery @222 :QueueSetDelivery $C.member("change");
+    startComparison @226 :Void;
+    getComparison @227 :Void;
   }
 }
 
@@ -599,6 +601,26 @@ struct Setup {
   sharedHome @0 :Text;
   sets @1 :List(ComponentSet);
   silent @2 :List(Text);
+}
+
+struct ComparedMember {
+  id :group {
+    hi @0 :UInt64;
+    lo @1 :UInt64;
+  }
+  name @2 :Text;
+  verdict @3 :UInt8 $C.last("different");
+  reason @4 :Text;
+  differsIn @5 :List(Text);
+  hash @6 :Text;
+  snapshotSource @7 :Text;
+  records @8 :UInt64;
+}
+
+struct ComparisonInfo {
+  index @0 :UInt64;
+  isRunning @1 :Bool;
+  members @2 :List(ComparedMember);
 }
 
 struct NodeKeys {
@@ -832,5 +854,6 @@ struct Response $C.variant("wire") {
     cacheLeaseList @142 :List(CacheLease) $C.member("leases");
     entryHistory @143 :List(EntryAttempt) $C.member("attempts");
     instanceState @147 :Bool $C.member("passive");
+    comparisonInfo @155 :ComparisonInfo;
   }
 }

@@ -10,6 +10,7 @@ sources = files(
   'clock_test.cpp',
   'clones_test.cpp',
   'cluster_test.cpp',
+  'comparisons_test.cpp',
   'disk_watch_test.cpp',
   'plugins_test.cpp',
   'end_test.cpp',

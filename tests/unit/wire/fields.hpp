@@ -147,6 +147,7 @@ constexpr E last_of() {
   if constexpr (std::is_same_v<E, wire::member_role>) return E::observer;
   if constexpr (std::is_same_v<E, wire::member_activity>) return E::active;
   if constexpr (std::is_same_v<E, wire::membership_change>) return E::leader_lost;
+  if constexpr (std::is_same_v<E, wire::replica_verdict>) return E::different;
   if constexpr (std::is_same_v<E, wire::key_change>) return E::remove;
   if constexpr (std::is_same_v<E, wire::key_outcome>) return E::refused;
   if constexpr (std::is_same_v<E, wire::severity>) return E::critical;

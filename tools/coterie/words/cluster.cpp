@@ -186,6 +186,7 @@ class cluster_words : word_group {
             "Use 'hold' to keep a new version's features disabled, so that you can still roll back an upgrade. Use "
             "'release' to let the cluster enable them once all nodes are upgraded")
         ->check(CLI::IsMember({"hold", "release"}));
+    add(g, "verify", "Check that all members have the same data", [this] { return cluster_verify(c); });
     auto* s = add(g, "snapshot", "Back up the cluster's replicated state to a snapshot file",
                   [this] { return cluster_snapshot(c, backup_); });
     s->add_option("FILE", backup_.file, "The snapshot file to create, or - for standard output")->required();
@@ -287,6 +288,10 @@ void add_cluster_words(grammar& g) {
              "Each node adds the key to its own key file. To finish the rotation, run 'coterie key use' with the new "
              "key, then 'coterie key remove' with the old one.");
   g.add_example("key install", "coterie key install new.key");
+  g.add_note("cluster verify",
+             "Each member hashes its data at the same log entry while the cluster keeps working, and is reported as "
+             "equal, different or not compared. The exit status is 0 only if all members are equal. Progress goes to "
+             "standard error, and --timeout limits each request instead of the whole comparison.");
   g.add_note("cluster transfer",
              "In a cluster of two nodes with --transfer-vote-on-stop, the command also moves the only vote. Both nodes "
              "must be running.");

@@ -41,7 +41,7 @@ export interface NodeSettings {
   [setting: string]: unknown;
 }
 
-const DURATIONS = ["call-timeout", "drain-delay", "linger", "session-ttl"];
+const DURATIONS = ["call-timeout", "drain-delay", "linger", "session-ttl", "verify-interval"];
 /** Both the node and the client have an option with each of these names. */
 const SHARED_NAMES = ["advertise", "jobConcurrency"];
 

@@ -10,7 +10,8 @@ from typing import Collection, Mapping
 from ...errors import BadArgument
 from ..common.shapes import ms
 
-_DURATIONS = {"linger", "session_ttl", "call_timeout", "drain_delay", "gate_delay"}
+_DURATIONS = {"linger", "session_ttl", "call_timeout", "drain_delay", "gate_delay",
+              "verify_interval"}
 # A node has settings with the names of these client options.
 _SHARED_NAMES = {"advertise", "ca", "drain_delay", "job_concurrency", "session_ttl"}
 
