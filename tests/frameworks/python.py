@@ -29,7 +29,7 @@ sys.path.insert(0, str(HERE.parent / "integration"))
 from nodes import TIMING, workspace  # noqa: E402
 from released import COMMITS, released  # noqa: E402
 
-RELEASES = {version: COMMITS[version] for version in ("0.4.0", "0.5.0", "0.6.0", "1.0.0")}
+RELEASES = {version: COMMITS[version] for version in ("0.4.0", "0.5.0", "0.6.0", "1.0.0", "1.1.0")}
 
 
 def has_pytest(python):
@@ -45,9 +45,9 @@ def released_parts(folder: pathlib.Path) -> dict[str, str]:
         archive = subprocess.run(["git", "-C", HERE.parents[1], "archive", f"--prefix={version}/", f"{commit}:src/clients/python"], capture_output=True)
         if archive.returncode == 0:
             subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-    if any(commit in os.environ.get("COTERIE_RELEASED", "") for commit in RELEASES.values()):
-        nodes = released(folder / "nodes", "coterie")
-        parts.update({f"RELEASED_NODE_{version.replace('.', '_')}": nodes.get(commit, "") for version, commit in RELEASES.items()})
+    for version in ("0.4.0", "0.6.0"):
+        if (commit := COMMITS[version]) in os.environ.get("COTERIE_RELEASED", ""):
+            parts[f"RELEASED_NODE_{version.replace('.', '_')}"] = released(folder / "nodes", "coterie", only=commit).get(commit, "")
     return parts
 
 

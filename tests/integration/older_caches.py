@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""A node that has used more cache names than gossip can track still invalidates on a node of the newest release."""
+"""A node that has used more cache names than gossip can track still invalidates on a node of 0.6.0, the last release without the shared stream."""
 
 import contextlib
 import signal
 
 from api import door, over_socket
 from nodes import COTERIE, check, cluster, eventually, finish, same, workspace
-from released import released, version_of
+from released import COMMITS, released
 
 
 def use_names(node, prefix):
@@ -32,7 +32,7 @@ def receives(watch, key, or_reset=False):
 
 def main():
     with workspace() as folder:
-        old = max(released(folder, "coterie").values(), key=version_of)
+        [old] = released(folder, "coterie", only=COMMITS["0.6.0"]).values()
         nodes = cluster(folder)
         try:
             for name, nodes.program in zip("abc", (COTERIE, COTERIE, old)):
