@@ -183,8 +183,10 @@ void queue_work::on_installed(const machine::machine& m) {
     auto& q = look_at(name);
     for (const auto id : mine->active) on_taken({name, *stored.lanes().find(id), stored.unsaved_text(id)});
     for (const auto& [fence, id] : mine->stopping) on_stopped({name, session_.epoch(), fence});
+    // The state may include entries after the snapshot, for which on_taken() is yet to be called. It must skip these.
     for (const auto fence : mine->detached)
-      if (!q.held.contains(fence)) q.ends.push_back({.fence = fence, .what = work_outcome::handed_back});
+      if (const auto [it, is_new] = q.held.try_emplace(fence, holding{.card = {.fence = fence}}); is_new)
+        finish(name, q, it->second, {.what = work_outcome::handed_back});
   }
   look_at_all();
 }

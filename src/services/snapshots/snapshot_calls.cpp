@@ -49,7 +49,10 @@ void snapshot_calls::on_read(const read_done& r) {
   if (it == reads_.end()) return;
   const auto [call, view] = it->second;
   reads_.erase(it);
-  auto page = views_.at(view).head;
+  const auto found = views_.find(view);
+  if (found == views_.end())
+    return ctx_.refuse(call, errc::not_found, "another request has read the snapshot to its end: start a new snapshot");
+  auto page = found->second.head;
   page.items = r.items;
   page.more = r.more;
   ctx_.reply(call, std::move(page));

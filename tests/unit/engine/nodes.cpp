@@ -190,6 +190,16 @@ void nodes::release_disk(std::size_t i) {
   settle();
 }
 
+void nodes::release_disk(std::size_t i, std::size_t from, wire::peer_message what) {
+  list_[i].held = false;
+  std::vector<engine::event> events;
+  for (auto& e : std::exchange(list_[i].done, {})) events.push_back(std::move(e));
+  const auto link = std::ranges::find(list_[from].streams, i, [](const auto& s) { return s.second.to; });
+  events.emplace_back(frame(link->second.there, {list_[from].engine->look().genesis->state().id, std::move(what)}));
+  turn(i, events);
+  settle();
+}
+
 void nodes::say(std::size_t from, std::size_t to, std::vector<wire::peer_message> all) {
   for (const auto& [mine, s] : list_[from].streams) {
     if (s.to != to) continue;

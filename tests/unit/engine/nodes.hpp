@@ -131,6 +131,8 @@ class nodes {
   /// Its disk does what it is told, but says so only when it is released.
   void hold_disk(std::size_t i) { list_[i].held = true; }
   void release_disk(std::size_t i);
+  /// Delivers the disk's held events and then a peer's message, all in one turn.
+  void release_disk(std::size_t i, std::size_t from, wire::peer_message what);
   /// Its disk probes fail with this error, or succeed if it is empty.
   void fail_probes(std::size_t i, std::string error) { list_[i].probe_error = std::move(error); }
   memory_disk& disk(std::size_t i) { return list_[i].disk; }

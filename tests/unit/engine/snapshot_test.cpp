@@ -6,7 +6,10 @@
 #include "services/kv/protocol.hpp"
 #include "services/locks/locks.hpp"
 #include "services/locks/protocol.hpp"
+#include "services/queues/protocol.hpp"
+#include "services/queues/queues.hpp"
 #include "services/snapshots/protocol.hpp"
+#include "services/transactions/protocol.hpp"
 #include "unit/engine/client_session.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
@@ -81,6 +84,14 @@ struct numbers {
   }
 };
 
+engine::options sessions_outlast_log() {
+  engine::options o;
+  o.compact_after_entries = 20;
+  o.keep_entries = 4;
+  o.session_ttl = 20s;
+  return o;
+}
+
 engine::options small_pages() {
   engine::options o;
   o.snapshot_chunk_bytes = 2'000;
@@ -118,6 +129,18 @@ TEST_CASE("a snapshot is one state, whatever is written while it is read") {
   const auto left = get<wire::snapshot_page>(*w.ask(at, wire::read_snapshot{}));
   w.run(31s);
   REQUIRE(refusal(w.ask(at, wire::read_snapshot{left.view, {}})) == errc::not_found);
+}
+
+TEST_CASE("the second of two concurrent reads of a snapshot's last page is refused") {
+  snapshot_world w(1, small_pages());
+  w.append(0, 20);
+  const auto first = expect<wire::snapshot_page>(w.ask(0, wire::read_snapshot{}));
+  REQUIRE(first.more);
+  const wire::read_snapshot last{first.view, {std::byte{0xfe}}};
+  const auto reads = w.calls(0, {last, last});
+  REQUIRE(w.run_until([&] { return w.answers(reads[0]).over && w.answers(reads[1]).over; }));
+  CHECK(!expect<wire::snapshot_page>(w.take_answer(reads[0])).more);
+  CHECK(refusal(w.take_answer(reads[1])) == errc::not_found);
 }
 
 TEST_CASE("only a few snapshots are read at a time") {
@@ -268,4 +291,59 @@ TEST_CASE("a restored client session cannot be used, and holds its locks for one
   w.run(client_session::ttl - 3s);
   CHECK(refusal(w.ask(0, wire::acquire_lock{"l", "", 0ms})) == errc::held);
   CHECK(is<wire::lock_granted>(w.ask(0, wire::acquire_lock{"l", "", 5s})));
+}
+
+TEST_CASE("a worker skips an entry that is assigned and completed in the turn that installs a snapshot") {
+  snapshot_world w(3, sessions_outlast_log());
+  const auto leader = *w.leader(), behind = (leader + 1) % 3;
+  const auto add = [&] {
+    return expect<wire::appended>(w.ask(leader, wire::add_entries{"q", {{"t", "m"}}})).ids.front();
+  };
+  const auto worker = w.call(behind, wire::work_queue{"q", 2, 1});
+  const auto delivered = [&] {
+    std::vector<std::uint64_t> ids;
+    for (const auto& response : w.answers(worker).list)
+      if (const auto* given = get_if<wire::entry_given>(&response)) ids.push_back(given->entry.id);
+    return ids;
+  };
+  const auto first = add();  // This entry uses up the worker's credit.
+  REQUIRE(w.run_until([&] { return !delivered().empty(); }));
+  std::map<log_index, raft::entry> entries;
+  std::optional<wire::snapshot_chunk> snapshot;
+  w.lose = [&](std::size_t, std::size_t to, const wire::peer_message& m) {
+    if (const auto* message = get_if<raft::message>(&m))
+      if (const auto* append = std::get_if<raft::append_request>(&message->body))
+        for (const auto& e : append->entries) entries.emplace(e.index, e);
+    if (const auto* chunk = get_if<wire::snapshot_chunk>(&m); chunk != nullptr && !snapshot) snapshot = *chunk;
+    return snapshot && to == behind;
+  };
+  w.cut(behind);
+  const auto& log = *w[leader].look().raft;
+  const auto term = log.current_term();
+  raft::append_request delayed{log.last_index(), term, log.applied(), {}};
+  w.append(leader, 60);
+  w.run(3s);
+  w.cut(behind, false);
+  REQUIRE(w.run_until([&] { return snapshot.has_value(); }));
+  REQUIRE(snapshot->last);
+  snapshot->term = term;  // Another follower may have sent it, but the leader delivers it below.
+  const auto completed = add();
+  const auto fence = queues_in(*w[leader].look().machine).find("q")->lanes().find(completed)->fence;
+  expect<wire::kv_stepped>(w.ask(leader, wire::step_kv{{.delivery = {{"q", completed, fence, true}}}}));
+
+  // The log continues the snapshot, and the node learns that it is committed just when the snapshot is durable.
+  for (const auto& [index, e] : entries) delayed.entries.push_back(e);
+  w.say(leader, behind, raft::message{w.id(leader), w.id(behind), term, delayed});
+  w.hold_disk(behind);
+  w.say(leader, behind, *snapshot);
+  w.lose = nullptr;
+  const raft::append_request commit{log.applied(), term, log.applied(), {}};
+  w.release_disk(behind, leader, raft::message{w.id(leader), w.id(behind), term, commit});
+  REQUIRE(w.counted(behind, "snapshot.installed") == 1);
+  REQUIRE(w.same_state());
+
+  const auto last = add();
+  REQUIRE(is<wire::done>(w.ask(behind, wire::add_credit{worker.value, 1})));
+  REQUIRE(w.run_until([&] { return delivered().size() == 2; }));
+  CHECK(delivered() == std::vector{first, last});
 }
