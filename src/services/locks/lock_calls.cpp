@@ -257,9 +257,6 @@ void lock_calls::on_broken(const machine::lock_broken& b) {
 
 /// Its owner is told at once; whoever is next may have it already.
 void lock_calls::take_away(lock_lines::iterator it) {
-  const auto& holding = callers_.holding();
-  if (const auto h = holding.find(it->second.held->user); h != holding.end())
-    callers_.end(h, failure{errc::lock_lost, it->first + " was taken away from its owner"});
   grants_.drop(it);
   serve(it);
 }

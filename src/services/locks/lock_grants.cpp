@@ -16,8 +16,8 @@ constexpr std::uint64_t owners_a_grant = 1ull << fence_sequence_bits;
 
 void lock_grants::take(lock_lines::iterator it, grant_id g, const lock_places::place& p) {
   auto& l = it->second;
+  drop(it);  // A snapshot may have skipped the entry that broke the previous grant.
   l.held = lock_lines::kept_grant{g, 0, {}, ctx_.now.steady, 0, ctx_.now.wall, p.delay};
-  l.wanted.reset();
   const auto* r = places_.record(it->first);
   const bool known = r && r->holder && r->holder->grant == g;
   if (known ? places_.others_wait(*r) : p.last.has_value())
@@ -114,7 +114,11 @@ bool lock_grants::give_back_longest() {
 
 void lock_grants::drop(lock_lines::iterator it) {
   auto& l = it->second;
-  if (l.held) idle_.erase(l.held->idle);
+  if (l.held) {
+    idle_.erase(l.held->idle);
+    if (const auto h = callers_.holding().find(l.held->user); h != callers_.holding().end())
+      callers_.end(h, failure{errc::lock_lost, it->first + " was taken away from its owner"});
+  }
   l.held.reset();
   l.wanted.reset();
 }

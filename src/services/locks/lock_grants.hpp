@@ -47,7 +47,7 @@ class lock_grants {
   void give_back(const std::string& name, grant_id);
   /// The one that nobody used for longest; false = all are used.
   bool give_back_longest();
-  /// The node does not have it any more.
+  /// Forgets the grant. If a caller still holds the lock, its call fails with errc::lock_lost.
   void drop(lock_lines::iterator);
   bool all_used() const { return idle_.empty(); }
 

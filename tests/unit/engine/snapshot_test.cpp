@@ -293,6 +293,35 @@ TEST_CASE("a restored client session cannot be used, and holds its locks for one
   CHECK(is<wire::lock_granted>(w.ask(0, wire::acquire_lock{"l", "", 5s})));
 }
 
+TEST_CASE("a broken lock's holder is notified when a snapshot grants the lock to the next caller on its node") {
+  snapshot_world w(3, sessions_outlast_log());
+  const auto leader = *w.leader(), behind = (leader + 1) % 3;
+  const auto acquire = [&](std::size_t node) {
+    const auto id = w.call(node, wire::acquire_lock{"deploy", "", {}}, 60s);
+    w.run(100ms);
+    return id;
+  };
+  const auto fence_of = [&](engine::call_id id) {
+    REQUIRE(w.run_until([&] { return !w.answers(id).list.empty(); }));
+    return expect<wire::lock_granted>(w.answers(id).list.front()).fence;
+  };
+  const auto first = acquire(behind), second = acquire(leader), third = acquire(behind);
+  w.cut(behind);
+  REQUIRE(is<wire::done>(w.ask(leader, wire::break_lock{"deploy", fence_of(first)})));
+  REQUIRE(is<wire::done>(w.ask(leader, wire::release_lock{"deploy", fence_of(second)})));
+  w.append(leader, 60);
+  w.run(3s);
+  w.cut(behind, false);
+  const auto fence = fence_of(third);
+  REQUIRE(w.counted(behind, "snapshot.installed") == 1);
+  CHECK(refusal(w.answers(first).list.back()) == errc::lock_lost);
+
+  // The end of the first call must not release the third caller's lock.
+  w.cancel(behind, first);
+  w.run(21s);
+  CHECK(is<wire::done>(w.ask(behind, wire::release_lock{"deploy", fence})));
+}
+
 TEST_CASE("a worker skips an entry that is assigned and completed in the turn that installs a snapshot") {
   snapshot_world w(3, sessions_outlast_log());
   const auto leader = *w.leader(), behind = (leader + 1) % 3;
