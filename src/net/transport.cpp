@@ -175,7 +175,7 @@ struct transport::impl : std::enable_shared_from_this<transport::impl> {
   std::shared_ptr<datagram_port> udp_;
   sealed_port datagrams_;
   std::shared_ptr<const secure::tls_setup> tls_;  // null without keys
-  net::strangers strangers_;
+  net::strangers strangers_, refused_frames_;
   address bound_;
   asio::ip::address bound_host_;
   std::unordered_map<std::uint64_t, open_stream> streams_;
@@ -345,6 +345,12 @@ void transport::impl::on_end(std::uint64_t id, const stream_end& end) {
   const bool stranger = end.why == stream_end::cause::not_trusted || end.why == stream_end::cause::unencrypted;
   if (stranger)
     note_stranger(from ? from.host : to.str(), (from ? "is refused: " : "failed the handshake: ") + end.reason);
+  // A connection that has never sent a frame may be that of a port scanner.
+  if (end.why == stream_end::cause::bad_frame && !silent && on_.frame_refused) {
+    const auto host = from ? from.host : to.str();
+    if (refused_frames_.add(host, end.reason, clock::now()))
+      on_.frame_refused("a frame from " + host + " was refused, and its connection closed: " + end.reason);
+  }
   if (known) on_.down(id, end.why == stream_end::cause::reset, end.reason);
 }
 

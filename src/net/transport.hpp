@@ -64,6 +64,8 @@ class transport {
     std::function<void(const std::string&)> stranger{};
     /// A seed's name has resolved for the first time, or its expand_seed() has changed.
     std::function<void(const address& seed, const std::vector<address>& several)> seed_resolved{};
+    /// Describes a bad frame that ended a connection with a peer, at most once a minute for each host and reason.
+    std::function<void(const std::string&)> frame_refused{};
   };
 
   /// Binds. Failures say what to do: port in use, address not of this machine, name not known.

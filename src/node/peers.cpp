@@ -1,5 +1,6 @@
 // What other nodes say, each message to the part that it is for, and the cluster that comes of it.
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include <fmt/format.h>
@@ -53,6 +54,10 @@ void node::on_frame(const frame_in& f) {
   if (!e && e.error().code == errc::unavailable) return ctx.stats.add("frame.unknown");
   if (!e) {
     ctx.stats.add("frame.undecodable");
+    // The sender repeats the frame, so only every doubling of the count is logged.
+    if (const auto from = links.owner(f.id); from && std::has_single_bit(ctx.stats.get("frame.undecodable")))
+      ctx.log(log_level::warn, fmt::format("a frame from {} was refused, and its connection closed: {} ({} bytes)",
+                                           names.of(*from), e.error().message, f.body.size()));
     return links.hang_up(f.id);
   }
   if (e->cluster && ctx.cluster && e->cluster != ctx.cluster) {

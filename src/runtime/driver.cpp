@@ -491,6 +491,7 @@ net::transport::handlers driver::impl::network_handlers() {
           [this](const address& seed, const std::vector<address>& several) {
             events.push_back(engine::seed_resolved{seed, several});
           },
+      .frame_refused = [this](const std::string& text) { log(log_level::warn, text); },
   };
 }
 

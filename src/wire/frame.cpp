@@ -23,6 +23,11 @@ std::size_t max_body_of(frame_kind kind) {
   return kind == datagram_kind ? (max_datagram_whole - header_size) / 8 * 8 : max_frame_body(kind);
 }
 
+tl::unexpected<failure> too_long(const frame_header& h) {
+  return fail(errc::bad_argument, "frame too long: it has " + std::to_string(h.body_size()) + " bytes, at most " +
+                                      std::to_string(max_body_of(h.kind)) + " are allowed");
+}
+
 }  // namespace
 
 std::size_t max_frame_body(frame_kind kind) {
@@ -53,7 +58,7 @@ result<frame_header> parse_header_of(byte_view b, frame_kind first, frame_kind l
   if (h.kind < first || h.kind > last) return fail(errc::bad_argument, "unknown frame kind");
   if (b[6] != std::byte{} || b[7] != std::byte{}) return fail(errc::bad_argument, "unknown frame flags");
   if (h.body_words == 0) return fail(errc::bad_argument, "empty frame");
-  if (h.body_size() > max_body_of(h.kind)) return fail(errc::bad_argument, "frame too long");
+  if (h.body_size() > max_body_of(h.kind)) return too_long(h);
   return h;
 }
 

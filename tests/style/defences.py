@@ -71,7 +71,7 @@ DEFENCES = [
     Defence("slow web clients are cut off", "src/gateway/connection.cpp", "time_to_send = 10s", "time_to_send = 1000s",
             COMMAND, ["http_pages.py"]),
     # What a stranger can cost
-    Defence("frames have a length", "src/wire/frame.cpp", 'if (h.body_size() > max_body_of(h.kind)) return fail(errc::bad_argument, "frame too long");', "",
+    Defence("frames have a length", "src/wire/frame.cpp", 'if (h.body_size() > max_body_of(h.kind)) return too_long(h);', "",
             *unit("wire", "a frame over its kind's limit*")),
     Defence("silent connections are few", "src/net/transport.cpp", "if (silent_count_ >= opt_.max_silent)", "if (silent_count_ >= opt_.max_silent + 1'000)",
             *unit("net", "connections that say nothing*")),

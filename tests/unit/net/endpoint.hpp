@@ -32,7 +32,7 @@ struct endpoint {
   std::vector<end> downs;
   std::vector<std::pair<std::uint64_t, bytes>> frames;
   std::vector<address> unreachable;
-  std::vector<std::string> strangers;
+  std::vector<std::string> strangers, refused_frames;
   std::uint64_t dropped = 0;
   std::unique_ptr<net::transport> net;
   static inline std::vector<endpoint*> all{};
@@ -58,7 +58,8 @@ struct endpoint {
          .frame = [this](std::uint64_t id, bytes b) { frames.emplace_back(id, std::move(b)); },
          .unreachable = [this](const address& to) { unreachable.push_back(to); },
          .dropped = [this](std::uint32_t n) { dropped += n; },
-         .stranger = [this](const std::string& why) { strangers.push_back(why); }});
+         .stranger = [this](const std::string& why) { strangers.push_back(why); },
+         .frame_refused = [this](const std::string& why) { refused_frames.push_back(why); }});
     REQUIRE(opened);
     net = std::move(*opened);
     net->start();

@@ -137,6 +137,23 @@ TEST_CASE("a bad frame closes its connection and is counted") {
   REQUIRE(ec);
 }
 
+TEST_CASE("a peer's oversized frame is reported once, with its size") {
+  asio::io_context io;
+  endpoint e(io);
+  auto oversized = frame("hello");
+  oversized[8] = oversized[9] = oversized[10] = std::byte{0};
+  oversized[11] = std::byte{1};
+  for (std::size_t round = 1; round <= 2; ++round) {
+    auto s = stranger(io, e);
+    asio::write(s, asio::buffer(frame("hello")));
+    asio::write(s, asio::buffer(oversized));
+    REQUIRE(turn_until_equal(io, round, [&] { return e.downs.size(); }));
+  }
+  REQUIRE(e.refused_frames.size() == 1);
+  CHECK(e.refused_frames[0].find("134217728 bytes") != std::string::npos);
+  CHECK(e.strangers.empty());
+}
+
 TEST_CASE("a peer that does not read loses its connection at the limit") {
   asio::io_context io;
   endpoint e(io, {.max_queued = 1 << 20});
