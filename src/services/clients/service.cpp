@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/overloaded.hpp"
-#include "machine/check.hpp"
 #include "services/clients/client_states.hpp"
 
 namespace coterie::engine {
@@ -72,7 +71,7 @@ void client_service::on_call(const admitted_call& c, wire::request& r) {
                              : submit(machine::unregister_runner{x.runner});
                },
                [&](wire::client_finish& x) {
-                 x.run.message = machine::cut_text(x.run.message, k.opt.limits.message_bytes);
+                 machine::fit_to_limits(x.run, k.opt.limits);
                  if (x.run.started == wall_time())
                    time_from_claim(x.run, c.client.session, k.replica->machine(), k.ctx.now.wall);
                  submit(std::move(x.run));

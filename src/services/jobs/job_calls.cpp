@@ -215,9 +215,7 @@ void job_calls::complete(machine::close_session& c) const {
 
 void job_calls::finish(call_id id, const wire::finish_job& f) {
   auto end = f.run;
-  // A long output keeps its end, which says most.
-  const auto most = ctx_.opt->limits.output_bytes;
-  if (end.output.size() > most) end.output.erase(0, end.output.size() - most);
+  machine::fit_to_limits(end, ctx_.opt->limits);
   if (local_.finish(id, end)) return;
   if (abandoned_.erase(end.fence) != 0) places_are_news_ = true;
   const auto it = running_.find(f.run.fence);

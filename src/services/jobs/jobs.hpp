@@ -220,4 +220,7 @@ void add_fields(digest_builder&, const job_config&);
 void add_fields(digest_builder&, const job_run_record&);
 void add_fields(digest_builder&, const job_record&);
 
+/// Truncates the message and the output of a run, so that its outcome is never refused for their size.
+void fit_to_limits(finish_run&, const limits&);
+
 }  // namespace coterie::machine

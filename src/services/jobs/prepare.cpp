@@ -1,6 +1,7 @@
 // The leader completes a job's command with the times that only it can compute. Applying the entry checks them again.
 #include <algorithm>
 
+#include "machine/check.hpp"
 #include "services/jobs/due.hpp"
 #include "services/jobs/jobs.hpp"
 
@@ -32,9 +33,17 @@ void leave_to_others(schedule_job& job, const job_record& old, wall_time given_u
 
 }  // namespace
 
+void fit_to_limits(finish_run& end, const limits& max) {
+  end.message = cut_text(end.message, max.message_bytes);
+  // A long output keeps its end, which says most.
+  if (end.output.size() > max.output_bytes) end.output = end.output.substr(end.output.size() - max.output_bytes);
+}
+
 void job_table::prepare(const machine& m, command& c, const outlook& look) const {
   const auto& max = m.max();
   const auto& globals = m.globals();
+  // Nodes before version 1.2 forward the whole message.
+  if (auto* end = get_if<finish_run>(&c.body)) end->message = cut_text(end->message, max.message_bytes);
   if (auto* order = get_if<order_job>(&c.body)) {
     order->paused.clear();
     const auto* paused = order->what == job_order::resume ? find(order->id) : nullptr;

@@ -219,6 +219,7 @@ std::string stack_trace_of(std::vector<failure_part> parts) {
 }
 
 void fit_to_limits(entry_end& e, const limits& max, feature_level level) {
+  if (e.what > work_outcome::postponed) e.what = work_outcome::failed;  // Other outcomes share its command.
   const bool has_history = level >= level_with::attempt_history;
   if (!has_history || (e.what != work_outcome::failed && e.what != work_outcome::refused)) e.failure.clear();
   if (!has_history && e.what == work_outcome::postponed) e.what = work_outcome::failed;
