@@ -1,38 +1,80 @@
 #include "services/jobs/job_lists.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "kernel/lists.hpp"
 #include "kernel/rows.hpp"
+#include "wire/codec.hpp"
 
 namespace coterie::engine {
 
 namespace {
 constexpr std::size_t history_limit = 1'000, most_successes = 10'000;
+constexpr std::size_t leading_local_bytes = 16u << 20;
+
+/// Returns the size of a response with only this job. The job is lent to that response, to avoid a copy.
+std::size_t encoded_size(wire::job_info& job) {
+  wire::response alone = wire::job_list{};
+  auto& lent = get<wire::job_list>(alone).jobs.emplace_back(std::move(job));
+  const auto size = wire::encode(0, alone, true).size();
+  job = std::move(lent);
+  return size;
+}
 }  // namespace
 
 void job_lists::list(call_id id, const wire::list_jobs& wanted, const std::optional<wire::as_of>& as_of,
                      const machine::machine& m) {
   wire::job_list out{{}, as_of};
-  const auto add = [&](const machine::job_record& j) { out.jobs.push_back(described(j, names_, m, ctx_.now.wall)); };
   if (!wanted.id.empty()) {
     const auto it = jobs_in(m).all().find(wanted.id);
     if (it == jobs_in(m).all().end() || (!wanted.runner.empty() && wanted.runner != it->second.config.runner))
       return ctx_.refuse(id, errc::not_found, fmt::format("there is no job '{}': see coterie job list", wanted.id));
-    add(it->second);
+    out.jobs.push_back(described(it->second, names_, m, ctx_.now.wall));
   } else {
-    // They stand before the first part of the others.
-    if (wanted.part.after.empty()) out.jobs = local_.list(wanted.runner);
-    out.more = list_part(jobs_in(m).all(), wanted.part, [&](const machine::job_record& j) {
-      const bool fits = wanted.runner.empty() || wanted.runner == j.config.runner;
-      if (fits) add(j);
-      return fits;
-    });
+    out.more = fill_page(out.jobs, wanted, m);
   }
   ctx_.reply(id, std::move(out));
+}
+
+// Local jobs precede the first page. Those that do not fit there are sorted in among the cluster's jobs, because the
+// caller continues after the last id that it received.
+bool job_lists::fill_page(std::vector<wire::job_info>& out, const wire::list_jobs& wanted,
+                          const machine::machine& m) const {
+  const auto& after = wanted.part.after;
+  auto locals = local_.list(wanted.runner);
+  auto local = locals.begin();
+  std::size_t leading = 0;
+  for (; local != locals.end(); ++local) {
+    const auto size = encoded_size(*local);
+    if (leading + size > leading_local_bytes) break;
+    leading += size;
+    if (after.empty()) out.push_back(std::move(*local));
+  }
+  while (local != locals.end() && local->job.id <= after) ++local;
+
+  page_budget page(wanted.part, after.empty() ? leading : 0);
+  const auto& all = jobs_in(m).all();
+  for (auto shared = all.upper_bound(after); shared != all.end() || local != locals.end();) {
+    if (page.is_full()) return true;
+    // A local job and a job of the cluster may have the same id, and no page may end between them.
+    const int order = shared == all.end() ? -1 : local == locals.end() ? 1 : local->job.id.compare(shared->first);
+    std::vector<wire::job_info> next;
+    if (order <= 0) next.push_back(std::move(*local++));
+    if (order >= 0) {
+      const auto& job = (shared++)->second;
+      if (wanted.runner.empty() || wanted.runner == job.config.runner)
+        next.push_back(described(job, names_, m, ctx_.now.wall));
+    }
+    std::size_t size = 0;
+    for (auto& job : next) size += encoded_size(job);
+    if (!next.empty() && !page.take(size)) return true;
+    std::ranges::move(next, std::back_inserter(out));
+  }
+  return false;
 }
 
 void job_lists::begin_history(call_id id, const wire::job_history& x, const std::optional<wire::as_of>& as_of,

@@ -29,6 +29,8 @@ class job_lists final : public disk_reader {
     std::optional<wire::as_of> as_of;
     bool output = false;  ///< the caller asks for one run's output
   };
+  /// Returns true if there may be more jobs after this page.
+  bool fill_page(std::vector<wire::job_info>&, const wire::list_jobs&, const machine::machine&) const;
   void begin(history, bytes from, bytes to, std::size_t max, replica&);
   context& ctx_;
   const names& names_;

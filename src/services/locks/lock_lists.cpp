@@ -21,6 +21,14 @@ std::vector<wire::waiter_info> waiters_of(const machine::lock_record& l, const n
   return out;
 }
 
+/// Returns an upper bound for a lock without its waiters. The holder's node may still replace the label.
+std::size_t encoded_bound(const wire::lock_info& l) {
+  auto size = wire::described_item + l.name.size() + l.owner.size();
+  for (const auto& other : l.others) size += wire::item_overhead + other.node.size() + other.label.size();
+  for (const auto& instance : l.instances) size += wire::item_overhead + instance.size();
+  return size;
+}
+
 /// The log does not know the callers that wait on the holder's node for its current grant.
 void prepend_local_waiters(wire::lock_info& l, const std::vector<std::string>& labels) {
   l.waiting.insert(l.waiting.begin(), labels.size(), wire::waiter_info{l.owner, "", ""});
@@ -33,18 +41,23 @@ void lock_lists::begin(call_id id, const wire::list_locks& wanted, const std::op
                        const machine::machine& m) {
   list out{id, {{}, as_of}, !wanted.name.empty()};
   std::map<node_id, std::vector<wire::held_grant>> where;
+  page_budget page(wanted.part);
   const auto add = [&](const machine::lock_record& l) {
     const auto* s = l.holder ? m.session(l.holder->session) : nullptr;
-    if (l.holder && s == nullptr && !l.holder->until) return false;  // it has ended: the lock is free in a moment
-    out.locks.locks.push_back(described(l, names_, m, wanted.name.empty() ? shown_in_lists : l.sharers.size()));
+    if (l.holder && s == nullptr && !l.holder->until) return;  // it has ended: the lock is free in a moment
+    auto info = described(l, names_, m, wanted.name.empty() ? shown_in_lists : l.sharers.size());
+    out.locks.more = !page.take(encoded_bound(info));
+    if (out.locks.more) return;
+    out.locks.locks.push_back(std::move(info));
     if (out.names_waiters) out.locks.locks.back().waiting = waiters_of(l, names_, m);
     if (s != nullptr && !s->is_client) where[s->node].push_back({l.name, l.holder->grant});
-    return true;
   };
-  if (wanted.name.empty())
-    out.locks.more = list_part(locks_in(m).all(), wanted.part, add);
-  else if (const auto l = locks_in(m).all().find(wanted.name); l != locks_in(m).all().end())
+  const auto& all = locks_in(m).all();
+  if (wanted.name.empty()) {
+    for (auto it = all.upper_bound(wanted.part.after); it != all.end() && !out.locks.more; ++it) add(it->second);
+  } else if (const auto l = all.find(wanted.name); l != all.end()) {
     add(l->second);
+  }
   if (where.empty() || as_of) return ctx_.reply(id, std::move(out.locks));
   open_.emplace(inquiries_.begin(std::move(where)), std::move(out));
 }
