@@ -542,7 +542,8 @@ void bus::repeat_awaited(node_id who) {
 // ---- messages ------------------------------------------------------------------------------------------------------
 
 void bus::publish(call_id id, const wire::publish& p) {
-  for (const auto& ok : {check_channel(ctx_.opt->messages, p.channel), check_body(ctx_.opt->messages, p.body)})
+  for (const auto& ok : {check_channel(ctx_.opt->messages, p.channel), check_body(ctx_.opt->messages, p.body),
+                         check_sender(p.client_id, p.instance)})
     if (!ok) return ctx_.reply(id, ok.error());
   const auto seq = next_seq(p.channel);
   for (const auto n : live())

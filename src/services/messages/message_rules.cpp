@@ -37,4 +37,11 @@ result<void> check_body(const message_rules& r, std::string_view b) {
   return {};
 }
 
+result<void> check_sender(std::string_view client_id, std::string_view instance) {
+  constexpr std::size_t max_client_id = 255, max_instance = 1'024;
+  if (client_id.size() <= max_client_id && instance.size() <= max_instance) return {};
+  return fail_too_large(fmt::format("a sender's client id may have at most {} bytes and its instance {}, not {} and {}",
+                                    max_client_id, max_instance, client_id.size(), instance.size()));
+}
+
 }  // namespace coterie::engine

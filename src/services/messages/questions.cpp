@@ -20,7 +20,8 @@ constexpr duration sending_pause = 100ms;  // who has no stream yet
 // ---- the asking node ----------------------------------------------------------------------------------------------
 
 void questions::ask(call_id call, const wire::ask_nodes& a, duration patience) {
-  for (const auto& ok : {check_channel(ctx_.opt->messages, a.channel), check_body(ctx_.opt->messages, a.body)})
+  for (const auto& ok : {check_channel(ctx_.opt->messages, a.channel), check_body(ctx_.opt->messages, a.body),
+                         check_sender({}, a.instance)})
     if (!ok) return ctx_.reply(call, ok.error());
   std::vector<const swim::member*> to;
   const auto all = members_.members();
