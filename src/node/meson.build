@@ -7,6 +7,7 @@ sources = files(
   'cluster_health.cpp',
   'codec_command.cpp',
   'codec_peer.cpp',
+  'codec_readable.cpp',
   'codec_record.cpp',
   'codec_request.cpp',
   'codec_response.cpp',

@@ -1,15 +1,68 @@
 // Turns the commands that the leader proposes into log entries.
+#include "kernel/log/proposals.hpp"
+
 #include <utility>
+
+#include <fmt/format.h>
 
 #include "kernel/log/replica.hpp"
 #include "wire/codec.hpp"
+#include "wire/readable.hpp"
 
 namespace coterie::engine {
 
 namespace {
 constexpr std::size_t max_shared_bytes = 64 << 10;  // of commands in one entry
 constexpr std::size_t entry_bytes_per_work = 64;    // approximately what an item takes beside its strings
+constexpr std::size_t max_decoded_bytes = 4 << 20;
+constexpr duration unreadable_report_period = 10s;
 }  // namespace
+
+void proposals::add(std::span<const machine::command> commands, batch& to) {
+  auto payload = wire::encode(commands);
+  auto decoded = wire::decode_proposal(payload.view());
+  if (decoded) {
+    to.decoded.push_back({std::move(*decoded), payload.size()});
+    to.payloads.push_back(std::move(payload));
+    return;
+  }
+  if (commands.size() > 1) {
+    for (const auto& c : commands) add({&c, 1}, to);
+    return;
+  }
+  const auto& refused = commands.front();
+  if (ctx_.now.steady >= next_report_) {
+    next_report_ = ctx_.now.steady + unreadable_report_period;
+    ctx_.log(log_level::error, fmt::format("the command {} was refused, because nodes could not read it: {}",
+                                           wire::type_name_of(refused.body), decoded.error().message));
+  }
+  if (!refused.session) return;
+  const auto stand_in = wire::stand_in_for(refused);
+  add({&stand_in, 1}, to);
+}
+
+void proposals::keep(std::vector<decoded_payload> all, log_index first, term_number term) {
+  if (std::exchange(term_, term) != term) {
+    kept_.clear();
+    kept_bytes_ = 0;
+  }
+  for (auto& one : all) {
+    one.index = std::exchange(first, first.next());
+    if (kept_bytes_ + one.size > max_decoded_bytes) continue;
+    kept_bytes_ += one.size;
+    kept_.push_back(std::move(one));
+  }
+}
+
+result<std::vector<machine::command>> proposals::take_commands(const raft::entry& e) {
+  while (!kept_.empty() && kept_.front().index <= e.index) {
+    auto oldest = std::move(kept_.front());
+    kept_.pop_front();
+    kept_bytes_ -= oldest.size;
+    if (oldest.index == e.index && term_ == e.term) return std::move(oldest.commands);
+  }
+  return wire::decode_commands(e.payload.view());
+}
 
 result<log_index> replica::propose(std::span<machine::command> commands) {
   const auto time = correct_time();
@@ -31,10 +84,10 @@ result<log_time::reading> replica::correct_time() {
 }
 
 result<log_index> replica::append(std::span<machine::command> all, wall_time stamp) {
-  std::vector<shared_bytes> payloads;
+  proposals::batch entries;
   std::size_t first = 0, size = 0;
   const auto end_entry = [&](std::size_t end) {
-    if (first < end) payloads.push_back(wire::encode(all.subspan(first, end - first)));
+    if (first < end) proposals_.add(all.subspan(first, end - first), entries);
     first = end;
     size = 0;
   };
@@ -48,10 +101,13 @@ result<log_index> replica::append(std::span<machine::command> all, wall_time sta
     if (!cost.shares_entry) end_entry(i + 1);
   }
   end_entry(all.size());
+  if (entries.payloads.empty()) return fail(errc::bad_argument, "none of the proposed commands is readable");
   // It comes alone: see machine::raise_level.
   const auto* raises = get_if<machine::raise_level>(&all[0].body);
   const auto kind = raises != nullptr ? raft::entry_kind::upgrade : raft::entry_kind::command;
-  if (auto r = core_.propose(std::move(payloads), ctx_.now.steady, kind); !r) return r;
+  auto first_index = core_.propose(std::move(entries.payloads), ctx_.now.steady, kind);
+  if (!first_index) return first_index;
+  proposals_.keep(std::move(entries.decoded), *first_index, core_.current_term());
   note_ends(all, stamp);
   removals_.note(all, core_.last_index(), machine_);
   time_.on_proposed(core_.last_index(), stamp, ctx_.now, raises != nullptr ? raises->level : first_level);

@@ -295,7 +295,7 @@ bool replica::records_due() {
 
 // Whoever left out what it can't read would go on with another state than the others.
 bool replica::apply_commands(const raft::entry& e) {
-  auto commands = wire::decode_commands(e.payload.view());
+  auto commands = proposals_.take_commands(e);
   const auto raised = [&](const machine::command& c) {
     const auto* r = get_if<machine::raise_level>(&c.body);
     return r != nullptr && r->level > ctx_.opt->level;

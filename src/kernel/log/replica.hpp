@@ -17,6 +17,7 @@
 #include "kernel/log/log_time.hpp"
 #include "kernel/log/pending_removals.hpp"
 #include "kernel/log/promises.hpp"
+#include "kernel/log/proposals.hpp"
 #include "kernel/log/reception.hpp"
 #include "kernel/log/state_sender.hpp"
 #include "machine/machine.hpp"
@@ -60,7 +61,8 @@ class replica final : public disk_reader {
   void tick();
   instant next_wake() const;
   /// Appends commands (leader only), stamped with the time of the log, and gives the index of the last entry: those
-  /// that may share entries do. They are completed where they are (machine::prepare).
+  /// that may share entries do. They are completed where they are (machine::prepare). It fails if all of them
+  /// are unreadable and have no session, so that their proposer pauses as after any other refusal.
   result<log_index> propose(std::span<machine::command>);
   /// Leader only: what it knows of nodes when it completes commands, but for the time.
   void look(const machine::outlook& o) { look_ = o; }
@@ -178,6 +180,7 @@ class replica final : public disk_reader {
   log_time time_;
   pending_removals removals_;
   promises promises_;
+  proposals proposals_{ctx_};
   std::map<node_id, boot_epoch> starts_;  // boot epochs of the configuration's other members, while this node leads
   bool leads_ = false;
   raft::configuration applied_conf_;

@@ -5,6 +5,7 @@
 
 #include "kernel/log/work.hpp"
 #include "wire/codec.hpp"
+#include "wire/readable.hpp"
 
 namespace coterie::engine {
 
@@ -19,7 +20,8 @@ void forwards::on_forward(node_id from, const wire::forward& f) {
     auto c = wire::decode_command(bytes.view());
     if (!c) {
       ctx_.stats.add("forward.undecodable");
-      continue;
+      c = wire::stand_in_for(bytes.view());
+      if (!c || !c->session) continue;
     }
     const auto traits = traits_of(c->body);
     if (traits.from == machine::sender::leader_only) {

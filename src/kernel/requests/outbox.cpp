@@ -9,6 +9,7 @@
 #include "kernel/tree/relay_up.hpp"
 #include "wire/codec.hpp"
 #include "wire/peer.hpp"
+#include "wire/readable.hpp"
 
 namespace coterie::engine {
 
@@ -21,6 +22,14 @@ constexpr std::size_t memory_per_work = 512;  // approximately what items take b
 
 machine::answer full_leader_answer() {
   return {errc::limit, 0, 0, "the leader's disk is nearly full: nothing was done; free space there"};
+}
+
+/// The leader replaces an unreadable command with its stand-in. The sender must do so itself if the command is too
+/// large to arrive, or if it stays unanswered, because leaders before version 1.2 drop such commands.
+shared_bytes encode_for_leader(const machine::command& c, bool is_resend) {
+  auto encoded = wire::encode(c);
+  if (encoded.size() <= wire::max_entry_bytes && (!is_resend || wire::decode_command(encoded.view()))) return encoded;
+  return wire::encode(wire::stand_in_for(c));
 }
 }  // namespace
 
@@ -246,7 +255,7 @@ void outbox::pump(session_epoch session, replica* r, relay_up& up, node_id paren
       continue;
     }
     auto command = lend(*i);
-    (first ? to_parent : to_leader).push_back(wire::encode(command));
+    (first ? to_parent : to_leader).push_back(encode_for_leader(command, i->unanswered_sends > 0));
     take_back(*i, command);
     i->last_sent = now;
     ++i->unanswered_sends;
@@ -291,6 +300,8 @@ void outbox::finish(std::map<ticket, item>::iterator it, machine::answer a, bool
 }
 
 void outbox::settle(std::map<ticket, item>::iterator it, const machine::answer& a) {
+  if (const auto ok = wire::check_not_replaced(it->second.body, a, ctx_.opt->limits); !ok)
+    return refuse_unreadable(it, ok.error());
   if (a.code != errc::unavailable) return finish(it, a, true);
   const auto again = traits_of(it->second.body).again;
   const bool goes_on = it->second.wanted || again == machine::resubmit::until_complete;
@@ -298,6 +309,15 @@ void outbox::settle(std::map<ticket, item>::iterator it, const machine::answer& 
     repeat(it, std::chrono::milliseconds(std::min<std::uint64_t>(a.value, 1'000)));
   else
     finish(it, a, true);
+}
+
+// A command without a deadline is the node's own, and its owner may submit it again as soon as it has the answer. One
+// more attempt after a pause keeps that from filling the log.
+void outbox::refuse_unreadable(std::map<ticket, item>::iterator it, const failure& why) {
+  auto& i = it->second;
+  if (i.wanted && i.deadline == never && !std::exchange(i.was_unreadable, true)) return repeat(it, resend_after);
+  const auto kind = why.code == errc::limit ? why.second + 1 : 0;  // See machine::refuse_limit().
+  finish(it, {why.code, 0, kind, why.message}, true);
 }
 
 // Proposes the command again under a new number: see machine::resubmit.

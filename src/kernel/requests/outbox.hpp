@@ -108,6 +108,7 @@ class outbox {
     std::size_t work = 0;                      // of a command in a data lane, else zero
     instant queued{};
     bool wanted = true;
+    bool was_unreadable = false;
     merge_function merge = nullptr;
   };
   /// Adds entries to the command of the call before, when that is one of the same turn and can be merged,
@@ -120,6 +121,7 @@ class outbox {
   void add_answer(ticket, const item&, machine::answer, bool is_applied);
   void finish(std::map<ticket, item>::iterator, machine::answer, bool is_applied = false);
   void settle(std::map<ticket, item>::iterator, const machine::answer&);
+  void refuse_unreadable(std::map<ticket, item>::iterator, const failure& why);
   void repeat(std::map<ticket, item>::iterator, duration later);
   void erase(std::map<ticket, item>::iterator);
   duration patience_of(const item&) const;

@@ -8,6 +8,7 @@
 #include "base/overloaded.hpp"
 #include "machine/check.hpp"
 #include "services/jobs/due.hpp"
+#include "wire/readable.hpp"
 
 namespace coterie::engine {
 
@@ -198,6 +199,9 @@ void local_jobs::add(call_id id, machine::schedule_job job) {
     if (!spelled) return ctx_.reply(id, calendar::unknown_zone(*ctx_.zones, cron->zone));
     cron->zone = *spelled;
   }
+  // A local job never enters the log, but it appears in responses. Applying it reports any other error.
+  if (const machine::command c{{}, {}, {}, {}, job}; check(c.body, limits()))
+    if (const auto ok = wire::check_readable(c); !ok) return ctx_.reply(id, ok.error());
   begin();
   follow_clock();
   const auto name = job.id;
