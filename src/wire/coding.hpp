@@ -26,6 +26,7 @@
 #include "base/result.hpp"
 #include "base/time.hpp"
 #include "common.capnp.h"
+#include "released.codec.h"
 
 namespace coterie::wire {
 
@@ -250,7 +251,8 @@ struct element<capnp::List<T, K>> {
   using type = T;
   static constexpr bool is_struct = K == capnp::Kind::STRUCT;
 };
-/// The least size of a list's elements, in words. Structs that grew since the first release have that of then.
+/// The minimum size of a list's elements, in words. The generated released.codec.h specializes it for each struct that
+/// a release has used in a list, with the size that the struct had then.
 template <class T>
 struct least_room {
   static constexpr std::size_t data = T::_capnpPrivate::dataWordSize, pointers = T::_capnpPrivate::pointerCount;

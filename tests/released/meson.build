@@ -1,6 +1,9 @@
 # What the compiler says to hosts that use the headers wrongly.
 test('released_headers', files('headers.py'), suite: 'contract', timeout: 300)
 
+# Changes of the schemas keep released data readable, or fail tools/check.
+test('released_schemas', files('schemas.py'), suite: 'contract', timeout: 300)
+
 # A host that was written for the first release compiles with today's headers, and runs. One that was built with a later
 # one runs with today's library.
 if have_libcoterie

@@ -39,6 +39,12 @@ foreach schema : annotated
     depend_files: schemas,
   )
 endforeach
+generated_headers += custom_target(
+  output: 'released.codec.h',
+  command: [find_program('python3'), files('../../../tools/checks/schemas.py'), 'sizes'],
+  depend_files: '../../wire/schemas/released.txt',
+  capture: true,
+)
 
 schemas_library = static_library('coterie_schemas', generated,
   dependencies: [capnp_dep, kj_dep],

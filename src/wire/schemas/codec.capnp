@@ -20,6 +20,10 @@ annotation last(field) :Text;
 # The decoder refuses values above this number.
 annotation max(field) :Text;
 
+# This addition to a command needs the feature with this name in base/level.hpp. Only tools/check reads the annotation,
+# so the command's traits must also return that level (docs/internals/protocol.md, Versions).
+annotation since(field, group, union, enumerant) :Text;
+
 # The decoder passes the value through this function, which may refuse or adjust it.
 annotation via(field) :Text;
 
