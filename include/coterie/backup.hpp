@@ -5,6 +5,8 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <functional>
+#include <optional>
 #include <string>
 #include <system_error>
 
@@ -34,6 +36,31 @@ struct restored {
   std::string warning{};
 };
 
+/// What recover_from_home() does with a log entry that the member's saved state does not contain yet.
+enum class recovery_action {
+  apply,  ///< The entry is about to be decoded and applied.
+  skip,   ///< The entry that was just reported with `apply` cannot be decoded, so its writes are lost.
+  omit,   ///< The entry is left out because of recovery_options::before.
+};
+
+/// A log entry that recover_from_home() reports.
+struct recovery_entry {
+  recovery_action action = recovery_action::apply;  ///< What happens to the entry.
+  std::uint64_t index = 0;                          ///< The entry's position in the replicated log.
+  std::uint64_t term = 0;                           ///< The term of the leader that wrote the entry.
+  std::uint64_t bytes = 0;                          ///< The size of its commands, or 0 if it has none.
+};
+
+/// The options of recover_from_home().
+struct recovery_options {
+  /// Omits the log entry with this index and all later ones. Use it only if every node fails at that entry, even after
+  /// a restart and an upgrade. If no node has applied the entry, no acknowledged write is lost.
+  std::optional<std::uint64_t> before{};
+  /// Receives the entries in log order, on the calling thread. If an entry crashes the process, it is the last one that
+  /// was reported. An exception from this function ends the recovery and reaches the caller.
+  std::function<void(const recovery_entry&)> on_entry{};
+};
+
 /// Creates a data directory from a snapshot file, and blocks until it is written. The whole file is verified before the
 /// directory becomes usable. Fails with errc::bad_argument if the file is corrupt, truncated or not a snapshot,
 /// errc::exists if the directory already contains a node, and errc::unavailable if the directory cannot be written.
@@ -52,5 +79,14 @@ struct restored {
 [[gnu::visibility("default")]] restored recover_from_home(const std::filesystem::path& home, const new_home&);
 [[gnu::visibility("default")]] restored recover_from_home(const std::filesystem::path& home, const new_home&,
                                                           std::error_code&);
+
+/// Recovers a cluster in the same way, with options. It also fails with errc::bad_argument if the member's saved state
+/// already contains the entry `before`, or if its log does not reach that entry. Every form skips entries that cannot
+/// be decoded and says so in restored::warning, and fails with errc::unavailable if applying an entry throws an
+/// exception.
+[[gnu::visibility("default")]] restored recover_from_home(const std::filesystem::path& home, const new_home&,
+                                                          const recovery_options&);
+[[gnu::visibility("default")]] restored recover_from_home(const std::filesystem::path& home, const new_home&,
+                                                          const recovery_options&, std::error_code&);
 
 }  // namespace coterie

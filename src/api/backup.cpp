@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "api/edge.hpp"
+#include "base/internal_error.hpp"
 #include "coterie/backup.hpp"
 #include "kernel/log/recovery.hpp"
 #include "node/new_cluster.hpp"
@@ -171,7 +172,66 @@ result<restored> from_snapshot(const std::filesystem::path& file, const new_home
 
 // ---- from the home of a node that is stopped -----------------------------------------------------------------------
 
-result<restored> from_home_once(const std::filesystem::path& old, const new_home& o) {
+result<void> check_cut(const engine::recovered_state& r, log_index before) {
+  if (before <= r.log.applied)
+    return fail(errc::bad_argument,
+                fmt::format("log entry {} cannot be omitted, because this node's saved state already contains the "
+                            "entries up to {}: check the index, or recover from this node without omitting entries",
+                            before.value, r.log.applied.value));
+  // Such a log may also lack earlier entries, which were acknowledged.
+  if (before > r.log.last())
+    return fail(errc::bad_argument,
+                fmt::format("log entry {} cannot be omitted, because this node's log ends at entry {}: check the "
+                            "index, or use another node's data directory",
+                            before.value, r.log.last().value));
+  return {};
+}
+
+/// Returns false if the entry cannot be decoded. After a failure, the state may be half changed.
+result<bool> apply_entry(const raft::entry& e, machine::machine& state) try {
+  if (!is_command(e.kind)) return true;
+  auto commands = wire::decode_commands(e.payload.view());
+  if (!commands) return false;
+  for (auto& c : *commands) state.apply(e.index, e.term, std::move(c));
+  return true;
+} catch (...) {
+  return fail(errc::unavailable,
+              fmt::format("log entry {0} of term {1} cannot be applied ({2}): try again with enough memory and the "
+                          "newest version, or else omit it and all later entries with coterie cluster recover "
+                          "--before {0}",
+                          e.index.value, e.term.value, exception_text(std::current_exception())));
+}
+
+/// Applies the entries that follow the saved state, and returns warnings about those that it left out. Omitted entries
+/// are not even decoded, because that may be what fails.
+result<std::vector<std::string>> replay(const engine::recovered_state& r, const recovery_options& how,
+                                        machine::machine& state) {
+  std::vector<std::uint64_t> skipped;
+  for (const auto& e : r.log.entries) {
+    if (e.index <= r.log.applied) continue;
+    const auto report = [&](recovery_action action) {
+      if (how.on_entry) how.on_entry({action, e.index.value, e.term.value, is_command(e.kind) ? e.payload.size() : 0});
+    };
+    const bool is_omitted = how.before && e.index.value >= *how.before;
+    report(is_omitted ? recovery_action::omit : recovery_action::apply);
+    if (is_omitted) continue;
+    const auto is_decoded = apply_entry(e, state);
+    if (!is_decoded) return tl::unexpected(is_decoded.error());
+    if (*is_decoded) continue;
+    report(recovery_action::skip);
+    skipped.push_back(e.index.value);
+  }
+  std::vector<std::string> warnings;
+  if (!skipped.empty())
+    warnings.push_back(fmt::format("these log entries cannot be decoded and were skipped, so their writes are lost: {}",
+                                   fmt::join(skipped, ", ")));
+  if (how.before)
+    warnings.push_back(
+        fmt::format("log entries {} to {} were omitted, so their writes are lost", *how.before, r.log.last().value));
+  return warnings;
+}
+
+result<restored> from_home_once(const std::filesystem::path& old, const new_home& o, const recovery_options& how) {
   if (!std::filesystem::is_directory(old / "db"))
     return fail(errc::bad_argument, fmt::format("{} is not a node's data directory", old.string()));
   auto loaded = runtime::load_store(old);
@@ -188,6 +248,8 @@ result<restored> from_home_once(const std::filesystem::path& old, const new_home
     return fail(errc::bad_argument,
                 fmt::format("the node that used {} was never in a cluster: use the data directory of a former member",
                             old.string()));
+  if (how.before)
+    if (auto ok = check_cut(r, log_index(*how.before)); !ok) return tl::unexpected(ok.error());
 
   auto home = building::begin(o);
   if (!home) return tl::unexpected(home.error());
@@ -201,23 +263,24 @@ result<restored> from_home_once(const std::filesystem::path& old, const new_home
   }
   machine::machine m;
   engine::restore(m, r);
-  for (const auto& e : r.log.entries) {
-    if (e.index <= r.log.applied || !is_command(e.kind)) continue;
-    if (auto commands = wire::decode_commands(e.payload.view()))
-      for (auto& c : *commands) m.apply(e.index, e.term, std::move(c));
-  }
+  auto warnings = replay(r, how, m);
+  if (!warnings) return tl::unexpected(warnings.error());
+  if (const auto lost = s.damage().value_or(r.left_out); !lost.empty())
+    warnings->push_back(fmt::format("entries that this node had acknowledged may be missing: {}", lost));
+  // The new log begins beyond the omitted entries too, because another node may have made fencing tokens of them.
   const auto last = r.log.last();
   const auto term = r.log.entries.empty() ? r.log.snapshot.term : r.log.entries.back().term;
-  std::string warning;
-  if (const auto lost = s.damage().value_or(r.left_out); !lost.empty())
-    warning = fmt::format("entries that this node had acknowledged may be missing: {}", lost);
-  return home->commit({r.acceptor.committed->cluster, r.acceptor.id, last, term, warning}, m, engine::state_writes(m));
+  const auto warning = fmt::format("{}", fmt::join(*warnings, "; "));
+  auto made =
+      home->commit({r.acceptor.committed->cluster, r.acceptor.id, last, term, warning}, m, engine::state_writes(m));
+  if (made && how.before) made->index = *how.before - 1;
+  return made;
 }
 
 /// Who meets a damaged table ends there, and the next one knows what is left.
-result<restored> from_home(const std::filesystem::path& old, const new_home& o) {
-  auto r = from_home_once(old, o);
-  return !r && r.error().code == errc::closed ? from_home_once(old, o) : r;
+result<restored> from_home(const std::filesystem::path& old, const new_home& o, const recovery_options& how) {
+  auto r = from_home_once(old, o, how);
+  return !r && r.error().code == errc::closed ? from_home_once(old, o, how) : r;
 }
 
 }  // namespace
@@ -229,10 +292,17 @@ restored restore_snapshot(const std::filesystem::path& f, const new_home& o, std
   return runtime::or_code(from_snapshot(f, o), ec);
 }
 restored recover_from_home(const std::filesystem::path& h, const new_home& o) {
-  return runtime::or_throw(from_home(h, o));
+  return runtime::or_throw(from_home(h, o, {}));
 }
 restored recover_from_home(const std::filesystem::path& h, const new_home& o, std::error_code& ec) {
-  return runtime::or_code(from_home(h, o), ec);
+  return runtime::or_code(from_home(h, o, {}), ec);
+}
+restored recover_from_home(const std::filesystem::path& h, const new_home& o, const recovery_options& how) {
+  return runtime::or_throw(from_home(h, o, how));
+}
+restored recover_from_home(const std::filesystem::path& h, const new_home& o, const recovery_options& how,
+                           std::error_code& ec) {
+  return runtime::or_code(from_home(h, o, how), ec);
 }
 
 }  // namespace coterie

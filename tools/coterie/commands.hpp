@@ -230,6 +230,8 @@ struct backup_options {
   std::string data, name, bind = "127.0.0.1:7400", cluster;
   std::string config;  ///< If it is set, this configuration file supplies the four settings above.
   bool stale = false;
+  std::optional<std::uint64_t> before;  ///< The first log entry that a recovery omits.
+  bool verbose = false;
 };
 int cluster_snapshot(const common&, const backup_options&);
 int cluster_restore(const common&, const backup_options&);

@@ -45,10 +45,12 @@ std::string run_arguments(const backup_options& o, const restored& r) {
                      at && at->is_loopback() ? "" : " --key FILE");
 }
 
-int tell(const common& c, const backup_options& o, const new_home& first, const restored& r) {
+int tell(const common& c, const backup_options& o, const new_home& first, const restored& r,
+         const json& more = json::object()) {
   if (c.as_json) {
-    print(json{
-        {"cluster", r.cluster}, {"cluster_id", r.cluster_id}, {"index", r.index}, {"warning", or_null(r.warning)}});
+    json all{{"cluster", r.cluster}, {"cluster_id", r.cluster_id}, {"index", r.index}, {"warning", or_null(r.warning)}};
+    all.update(more);
+    print(all);
     return ok;
   }
   if (!r.warning.empty()) print_text(fmt::format("{} {}\n", paint(colour::yellow, "warning:"), r.warning));
@@ -129,7 +131,20 @@ int cluster_restore(const common& c, const backup_options& o) {
 int cluster_recover(const common& c, const backup_options& o) {
   try {
     const auto first = new_home_of(o);
-    return tell(c, o, first, recover_from_home(o.from, first));
+    json left_out{{"skipped", json::array()}, {"omitted", json::array()}};
+    const auto on_entry = [&](const recovery_entry& e) {
+      if (e.action == recovery_action::apply) {
+        if (o.verbose) complain(fmt::format("applying log entry {} of term {}", e.index, e.term));
+        return;
+      }
+      const auto* verb = e.action == recovery_action::skip ? "skipped" : "omitted";
+      if (c.as_json)
+        left_out[verb].push_back(json{{"index", e.index}, {"term", e.term}, {"bytes", e.bytes}});
+      else
+        print_text(fmt::format("{} log entry {} of term {} ({} bytes)\n", verb, e.index, e.term, e.bytes));
+    };
+    const auto made = recover_from_home(o.from, first, {o.before, on_entry});
+    return tell(c, o, first, made, left_out);
   } catch (const error& e) {
     raise(e);
   }

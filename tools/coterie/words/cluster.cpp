@@ -226,6 +226,13 @@ class cluster_words : word_group {
     x->add_option("--from", backup_.from, "Read a surviving member's data from this directory; stop that member first")
         ->type_name("DIR")
         ->required();
+    x->add_option("--before", backup_.before,
+                  "Omit this log entry and all later ones, and list them. Use this only if every node fails at that "
+                  "entry, even after a restart and an upgrade")
+        ->type_name("INDEX")
+        ->check(not_empty());
+    x->add_flag("--verbose", backup_.verbose,
+                "Print each log entry's index to standard error before applying it, to find an entry that crashes");
     add_new_home(x);
   }
 
