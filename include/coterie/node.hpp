@@ -60,7 +60,7 @@ enum class node_state {
   leaving,      ///< leave() was called. The node is giving up its membership.
   stopped,      ///< The node has stopped. Call node::start() again to restart it.
   left,         ///< The node has left the cluster. It can return only with the setting `rejoin`.
-  failed,       ///< The node's disk failed or the cluster rejected the node. See node::end_reason().
+  failed,       ///< The node had a disk failure or an internal error, or was rejected. See node::end_reason().
   passive,      ///< The node is a member but acquires no locks and runs no jobs. See node::passivate().
   activating,   ///< The node is changing from passive to active.
   passivating,  ///< The node is draining its work before it becomes passive.

@@ -92,8 +92,8 @@ void exchange::guard_run(F f) {
   } catch (const problem& p) {
     cut(p);
   } catch (const std::exception& e) {
-    all.node.log(log_level::error,
-                 fmt::format("api: {} {} failed: {}", asked.method, loggable(asked.path()), e.what()));
+    all.node.log(log_level::error, fmt::format("internal error in the HTTP API at {} {}: {}", asked.method,
+                                               loggable(asked.path()), e.what()));
     cut({"indeterminate", "an internal error interrupted the request: see the node's log"});
   }
 }

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "base/internal_error.hpp"
 #include "base/limit_kind.hpp"
 
 namespace coterie::gateway {
@@ -16,6 +17,9 @@ constexpr auto all_kinds = std::to_array<problem_kind>({
     {"bad_argument", 400, "no", "An argument is invalid", "Correct the argument that the detail names."},
     {"bad_name", 400, "no", "The name is invalid", "Use a name that follows the rule in the detail."},
     {"bad_cron", 400, "no", "The cron expression is invalid", "Correct the expression at the reported position."},
+    // Proxies and released clients repeat requests after a 5xx status, and the latter also try older forms after a 400.
+    {"internal_error", 403, "no", "The request stopped the node, and the outcome of a change is unknown",
+     "Do not retry, because the request could stop another node. Read the current state, and see the node's log."},
     {"no_token", 401, "no", "The request has no valid token",
      "Send Authorization: Bearer TOKEN. Create a token with coterie token add."},
     {"not_allowed", 403, "no", "Permission is denied",
@@ -63,6 +67,7 @@ const problem_kind& problem::kind() const {
 
 problem problem_of(const failure& f) {
   if (is_limit(f, limit_kind::request_too_large)) return oversized(f.message);
+  if (is_internal_failure(f)) return {"internal_error", f.message};
   problem p{to_string(f.code), f.message};
   if (f.code == errc::bad_cron) p.more = {{"position", f.first}};
   if (f.code == errc::not_found && f.first != 0)

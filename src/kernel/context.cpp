@@ -3,7 +3,7 @@
 namespace coterie::engine {
 
 read_id context::fresh_read(disk_reader& owner) {
-  return readers.emplace_hint(readers.end(), read_id(++last_read), &owner)->first;
+  return readers.emplace_hint(readers.end(), read_id(++last_read), started_read{&owner, working_on.call})->first;
 }
 
 void context::emit(action&& a) { out->push_back(std::move(a)); }

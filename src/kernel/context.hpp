@@ -11,6 +11,7 @@
 #include "base/counters.hpp"
 #include "base/histogram.hpp"
 #include "base/random.hpp"
+#include "kernel/current_work.hpp"
 #include "kernel/options.hpp"
 #include "kernel/seam.hpp"
 #include "kernel/seed_addresses.hpp"
@@ -60,13 +61,25 @@ struct context {
   bool failed = false;           ///< nothing is promised any more: the disk failed, or the identity is over
   bool over = false;             ///< and nothing is done any more
 
-  std::map<read_id, disk_reader*> readers{};  ///< The owners of the disk reads that are in progress.
+  struct started_read {
+    disk_reader* owner;
+    call_id call;  ///< The call that was being served when the read began, or zero.
+  };
+  std::map<read_id, started_read> readers{};  ///< The disk reads that are in progress.
+  current_work working_on{};
 
   /// The last turn that ended in contact with a quorum, or the node's start. Each pause of this process moves it
   /// forward, so the time since then is the time for which the node has tried in vain. Leases must not use it.
   instant had_quorum{};
   instant resumed = instant::min();  ///< The end of this process's last pause.
 
+  /// Calls `f` with `working_on` set. If `f` does not return, `working_on` stays set for the driver.
+  template <class F>
+  void work_on(const current_work& what, F&& f) {
+    const auto outer = std::exchange(working_on, what);
+    f();
+    working_on = outer;
+  }
   /// Returns the id for a disk read whose result goes to this owner.
   read_id fresh_read(disk_reader& owner);
   std::uint64_t fresh_round() { return ++last_round; }  ///< numbers a question to a quorum

@@ -1,5 +1,6 @@
 sources = files(
   'context.cpp',
+  'current_work.cpp',
   'distances.cpp',
   'event_feed.cpp',
   'kernel.cpp',

@@ -38,7 +38,7 @@ void stream_group::flush() {
   }
   dirty_.clear();
   for (const auto& s : std::exchange(was_read_, {}))
-    if (!s->ended()) s->wait_readable();
+    if (!s->ended()) s->contain([&] { s->wait_readable(); });
 }
 
 frame_stream::frame_stream(socket s, std::shared_ptr<stream_group> group, options o, handlers h)
@@ -66,7 +66,7 @@ void frame_stream::wait_readable() {
     if (ec) {
       self->fail(ec);
     } else {
-      self->on_readable();
+      self->contain([&] { self->on_readable(); });
     }
   });
 }
@@ -214,6 +214,12 @@ bool frame_stream::finish_frame(bytes body) {
 // ---- output -------------------------------------------------------------------------------------------------------
 
 bool frame_stream::send(bytes frame, bool bulk) {
+  bool is_taken = true;
+  contain([&] { is_taken = admit(std::move(frame), bulk); });
+  return is_taken;
+}
+
+bool frame_stream::admit(bytes frame, bool bulk) {
   if (state_ != state::open || frame.empty()) return true;
   if (bulk && waiting_writable_) {
     if (bulk_bytes_ + frame.size() > opt_.max_queued / 2) return false;
@@ -254,8 +260,9 @@ bool frame_stream::take_bulk() {
 
 void frame_stream::flush() {
   if (state_ == state::ended || waiting_writable_ || !chosen_) return;
-  if (!(tls_ ? write_tls() : write_plain())) return;
-  if (state_ == state::draining) {
+  bool is_written = false;
+  contain([&] { is_written = tls_ ? write_tls() : write_plain(); });
+  if (is_written && state_ == state::draining) {
     std::error_code ec;
     socket_.shutdown(socket::shutdown_send, ec);
     if (ec) shut();

@@ -6,10 +6,12 @@
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <exception>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <asio/generic/stream_protocol.hpp>
@@ -26,6 +28,24 @@ class frame_stream;
 /// turn.
 class stream_group {
  public:
+  /// Receives the exceptions that contain() has caught. It must not throw.
+  using exception_handler = std::function<void(const std::exception_ptr&)>;
+  explicit stream_group(exception_handler h = {}) : on_exception_(std::move(h)) {}
+
+  /// Calls `f`, which works for a single connection. If it throws, this reports the exception and returns false, and
+  /// the caller must end that connection. Without a handler, the exception propagates.
+  template <class F>
+  bool contain(F&& f) {
+    try {
+      f();
+      return true;
+    } catch (...) {
+      if (!on_exception_) throw;
+      on_exception_(std::current_exception());
+      return false;
+    }
+  }
+
   /// One write call for each stream that was given frames since the last time. Those that were read from wait for more
   /// only then, so that what follows from their frames leaves first: to be called after each turn of the loop.
   /// The owner also calls it last, because a stream that was read and its group hold each other until then.
@@ -33,6 +53,7 @@ class stream_group {
 
  private:
   friend frame_stream;
+  const exception_handler on_exception_;
   static constexpr std::size_t buffer_size = 64u << 10;
   std::unique_ptr<std::byte[]> buffer_ = std::make_unique_for_overwrite<std::byte[]>(buffer_size);
   std::array<std::byte, secure::tls_end::most_at_once> plain_;  // decrypted bytes
@@ -86,6 +107,12 @@ class frame_stream : public std::enable_shared_from_this<frame_stream> {
   void close();
   /// Closes the socket at once.
   void abort();
+  /// Calls `f`, and ends this stream with an error if it throws. The stream's own reads and writes run in this way, and
+  /// so do the handlers `frame` and `trusted`.
+  template <class F>
+  void contain(F&& f) {
+    if (!group_->contain(std::forward<F>(f))) fail(stream_end::cause::error, "an exception");
+  }
 
   /// Returns the number of bytes that wait to be sent.
   std::size_t unsent() const { return queued_ + bulk_bytes_; }
@@ -113,6 +140,7 @@ class frame_stream : public std::enable_shared_from_this<frame_stream> {
   void shut();
   bool fail(stream_end::cause, std::string reason);  // false, as from all that can't go on
   bool fail(const std::error_code&);
+  bool admit(bytes frame, bool bulk);
   void enqueue(bytes frame);
   bool take_bulk();
   void consume(std::size_t);

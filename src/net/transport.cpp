@@ -130,7 +130,7 @@ struct transport::impl : std::enable_shared_from_this<transport::impl> {
         sweep_timer_(io),
         accept_timer_(io),
         resolver_(std::make_shared<resolver>(io, opt_.names)),
-        group_(std::make_shared<stream_group>()),
+        group_(std::make_shared<stream_group>(on_.exception)),
         datagrams_(opt_.keys, opt_.plain_too,
                    {on_.datagram,
                     [this](const std::string& host, std::string what) { note_stranger(host, std::move(what)); }}),
@@ -142,6 +142,13 @@ struct transport::impl : std::enable_shared_from_this<transport::impl> {
   void accept();
   void accepted(tcp::socket);
   void dial(std::uint64_t id, const address&);
+  /// Runs one step of a dial, and fails the dial if it throws.
+  template <class F>
+  void contain_dial(std::uint64_t id, F&& f) {
+    if (group_->contain(std::forward<F>(f))) return;
+    close(id);
+    fail_later(id, "an exception");
+  }
   void try_next(const std::shared_ptr<attempt>&);
   void connected(const std::shared_ptr<attempt>&, std::error_code);
   void dialled(const std::shared_ptr<attempt>&);
@@ -213,7 +220,7 @@ result<void> transport::impl::bind() {
   udp_ = std::make_shared<datagram_port>(
       io_, datagram_port::handlers{[weak](const udp::endpoint& from, byte_view data) {
                                      if (const auto self = weak.lock(); self && !self->stopped_)
-                                       self->datagrams_.came(from, data);
+                                       self->group_->contain([&] { self->datagrams_.came(from, data); });
                                    },
                                    [weak](const udp::endpoint& to) {
                                      if (const auto self = weak.lock(); self && !self->stopped_)
@@ -251,7 +258,8 @@ void transport::impl::accept() {
   accept_one(acceptor_, [self = shared_from_this()](const std::error_code& ec, tcp::socket s) {
     if (self->stopped_) return;
     if (!ec) {
-      self->accepted(std::move(s));
+      // A stream that was registered but not started ends at the silent timeout.
+      self->group_->contain([&] { self->accepted(std::move(s)); });
       return self->accept();
     }
     if (ec == asio::error::connection_aborted) return self->accept();
@@ -276,9 +284,9 @@ void transport::impl::accepted(tcp::socket s) {
   if (ec) return;  // gone already
   const auto id = ++last_accepted_;
   silent_.emplace_back(clock::now() + opt_.silent_timeout, id);
-  ++silent_count_;
   const auto stream = make_stream(id, std::move(s), false, tls_ != nullptr);
   streams_[id] = {stream, true, false, to_address(remote)};
+  ++silent_count_;
   if (!tls_) on_trusted(id);
   stream->start();
 }
@@ -384,9 +392,11 @@ void transport::impl::dial(std::uint64_t id, const address& to) {
     if (a->over || self->stopped_) return;
     const auto connect = [self, a](const resolver::addresses& found) {
       if (a->over || self->stopped_) return;
-      for (const auto& host : found)
-        if (const auto usable = usable_from(self->bound_host_, host)) a->hosts.push_back(*usable);
-      self->try_next(a);
+      self->contain_dial(a->id, [&] {
+        for (const auto& host : found)
+          if (const auto usable = usable_from(self->bound_host_, host)) a->hosts.push_back(*usable);
+        self->try_next(a);
+      });
     };
     // A known address is refreshed in the background, so that a slow name server does not look like a broken link.
     const auto known = self->resolver_->known(a->to.host);
@@ -401,7 +411,7 @@ void transport::impl::try_next(const std::shared_ptr<attempt>& a) {
   const tcp::endpoint to(a->hosts[a->next++], a->to.port);
   if (ec = open_socket(a->socket, to.protocol()); ec) return give_up(a, ec.message(), false);
   a->socket.async_connect(to, [self = shared_from_this(), a](const std::error_code& e) {
-    if (!a->over && !self->stopped_) self->connected(a, e);
+    if (!a->over && !self->stopped_) self->contain_dial(a->id, [&] { self->connected(a, e); });
   });
 }
 
@@ -424,10 +434,10 @@ void transport::impl::connected(const std::shared_ptr<attempt>& a, std::error_co
 }
 
 void transport::impl::dialled(const std::shared_ptr<attempt>& a) {
+  streams_[a->id] = {.stream = a->stream, .to = a->to};  // If this throws, the dial is still open and can fail.
   a->over = true;
   a->timer.cancel();
   dials_.erase(a->id);
-  streams_[a->id] = {.stream = a->stream, .to = a->to};
   on_.up(a->id, {.dialled = true,
                  .remote = a->to,
                  .encrypted = a->stream->encrypted(),
@@ -620,7 +630,9 @@ transport::~transport() {
 void transport::start() { impl_->start(); }
 address transport::bound() const { return impl_->bound_; }
 void transport::send_datagram(const address& to, byte_view data) { impl_->send_datagram(to, data); }
-void transport::dial(std::uint64_t id, const address& to) { impl_->dial(id, to); }
+void transport::dial(std::uint64_t id, const address& to) {
+  impl_->contain_dial(id, [&] { impl_->dial(id, to); });
+}
 void transport::send(std::uint64_t id, bytes frame, bool bulk) {
   const auto it = impl_->streams_.find(id);
   if (it == impl_->streams_.end()) return impl_->stats_.add("net.no_stream");

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <exception>
 #include <functional>
 #include <memory>
 #include <string>
@@ -66,6 +67,8 @@ class transport {
     std::function<void(const address& seed, const std::vector<address>& several)> seed_resolved{};
     /// Describes a bad frame that ended a connection with a peer, at most once a minute for each host and reason.
     std::function<void(const std::string&)> frame_refused{};
+    /// An exception has ended one connection or dropped one datagram. Without this handler, it propagates.
+    std::function<void(const std::exception_ptr&)> exception{};
   };
 
   /// Binds. Failures say what to do: port in use, address not of this machine, name not known.

@@ -16,6 +16,8 @@ void engine::step(std::span<event> turn, const times& now, std::vector<action>& 
   node_->ctx.out = nullptr;
 }
 
+current_work engine::interrupted_work() const noexcept { return node_->ctx.working_on; }
+
 instant engine::next_wake() const { return node_->next_wake(); }
 
 bool engine::has_backlog() const {

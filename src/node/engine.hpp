@@ -7,6 +7,7 @@
 #include <span>
 #include <vector>
 
+#include "kernel/current_work.hpp"
 #include "kernel/log/recovery.hpp"
 #include "kernel/options.hpp"
 #include "kernel/seam.hpp"
@@ -23,8 +24,12 @@ class engine {
   engine(engine&&) noexcept;
 
   /// One turn: handles the events in order, then appends what has to be done for all of them to `out`, in order. What
-  /// one turn brings shares its frames and its write to the disk. Calls may be moved from. Never throws, never blocks.
+  /// one turn brings shares its frames and its write to the disk. Calls may be moved from. Never blocks.
+  /// It throws only for a lack of memory or a bug. The state may then be half changed, so the caller must discard `out`
+  /// and must not take another step.
   void step(std::span<event>, const times& now, std::vector<action>& out);
+  /// Returns what step() was working on when it threw. All members are zero if it has not thrown.
+  current_work interrupted_work() const noexcept;
   /// When wake has to come at the latest.
   instant next_wake() const;
   /// Returns true if the last turn used up its budget, so that the next one should follow without a pause.

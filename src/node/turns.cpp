@@ -86,7 +86,7 @@ void node::handle(event& e) {
                  },
                  [&](const keys_in& x) { tell_keys(members, x.names, ctx.now); },
                  [&](const key_file_changed& x) { key_changes.on_changed(x); },
-                 [&](call& x) { on_call(x); },
+                 [&](call& x) { ctx.work_on({x.id}, [&] { on_call(x); }); },
                  [&](const cancel_call& x) { on_cancel(x); },
              },
              e);
@@ -106,8 +106,8 @@ void node::on_data_deleted() {
 }
 
 void node::on_read(const read_done& r) {
-  const auto owner = ctx.readers.extract(r.id);
-  if (owner && replica) owner.mapped()->on_read(r);
+  const auto started = ctx.readers.extract(r.id);
+  if (started && replica) ctx.work_on({started.mapped().call}, [&] { started.mapped().owner->on_read(r); });
 }
 
 void node::on_written(std::uint64_t sequence) {

@@ -19,6 +19,7 @@
 #include <asio/post.hpp>
 #include <asio/steady_timer.hpp>
 
+#include "base/internal_error.hpp"
 #include "base/overloaded.hpp"
 #include "net/control_place.hpp"
 #include "net/transport.hpp"
@@ -31,6 +32,7 @@
 #include "runtime/doors/api_server.hpp"
 #include "runtime/doors/control_doors.hpp"
 #include "runtime/doors/control_names.hpp"
+#include "runtime/fatal_exception.hpp"
 #include "runtime/inbox.hpp"
 #include "runtime/periodic_checks.hpp"
 #include "runtime/start.hpp"
@@ -58,6 +60,7 @@ constexpr std::size_t intake_beside_backlog = 128;
 constexpr duration contact_step = 10ms;  // threads that read of it wait for each change
 constexpr duration shortest_wait = std::chrono::microseconds(100);
 constexpr duration longest_wait = std::chrono::hours(1);
+constexpr duration halt_retry_pause = 10ms;
 }  // namespace
 
 struct driver::impl {
@@ -65,7 +68,7 @@ struct driver::impl {
   ~impl();
 
   result<void> start();
-  void replay_log();
+  result<void> replay_log();
   bool moves();
   void settle(bool moves) {
     if (!std::exchange(has_settled, true)) settled.set_value(moves);
@@ -80,6 +83,8 @@ struct driver::impl {
   bool wait_busily(instant since);
   void gather_more();
   void turn();
+  void abandon_turn() noexcept;
+  void halt_after_exception();
   void take_inbox();
   void arm(instant now);
 
@@ -106,19 +111,24 @@ struct driver::impl {
     if (!on_loop_thread() || !gathering) asio::post(io, [] {});
   }
   bool on_loop_thread() const noexcept { return loop_id.load() == std::this_thread::get_id(); }
-  void log(log_level level, std::string text) {
+  /// Drops the line if it cannot be logged.
+  void log(log_level level, std::string text) noexcept try {
     if (!opt.log) return;
     const std::scoped_lock lock(log_mutex);
     opt.log({level, std::move(text)});
+  } catch (...) {
   }
+  void log_exception(const char* where, const std::exception_ptr& thrown) noexcept try {
+    log(log_level::error, fmt::format("internal error in {}: {}", where, exception_text(thrown)));
+  } catch (...) {
+  }
+  /// Runs code that cannot leave the node's state half changed. Any other exception on the loop stops the node.
   template <class F>
   void guarded(const char* what, F&& f) {
     try {
       f();
-    } catch (const std::exception& e) {
-      log(log_level::error, fmt::format("internal error in {}: {}", what, e.what()));
     } catch (...) {
-      log(log_level::error, fmt::format("internal error in {}: an exception that is not a std::exception", what));
+      log_exception(what, std::current_exception());
     }
   }
 
@@ -167,6 +177,7 @@ struct driver::impl {
   std::function<void(const engine::phase_changed&)> phase_moved;
   engine::phase_changed phase;
   std::optional<engine::halted> over;
+  std::optional<fatal_exception> fatal;  // until the node has halted because of it
   engine::lease validity;
   instant heard{};  // what `contact` was told
   instant armed = never;
@@ -231,7 +242,7 @@ result<void> driver::impl::start() {
             bound.str()));
 
   node.emplace(opt.engine, std::move(home->state), read_clocks(), random_word());
-  replay_log();
+  if (auto ok = replay_log(); !ok) return ok;
   network->start();
   names = control_names::open({opt.home, net::control_directory(), opt.engine.name});
   if (auto ok = serve_control(proof.keys); !ok) return ok;
@@ -269,10 +280,13 @@ result<void> driver::impl::start() {
 
 /// The engine's first turn applies the stored log, which can take seconds. It runs before the listeners open, so that
 /// clients are refused and can go elsewhere instead of waiting beyond their timeouts. The loop performs its actions.
-void driver::impl::replay_log() {
+result<void> driver::impl::replay_log() try {
   if (const auto& keys = reloader.current().keys) batch.push_back(engine::keys_in{names_of(*keys)});
   batch.push_back(engine::wake{});
   node->step(batch, read_clocks(), actions);
+  return {};
+} catch (...) {
+  return fail(errc::unavailable, fatal_exception{std::current_exception(), node->interrupted_work()}.reason());
 }
 
 void driver::impl::mend_doors() {
@@ -311,7 +325,8 @@ result<void> driver::impl::serve_control(const std::shared_ptr<const secure::key
        },
        [this](engine::call_id id) {
          if (calls.cancel(id)) wake_loop();
-       }});
+       },
+       [this](const std::exception_ptr& e) { log_exception("a control connection", e); }});
   if (!opened) return tl::unexpected(opened.error());
   control = std::move(*opened);
   if (control->remote())
@@ -377,15 +392,17 @@ driver::impl::~impl() {
 void driver::impl::run() noexcept {
   loop_id = std::this_thread::get_id();
   for (auto idle = read_steady(), woke = idle; !stopping;) {
-    gathering = true;
-    guarded("the event loop", [&] {
+    try {
+      gathering = true;
       if (events.empty() && !more_calls && !std::exchange(due, false) && !wait_busily(idle)) io.run_one();
       woke = read_steady();
       gather_more();
-    });
-    gathering = false;
-    take_inbox();
-    if (!stopping) guarded("a turn", [this] { turn(); });
+      gathering = false;
+      take_inbox();
+      if (!stopping) turn();
+    } catch (...) {
+      abandon_turn();
+    }
     const auto waited = woke - idle;
     idle = read_steady();
     if (idle - woke >= long_turn) alone = 0;
@@ -415,6 +432,7 @@ void driver::impl::turn() {
   batch.clear();
   batch.swap(events);
   gathered = 0;
+  if (fatal) halt_after_exception();
   if (!over) {
     if (!batch.empty() || node->next_wake() <= now.steady) node->step(batch, now, actions);
     perform(actions);
@@ -431,19 +449,46 @@ void driver::impl::turn() {
   if (const auto found = meter.ended(read_steady() - now.steady, batch, more_calls)) log(log_level::warn, *found);
 }
 
+/// Handles the current exception. The rest of the turn's output is dropped, so the disk and the peers see a crash. This
+/// needs no memory. Halting does, so the following turns try it until it succeeds.
+void driver::impl::abandon_turn() noexcept {
+  page->set({});
+  actions.clear();
+  disk_work.clear();
+  events.clear();
+  due = true;
+  if (fatal || over) std::this_thread::sleep_for(halt_retry_pause);
+  if (!fatal) fatal = {std::current_exception(), node->interrupted_work()};
+}
+
+void driver::impl::halt_after_exception() {
+  const auto why = over.value_or(engine::halted{engine::node_end::failed, fatal->reason()});
+  if (!over) log(log_level::error, why.reason);
+  // This response comes first, because halt() invites all remaining callers to use another node.
+  if (const auto id = fatal->culprit()) {
+    engine::answer last{id, fatal->response(calls.is_write(id)), true};
+    guarded("an answer", [&] { answer(last); });
+  }
+  halt(why);
+  fatal.reset();
+}
+
 /// Behind all else, and no more of it than a short turn has room for.
 void driver::impl::take_inbox() {
-  more_calls = calls.take(std::max(meter.work(), node->has_backlog() ? intake_beside_backlog : 0), taken);
-  for (auto& [i, bytes, number] : taken) {
+  const bool is_running = !over && !fatal;
+  more_calls = calls.take(std::max(meter.work(), is_running && node->has_backlog() ? intake_beside_backlog : 0), taken);
+  for (; !taken.empty(); taken.pop_front()) {
+    auto& i = taken.front().what;
     if (auto* f = std::get_if<std::function<void()>>(&i)) {
       guarded("a posted function", *f);
+    } else if (!is_running) {
+      continue;  // close_calls() responds.
     } else if (auto* c = std::get_if<engine::call>(&i)) {
       events.emplace_back(std::move(*c));
     } else {
       events.push_back(std::get<engine::cancel_call>(i));
     }
   }
-  taken.clear();
 }
 
 /// One timer for the engine. It is not set again for a later time: coming too early costs one look at the clock. A
@@ -492,6 +537,7 @@ net::transport::handlers driver::impl::network_handlers() {
             events.push_back(engine::seed_resolved{seed, several});
           },
       .frame_refused = [this](const std::string& text) { log(log_level::warn, text); },
+      .exception = [this](const std::exception_ptr& e) { log_exception("a peer connection", e); },
   };
 }
 
@@ -520,20 +566,20 @@ void driver::impl::perform(std::vector<engine::action>& todo) {
       [this](engine::hang_up& a) { network->close(a.id.value); },
       [this](engine::change_key_file& a) { reloader.change_key_file(std::move(a)); },
       [this](engine::probe_disk& a) { prober ? prober->submit(a) : events.push_back(engine::disk_probed{}); },
-      [this](engine::answer& a) { answer(a); },
+      [this](engine::answer& a) { guarded("an answer", [&] { answer(a); }); },
       [this](engine::lease& a) { set_lease(a); },
       [this](engine::phase_changed& a) {
         phase = a;
         api->on_passive(a.now == wire::node_phase::passive || a.now == wire::node_phase::passivating);
         if (a.now != wire::node_phase::forming) settle(false);
-        if (phase_moved) phase_moved(a);
+        if (phase_moved) guarded("on_phase", [&] { phase_moved(a); });
       },
       [this](log_line& a) { log(a.level, std::move(a.text)); },
       [this](engine::halted& a) { halt(a); },
       [this](auto& disk_action) { disk(std::move(disk_action)); },
   };
   for (auto& a : todo) {
-    guarded("an action", [&] { std::visit(act, a); });
+    std::visit(act, a);
     if (over) break;  // nothing follows
   }
   todo.clear();
@@ -572,7 +618,7 @@ void driver::impl::answer(engine::answer& a) {
 void driver::impl::set_lease(const engine::lease& l) {
   page->set(l);
   validity = l;
-  if (lease_changed) lease_changed(l);
+  if (lease_changed) guarded("on_lease", [&] { lease_changed(l); });
 }
 
 void driver::impl::halt(const engine::halted& why) {
@@ -583,7 +629,7 @@ void driver::impl::halt(const engine::halted& why) {
   network->flush();
   network->stop(true);
   close_calls({errc::closed, why.reason.empty() ? "the node has stopped" : "the node has stopped: " + why.reason});
-  if (has_halted) guarded("on_halted", [&] { has_halted(why); });
+  if (const auto notify = std::exchange(has_halted, nullptr)) guarded("on_halted", [&] { notify(why); });
 }
 
 void driver::impl::close_calls(const failure& why) {
@@ -680,7 +726,7 @@ void driver::on_phase(std::function<void(const engine::phase_changed&)> f) {
 void driver::on_halted(std::function<void(const engine::halted&)> f) {
   post([i = impl_.get(), f = std::move(f)]() mutable {
     i->has_halted = std::move(f);
-    if (i->over && i->has_halted) i->has_halted(*i->over);
+    if (i->over && i->has_halted) std::exchange(i->has_halted, nullptr)(*i->over);
   });
 }
 

@@ -45,7 +45,8 @@ std::list<inbox::entry> make(Item&& what, std::size_t bytes = 0) {
 
 inbox::added inbox::add(wire::request&& what, on_answer& answer, options o) {
   const auto size = payload_size(what);
-  const bool heard = static_cast<bool>(answer), last_word = o.own || traits_of(what).releases();
+  const auto traits = traits_of(what);
+  const bool heard = static_cast<bool>(answer), last_word = o.own || traits.releases();
   const bool message = goes_with_messages(what);
   const bool counted =
       rate_.is_set() && (holds_alternative<wire::publish>(what) || holds_alternative<wire::ask_nodes>(what));
@@ -57,7 +58,7 @@ inbox::added inbox::add(wire::request&& what, on_answer& answer, options o) {
   decltype(answers_) waiter;
   if (heard) {
     mine = std::make_shared<on_answer>(std::move(answer));
-    waiter[0].answer = mine;
+    waiter[0] = {.answer = mine, .is_write = traits.writes()};
   }
   std::optional<failure> refused;
   std::optional<std::string> unsaid;
@@ -200,10 +201,17 @@ inbox::handler inbox::find(engine::call_id id, bool last) {
   return std::move(gone.mapped().answer);
 }
 
+bool inbox::is_write(engine::call_id id) const {
+  const std::scoped_lock lock(mutex_);
+  const auto it = answers_.find(id.value);
+  return it != answers_.end() && it->second.is_write;
+}
+
 std::vector<inbox::handler> inbox::close(failure why) {
   const std::scoped_lock lock(mutex_);
   if (!closed_) closed_ = std::move(why);
   std::vector<handler> waiting;
+  waiting.reserve(answers_.size());  // No handler is lost if memory runs out.
   for (auto& [id, c] : answers_) waiting.push_back(std::move(c.answer));
   answers_.clear();
   return waiting;

@@ -74,6 +74,8 @@ class inbox {
 
   /// Whom to tell; null when nobody is interested (any more).
   handler find(engine::call_id, bool last);
+  /// Returns true if this call is still open and can change something.
+  bool is_write(engine::call_id) const;
   /// Messages and questions that were refused for being too many.
   std::uint64_t refused_messages() const;
   /// No call is taken from now on; gives those that were waiting.
@@ -87,6 +89,7 @@ class inbox {
   struct caller {
     handler answer;
     bool answered = false;  // find() has returned the handler
+    bool is_write = false;
   };
   /// What is queued to be removed from one cache.
   struct removals {

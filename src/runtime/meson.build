@@ -5,6 +5,7 @@ sources = files(
   'credentials.cpp',
   'disk_prober.cpp',
   'driver.cpp',
+  'fatal_exception.cpp',
   'inbox.cpp',
   'lease_page.cpp',
   'log_thread.cpp',

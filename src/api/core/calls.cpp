@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/assert.hpp"
+#include "base/internal_error.hpp"
 #include "services/journals/protocol.hpp"
 #include "threads/call_limit.hpp"
 
@@ -135,6 +136,7 @@ result<wire::response> calls::ask_any(wire::request r, std::optional<ms> patienc
 
 failure calls::with_time(failure f, std::optional<ms> had) const {
   f = host_.worded(std::move(f));
+  if (is_internal_failure(f)) return f;
   if (f.code == errc::timeout || f.code == errc::no_quorum || f.code == errc::indeterminate)
     f.message += fmt::format(" (the timeout was {} ms)", had.value_or(call_timeout_).count());
   return f;

@@ -258,8 +258,10 @@ void replica::apply() {
     if (e.kind == raft::entry_kind::configuration) {
       applied_conf_ = e.conf;
       applied_.push_back({.configuration = true});
-    } else if (is_command(e.kind) && !apply_commands(e)) {
-      return;
+    } else if (is_command(e.kind)) {
+      bool is_applied = false;
+      ctx_.work_on({.entry = e.index, .term = e.term}, [&] { is_applied = apply_commands(e); });
+      if (!is_applied) return;
     }
     time_.on_applied(e.index, machine_.globals(), ctx_.now);
     work_done_ += e.payload.size() / bytes_per_work;
@@ -300,6 +302,11 @@ bool replica::apply_commands(const raft::entry& e) {
     const auto* r = get_if<machine::raise_level>(&c.body);
     return r != nullptr && r->level > ctx_.opt->level;
   };
+  // A newer version raises the feature level before it writes any other command that this one cannot read.
+  if (!commands && e.kind != raft::entry_kind::upgrade) {
+    beyond_ = failed_entry_message(e.index, e.term, "it cannot be decoded: " + commands.error().message);
+    return false;
+  }
   if (!commands || std::ranges::any_of(*commands, raised)) {
     beyond_ = fmt::format(
         "log entry {} was written by a newer version: upgrade this node to the version that the other nodes run",

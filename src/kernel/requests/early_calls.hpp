@@ -43,7 +43,7 @@ class early_calls {
     bool for_good = false;
     const result<void> ok = ready(for_good);
     if (ok)
-      go(std::max<duration>(left, 1ms));
+      ctx_.work_on({id}, [&] { go(std::max<duration>(left, 1ms)); });
     else if (for_good || left <= 0ns)
       ctx_.reply(id, ok.error());
     else

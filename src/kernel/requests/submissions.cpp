@@ -89,7 +89,9 @@ void submissions::on_answer(const outbox::answered& a) {
     if (const auto by = find_oldest_first(by_call_, call.call); by != by_call_.end()) by_call_.erase(by);
     if (call.is_for_client && !announce_client_outcome(ctx_, call.call, a, replica_->core().applied())) continue;
     if (a.what.ok())
-      ctx_.reply(call.call, call.plan.respond({a.what, call.first_item, replica_->machine()}));
+      ctx_.work_on({.call = call.call, .is_committed = true}, [&] {
+        ctx_.reply(call.call, call.plan.respond({a.what, call.first_item, replica_->machine()}));
+      });
     else
       ctx_.reply(call.call, failure_of(a, call.plan));
   }

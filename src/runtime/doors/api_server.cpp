@@ -268,6 +268,8 @@ void api_server::impl::run() noexcept {
   busy_wait busy;
   while (!io_.stopped()) {
     try {
+      if (is_sooner_) arm();
+      is_sooner_ = false;
       flush();
       const auto idle = read_steady();
       if (node_.no_busy_wait || !busy.may_begin(idle) || !poll_busily(io_, busy, idle)) io_.run_one();
@@ -277,20 +279,19 @@ void api_server::impl::run() noexcept {
     } catch (const std::exception& e) {
       log(log_level::error, fmt::format("internal error in the HTTP API: {}", e.what()));
     }
-    if (std::exchange(is_sooner_, false)) arm();
   }
 }
 
 void api_server::impl::arm() {
   const auto next = hub_->next_wake();
   if (next >= armed_) return;
-  armed_ = next;
   timer_.expires_after(std::max<duration>(next - now().steady, 0s));
   timer_.async_wait([this](const std::error_code& ec) {
     if (ec) return;
     armed_ = never;
     is_sooner_ = true;
   });
+  armed_ = next;
 }
 
 // This runs after every handler, so a renewal or heartbeat waits for at most one of them, however many are ready.

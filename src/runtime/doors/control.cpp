@@ -70,7 +70,7 @@ struct control_server::impl : std::enable_shared_from_this<control_server::impl>
         on_(std::move(h)),
         acceptor_(io),
         pause_(io),
-        group_(std::make_shared<net::stream_group>()) {
+        group_(std::make_shared<net::stream_group>(on_.exception)) {
     use(opt_.keys);
     take(listening);
   }
@@ -82,7 +82,7 @@ struct control_server::impl : std::enable_shared_from_this<control_server::impl>
   void end_oldest_stranger();
   bool is_full(int newest) const;
   void accept();
-  void accepted(local::socket);
+  void accepted(std::uint64_t id, local::socket);
   void on_frame(std::uint64_t id, wire::frame_kind, const bytes&);
   void on_request(std::uint64_t id, client&, const bytes&);
   void reserve(std::uint64_t id, client&, wire::decoded_request, std::size_t size);
@@ -154,7 +154,8 @@ void control_server::impl::accept() {
   net::accept_one(acceptor_, [self = shared_from_this()](const std::error_code& ec, local::socket s) {
     if (self->stopped_ || ec == asio::error::bad_descriptor) return;
     if (!ec) {
-      self->accepted(std::move(s));
+      const auto id = ++self->last_client_;
+      if (!self->group_->contain([&] { self->accepted(id, std::move(s)); })) self->end(id, "control.closed");
       return self->accept();
     }
     self->pause_.expires_after(accept_pause);
@@ -164,10 +165,9 @@ void control_server::impl::accept() {
   });
 }
 
-void control_server::impl::accepted(local::socket s) {
+void control_server::impl::accepted(std::uint64_t id, local::socket s) {
   const auto socket = s.native_handle();
   if (is_full(socket)) end_oldest_stranger();
-  const auto id = ++last_client_;
   if (is_full(socket)) {
     if (net::few_descriptors_left(socket, descriptors_kept - most_surplus)) return stats_.add("control.too_many");
     if (surplus_.size() >= most_surplus) end(surplus_.begin()->first, "control.too_many");
@@ -270,7 +270,7 @@ void control_server::impl::reserve(std::uint64_t id, client& c, wire::decoded_re
   });
   read.memory.wait_for(size, [this, id, &c, &read, waiting = std::move(r)]() mutable {
     read.deadline.reset();
-    submit(id, c, std::move(waiting));
+    c.stream->contain([&] { submit(id, c, std::move(waiting)); });
   });
 }
 
@@ -295,9 +295,11 @@ void control_server::impl::on_answer(std::uint64_t id, std::uint64_t call, const
   if (last) calls.erase(open);
   auto& c = it->second;
   if (last) c.reads.erase(call);
-  c.stream->send(wire::encode(call, what, last));
-  if (const auto n = c.stream->unsent(); n > wire::small_payload)
-    unsent_.try_emplace(id, c.account).first->second.resize(n);
+  c.stream->contain([&] {
+    c.stream->send(wire::encode(call, what, last));
+    if (const auto n = c.stream->unsent(); n > wire::small_payload)
+      unsent_.try_emplace(id, c.account).first->second.resize(n);
+  });
 }
 
 void control_server::impl::flush() {
@@ -309,12 +311,12 @@ void control_server::impl::flush() {
 
 /// The client is gone: so is whatever it holds or waits for.
 void control_server::impl::end(std::uint64_t id, const char* counter) {
+  surplus_.erase(id);
   const auto it = clients_.find(id);
   if (stopped_ || it == clients_.end()) return;
   stats_.add(counter);
   const auto gone = std::move(it->second);
   clients_.erase(it);
-  surplus_.erase(id);
   unsent_.erase(id);
   gone.stream->abort();
   for (const auto& [call, ours] : gone.calls)

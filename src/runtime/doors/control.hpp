@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <exception>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -39,6 +40,8 @@ class control_server {
                                   std::optional<std::chrono::milliseconds> timeout)>
         submit;
     std::function<void(engine::call_id)> cancel;
+    /// An exception has ended one connection. Without this handler, it propagates.
+    std::function<void(const std::exception_ptr&)> exception{};
   };
   /// `listening`: a stream socket that listens, Unix or TCP; owned from now on; -1 = none yet.
   control_server(asio::io_context&, int listening, handlers, control_options = {});

@@ -44,11 +44,13 @@ void kv_reads::wait(call_id id, request r) {
 void kv_reads::go_on() {
   while (!waiting_.empty() && has_room()) {
     const auto first = waiting_.extract(waiting_.begin());
-    std::visit(overloaded{
-                   [&](const of_state& x) { serve(first.key(), x.what, x.as_of); },
-                   [&](const wire::page_kv& x) { serve(first.key(), x); },
-               },
-               first.mapped());
+    ctx_.work_on({first.key()}, [&] {
+      std::visit(overloaded{
+                     [&](const of_state& x) { serve(first.key(), x.what, x.as_of); },
+                     [&](const wire::page_kv& x) { serve(first.key(), x); },
+                 },
+                 first.mapped());
+    });
   }
 }
 

@@ -102,6 +102,12 @@ def retried(node, failures):
     equal((outcomes(calls), node.distinct(ADD, "sequence")), ([1, 2], ["1 0 0 automatic", "2 1 0 automatic"]))
 
 
+@rule("Combine adds", "A request that has stopped its node is neither split nor retried")
+def internal_error(node):
+    _, calls = combine(node, [1, 2], refuse("internal_error"), accept_entries)
+    equal(outcomes(calls), ["internal_error"] * 2)
+
+
 @rule("Combine adds", "Adds outlast a lost quorum")
 def lost_quorum(node):
     equal(outcomes(combine(node, [1, 2, 3], *[refuse("no_quorum")] * 3, accept_entries)[1]), [1, 2, 3])

@@ -19,6 +19,14 @@ def in_session(handle, reply, otherwise):
     return when(lambda request: request.handle == handle, reply, otherwise)
 
 
+@rule("Write exactly once", "A write that has stopped its node is not retried", {"put": (PUT, "put", {"key": "k", "value": ""}), **KEYED})
+def internal_error(node, case):
+    route, operation, arguments = case
+    node.on(route, refuse("internal_error"), refuse("not_allowed"))
+    with fails("internal_error"):
+        getattr(node.connect(), operation)(**arguments)
+
+
 @rule("Write exactly once", "A write keeps its number until its outcome is committed")
 def ambiguous_write(node):
     node.on(PUT, drop, proxy(502), refuse("no_quorum"), refuse("indeterminate"), refuse("other_revision", 5))

@@ -255,6 +255,55 @@ TEST_CASE("a node whose log is damaged below what the tables have comes back as 
   CHECK(started(o)->self() != self);
 }
 
+TEST_CASE("exceptions from the callbacks of a driver do not stop its node") {
+  fixture f;
+  auto o = f.alone();
+  const auto throws = [](const auto&...) { throw std::runtime_error("planted"); };
+  o.log = throws;
+  const auto d = started(o);
+  d->on_lease(throws);
+  d->on_phase(throws);
+  d->post(throws);
+  d->submit(wire::get_status{}, throws);
+  expect<wire::appended>(d->ask(wire::append_journal{"j", "", {{"t", "m"}}}));
+}
+
+TEST_CASE("a malformed log entry is not called newer, and a recovery says that it skips it") {
+  fixture f;
+  auto o = f.alone();
+  expect<wire::appended>(started(o)->ask(wire::append_journal{"j", "", {{"t", "m"}}}));
+  raft::entry malformed{{}, {}, raft::entry_kind::command, to_bytes("odd"), {}};
+  {
+    const auto loaded = runtime::load_store(o.home);
+    REQUIRE(loaded);
+    const auto state = engine::salvage(loaded->image);
+    REQUIRE(state);
+    malformed.term = state->log.entries.back().term;
+    malformed.index = state->log.last().next();
+    hash128_value chain;
+    const auto stored = wire::encode_log_entry(malformed, state->log_chain, chain);
+    REQUIRE(
+        loaded->disk->write(disk::batch{disk::put(disk::space::log, engine::log_key(malformed.index), stored)}, true));
+  }
+  const auto index = std::to_string(malformed.index.value);
+  o.log = nullptr;  // The fixture's log fails the test at an internal error.
+  const auto refusal = started(o)->ask(wire::append_journal{"j", "", {{"t", "late"}}});
+  REQUIRE(code_of(refusal) == errc::closed);
+  const auto& reason = get<failure>(refusal).message;
+  INFO(reason);
+  CHECK(reason.find("cannot be decoded") != reason.npos);
+  CHECK(reason.find("--before " + index) != reason.npos);
+  CHECK(reason.find("newer") == reason.npos);
+
+  std::vector<std::uint64_t> skipped;
+  const auto on_entry = [&](const recovery_entry& e) {
+    if (e.action == recovery_action::skip) skipped.push_back(e.index);
+  };
+  const auto made = recover_from_home(o.home, {f.place / "b", "b", "127.0.0.1"}, {.on_entry = on_entry});
+  CHECK(skipped == std::vector{malformed.index.value});
+  CHECK(made.warning.ends_with("were skipped, so their writes are lost: " + index));
+}
+
 TEST_CASE("the first log line names the version, the node, its address and its data directory") {
   fixture f;
   std::vector<std::string> lines;

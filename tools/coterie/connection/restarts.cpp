@@ -16,6 +16,7 @@ constexpr int most_refusals = 8;  // of our key, in a row; a node that ends in a
 }  // namespace
 
 bool will_pass(const command_error& e) {
+  if (e.has_stopped_node) return false;
   return e.code() == errc::unavailable || e.exit_status() == no_quorum || e.exit_status() == timed_out ||
          e.exit_status() == unknown_outcome;
 }

@@ -2,6 +2,8 @@
 
 #include <system_error>
 
+#include "base/internal_error.hpp"
+
 namespace coterie::command {
 
 std::string reason(int error) { return std::generic_category().message(error); }
@@ -34,7 +36,9 @@ errc code_of(const std::exception& e) noexcept {
 }
 
 command_error error_of(const failure& f) {
-  return {status_of(f.code), f.message.empty() ? describe(f.code) : f.message, f.code};
+  command_error e(status_of(f.code), f.message.empty() ? describe(f.code) : f.message, f.code);
+  e.has_stopped_node = is_internal_failure(f);
+  return e;
 }
 
 command_error error_of(const std::exception& e) {

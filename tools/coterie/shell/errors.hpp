@@ -32,6 +32,8 @@ class command_error : public std::runtime_error {
   /// As a call in C++ would fail; zero when only the command knows this error.
   errc code() const { return code_; }
 
+  bool has_stopped_node = false;  ///< The request caused an internal error, so the command must not repeat it.
+
  private:
   int status_;
   errc code_;

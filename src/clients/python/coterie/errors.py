@@ -28,7 +28,11 @@ class BadArgument(Error, ValueError):
 
 
 class NotAllowed(Error):
-    """The API token is missing, expired or revoked, or does not permit this operation."""
+    """The API token is missing, expired or revoked, or does not permit this operation.
+
+    If `code` is "internal_error", the request has instead stopped its node. Do not retry it. The
+    outcome of such a write is unknown.
+    """
 
     code = "not_allowed"
 

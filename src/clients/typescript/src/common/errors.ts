@@ -10,9 +10,9 @@ import { brand } from "./brand.js";
  */
 export type ErrorCode =
   | "bad_answer" | "bad_argument" | "bad_certificate" | "bad_cron" | "bad_name" | "closed"
-  | "exists" | "held" | "indeterminate" | "limit" | "lock_lost" | "no_quorum" | "no_runner"
-  | "no_token" | "not_allowed" | "not_found" | "not_owner" | "other_revision" | "passive"
-  | "retention_gap" | "session_ended" | "timeout" | "unavailable" | (string & {});
+  | "exists" | "held" | "indeterminate" | "internal_error" | "limit" | "lock_lost" | "no_quorum"
+  | "no_runner" | "no_token" | "not_allowed" | "not_found" | "not_owner" | "other_revision"
+  | "passive" | "retention_gap" | "session_ended" | "timeout" | "unavailable" | (string & {});
 
 /**
  * Whether a failed call can be retried. `safe` means that it had no effect. `same_key` means that

@@ -199,6 +199,9 @@ class Batcher {
       batch.forEach((call, i) => {
         if (answer) {
           call.reject(error);
+        } else if (hasCode(error, "internal_error")) {
+          this.#remove(call);
+          call.reject(error);
         } else if (mayResend) {
           call.resentAfter ??= seenIndex;
           call.entry.key = call.uncertainKey;

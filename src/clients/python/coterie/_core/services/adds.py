@@ -153,7 +153,7 @@ class _Lane:
                 for add in delayed:
                     add.obstacle = error
             for index, add in enumerate(batch):
-                if isinstance(error, Error) and len(batch) > 1:
+                if isinstance(error, Error) and len(batch) > 1 and error.code != "internal_error":
                     add.on_batch_error(error, f"{key}/{index}")
                 else:
                     add.fail(error)

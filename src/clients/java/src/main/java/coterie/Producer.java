@@ -107,7 +107,7 @@ final class Producer {
         if (error == null) {
           ids.complete(response.json().list("ids").subList(position, position + entries.size())
               .stream().map(Long.class::cast).toList());
-        } else if (!isShared || error.is("indeterminate")) {
+        } else if (!isShared || error.is("indeterminate") || error.is("internal_error")) {
           // A batch has already been resent for as long as that could not add a duplicate.
           ids.fail(error);
         } else {
