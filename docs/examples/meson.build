@@ -24,6 +24,11 @@ if have_libcoterie
     in_a_new_home = 'home=$(mktemp -d) && "$0" "$home" | grep -x "welcome: ann" && rm -r "$home"'
     test('example_c_host', find_program('sh'), args: ['-c', in_a_new_home, c_host], suite: 'examples', timeout: 60)
   endif
+  # tests/chaos/exceptions.py runs this one, and makes its node fail.
+  restarting_host = executable('example_restarting_host', 'restarting_host.cpp', dependencies: example_dep, override_options: hardly_run)
+  if is_variable('failing_new')
+    test('example_restarting_host', exceptions_script, args: ['--host', restarting_host], suite: 'examples', kwargs: exceptions_options)
+  endif
   # A server: tests/integration/balancers.py runs it.
   executable('example_web_host', 'web_host.cpp', dependencies: [example_dep, beast_dep, dependency('threads')], override_options: hardly_run)
 endif

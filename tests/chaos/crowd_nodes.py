@@ -14,7 +14,7 @@ from collections.abc import Iterable
 from typing import IO, Any, NamedTuple
 
 import network
-from nodes import COTERIE, eventually
+from nodes import COTERIE, check_logs, eventually
 
 PORT = 7400
 SEEDS = 5
@@ -65,6 +65,7 @@ class processes:
             p.kill()
         for n in list(self.running):
             self.kill(n)
+        check_logs(self.folder)
 
     def cost(self, name: str) -> cost:
         pid = self.running[name].pid

@@ -14,6 +14,14 @@ if is_variable('coterie_command')
   chaos_shim = shared_library('chaos_shim', 'shim.cpp', dependencies: cpp.find_library('dl', required: false),
     override_options: ['b_sanitize=none'],
   )
+  failing_new = shared_library('failing_new', 'failing_new.cpp', override_options: ['b_sanitize=none'])
+  exceptions_script = files('exceptions.py')
+  exceptions_options = {
+    'env': {'COTERIE': coterie_command.full_path(), 'FAILING_NEW': failing_new.full_path()},
+    'depends': [coterie_command, failing_new],
+    'timeout': 300,
+  }
+  test('chaos_exceptions', exceptions_script, suite: 'chaos', kwargs: exceptions_options)
   chaos_env = {
     'COTERIE': coterie_command.full_path(),
     'CHAOS_CLIENT': chaos_client.full_path(),

@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 
+from internal_errors import new_internal_errors
 from ports import free_ports
 from waiting import TIMEOUT, eventually, never  # noqa: F401 (the scripts import these from here)
 
@@ -20,6 +21,7 @@ TIMING = "--timing" in sys.argv
 LONG_TIMERS = {"session-ttl": "60s", "call-timeout": "60s"}
 CLI_TIMEOUT = "60s"
 results = {"passed": 0, "failed": 0, "skipped": 0}
+_open_workspaces: list[str] = []
 
 
 def check(what, good, seen=""):
@@ -38,7 +40,16 @@ def skip(what, why):
     print(f"skipped {what}: {why}", flush=True)
 
 
+def check_logs(folder):
+    """Fails the test if a node has logged an internal error that the test did not plant. Returns those errors."""
+    if errors := new_internal_errors(folder):
+        check("no node logs an internal error", False, errors[:5])
+    return errors
+
+
 def finish():
+    for folder in _open_workspaces:
+        check_logs(folder)
     print(f"{results['passed']} passed, {results['failed']} failed" + (f", {results['skipped']} skipped" if results["skipped"] else ""))
     sys.exit(1 if results["failed"] else 0)
 
@@ -49,6 +60,7 @@ def workspace(prefix="coterie-test-"):
     folder, earlier_failures = tempfile.mkdtemp(prefix=prefix), results["failed"]
     print(f"logs: {folder}", file=sys.stderr, flush=True)  # A test that is killed at its timeout cannot print this later.
     failed = True
+    _open_workspaces.append(folder)
     try:
         yield folder
         failed = False
@@ -56,6 +68,8 @@ def workspace(prefix="coterie-test-"):
         failed = stop.code not in (None, 0, 77)
         raise
     finally:
+        _open_workspaces.remove(folder)
+        check_logs(folder)
         if failed or results["failed"] > earlier_failures:
             print(f"the test failed, and keeps its logs: {folder}", file=sys.stderr, flush=True)
         else:
@@ -152,8 +166,10 @@ class cluster:
         return None
 
     def end(self):
+        """Kills the nodes, and returns the result of check_logs()."""
         for p in self.nodes.values():
             if p.poll() is None:
                 p.send_signal(signal.SIGCONT)
                 p.kill()
                 p.wait()
+        return check_logs(self.folder)

@@ -3,6 +3,7 @@
 
 #include <array>
 #include <cstdio>
+#include <cstdlib>
 #include <ctime>
 #include <filesystem>
 #include <stdexcept>
@@ -15,6 +16,7 @@
 namespace coterie::test {
 
 /// A log callback that appends each line with its time. It needs no further descriptor, and has no buffer to lose.
+/// An internal error aborts the test, from whichever thread, unless its text says that the test has "planted" it.
 class log_file {
  public:
   explicit log_file(const std::filesystem::path& path)
@@ -32,6 +34,9 @@ class log_file {
     std::snprintf(time.data(), time.size(), "%ld.%03ld ", now.tv_sec, now.tv_nsec / 1'000'000);
     const auto text = time.data() + line + '\n';
     std::ignore = ::write(descriptor_, text.data(), text.size());
+    if (line.find("internal error") == line.npos || line.find("planted") != line.npos) return;
+    std::fprintf(stderr, "a node has logged: %s\n", line.c_str());
+    std::abort();
   }
 
  private:

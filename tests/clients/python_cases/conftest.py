@@ -49,7 +49,8 @@ def nodes(tmp_path_factory):
         live.repair()
         yield live
     finally:
-        live.end()
+        internal_errors = live.end()
+    assert not internal_errors
 
 
 @pytest.fixture

@@ -24,6 +24,7 @@ def kept_logs(tmp_path_factory):
     logs = tmp_path_factory.mktemp("logs", numbered=False)
     with mock.patch.object(LocalNode, "_start", start):
         yield
+    assert not [line for log in logs.iterdir() for line in log.read_text(errors="replace").splitlines() if "internal error" in line]
 
 
 @pytest.fixture(scope="session")
