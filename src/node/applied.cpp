@@ -21,7 +21,7 @@ bool node::settle_log() {
     pace.look_at_leader(*replica, members, distances);
   }
   if (auto applied = replica->take_applied(); !applied.empty()) {
-    for (auto& a : applied) on_applied(a);
+    for (auto& a : applied) ctx.work_on({.entry = a.index, .term = a.term}, [&] { on_applied(a); });
     leadership.on_settled();
   }
   for (const auto& r : replica->take_reads())

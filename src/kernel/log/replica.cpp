@@ -320,7 +320,8 @@ bool replica::apply_commands(const raft::entry& e) {
     used_ = used_ || traits.does != machine::effect::housekeeping;
     if (traits.does == machine::effect::appends_data) unsaved_appended_bytes_ += traits.cost.bytes;
     const bool raises = holds_alternative<machine::raise_level>(c.body);
-    auto& applied = applied_.emplace_back(applied_command{c.session, c.seq});
+    auto& applied =
+        applied_.emplace_back(applied_command{.session = c.session, .seq = c.seq, .index = e.index, .term = e.term});
     applied.outcome = machine_.apply(e.index, e.term, std::move(c));
     applied.body = std::move(c.body);  // NOLINT(bugprone-use-after-move): apply() leaves the envelope in place
     if (is_marker(applied.body) && !applied.outcome.duplicate) marker_ = {e.index, !applied.session};

@@ -33,6 +33,8 @@ struct applied_command {
   machine::applied outcome{};
   bool configuration = false;    ///< then there is no command
   machine::command_body body{};  ///< Its service may have moved from its members.
+  log_index index{};
+  term_number term{};
 };
 
 class replica final : public disk_reader {
