@@ -1,6 +1,7 @@
 #include "node/comparisons.hpp"
 
 #include <map>
+#include <set>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -90,7 +91,8 @@ bool comparisons::take_marker() {
   if (!marker) return false;
   stored_.last_marker = k_.replica->machine().globals().last_stamp;
   store();
-  if (marker->index < newest_.index) return true;  // This node is catching up.
+  // The node may be catching up, or replaying its log after a restart.
+  if (marker->index < newest_.index || marker->index <= k_.ctx.recovered_end) return true;
   note({.marker = *marker});
   if (!takes_part(k_.ctx.self) || (marker->is_periodic && k_.opt.verify_interval == 0ms))
     scan_.skip(*marker, scan_stage::disabled);
@@ -117,7 +119,8 @@ void comparisons::chore() {
 // If gossip is full, the next call retries.
 void comparisons::publish() {
   const auto& now = k_.ctx.now;
-  if (const auto* flag = stored_.is_suspect ? "1" : ""; k_.members.text_of(k_.ctx.self, suspect_key) != flag)
+  if (const auto* flag = stored_.suspects.contains(k_.ctx.self) ? "1" : "";
+      k_.members.text_of(k_.ctx.self, suspect_key) != flag)
     std::ignore = k_.members.set_user(std::string(suspect_key), to_bytes(flag), now);
   const auto& own = scan_.report();
   const bool has_changed = own.marker.index != published_.marker.index || own.stage != published_.stage ||
@@ -208,17 +211,28 @@ wire::comparison_info comparisons::evaluate() const {
 
 void comparisons::conclude(const wire::comparison_info& result) {
   if (result.is_running || !std::exchange(has_new_results_, false)) return;
-  const auto different = names_with(replica_verdict::different, result);
-  if (result.index > differed_at_ && !names_with(replica_verdict::equal, result).empty()) differed_.clear();
+  const auto before = stored_.suspects;
+  clear_suspects(result);
+  // A node without a result of its own may have started later, when gossip no longer had all reports.
   const auto own = std::ranges::find(result.members, k_.ctx.self, &wire::compared_member::id);
-  if (own == result.members.end() || own->verdict == replica_verdict::not_compared) return;
-  if (!different.empty()) {
-    differed_ = {different.begin(), different.end()};
-    differed_at_ = result.index;
+  if (const auto report = report_of(k_.ctx.self); report && report->has_result() && own != result.members.end()) {
+    for (const auto& m : result.members)
+      if (m.verdict == replica_verdict::different) stored_.suspects.insert(m.id);
+    if (std::exchange(logged_, result.index) != result.index) log_result(result, *own);
   }
-  const bool is_suspect = own->verdict == replica_verdict::different;
-  if (std::exchange(stored_.is_suspect, is_suspect) != is_suspect) store();
-  if (std::exchange(logged_, result.index) != result.index) log_result(result, *own);
+  if (stored_.suspects != before) store();
+}
+
+/// Clears the suspects that are equal or no longer members. Suspects cannot vouch for each other while any other member
+/// is not equal to them.
+void comparisons::clear_suspects(const wire::comparison_info& result) {
+  const auto is_equal = [](const wire::compared_member& m) { return m.verdict == replica_verdict::equal; };
+  const auto vouches = [&](const wire::compared_member& m) { return is_equal(m) && !stored_.suspects.contains(m.id); };
+  if (std::ranges::none_of(result.members, vouches) && !std::ranges::all_of(result.members, is_equal)) return;
+  std::erase_if(stored_.suspects, [&](node_id id) {
+    const auto m = std::ranges::find(result.members, id, &wire::compared_member::id);
+    return m == result.members.end() || is_equal(*m);
+  });
 }
 
 void comparisons::log_result(const wire::comparison_info& result, const wire::compared_member& own) {
@@ -228,17 +242,17 @@ void comparisons::log_result(const wire::comparison_info& result, const wire::co
       text += fmt::format("; {}: {}", to_string(verdict), wire::some_names(names));
   if (!own.differs_in.empty()) text += "; this node differs in: " + wire::some_names(own.differs_in);
   k_.ctx.log(log_level::info, std::move(text));
-  k_.ctx.stats.add("replica.comparisons");
-  if (stored_.is_suspect) k_.ctx.stats.add("replica.differences");
+  if (own.verdict != replica_verdict::not_compared) k_.ctx.stats.add("replica.comparisons");
+  if (own.verdict == replica_verdict::different) k_.ctx.stats.add("replica.differences");
 }
 
 void comparisons::store() { k_.disk.write({keep_comparisons(stored_)}, true, nobody{}); }
 
 void comparisons::add_condition(wire::conditions& all) const {
-  auto suspects = differed_;
+  std::set<std::string> suspects;
+  for (const auto id : stored_.suspects) suspects.insert(k_.names.of(id));
   for (const auto& [id, member] : k_.replica->machine().members())
-    if (!member.removed && (id == k_.ctx.self ? stored_.is_suspect : !k_.members.text_of(id, suspect_key).empty()))
-      suspects.insert(member.name);
+    if (!member.removed && !k_.members.text_of(id, suspect_key).empty()) suspects.insert(member.name);
   if (suspects.empty()) return;
   const std::vector names(suspects.begin(), suspects.end());
   all.push_back(wire::make_condition(

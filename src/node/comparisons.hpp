@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <set>
 #include <string>
 
 #include "kernel/kernel.hpp"
@@ -35,6 +34,7 @@ class comparisons {
   std::string obstacle_of(node_id, const std::optional<scan_report>&) const;
   wire::comparison_info evaluate() const;
   void conclude(const wire::comparison_info&);
+  void clear_suspects(const wire::comparison_info&);
   void log_result(const wire::comparison_info&, const wire::compared_member& own);
   void store();
 
@@ -44,9 +44,6 @@ class comparisons {
   comparison_marker newest_;  // A newer marker replaces the comparison in progress.
   instant last_progress_{};   // of any member
   bool has_new_results_ = false;
-  /// The members that this node has seen differ, and where. They outlast those members' restarts and removal.
-  std::set<std::string> differed_;
-  log_index differed_at_;
   log_index logged_;
   scan_report published_;
   instant next_progress_report_{};

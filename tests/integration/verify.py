@@ -58,6 +58,7 @@ def run(c):
     check("it still counts as a voter", eventually(lambda: c.json("a", "status")["may_fail"] == 1))
     same("others may still be replaced", c.run("b", "status", "--replaceable", "--wait", "60s")[0], 0)
 
+    c.must("a", "cluster", "snapshot", "--stale", str(c.folder / "a.snapshot"))
     c.must("a", "cluster", "transfer", "a")
     rejoin(c, "c")
     same("the repair makes it equal", verify(c), all_equal)

@@ -38,6 +38,14 @@ std::optional<commit_mark> read_mark(byte_view b) {
   return m;
 }
 
+comparison_history read_comparisons(byte_view b) {
+  if (b.size() % 16 != 8) return {};
+  const auto at = [&](std::size_t offset) { return *from_big_endian(b.subspan(offset, 8)); };
+  comparison_history h{wall_time(std::chrono::milliseconds(at(0)))};
+  for (std::size_t offset = 8; offset < b.size(); offset += 16) h.suspects.insert({at(offset), at(offset + 8)});
+  return h;
+}
+
 /// The log as found: entries as far as they are whole, and where they are not.
 struct found_log {
   std::vector<raft::entry> entries;  ///< behind the last place that is damaged, without a gap
@@ -266,7 +274,8 @@ disk::op keep_other_clusters(bytes b) { return disk::put(disk::space::meta, to_b
 
 disk::op keep_comparisons(const comparison_history& h) {
   auto value = big_endian(static_cast<std::uint64_t>(h.last_marker.time_since_epoch().count()));
-  value.push_back(static_cast<std::byte>(h.is_suspect));
+  for (const auto id : h.suspects)
+    for (const auto n : {id.hi, id.lo}) put_big_endian(value, n);
   return disk::put(disk::space::meta, to_bytes(comparisons_key), std::move(value));
 }
 
@@ -442,9 +451,7 @@ result<void> load_living(const disk::image& image, const bytes& identity, recove
   r.passive = was_passivated(image);
   if (const auto* v = find(image.meta, "node_key")) r.node_key = copy(*v);
   if (const auto* v = find(image.meta, others_key)) r.other_clusters = copy(*v);
-  if (const auto* v = find(image.meta, comparisons_key); v != nullptr && v->size() == 9)
-    r.comparisons = {wall_time(std::chrono::milliseconds(*from_big_endian(byte_view(*v).first(8)))),
-                     v->back() != std::byte{0}};
+  if (const auto* v = find(image.meta, comparisons_key)) r.comparisons = read_comparisons(*v);
   if (const auto* v = find(image.meta, former_key); v != nullptr && v->size() == 16)
     r.former = {std::chrono::milliseconds(*from_big_endian(byte_view(*v).first(8))),
                 log_index(*from_big_endian(byte_view(*v).last(8)))};

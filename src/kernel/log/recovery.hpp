@@ -4,6 +4,7 @@
 #include <chrono>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -84,8 +85,8 @@ struct damage {
 
 /// What a node remembers of the comparisons of replicas across restarts.
 struct comparison_history {
-  wall_time last_marker{};  ///< The log time of the newest marker that it has applied.
-  bool is_suspect = false;  ///< Its replica was different when it was last compared.
+  wall_time last_marker{};       ///< The log time of the newest marker that it has applied.
+  std::set<node_id> suspects{};  ///< The members that it has seen differ, which may include itself.
 };
 disk::op keep_comparisons(const comparison_history&);
 

@@ -109,6 +109,10 @@ TEST_CASE("comparisons: a difference is only reported, until a comparison finds 
   for (std::size_t i = 0; i < 3; ++i) w.restart_and_wait(i);
   CHECK(w.suspects(0) == names{"c"});
   w.kill(2);
+  w.kill(1);
+  w.restart(0);
+  w.restart_and_wait(1);
+  CHECK(w.logged(0, "the replicas were compared") == 1);
   CHECK(w.verify() == "==?");
   CHECK(w.suspects(0) == names{"c"});
   w.restart_and_wait(2);
@@ -128,6 +132,15 @@ TEST_CASE("comparisons: without a largest group, all members are suspect") {
   w.plant_text(0, "x");
   CHECK(w.verify() == "!!");
   CHECK(w.suspects(1) == names{"a", "b"});
+}
+
+TEST_CASE("comparisons: suspects that share a fault do not clear each other") {
+  compared_nodes w(5);
+  for (const std::size_t i : {0, 1}) w.plant_text(i, "x");
+  REQUIRE(w.verify() == "!!===");
+  for (const std::size_t i : {2, 3, 4}) w.tell(i, engine::disk_space{true});
+  REQUIRE(w.verify() == "==???");
+  CHECK(w.suspects(0) == names{"a", "b"});
 }
 
 TEST_CASE("comparisons: a single node is equal unless it cannot read a row") {

@@ -19,9 +19,10 @@ constexpr ms comparison_poll_period{100}, first_progress_delay{1'000}, progress_
 constexpr std::string_view repair_advice = R"(
 Members with the same hash have the same data. The smaller group is only suspect, because a
 snapshot copies a fault to other members. To repair the cluster:
-  1. Back up one member of each group: coterie --node NAME cluster snapshot --stale FILE
+  1. Back up one member for each hash: coterie --node NAME cluster snapshot --stale FILE
+     Do not try this on a member that cannot read its data, because it would stop.
   2. Decide which group is right, and make one of its voters lead: coterie cluster transfer NAME
-  3. Run coterie leave on each member of the other groups, and then start them with --rejoin.
+  3. Run coterie leave on each member outside that group, and then start them with --rejoin.
   4. Run this command again, and report the difference as a bug in coterie.
 )";
 
@@ -90,7 +91,7 @@ int cluster_verify(const common& c) {
                               s.version)});
   node.ask(wire::start_comparison{}, c.patience());
   const auto result = await_comparison(node, c.patience());
-  const bool is_equal = count_with(replica_verdict::equal, result) == result.members.size();
+  const bool is_equal = !result.members.empty() && count_with(replica_verdict::equal, result) == result.members.size();
   c.as_json ? print(comparison_json(result, is_equal)) : print_text(comparison_text(result));
   return is_equal ? ok : failed;
 }
