@@ -42,10 +42,9 @@ void job_lists::list(call_id id, const wire::list_jobs& wanted, const std::optio
 
 // Local jobs precede the first page. Those that do not fit there are sorted in among the cluster's jobs, because the
 // caller continues after the last id that it received.
-bool job_lists::fill_page(std::vector<wire::job_info>& out, const wire::list_jobs& wanted,
-                          const machine::machine& m) const {
+bool job_lists::fill_page(std::vector<wire::job_info>& out, const wire::list_jobs& wanted, const machine::machine& m) {
   const auto& after = wanted.part.after;
-  auto locals = local_.list(wanted.runner);
+  auto locals = after.empty() || has_split_locals_ ? local_.list(wanted.runner) : std::vector<wire::job_info>();
   auto local = locals.begin();
   std::size_t leading = 0;
   for (; local != locals.end(); ++local) {
@@ -54,6 +53,7 @@ bool job_lists::fill_page(std::vector<wire::job_info>& out, const wire::list_job
     leading += size;
     if (after.empty()) out.push_back(std::move(*local));
   }
+  has_split_locals_ = has_split_locals_ || local != locals.end();
   while (local != locals.end() && local->job.id <= after) ++local;
 
   page_budget page(wanted.part, after.empty() ? leading : 0);

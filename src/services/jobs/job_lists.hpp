@@ -30,11 +30,12 @@ class job_lists final : public disk_reader {
     bool output = false;  ///< the caller asks for one run's output
   };
   /// Returns true if there may be more jobs after this page.
-  bool fill_page(std::vector<wire::job_info>&, const wire::list_jobs&, const machine::machine&) const;
+  bool fill_page(std::vector<wire::job_info>&, const wire::list_jobs&, const machine::machine&);
   void begin(history, bytes from, bytes to, std::size_t max, replica&);
   context& ctx_;
   const names& names_;
   const local_jobs& local_;
+  bool has_split_locals_ = false;  // Local jobs have exceeded a first page, so later pages must consider them.
   std::map<read_id, history> reads_;
 };
 
