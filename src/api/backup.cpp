@@ -55,6 +55,8 @@ class building {
       return fail(errc::bad_argument,
                   "restoring or recovering creates a new cluster, whose first node needs a name and a data directory: "
                   "set both");
+    if (o.name.size() > 255 || o.cluster.size() > 255)
+      return fail(errc::bad_name, "the name of the node or the cluster has more than 255 bytes: use a shorter one");
     const runtime::signals_blocked deaf;  // the store starts threads
     auto s = store::open(o.local_home);
     if (!s) return tl::unexpected(s.error());

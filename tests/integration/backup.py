@@ -106,6 +106,8 @@ def main():
                 bad.write_bytes(content)
                 status, _, err = new.run("x", "cluster", "restore", str(bad), "--data", str(new_home / "x"), "--name", "x", "--bind", at)
                 check(f"one that is {what} is refused", status == 1 and "bad.snapshot" in err, (status, err))
+            status, _, err = new.run("x", "cluster", "restore", str(file), "--data", str(new_home / "x"), "--name", "x" * 256, "--bind", at)
+            check("a name that could not be read back is refused", status != 0 and "more than 255 bytes" in err, (status, err))
             try:
                 found(new, "x", "cluster", "restore", str(file))
                 status, _, err = new.run("x", "cluster", "restore", str(file), "--data", str(home / "a"), "--name", "x", "--bind", at)
