@@ -13,7 +13,7 @@ namespace coterie::wire {
 
 /// The encoded size of the commands in one log entry. The largest batch takes less than 26 MiB. The rest of a frame is
 /// left for the message around the entry, and for what a record gains later, such as the runs of a job.
-inline constexpr std::size_t max_entry_bytes = 28u << 20;
+inline constexpr std::size_t max_entry_bytes = 30u << 20;
 
 /// Decodes the payload of a new log entry, or returns the error for the caller. Existing entries have no size limit.
 result<std::vector<machine::command>> decode_proposal(byte_view payload);
