@@ -43,6 +43,11 @@ function keep(r, value) {
   return { object: r.id };
 }
 
+function keepWorker(r, worker) {
+  worker.done.catch((error) => sendError({ stream: r.id }, error));
+  return keep(r, worker);
+}
+
 async function collect(iterator) {
   const items = [];
   for await (const item of iterator) items.push(item);
@@ -330,7 +335,7 @@ const OPERATIONS = {
   read: async (c, r) => messages((await c.journal(r.name).read({ after: r.after })).items),
   follow: (c, r) => forward(r, c.journal(r.name).follow({ after: r.after }),
     ({ entry, first, last }) => (entry ? entry.message : [first, last])),
-  process: async (c, r) => keep(r, await c.journal(r.name).process(
+  process: async (c, r) => keepWorker(r, await c.journal(r.name).process(
     r.consumer, handler(r, (entries) => ({ messages: messages(entries) })), { limit: r.limit })),
   peek: async (c, r) => messages(await c.journal(r.name).peek(r.consumer)),
   count: (c, r) => c.journal(r.name).count(r.consumer),

@@ -171,6 +171,11 @@ export function hasCode(error: unknown, ...codes: ErrorCode[]): error is Coterie
   return error instanceof CoterieError && codes.includes(error.code);
 }
 
+/** @internal Returns whether a write that has failed may have been applied. */
+export function mayBeApplied(error: unknown): boolean {
+  return hasCode(error, "indeterminate", "internal_error");
+}
+
 /** @internal Returns whether a call without effects has failed because no quorum has responded. */
 export function isOutage(error: unknown): boolean {
   return hasCode(error, "unavailable", "no_quorum", "timeout") && !(error instanceof Unsupported);

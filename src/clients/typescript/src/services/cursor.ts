@@ -138,7 +138,11 @@ export class Cursor {
   /** The write is never abandoned, because the session might then hold the cursor unknowingly. */
   async #take(signal: AbortSignal): Promise<CursorState> {
     for (let tries = 0; ; ++tries) {
-      const answer = await unless("held", this.session.write(this.#request("POST"), ESSENTIAL));
+      const taking = this.session.write(this.#request("POST"), ESSENTIAL);
+      const answer = await unless("held", taking).catch((error: unknown) => {
+        if (hasCode(error, "internal_error")) this.session.lapse(error.message, error);
+        throw error;
+      });
       if (answer) return this.#note(answer.json as CursorState);
       await pause(backoffMs(tries), signal);
     }
@@ -200,6 +204,7 @@ export class CursorWorker implements WorkLoop {
         else await pause(this.#pauseMs, signal);
       }
     } catch (error) {
+      if (hasCode(error, "internal_error")) throw error;
       if (session.ended.aborted && !(error instanceof Fatal)) throw lostWork(session);
       if (error !== signal.reason) throw error;
     } finally {

@@ -1,5 +1,5 @@
 // Keeps the results of key-value reads in the process, for a framework's store.
-import { hasCode } from "../common/errors.js";
+import { mayBeApplied } from "../common/errors.js";
 import { now } from "../common/waiting.js";
 import type { Transport } from "../transport/transport.js";
 import { CacheStore } from "./cache-store.js";
@@ -62,7 +62,7 @@ export class NearCache {
       return result;
     } catch (error) {
       // The caller has already waited for one timeout, so it does not wait for this too.
-      if (key === undefined || hasCode(error, "indeterminate")) void this.#invalidate(key, true);
+      if (key === undefined || mayBeApplied(error)) void this.#invalidate(key, true);
       throw error;
     }
   }

@@ -1,6 +1,6 @@
 // Locks, permits and leaderships that belong to a session: acquiring, holding and releasing them.
 import {
-  CoterieError, hasCode, ignore, indeterminate, messageOf, unavailable, unless,
+  CoterieError, hasCode, ignore, indeterminate, mayBeApplied, messageOf, unavailable, unless,
 } from "../common/errors.js";
 import {
   later, now, onAbort, pause, Scope, Silence, within, type CallLimits,
@@ -54,7 +54,7 @@ class Claim {
     const request: Request = { method: "POST", path: "session/locks", name, query, returns };
     const onNumber = (number: number): void => { this.#number = number; };
     const answer = await this.session.write(request, { onNumber, ...call }).catch((e: unknown) => {
-      if (!hasCode(e, "indeterminate")) this.#number = undefined;
+      if (!mayBeApplied(e)) this.#number = undefined;
       throw e;
     });
     const { fence } = answer.json as { fence: string | null };

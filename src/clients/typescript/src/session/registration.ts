@@ -1,5 +1,5 @@
 // The queue workers and job runners of one session: their registrations, deliveries and results.
-import { hasCode, ignore } from "../common/errors.js";
+import { hasCode, ignore, mayBeApplied } from "../common/errors.js";
 import type { Failure } from "../common/failure.js";
 import type { Data } from "../common/types.js";
 import { nextTurn, pause } from "../common/waiting.js";
@@ -132,7 +132,7 @@ export class Registration {
         this.#confirmed = { concurrency, index: answer.index };
         return this.#confirmed.index;
       } catch (error) {
-        if (hasCode(error, "indeterminate")) delete this.#confirmed.concurrency;
+        if (mayBeApplied(error)) delete this.#confirmed.concurrency;
         ended.throwIfAborted();
         if (!hasCode(error, "passive")) throw error;
         for (const onRefusal of this.#pendingUpdates) onRefusal(error);

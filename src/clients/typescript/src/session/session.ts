@@ -216,8 +216,8 @@ export class Session {
   }
 
   /**
-   * Executes a write exactly once, through any node. Throws `indeterminate` if its outcome stays
-   * unknown, and `session_ended` only if it was not executed.
+   * Executes a write exactly once, through any node. Throws `indeterminate` or `internal_error` if
+   * its outcome stays unknown, and `session_ended` only if it was not executed.
    */
   async write(request: Request, options: WriteOptions): Promise<Answer> {
     const limitMs = this.transport.timeoutOf(options);
@@ -230,7 +230,7 @@ export class Session {
       if (error === this.ended.reason) return;
       options.onError?.(error);
       if (isCommitted(error)) doubt = undefined;
-      else if (error.repeat === "same_key") doubt = error;
+      else if (error.repeat === "same_key" || error.code === "internal_error") doubt = error;
       else if (!doubt && options.givesUp?.(error)) scope.abort(error);
       if (error.code === "session_ended") {
         // A proxy may have replayed the request after its first copy was executed.
@@ -238,7 +238,7 @@ export class Session {
         this.lapse(error.message, error);
       } else if (slot && isCommitted(error)) {
         this.#sequence.noteCommit(slot);
-      } else if (slot && !options.isEssential) {
+      } else if (slot && !options.isEssential && error.code !== "internal_error") {
         this.#sequence.noteFailure(slot, () => {
           const why = `the write was abandoned because it blocked later writes: ${error.message}`;
           scope.abort((doubt = indeterminate(why, error)));

@@ -222,7 +222,7 @@ export class Sessions {
     } catch (error) {
       options.signal?.throwIfAborted();
       // A later error says nothing about the attempt in the earlier session.
-      throw doubt ?? error;
+      throw hasCode(error, "internal_error") ? error : doubt ?? error;
     }
   }
 

@@ -211,6 +211,7 @@ export class Transport {
           course.onFailure?.(error);
           if (isCommitted(error)) throw error;
           if (error.repeat === "same_key" && course.kind !== "free") doubt = error;
+          if (error.code === "internal_error") doubt = error;
           signal.throwIfAborted();
           if (error instanceof QueueTimeout) throw reason ?? error;
           // A missing quorum explains more than a later attempt that gets no response.

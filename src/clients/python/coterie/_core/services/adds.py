@@ -15,7 +15,7 @@ from ..common.clock import monotonic
 from ..common.shapes import Json, as_text
 from ..compat import Convert, with_start_times
 from ..transport.http import Reply, Request, check_key, key_or_new
-from ..transport.retries import Tries, is_committed, passes, shortest_attempt
+from ..transport.retries import Tries, is_committed, passes, shortest_attempt, stopped_node
 from .client import Client
 
 MAX_BATCH = 256
@@ -51,6 +51,8 @@ class _Add:
         return entry
 
     def fail(self, error: Exception) -> None:
+        if stopped_node(error):
+            self.doubt = None
         if self.doubt:
             self.doubt.__cause__ = error
             if isinstance(error, Indeterminate) and is_committed(error):
@@ -153,7 +155,7 @@ class _Lane:
                 for add in delayed:
                     add.obstacle = error
             for index, add in enumerate(batch):
-                if isinstance(error, Error) and len(batch) > 1 and error.code != "internal_error":
+                if isinstance(error, Error) and len(batch) > 1 and not stopped_node(error):
                     add.on_batch_error(error, f"{key}/{index}")
                 else:
                     add.fail(error)

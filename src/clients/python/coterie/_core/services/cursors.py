@@ -15,7 +15,7 @@ from ..compat import is_unsupported
 from ..session.session import Session
 from ..transport.connections import Connection
 from ..transport.http import Request
-from ..transport.retries import Tries, passes
+from ..transport.retries import Tries, passes, stopped_node
 from .client import Client
 from .feed import ReplicatedFeed
 from .session_work import SessionFeed
@@ -336,6 +336,12 @@ class CursorFeed(SessionFeed):
             if not await session.until(running.done, math.inf if self._has_begun else 0):
                 raise Unavailable(f"cannot take the cursor of journal {self.name} in time")
             running.result()
+        except Unavailable:
+            # The end of the session must not hide this cause, or the next one would repeat it.
+            cause = running.exception() if running.done() and not running.cancelled() else None
+            if isinstance(cause, Error) and stopped_node(cause):
+                raise cause from None
+            raise
         finally:
             shift.stop()
             self._retire(shift)

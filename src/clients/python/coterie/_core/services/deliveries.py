@@ -14,7 +14,7 @@ from ..compat import refuses_failure, without_overdue_entries
 from ..session.holdings import SessionWorkItem
 from ..session.session import Session
 from ..transport.http import Path, Request
-from ..transport.retries import Tries, is_committed, passes
+from ..transport.retries import Tries, is_committed, passes, stopped_node
 
 MAX_BATCH = 256
 MAX_BATCH_BYTES = 256 << 10
@@ -93,6 +93,8 @@ class Deliveries:
                 return await self._register(
                     source, Tries(self._transport, urgent=True, in_background=True))
             except Error as error:
+                if stopped_node(error):
+                    self._session.lapse(str(error))
                 if not passes(error) and not isinstance(error, Indeterminate):
                     raise
                 await tries.after(node, error)
@@ -116,7 +118,7 @@ class Deliveries:
                 self._changed_at = (await self._session.write(request, tries)).index
                 self._registered[source] = wanted
             except Error as error:
-                if not isinstance(error, Indeterminate):
+                if not isinstance(error, Indeterminate) and not stopped_node(error):
                     self._registered[source] = before
                 raise
             finally:

@@ -11,7 +11,7 @@ from ..common.runtime import log
 from ..session.session import Session
 from ..session.window import Write
 from ..transport.http import Path, Reply, Request
-from ..transport.retries import Tries, is_committed, passes
+from ..transport.retries import Tries, is_committed, passes, stopped_node
 from . import holds
 from .client import Client
 
@@ -269,6 +269,10 @@ async def _submit(claim: Claim, request: Request, tries: Tries) -> None:
         if isinstance(cause, Error) and not isinstance(cause, Indeterminate):
             raise cause from None
         raise Unavailable(f"cannot acquire lock {claim.name}: {cause}") from None
+    except Error as error:
+        if stopped_node(error):
+            session.runtime.spawn(claim.withdraw())
+        raise
 
 
 async def _await_grant(claim: Claim, timeout: float) -> str | None:

@@ -17,7 +17,7 @@ from ..common.waiting import Bell
 from ..transport.http import Path, Reply, Request
 from ..transport.nodes import Node
 from ..transport.replies import NotSent
-from ..transport.retries import Tries, is_committed, passes
+from ..transport.retries import Tries, is_committed, passes, stopped_node
 from ..transport.transport import Transport
 from .holdings import Receiver, SessionHold, SessionWorkItem
 from .window import Window, Write
@@ -343,6 +343,9 @@ class Session:
                         raise
                     await tries.after(node, error, is_in_doubt=is_in_doubt)
         except Error as error:
+            if stopped_node(error):
+                self.window.abandon(write)
+                raise
             if is_committed(error) or not (is_in_doubt or write.is_given_up):
                 raise
             self.window.abandon(write)
@@ -370,6 +373,9 @@ class Session:
                 return await self.write(request, tries, begun)
             except Error as error:
                 begun = None
+                if stopped_node(error) and request.route != "session":
+                    # Renewals could otherwise keep a lock, a work item or a cursor forever.
+                    self.lapse(str(error))
                 if not passes(error) or not self.is_valid():
                     raise
                 await tries.after(node, error)

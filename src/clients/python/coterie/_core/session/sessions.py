@@ -22,7 +22,7 @@ from ..common.waiting import Bell
 from ..compat import NO_SESSIONS
 from ..transport.http import Path, Reply, Request
 from ..transport.nodes import Node
-from ..transport.retries import Tries, is_committed, passes
+from ..transport.retries import Tries, is_committed, passes, stopped_node
 from ..transport.transport import Transport
 from . import pausing
 from .options import SessionOptions
@@ -214,7 +214,8 @@ class Sessions:
                     await tries.after(node, error)
             return await self.transport.call(request, tries=tries)
         except Error as error:
-            if doubt:  # A later error says nothing about the attempt in the earlier session.
+            # A later error says nothing about the attempt in the earlier session.
+            if doubt and not stopped_node(error):
                 raise doubt from error
             raise
 

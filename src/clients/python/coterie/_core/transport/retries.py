@@ -74,6 +74,11 @@ def is_committed(error: Error) -> bool:
     return "log_index" in error.problem
 
 
+def stopped_node(error: Exception) -> bool:
+    """Returns whether the request must never be repeated. Such a write may have been applied."""
+    return isinstance(error, Error) and error.code == "internal_error"
+
+
 class Tries:
     """Between the attempts at one thing: the next node, a growing pause, and the deadline.
 

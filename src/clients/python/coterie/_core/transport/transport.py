@@ -20,7 +20,7 @@ from .http import NODE_SHARE, Path, Reply, Request, Timing
 from .lanes import Lanes
 from .nodes import Node
 from .replies import NotSent
-from .retries import Failure, Tries, interruption_of, is_committed, passes
+from .retries import Failure, Tries, interruption_of, is_committed, passes, stopped_node
 
 T = TypeVar("T")
 
@@ -81,7 +81,8 @@ class Transport(Failover):
         except Error as error:
             if no_quorum and passes(error):  # The last address may simply be down.
                 raise no_quorum from None
-            if doubt:  # what later attempts met says nothing of the earlier one
+            # A later error says nothing about the earlier attempt.
+            if doubt and not stopped_node(error):
                 raise doubt from error
             raise
 

@@ -131,7 +131,7 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
 
   @Override
   public void onFailed(Problem why) {
-    var kind = Set.of("bad_argument", "not_allowed").contains(why.code())
+    var kind = Set.of("bad_argument", "not_allowed", "internal_error").contains(why.code())
         ? Failure.Kind.FINAL : Failure.Kind.SAFE;
     deliver(null, new Failure(why, kind, 0));
   }

@@ -229,7 +229,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     if (adds && failure == null) {
       member.setActive(session.state().active());
       member.onRegistered();
-    } else if (adds) {
+    } else if (adds || stays && failure != null && failure.is("internal_error")) {
       remove(member);
       member.onRefused(failure);
     } else if (failure != null && failure.kind() != Failure.Kind.FINAL) {

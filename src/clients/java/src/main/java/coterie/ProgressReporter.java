@@ -12,7 +12,7 @@ import java.util.function.Consumer;
 final class ProgressReporter implements AutoCloseable {
   private static final long INTERVAL = TimeUnit.MILLISECONDS.toNanos(250);
   private static final Set<String> PERMANENT_ERRORS =
-      Set.of("lock_lost", "bad_argument", "not_allowed", "no_token");
+      Set.of("lock_lost", "bad_argument", "not_allowed", "no_token", "internal_error");
 
   private final Transport transport;
   private final String queue;

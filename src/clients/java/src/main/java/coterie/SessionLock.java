@@ -221,6 +221,11 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
   }
 
   private void onRefused(Failure failure) {
+    if (failure.is("internal_error")) {
+      // The request may have been granted, so the release must still know it.
+      fail(failure.error());
+      return;
+    }
     if (failure.is("indeterminate")) {
       // The release voids the request, so the caller's outcome is definite.
       fail(failure.error().getCause() instanceof Problem cause && !cause.is("indeterminate")

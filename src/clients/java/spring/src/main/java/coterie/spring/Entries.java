@@ -52,7 +52,7 @@ final class Entries {
       result = write.get();
     } catch (CoterieException e) {
       // Clearing a large cache takes several writes, of which some may have succeeded.
-      if (e instanceof IndeterminateException || key == null) {
+      if (e instanceof IndeterminateException || e.code().equals("internal_error") || key == null) {
         invalidateAfter(e, key);
       }
       throw e;

@@ -89,6 +89,6 @@ final class SessionCall {
   }
 
   private void fail(Problem error) {
-    result.fail(unsure == null ? error : unsure);
+    result.fail(unsure == null || error.is("internal_error") ? error : unsure);
   }
 }

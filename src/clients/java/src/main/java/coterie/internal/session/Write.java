@@ -93,7 +93,7 @@ public final class Write extends Retrier {
   boolean fail(Failure failure) {
     // A proxy may have replayed a refused attempt, so the next session must not repeat it.
     ambiguous |= cancel() || reachedNode && failure.is("session_ended");
-    finish(null, !ambiguous ? failure
+    finish(null, !ambiguous || failure.is("internal_error") ? failure
         : new Failure(Problem.indeterminate(request, failure.error()), Failure.Kind.UNSURE, 0));
     return ambiguous;
   }
@@ -128,6 +128,14 @@ public final class Write extends Retrier {
     ambiguous = failure.kind() == Failure.Kind.UNSURE || ambiguous && !failure.committed();
     if (failure.is("session_ended")) {
       session.lapse(failure.error());
+    } else if (failure.is("internal_error")) {
+      ambiguous = true;
+      fail(failure);
+      if (deadline == null && !request.route().equals("session")) {
+        // Renewals could keep a lock, work or a cursor forever. The callback runs first, so that
+        // its worker fails instead of repeating the request in the next session.
+        transport.loop().post(() -> session.abandon(request, failure));
+      }
     } else if (!ambiguous && request.shouldSplitAfter(failure)) {
       // An ambiguous write keeps its number, because a queue's keys may expire before a retry.
       fail(failure);

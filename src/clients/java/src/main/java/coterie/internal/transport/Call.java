@@ -107,7 +107,7 @@ final class Call implements Receiver {
 
   // A later refusal says nothing of an earlier attempt.
   private Problem verdict(Problem last) {
-    return unsure == null ? last
+    return unsure == null || last.is("internal_error") ? last
         : new Problem("indeterminate", Problem.indeterminate(request, unsure).getMessage(), last);
   }
 }

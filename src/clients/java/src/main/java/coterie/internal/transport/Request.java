@@ -326,7 +326,7 @@ public final class Request {
     return body.length;
   }
 
-  String route() {
+  public String route() {
     return route;
   }
 
