@@ -50,7 +50,8 @@ def measure(what, c, holders, action):
     seconds, after = time.monotonic() - began, counts(c)
     latencies = sorted(latency for writer in writers for latency in writer.result())
     print(f"{what}: {seconds:.0f} s, {10 * len(latencies) / seconds:.0f} keys written per second, p99 {1000 * latencies[len(latencies) * 99 // 100]:.1f} ms, "
-          f"{after[1] - before[1]} turns of 20 ms or more, {after[0] - before[0]} elections, {sum(h.poll() is not None for h in holders)} lost locks", flush=True)
+          f"{after[1] - before[1]} turns of 20 ms or more, {after[0] - before[0]} elections, "
+          f"{sum(h.poll() is not None for h in holders)} lost locks", flush=True)
     return seconds
 
 
