@@ -127,6 +127,8 @@ endforeach
 test('sim_reloads', sim, args: ['--clients', '--reloads', '--seeds', '20', '--repeat-every', '10'], suite: 'sim', timeout: 300)
 # Replicas are also compared during the faults.
 test('sim_comparisons', sim, args: ['--clients', '--comparisons', '--seeds', '10', '--repeat-every', '10'], suite: 'sim', timeout: 300)
+# A leader is deposed while it sends a snapshot.
+test('sim_deposed_sender', sim, args: ['--values', '--comparisons', '--seed', '7020031', '--once'], suite: 'sim')
 # Two nodes transfer their vote at stops, passivations and requests.
 test('sim_pairs', sim, args: ['--pairs', '--reloads', '--seeds', '10', '--repeat-every', '10', '--marks', files('pair_marks.txt')],
   suite: 'sim', timeout: 300)

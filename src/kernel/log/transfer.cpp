@@ -64,6 +64,8 @@ void replica::on_read(const read_done& r) {
 }
 
 void replica::send_chunk(node_id to, transfer& t, state_sender::chunk chunk) {
+  // The chunk of a deposed leader would carry its successor's term, and so claim to come from that term's leader.
+  if (t.as_leader && core_.current_role() != raft::role::leader) return end_transfer(to, false);
   // One that goes again after a cut says what it said before.
   if (chunk.ends_pass && !std::exchange(t.ends_pass, true)) t.last = !t.sender.can_pass_again() || !needs_pass(t);
   if (ctx_.opt->bug == planted_bug::forgotten_erase) chunk.erased.clear();
