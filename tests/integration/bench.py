@@ -56,7 +56,7 @@ def cache(folder):
         mine = [r for r in out["rows"] if r["system"] == system]
         check(f"caches of {system} have their rows", [(r["what"], r["threads"]) for r in mine] == timed + [(what, 1) for what in hits], mine)
         check(f"{system}: with the documented keys", all(set(r) == {"what", "system", "threads", "value", "unit", "samples"} for r in mine), mine)
-        check(f"{system}: gets take time", all(r["value"] > 0 and len(r["samples"]) == 2 for r in mine if r["unit"] != "%"), mine)
+        check(f"{system}: gets take time", all(all(r["samples"]) and r["value"] > 0 and len(r["samples"]) == 2 for r in mine if r["unit"] != "%"), mine)
         check(f"{system}: some keys are there and some are not", all(5 < r["value"] < 95 for r in mine if r["unit"] == "%"), mine)
         return {r["what"]: r["value"] for r in mine}
 
@@ -64,7 +64,8 @@ def cache(folder):
     if check("cache needs no peer", status == 0 and {r["system"] for r in out["rows"]} == {"coterie"}, out):
         judge("coterie", out)
         check("it is measured with the allocator of hosts", "allocator of" in out["systems"][0] and "jemalloc" not in out["systems"][0], out["systems"])
-    status, out = bench(folder, *words, "--peer", "caffeine")
+    # Without any time, the period ends before the threads begin, as it does on a busy machine.
+    status, out = bench(folder, *words[:-1], "0ms", "--peer", "caffeine")
     if status == 1 and "Debian has it in the package" in out[1]:
         skip("caches beside Caffeine", "not all is installed (apt-get install libcaffeine-java default-jdk-headless)")
     elif check("caches beside Caffeine", status == 0 and {r["system"] for r in out["rows"]} == {"coterie", "caffeine"}, out):

@@ -44,7 +44,8 @@ cache_speed read_all(Read read, const std::vector<std::string>& keys, unsigned t
     for (unsigned t = 0; t < threads; ++t)
       all.emplace_back([&, k = t * (keys.size() / threads)]() mutable {
         std::uint64_t n = 0, sum = 0;
-        for (; !over; n += batch)
+        // A thread may get the CPU only after the period has ended, and still needs a sample.
+        for (; n == 0 || !over; n += batch)
           for (int i = 0; i < batch; ++i) {
             sum += static_cast<std::uint64_t>(read(keys[k]));
             if (++k == keys.size()) k = 0;

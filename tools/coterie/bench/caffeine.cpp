@@ -39,7 +39,7 @@ class Asked {
       int first = t * (keys.length / threads);
       all.add(new Thread(() -> {
         long sum = 0, n = 0;
-        for (int k = first; !over.get(); )
+        for (int k = first; n == 0 || !over.get(); )
           for (int i = 0; i < 1000; i++, n++) {
             sum += cache.get(keys[k]);
             if (++k == keys.length) k = 0;
