@@ -11,7 +11,7 @@ namespace coterie {
 /// Also the protocol version that nodes tell each other (docs/internals/protocol.md, Versions).
 using feature_level = std::uint16_t;
 
-inline constexpr feature_level first_level = 1, newest_level = 7;
+inline constexpr feature_level first_level = 1, newest_level = 8;
 
 /// The first level that has each feature. Code compares with these names, never with a number.
 namespace level_with {
@@ -140,6 +140,13 @@ inline constexpr feature_level kept_next_times = 7;
 inline constexpr feature_level shared_cache_stream = 7;
 /// A cluster that feeds an index issues journal ids from a range of its own.
 inline constexpr feature_level own_id_ranges = 7;
+
+/// Data directories have stored format 11.
+inline constexpr feature_level format_11 = 8;
+/// A session states the slots of each job runner, and how many slots its hung handlers occupy.
+inline constexpr feature_level runner_slots = 8;
+/// A run with rerun_if_lost counts as interrupted if it fails during a drain.
+inline constexpr feature_level drained_runs = 8;
 }  // namespace level_with
 
 }  // namespace coterie
