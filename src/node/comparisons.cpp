@@ -119,9 +119,7 @@ void comparisons::chore() {
 // If gossip is full, the next call retries.
 void comparisons::publish() {
   const auto& now = k_.ctx.now;
-  if (const auto* flag = stored_.suspects.contains(k_.ctx.self) ? "1" : "";
-      k_.members.text_of(k_.ctx.self, suspect_key) != flag)
-    std::ignore = k_.members.set_user(std::string(suspect_key), to_bytes(flag), now);
+  k_.members.update_user(suspect_key, stored_.suspects.contains(k_.ctx.self) ? "1" : "", now);
   const auto& own = scan_.report();
   const bool has_changed = own.marker.index != published_.marker.index || own.stage != published_.stage ||
                            (own.records != published_.records && now.steady >= next_progress_report_);

@@ -339,6 +339,10 @@ void membership::set_protocol(std::uint16_t newest, const times& now) {
   settle(now);
 }
 
+void membership::update_user(std::string_view key, std::string_view value, const times& now) {
+  if (text_of(self_, key) != value) std::ignore = set_user(std::string(key), to_bytes(value), now);
+}
+
 result<void> membership::set_user(std::string key, shared_bytes value, const times& now) {
   observe(now);
   if (key.size() + value.size() > options_.max_user_bytes) {

@@ -146,8 +146,10 @@ class membership {
   /// errc::limit when the tags, or what the node then says of itself, are too large.
   static result<void> check_tags(const member_info&, const options&, statement_size);
   result<void> set_user(std::string key, shared_bytes value, const times& now);  ///< version = +1; errc::limit
-  void say_stopping(const times& now);                                           ///< SIGTERM: keeps its place
-  void say_left(const times& now);                                               ///< gives its place up
+  /// Calls set_user() if the value has changed. If gossip has no room for it, the next call tries again.
+  void update_user(std::string_view key, std::string_view value, const times& now);
+  void say_stopping(const times& now);  ///< SIGTERM: keeps its place
+  void say_left(const times& now);      ///< gives its place up
   /// Reverses say_stopping(). The higher incarnation overrides whatever other members have concluded meanwhile.
   void say_alive(const times& now);
   /// Forget a removed node.

@@ -15,11 +15,6 @@ constexpr std::string_view health_warning_key = "warning";  // Version 0.5.0 has
 constexpr std::size_t max_health_bytes = 390;               // A datum has at most 400 bytes, including its key.
 constexpr std::size_t observation_bytes = 25;               // id (16), position (8), symptoms (1)
 
-void publish_if_changed(std::string_view key, bytes value, swim::membership& members, const times& now) {
-  if (members.text_of(members.self().id, key) == to_text(value)) return;
-  std::ignore = members.set_user(std::string(key), std::move(value), now);  // If gossip is full, the next call retries.
-}
-
 byte_view current_datum(const swim::member& m, std::string_view key, const swim::membership& members) {
   const auto* datum = is_living(m.state) ? members.datum(m.info.id, key) : nullptr;
   return datum != nullptr && datum->epoch == m.inc.epoch ? datum->value.view() : byte_view();
@@ -53,7 +48,7 @@ void publish_health(const health_report& report, swim::membership& members, cons
     for (const auto number : {id.hi, id.lo, seen.position.value}) put_big_endian(value, number);
     value.push_back(std::byte{seen.symptoms});
   }
-  publish_if_changed(health_key, std::move(value), members, now);
+  members.update_user(health_key, as_text(value), now);
 }
 
 health_report health_reported_by(const swim::member& m, const swim::membership& members) {
@@ -100,9 +95,9 @@ wire::conditions decode_conditions(byte_view rest) {
 }
 
 void publish_conditions(const wire::conditions& all, swim::membership& members, const times& now) {
-  publish_if_changed(conditions_key, encode_conditions(all), members, now);
+  members.update_user(conditions_key, as_text(encode_conditions(all)), now);
   const auto first = all.empty() ? "" : abridged(message_of(all.front()), max_health_bytes);
-  publish_if_changed(health_warning_key, to_bytes(first), members, now);
+  members.update_user(health_warning_key, first, now);
 }
 
 wire::conditions conditions_reported_by(const swim::member& m, const swim::membership& members) {

@@ -64,9 +64,7 @@ wire::condition finding_of_old_leader(wire::condition_code code, const std::stri
 
 void publish_finding(wire::condition_code code, const std::optional<wire::condition>& found, swim::membership& members,
                      const times& now) {
-  auto value = found ? encode_finding(*found, members) : bytes();
-  if (members.text_of(members.self().id, code.kind->code) != to_text(value))
-    std::ignore = members.set_user(std::string(code.kind->code), std::move(value), now);
+  members.update_user(code.kind->code, found ? to_text(encode_finding(*found, members)) : "", now);
 }
 
 std::string sentence_of(const std::optional<wire::condition>& found) {

@@ -27,11 +27,6 @@ void zone_watch::on_read(zones_in z) {
 
 std::string zone_watch::own_version() const { return ctx_.zones->version.empty() ? "none" : ctx_.zones->version; }
 
-void zone_watch::tell(std::string_view key, const std::string& value) {
-  if (members_.text_of(ctx_.self, key) != value)
-    std::ignore = members_.set_user(std::string(key), to_bytes(value), ctx_.now);
-}
-
 void zone_watch::chore() {
   if (!ctx_.zones || !replica_ || !replica_->leader() || ctx_.now.steady < next_) return;
   next_ = ctx_.now.steady + versions_period;
@@ -40,10 +35,11 @@ void zone_watch::chore() {
   if (std::exchange(leader_, leader) != leader) judged_from_ = ctx_.now.steady + patience;
   const bool early = warning_ && ctx_.now.steady < judged_from_;
   const auto leaders = leads ? own_version() : members_.text_of(leader, version_key);  // empty: it knows no zones
-  tell(version_key, leads || (!leaders.empty() && leaders != own_version()) ? own_version() : "");
+  members_.update_user(version_key, leads || (!leaders.empty() && leaders != own_version()) ? own_version() : "",
+                       ctx_.now);
   std::optional<wire::condition> own;
   if (leads) own = early ? warning_ : findings();
-  tell(warning_key, sentence_of(own));
+  members_.update_user(warning_key, sentence_of(own), ctx_.now);
   publish_finding("time_zones_differ", own, members_, ctx_.now);
   if (early) return;
   auto found = finding_of(leader, "time_zones_differ", members_.text_of(leader, warning_key), members_);

@@ -28,7 +28,6 @@ class zone_watch {
 
  private:
   std::string own_version() const;
-  void tell(std::string_view key, const std::string& value);
   std::optional<wire::condition> findings() const;
 
   context& ctx_;
