@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <system_error>
 #include <typeinfo>
 #include <utility>
 
@@ -40,6 +41,21 @@ std::vector<machine::failure_part> describe_exception(std::exception_ptr next) {
     }
   }
   return parts;
+}
+
+bool is_caused_by(std::exception_ptr next, errc code) {
+  while (next) {
+    try {
+      std::rethrow_exception(std::exchange(next, nullptr));
+    } catch (const std::exception& e) {
+      if (const auto* error = dynamic_cast<const std::system_error*>(&e); error != nullptr && error->code() == code)
+        return true;
+      if (const auto* nested = dynamic_cast<const std::nested_exception*>(&e)) next = nested->nested_ptr();
+    } catch (...) {
+      break;
+    }
+  }
+  return false;
 }
 
 }  // namespace coterie::detail

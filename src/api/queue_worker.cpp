@@ -20,6 +20,7 @@ namespace {
 /// A handler's result, with the exception and its causes if it threw.
 struct handler_outcome : work_result {
   std::vector<machine::failure_part> failure{};
+  bool is_refusal = false;  ///< It threw the error with which a drain refuses locks.
 };
 
 /// What `f` throws, as a failure.
@@ -28,7 +29,8 @@ handler_outcome or_failed(const F& f) {
   try {
     return {f()};
   } catch (const std::exception& e) {
-    return {work_result::failed(e.what()), describe_exception(std::current_exception())};
+    const auto thrown = std::current_exception();
+    return {work_result::failed(e.what()), describe_exception(thrown), is_caused_by(thrown, errc::passive)};
   } catch (...) {
     runtime::rethrow_thread_exit();
     return {work_result::failed(unknown_exception), describe_exception(std::current_exception())};
@@ -188,8 +190,10 @@ class queue_worker final : public subscription_state, public std::enable_shared_
     const bool begins = is_wanted && node_->valid(next.epoch) && !r.stop.stop_requested();
     const auto outcome = begins ? call(next.entry, r.stop.get_token()) : handler_outcome{work_result::failed({})};
     node_->watch().remove(r.watch);
+    // The refusal may come from another node. If this one is active, it would get a requeued entry again at once.
+    const bool is_drained = outcome.is_refusal && !node_->life.gate();
     // The engine knows by itself of the stops that it asked for.
-    end(next.entry, outcome, !begins || r.stop.stop_requested());
+    end(next.entry, outcome, !begins || is_drained || r.stop.stop_requested());
     lock.lock();
     running_.erase(at);
   }

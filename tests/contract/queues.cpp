@@ -392,6 +392,37 @@ void ends_hand_back(cluster& w) {
   REQUIRE(last.wait_ready(patience));
 }
 
+void a_refused_lock_uses_no_attempt(cluster& w) {
+  takings taken;
+  auto q = w[0].open_queue(w.name, queue_options{.attempts = 1});
+  auto page = w[0].locks().get(w.name);
+  std::unique_lock held(page);
+  const auto wait_for_lock = [&](const queue_entry& e, const std::stop_token&) {
+    if (e.message == "no drain") throw std::system_error(errc::passive);
+    try {
+      const std::scoped_lock lock(page);
+    } catch (const std::system_error&) {
+      if (e.message == "refusal") throw;
+      if (e.message == "cause") std::throw_with_nested(std::runtime_error("cannot edit the page"));
+      throw std::runtime_error("another failure");
+    }
+    return work_result::done();
+  };
+  const auto worker = q.work(taken.by(0, wait_for_lock), 4);
+  for (const auto* message : {"no drain", "refusal", "cause", "other"}) {
+    q.add({.message = message});
+    taken.take();
+  }
+  REQUIRE(comes_to(q, &queue_info::aside, 1));
+  std::jthread drain([&] { w[0].passivate(patience); });
+  CHECK(comes_to(q, &queue_info::taken, 0));
+  CHECK((q.info().due == 2 && q.info().aside == 2));
+  held.unlock();
+  drain.join();
+  w[0].activate();
+  CHECK(comes_to(q, &queue_info::done, 2));
+}
+
 void entries_outlive_a_crash_of_all(cluster& w) {
   takings taken;
   const queue_options options{.attempts = 3};
@@ -613,5 +644,6 @@ TEST_CASE("workers of queues in their host") {
   w.play("a handler tells its progress, may wait and end its own subscription, but not its node",
          a_handler_tells_and_waits);
   w.play("arguments of queues that make no sense are refused", nonsense_is_refused);
+  w.play("an entry whose handler throws a drain's refusal of a lock is requeued", a_refused_lock_uses_no_attempt);
   w.play("the end of a subscription waits for its handlers, and so does that of the node", ends_wait_for_handlers);
 }
