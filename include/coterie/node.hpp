@@ -130,7 +130,9 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   ///
   /// Draining has three steps:
   /// 1. The node fails its readiness check but keeps working until the drain delay has elapsed.
-  /// 2. accepting_requests() becomes false. Running jobs and bound_executor() tasks have up to `drain` to finish.
+  /// 2. accepting_requests() becomes false. Running jobs and bound_executor() tasks have up to `drain` to finish,
+  ///    but new locks are refused with errc::passive. A queue entry whose handler throws that error is requeued, and a
+  ///    run with job_config::rerun_if_lost that fails is repeated.
   /// 3. The node loses its locks and asks the remaining jobs to stop. A job that is still running 2 s later is recorded
   ///    as aborted, unless it has job_config::rerun_if_lost set. Queue handlers are also asked to stop, and keep
   ///    their entries until they return. The call waits for them for at most one session TTL.

@@ -147,6 +147,8 @@ inline constexpr feature_level format_11 = 8;
 inline constexpr feature_level runner_slots = 8;
 /// A run with rerun_if_lost counts as interrupted if it fails during a drain.
 inline constexpr feature_level drained_runs = 8;
+/// A node that lets its session expire at a graceful stop counts as stopped.
+inline constexpr feature_level expiring_stops = 8;
 }  // namespace level_with
 
 }  // namespace coterie

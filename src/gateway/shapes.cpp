@@ -334,8 +334,9 @@ constexpr auto all_shapes = std::to_array<shape>({
      "job_concurrency?:integer paused?:boolean process?:string"},
     {"session",
      "An open session. `handle` is the secret value of the header Coterie-Session, and `window` limits the "
-     "unacknowledged writes.",
-     "id:integer handle:string ttl_ms:integer valid_ms:integer window:integer active:boolean node_active:boolean"},
+     "unacknowledged writes. `level` is the cluster's feature level.",
+     "id:integer handle:string ttl_ms:integer valid_ms:integer window:integer active:boolean node_active:boolean "
+     "level?:integer"},
     {"session_renewal", "A renewal. `process` identifies a client process on the node's machine.", "process?:string"},
     {"session_poll", "A poll, with the highest index that the client has seen and the tickets of its previous poll.",
      "after?:integer known?:[string] wait_ms?:integer"},
@@ -347,7 +348,7 @@ constexpr auto all_shapes = std::to_array<shape>({
      "A session's state at a log index. A renewal adds `valid_ms`, and a poll adds `tickets`, `work` and "
      "`ends_overdue_work`.",
      "index:integer active:boolean node_active:boolean locks:[session_lock] stop:[string] timed_out?:[string] "
-     "valid_ms?:integer tickets?:[string] work?:[delivery] ends_overdue_work?:boolean"},
+     "valid_ms?:integer tickets?:[string] work?:[delivery] ends_overdue_work?:boolean level?:integer"},
     {"session_patch", "A change of state. `passive` applies to the whole instance, and `paused` to this session.",
      "passive?:boolean paused?:boolean"},
     {"session_close", "The tickets of the deliveries that have started. Without the list, all count as started.",
@@ -356,9 +357,10 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"session_release", "`released` is true if the request held the lock.", "released:boolean"},
     {"entry_results", "The outcomes of queue entries.", "results:[result]"},
     {"run_result",
-     "The outcome of a job run. `stopped` means that the run was asked to stop, and `failure` becomes its output.",
+     "The outcome of a job run. `stopped` means that the run was asked to stop, and `draining` that its client "
+     "refused locks. `failure` becomes its output.",
      "ticket:string job:string what:(done|again|failed|back|lost|retry|reject|requeue) took_ms?:integer "
-     "message?:string message_hex?:string stopped?:boolean failure?:failure"},
+     "message?:string message_hex?:string stopped?:boolean draining?:boolean failure?:failure"},
     {"instance_cursor",
      "The IDs of the last entry that an instance processed, and of the last entry that the journal has removed. "
      "With the parameter `rewind`, `rewinding` says whether further requests still need it.",
@@ -467,6 +469,9 @@ constexpr auto all_options = std::to_array<option>({
     {"fence", "fence", "The fencing token from the `held` or `leading` line, or of a job run or a delivery."},
     {"group", "string", "The entry's group. Entries of the same group are processed one at a time."},
     {"handler_timeout_ms", "integer", "The entry's handler timeout, instead of the queue's."},
+    {"hung", "integer",
+     "The number of the runner's slots that are occupied by handlers whose runs are no longer active. It needs feature "
+     "level 8."},
     {"id", "integer", "The ID of the queue entry. Required, unless `state` selects the entries."},
     {"instance", "string",
      "The instance that sends, handles or owns the cursor, as APPLICATION/INSTANCE. For a handler, the default is "
@@ -510,6 +515,9 @@ constexpr auto all_options = std::to_array<option>({
      "Select entries whose type, message, key, group, worker, error or one of its causes contains this text, ignoring "
      "ASCII case."},
     {"shared", "boolean", "Acquire the lock in shared mode."},
+    {"slots", "integer",
+     "The number of runs that this runner can execute at once. By default, only the session's job concurrency limits "
+     "them. It needs feature level 8."},
     {"stale", "boolean", "Read this node's local state without contacting a quorum. The data may be out of date."},
     {"state", "string",
      "Select entries in these comma-separated states: `ready`, `blocked`, `delayed`, `active`, `dead`, `completed`, "

@@ -38,6 +38,8 @@ struct pending_work {
   bool running = false;
   /// Work is in progress that needs neither a quorum nor an active node. Only a shutdown waits for it.
   bool local = false;
+  /// Running work will be killed after a grace period, and would overlap with its successor if the session were closed.
+  bool bounded = false;
 };
 
 }  // namespace coterie::engine

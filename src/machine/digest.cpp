@@ -57,6 +57,8 @@ void add_fields(digest_builder& d, const session_record& r) {
   d.add(r.places, r.apart.size());
   for (const auto& runner : r.apart) d.add(runner);
   for (const auto& [key, value] : r.tags) d.add(key, value);
+  if (r.first_offer != wall_time()) d.add('h', r.hung, r.first_offer);
+  for (const auto& [runner, slots] : r.slots) d.add(runner, slots.own, slots.hung);
 }
 
 }  // namespace coterie::machine

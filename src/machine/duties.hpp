@@ -20,6 +20,9 @@ namespace coterie::machine {
 /// A fire this much after its time or less is on time.
 inline constexpr milliseconds misfire_tolerance{1'000};
 
+/// The lines of jobs (job_table::line_of) for which no runner has a free slot, each with the time since when.
+using waiting_lines = std::map<std::string, wall_time, std::less<>>;
+
 /// What a leader knows beside the state when it looks for what is due.
 struct outlook {
   outlook(wall_time n) : now(n) {}  // NOLINT(google-explicit-constructor): the rest may be as it is
@@ -44,9 +47,8 @@ struct outlook {
   const calendar::zone_set* zones = nullptr;
   /// Tags of nodes; null: all have whatever a job asks for.
   const std::map<node_id, std::map<std::string, std::string>>* tags = nullptr;
-  /// Lines of jobs that had no place on any node, by job_table::line_of, and since when: what fell due since then is on
-  /// time.
-  const std::map<std::string, wall_time, std::less<>>* waiting = nullptr;
+  /// A time that became due while its line was waiting is not missed.
+  const waiting_lines* waiting = nullptr;
   /// Nodes that get no runs, and lose their jobs to others.
   std::vector<node_id> avoided{};
 
@@ -82,8 +84,8 @@ class duty_plan {
     return all;
   }
 
-  bool leaves_work = false;            ///< More is due than the plan contains.
-  std::vector<std::string> waiting{};  ///< See outlook::waiting.
+  bool leaves_work = false;  ///< More is due than the plan contains.
+  waiting_lines waiting{};
 
  private:
   std::size_t max_;
@@ -92,8 +94,8 @@ class duty_plan {
 
 struct due_work {
   std::vector<command_body> commands;
-  bool all = true;                     ///< If false, more is due: it found no room, or its node has much to do.
-  std::vector<std::string> waiting{};  ///< See outlook::waiting.
+  bool all = true;  ///< If false, more is due: it found no room, or its node has much to do.
+  waiting_lines waiting{};
 };
 
 /// After an outage of all nodes, time resumes from the last stamp in the log. A service that waits for a time therefore

@@ -42,6 +42,10 @@ answer no_session() {
       "internal error: a command that needs a session was submitted without one; report this as a bug in coterie");
 }
 
+void note_offer(const turn& t, session_record& s) {
+  if (t.level >= level_with::runner_slots && s.first_offer == wall_time()) s.first_offer = t.stamp;
+}
+
 }  // namespace
 
 const member_record* registry::member(node_id id) const { return lookup(members_, id); }
@@ -239,7 +243,7 @@ void registry::open(const session_record& s) {
   changed_sessions_.mark(s.epoch);
 }
 
-/// A node whose last session was closed has stopped in order; one whose session expired has not.
+/// A node has stopped gracefully if its last session was closed, or expired after the node had announced its stop.
 void registry::end(const turn& t, session_epoch epoch, bool expired) {
   const auto* s = change(epoch);
   if (s == nullptr) return;
@@ -251,23 +255,27 @@ void registry::end(const turn& t, session_epoch epoch, bool expired) {
   if (s->is_client) return void(client_sessions_.erase(epoch));
   const auto node = s->node;
   by_node_.erase({node, epoch});
-  if (!expired && !has_session(node)) mark_stopped(t, node, true);
+  const bool is_graceful = !expired || (s->stopping && t.level >= level_with::expiring_stops);
+  if (is_graceful && !has_session(node)) mark_stopped(t, node, true);
   sessions_.erase(epoch);
 }
 
-answer registry::register_runner(turn& t, const std::string& runner) {
+answer registry::register_runner(turn& t, const std::string& runner, runner_slots slots) {
   auto* s = change(t.session);
   if (s == nullptr) return no_session();
   const auto at = std::lower_bound(s->runners.begin(), s->runners.end(), runner);
-  if (at != s->runners.end() && *at == runner)
-    return s->is_client ? done()
-                        : refuse(errc::exists, fmt::format("the job runner '{}' is already registered on this node: "
-                                                           "unregister it first, or choose another name",
-                                                           runner));
-  if (s->runners.size() >= t.max.runners_per_session)
+  const bool is_new = at == s->runners.end() || *at != runner;
+  if (!is_new && !s->is_client)
+    return refuse(errc::exists, fmt::format("the job runner '{}' is already registered on this node: "
+                                            "unregister it first, or choose another name",
+                                            runner));
+  if (is_new && s->runners.size() >= t.max.runners_per_session)
     return refuse(errc::limit,
                   fmt::format("this node has {} job runners, which is the limit: unregister some", s->runners.size()));
-  s->runners.insert(at, runner);
+  if (is_new) s->runners.insert(at, runner);
+  note_offer(t, *s);
+  s->slots.erase(runner);
+  if (slots != runner_slots()) s->slots.emplace(runner, slots);
   with_runner_[runner].insert(t.session);
   return done();
 }
@@ -281,17 +289,20 @@ answer registry::unregister_runner(turn& t, const std::string& runner) {
                ? done()
                : refuse(errc::not_found, fmt::format("the job runner '{}' is not registered on this node", runner));
   s->runners.erase(at);
+  s->slots.erase(runner);
   const auto with = with_runner_.find(runner);
   with->second.erase(t.session);
   if (with->second.empty()) with_runner_.erase(with);
   return done();
 }
 
-answer registry::give_places(turn& t, std::uint32_t places, const std::vector<std::string>& apart) {
+answer registry::give_places(turn& t, std::uint32_t places, const std::vector<std::string>& apart, std::uint32_t hung) {
   auto* s = change(t.session);
   if (s == nullptr) return no_session();
   s->places = places;
   s->apart = apart;
+  note_offer(t, *s);
+  s->hung = hung;
   return done();
 }
 

@@ -25,6 +25,12 @@ inline bool is_apart(const session_record& s, std::string_view runner) {
   return std::binary_search(s.apart.begin(), s.apart.end(), runner);
 }
 
+/// Returns the slots of one of the session's runners. A node states its hung handlers once for all its runners.
+inline runner_slots slots_of(const session_record& s, std::string_view runner) {
+  const auto stated = s.slots.find(runner);
+  return stated != s.slots.end() ? stated->second : runner_slots{0, is_apart(s, runner) ? 0 : s.hung};
+}
+
 /// Returns the id by which job placement tells this session from the others.
 inline node_id placement_id(const session_record& s) { return s.is_client ? node_id{0, s.epoch.value} : s.node; }
 
@@ -53,9 +59,9 @@ class registry {
   /// Adds a client's session.
   void open(const session_record&);
   void end(const turn&, session_epoch, bool expired);
-  answer register_runner(turn&, const std::string& runner);
+  answer register_runner(turn&, const std::string& runner, runner_slots);
   answer unregister_runner(turn&, const std::string& runner);
-  answer give_places(turn&, std::uint32_t places, const std::vector<std::string>& apart);
+  answer give_places(turn&, std::uint32_t places, const std::vector<std::string>& apart, std::uint32_t hung);
   /// Sessions of a node, rising.
   std::vector<session_epoch> sessions_of(node_id) const;
   bool has_session(node_id) const;

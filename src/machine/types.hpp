@@ -216,6 +216,13 @@ struct member_record {
   }
 };
 
+/// The slots of a job runner.
+struct runner_slots {
+  std::uint32_t own = 0;   ///< If this is 0, the runner has no slots besides those of its session.
+  std::uint32_t hung = 0;  ///< The handlers that occupy those slots although their runs are no longer active.
+  friend bool operator==(const runner_slots&, const runner_slots&) = default;
+};
+
 struct session_record {
   session_epoch epoch;
   node_id node;
@@ -232,6 +239,10 @@ struct session_record {
   /// A client session also has a client_record. `node` is only the node through which it was opened.
   bool is_client = false;
   std::map<std::string, std::string> tags{};  ///< Only a client session has tags here.
+  std::uint32_t hung = 0;                     ///< See set_places.
+  /// The runners that were registered with other slots than the default.
+  std::map<std::string, runner_slots, std::less<>> slots{};
+  wall_time first_offer{};  ///< When it first stated a runner or its slots at level 8 or later.
 
   static constexpr std::string_view key_classes = "s";
   bytes storage_key() const { return number_key('s', epoch.value); }

@@ -75,8 +75,7 @@ bool ending::expects_quorum() const {
 }
 
 void ending::announce(call_id id, duration timeout, bool keeps_serving) {
-  const auto is_peer = [this](const swim::member& m) { return m.info.id != ctx_.self && !is_gone(m.state); };
-  if (now_ || std::ranges::none_of(all_.members.everybody(), is_peer)) return ctx_.reply(id, wire::done{});
+  if (now_ || !has_peer()) return ctx_.reply(id, wire::done{});
   // A reload must not take away a lock of the CLI or interrupt a runner.
   if (const auto work = all_.services.pending(work_stage::active); keeps_serving || work.leased || work.running) {
     if (busy_) return busy_->calls.push_back(id);
@@ -145,6 +144,13 @@ bool ending::settle() {
   const bool votes = !leaving && now < e.votes_until && hands_vote_on();
   const bool sole_vote = !leaving && awaits_sole_vote();
   if (!late && (held || untold || votes || sole_vote || (now < e.drain_until && busy))) return false;
+  // A peer would start a command's next run as soon as the session ends. The command therefore gets all the time that
+  // closing the session does not need, and if it outlasts that, the session expires.
+  const bool has_command = work.bounded && !leaving && has_peer();
+  if (has_command && contact && now < e.deadline - min_timeout) {
+    if (has_staying_voter()) hands_over();
+    return false;
+  }
   if (leaving && !all_.joining.is_removed()) {
     // A leader hands over first, so that its own removal is somebody else's work.
     if (!late && all_.handovers.hand_over()) return false;
@@ -166,8 +172,9 @@ bool ending::settle() {
   }
   if (!e.session_abandoned) {
     e.session_abandoned = true;
-    e.closed = !all_.session.epoch() || held;
-    all_.session.abandon(!held);
+    const bool must_expire = held || has_command;
+    e.closed = !all_.session.epoch() || must_expire;
+    all_.session.abandon(!must_expire);
     if (!e.closed && contact) return false;
   }
   if (!e.closed && contact && !late) return false;
@@ -186,6 +193,11 @@ bool ending::settle() {
 // If all voters have only announced their stops, as during a reload of all machines, the leader stays.
 bool ending::hands_over() {
   return ((now_ && !now_->is_reversible) || has_staying_voter()) && all_.handovers.hand_over();
+}
+
+bool ending::has_peer() const {
+  const auto is_peer = [this](const swim::member& m) { return m.info.id != ctx_.self && !is_gone(m.state); };
+  return std::ranges::any_of(all_.members.everybody(), is_peer);
 }
 
 bool ending::has_staying_voter() const {

@@ -73,6 +73,7 @@ class ending {
   void keep_running();
   /// Returns true while this node leads and may yet hand that over.
   bool hands_over();
+  bool has_peer() const;
   bool has_staying_voter() const;
   /// Its vote is on its way to another member.
   bool hands_vote_on();

@@ -26,8 +26,9 @@ void service_list::enter(work_stage stage) {
 pending_work service_list::pending(work_stage stage) {
   pending_work all;
   each_service(*this, [&](const service& s) {
-    const auto [leased, unreported, running, local] = s.pending(stage);
-    all = {all.leased || leased, all.unreported || unreported, all.running || running, all.local || local};
+    const auto [leased, unreported, running, local, bounded] = s.pending(stage);
+    all = {all.leased || leased, all.unreported || unreported, all.running || running, all.local || local,
+           all.bounded || bounded};
   });
   return all;
 }

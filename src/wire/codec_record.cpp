@@ -98,6 +98,14 @@ void put(SessionRecord::Builder b, const machine::session_record& v) {
   if (!v.apart.empty()) put_texts(b.initApart(count(v.apart)), v.apart);
   b.setIsClient(v.is_client);
   if (!v.tags.empty()) put_list(b.initTags(count(v.tags)), v.tags, [](auto to, const auto& tag) { put(to, tag); });
+  b.setHung(v.hung);
+  b.setFirstOffer(put_time(v.first_offer));
+  if (!v.slots.empty())
+    put_list(b.initSlots(count(v.slots)), v.slots, [](RunnerSlots::Builder to, const auto& slots) {
+      to.setRunner(text(slots.first));
+      to.setOwn(slots.second.own);
+      to.setHung(slots.second.hung);
+    });
 }
 
 machine::session_record get(SessionRecord::Reader r) {
@@ -120,6 +128,11 @@ machine::session_record get(SessionRecord::Reader r) {
   v.apart = get_list(r.getApart(), get_text);
   v.is_client = r.getIsClient();
   get_each(r.getTags(), v.tags, [](auto from, auto& tag) { get(from, tag); });
+  v.hung = r.getHung();
+  v.first_offer = get_time(r.getFirstOffer());
+  v.slots = get_map<decltype(v.slots)>(r.getSlots(), [](RunnerSlots::Reader from) {
+    return std::pair(get_text(from.getRunner()), machine::runner_slots{from.getOwn(), from.getHung()});
+  });
   return v;
 }
 

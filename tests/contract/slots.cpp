@@ -7,6 +7,7 @@
 #include "services/journals/protocol.hpp"
 #include "services/queues/protocol.hpp"
 #include "services/transactions/protocol.hpp"
+#include "unit/engine/client_session.hpp"
 #include "unit/engine/job_world.hpp"
 
 using namespace coterie;
@@ -44,7 +45,26 @@ struct slot_nodes : job_world {
     add.job.id = id;
     add.job.config.runner = runner_name;
     add.job.config.when = calendar::once_schedule{};
+    add.job.config.on_misfire = machine::misfire_policy::skip;
     expect<wire::job_added>(ask(0, add));
+  }
+
+  /// Returns the summary of the warning about hung handlers as node 1 reports it, or an empty string.
+  std::string warning() {
+    for (const auto& c : expect<wire::status_info>(ask(1, wire::get_status{})).conditions)
+      if (c.code == "job_behind_hung_handler") return c.summary;
+    return {};
+  }
+
+  /// Lets time pass while the client renews its session, and returns its active runs.
+  std::vector<machine::job_run_record> runs_after(std::chrono::seconds time, const client_session& client) {
+    for (; time > 0s; time -= 1s) {
+      client.renew(*this, 0);
+      run(1s);
+    }
+    std::vector<machine::job_run_record> all;
+    for (const auto* r : jobs_in(*(*this)[0].look().machine).running_in(client.header.session)) all.push_back(*r);
+    return all;
   }
 
   /// Starts a run of the job "j", which continues after the cluster has recorded its outcome.
@@ -99,33 +119,142 @@ TEST_CASE_METHOD(slot_nodes, "a hung job run occupies exactly one slot until it 
   for (const auto* id : {"x", "y", "z"}) add_job(id);
   run(3s);
   REQUIRE(runs(backup).size() == slots);
+  CHECK_THAT(warning(), ContainsSubstring("slots on " + name(0)));
   CHECK(refusal(finish(hung)) == errc::lock_lost);
   run(5s);
   CHECK(runs(backup).size() == slots + 1);
-  // Runs are returned to the leader only while every slot is hung.
-  if (slots > 1) CHECK(counted(0, "job_runs.unavailable") == 0);
+  CHECK(warning().empty());
+  CHECK(counted(0, "job_runs.unavailable") == 0);
 }
 
 TEST_CASE_METHOD(slot_nodes, "a node whose job slots are all hung neither keeps nor loses later runs") {
   REQUIRE(is<wire::done>(ask(0, wire::set_places{1})));
   const auto backup = runner();
   abandoned_run(backup, "cancellation");
+  CHECK(warning().empty());
   add_job("x");
   run(70s);  // A run waits only for a minute if no node has its runner.
   SECTION("another node gets them") {
     const auto other = runner(1);
-    CHECK(run_until([&] { return runs(other).size() == 1; }, 2min));
+    CHECK(run_until([&] { return runs(other).size() == 1; }, 1s));
   }
   SECTION("the slot is freed when the runner's process exits") {
     cancel(0, backup);
     const auto restarted = runner();
-    CHECK(run_until([&] { return runs(restarted).size() == 1; }, 2min));
+    CHECK(run_until([&] { return runs(restarted).size() == 1; }, 1s));
   }
   SECTION("a runner with its own executor needs no slot") {
     const auto other = call(0, wire::add_runner{.runner = "mail", .apart = true});
     add_job("y", "mail");
     CHECK(first_run(other).run.job == "y");
   }
+}
+
+TEST_CASE_METHOD(slot_nodes, "the run of a removed job occupies its slot until it returns") {
+  REQUIRE(is<wire::done>(ask(0, wire::set_places{1})));
+  const auto backup = runner();
+  add_job("j");
+  const auto removed = first_run(backup);
+  REQUIRE(is<wire::done>(ask(0, wire::remove_job{"j"})));
+  add_job("x");
+  run(3s);
+  CHECK(runs(backup).size() == 1);
+  finish(removed);
+  CHECK(run_until([&] { return runs(backup).size() == 2; }, 1s));
+}
+
+TEST_CASE_METHOD(slot_nodes, "a run that waits for a slot is not missed, even if the leader changes") {
+  REQUIRE(is<wire::done>(ask(0, wire::set_places{1})));
+  const auto backup = runner();
+  add_job("j");
+  const auto first = first_run(backup);
+  wire::add_job dependent;
+  dependent.job.id = "dependent";
+  dependent.job.config = {.runner = "backup", .when = {}, .params = {}, .catch_up = 2s, .after = "j"};
+  expect<wire::job_added>(ask(0, dependent));
+  for (const auto* id : {"x", "y"}) add_job(id);
+  finish(first);
+  for (std::size_t started = 2; started < 4; ++started) {
+    run(5s);
+    REQUIRE(is<wire::done>(ask(0, wire::transfer_leadership{name((*leader() + 1) % 3)})));
+    run(5s);
+    REQUIRE(runs(backup).size() == started);
+    finish(runs(backup).back());
+  }
+  CHECK(run_until([&] { return runs(backup).size() == 4; }, 1s));
+}
+
+TEST_CASE_METHOD(slot_nodes, "a client's runner gets runs only for its free slots, and stays registered without any") {
+  client_session client(*this);
+  REQUIRE(client.renew(*this, 0).level == newest_level);
+  const auto own = GENERATE(0u, 2u);
+  const auto slots = own != 0 ? own : machine::usual_places;
+  const auto set_hung = [&](std::uint32_t hung) {
+    expect<wire::done>(client.write(*this, 0, wire::client_runner{"backup", true, {own, hung}}));
+  };
+  set_hung(slots - 1);
+  for (const auto* id : {"j", "x"}) add_job(id);
+  const auto assigned = runs_after(3s, client);
+  REQUIRE(assigned.size() == 1);
+
+  set_hung(slots);
+  const machine::finish_run requeue{"j", assigned[0].fence, machine::outcome::unavailable, "", now().wall};
+  expect<wire::done>(client.write(*this, 0, wire::client_finish{requeue}));
+  add_job("y");
+  CHECK(runs_after(70s, client).empty());
+  CHECK_THAT(warning(), ContainsSubstring("slots on shop/web"));
+  SECTION("its handlers return") {
+    if (GENERATE(false, true)) REQUIRE(is<wire::done>(ask(0, wire::transfer_leadership{name((*leader() + 1) % 3)})));
+    run(10s);  // The leader takes a client for silent after half of its TTL.
+    runs_after(1s, client);
+    set_hung(slots - 2);
+    const auto resumed = runs_after(1s, client);
+    REQUIRE(resumed.size() == 2);
+    CHECK(resumed[0].job + resumed[1].job == "jx");
+  }
+  SECTION("another runner appears") {
+    const auto other = runner(1);
+    CHECK(run_until([&] { return runs(other).size() == 3; }, 1s));
+    CHECK(warning().empty());
+  }
+  SECTION("its other runners have their own slots") {
+    expect<wire::done>(client.write(*this, 0, wire::client_runner{"mail", true, {1, 0}}));
+    for (const auto* id : {"m", "n"}) add_job(id, "mail");
+    CHECK(runs_after(1s, client).size() == 1);
+  }
+}
+
+TEST_CASE_METHOD(slot_nodes, "a time that passes during an outage is missed, although a handler outlasts the outage") {
+  REQUIRE(is<wire::done>(ask(0, wire::set_places{1})));
+  const auto backup = runner();
+  add_job("long");
+  const auto hung = first_run(backup);
+  wire::add_job add;
+  add.job.id = "j";
+  add.job.config = {"backup", calendar::once_schedule{now().wall + 30s}, {}, machine::misfire_policy::skip};
+  expect<wire::job_added>(ask(0, add));
+  interrupt("pause");
+  run(10s);
+  finish(hung);
+  run(5s);
+  CHECK(recorded().what == machine::outcome::skipped);
+}
+
+TEST_CASE("in a cluster with older nodes, a node without a free slot returns its runs until it has one") {
+  engine::options older;
+  older.level = level_with::runner_slots - 1;
+  job_world w(1, older);
+  REQUIRE(is<wire::done>(w.ask(0, wire::set_places{1})));
+  const auto backup = w.runner();
+  w.schedule("j", 100s);
+  w.run(100s);
+  const auto hung = w.first_run(backup);
+  expect<wire::job_ordered>(w.ask(0, wire::order_job{"j", machine::job_order::cancel}));
+  w.run(110s);
+  CHECK(w.recorded().what == machine::outcome::unavailable);
+  w.finish(hung);
+  REQUIRE(w.run_until([&] { return w.runs(backup).size() == 2; }, 30s));
+  CHECK(w.runs(backup).back().run.attempt > 1);
 }
 
 TEST_CASE_METHOD(slot_nodes, "a hung job run on its own executor occupies no slot") {

@@ -186,12 +186,20 @@ void session_client::end_delivery(const std::string& queue, const machine::entry
 }
 
 void session_client::start(const wire::delivered_run& delivery) {
+  // The runner sometimes finds that hung handlers occupy its slots, which the leader did not know yet.
+  if (session_->newest.level >= level_with::runner_slots && delivery.run.number % 7 == 0)
+    return write(wire::client_runner{runner_name, true, {client_slots, client_slots}},
+                 [this, run = delivery.run](const reply&) {
+                   write(wire::client_finish{{run.job, run.fence, machine::outcome::unavailable, "", run.claimed}});
+                   later(1500ms, [this] { write(wire::client_runner{runner_name, true, {client_slots, 0}}); });
+                 });
   work_.clients.marks.add("world.client_runs");
   const wire::delivery_id id{0, delivery.run.fence};
   work_.jobs.started_by_client(delivery.run);
   session_->started.insert(id);
   later(random_.between(0s, random_.chance(0.1) ? 4s : 100ms), [this, id, run = delivery.run] {
-    write(wire::client_finish{{run.job, run.fence, machine::outcome::success, "", run.claimed}},
+    const auto outcome = session_->newest.active ? machine::outcome::success : machine::outcome::failed;
+    write(wire::client_finish{{run.job, run.fence, outcome, "", run.claimed}},
           [this, id](const reply&) { session_->started.erase(id); });
   });
 }

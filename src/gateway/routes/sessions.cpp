@@ -43,6 +43,7 @@ json json_of_state(const exchange& x, const wire::client_state& s) {
   j["index"] = s.index.value;
   j["active"] = s.active;
   j["node_active"] = !x.all.is_passive();
+  j["level"] = s.level;
   j["stop"] = tickets_of(s.stop);
   j["timed_out"] = tickets_of(s.timed_out);
   auto& locks = j["locks"] = json::array();
@@ -88,7 +89,8 @@ void open_session(exchange& x) {
              {"valid_ms", s.valid.count()},
              {"window", s.window},
              {"active", s.active},
-             {"node_active", !x.all.is_passive()}});
+             {"node_active", !x.all.is_passive()},
+             {"level", s.level}});
   });
 }
 
@@ -192,7 +194,8 @@ void report_entries(exchange& x) {
 
 void register_runner(exchange& x) {
   require_active_node(x);
-  write_and_reply(x, wire::client_runner{x.name, true});
+  const machine::runner_slots slots{x.query.number<std::uint32_t>("slots"), x.query.number<std::uint32_t>("hung")};
+  write_and_reply(x, wire::client_runner{x.name, true, slots});
 }
 
 void unregister_runner(exchange& x) { write_and_reply(x, wire::client_runner{x.name, false}); }
@@ -222,7 +225,8 @@ void report_run(exchange& x) {
                               .started = x.all.node.now().wall - took,
                               .took = took,
                               .output = machine::stack_trace_of(std::move(r.failure)),
-                              .cut_off = is_stopped || r.what == work_result::kind::lost}};
+                              .cut_off = is_stopped || r.what == work_result::kind::lost,
+                              .draining = a.flag("draining")}};
   // A token may run a job whose name it does not cover, but a refusal must not reveal which other jobs exist.
   x.ask_any(std::move(report), [&x, may_know = reaches(x.who, a.text("job"))](const wire::response& answer, bool) {
     const auto* f = get_if<failure>(&answer);
@@ -301,7 +305,8 @@ std::span<const route> session_routes() {
        .help = "Report the outcomes of a queue's entries.", .body = "entry_results", .status = 204,
        .most_body = 4u << 20, .sheddable = false, .session = session_use::write},
       {.method = "PUT", .path = "session/runners/", .needs = role::write, .serve = register_runner,
-       .help = "Register the session as a job runner.", .status = 204, .session = session_use::write},
+       .help = "Register the session as a job runner, or update the runner's slots.", .options = "slots hung",
+       .status = 204, .session = session_use::write},
       {.method = "DELETE", .path = "session/runners/", .needs = role::write, .serve = unregister_runner,
        .help = "Unregister a job runner of the session.", .status = 204, .session = session_use::write},
       {.method = "POST", .path = "session/runs", .needs = role::write, .serve = report_run,

@@ -46,12 +46,7 @@ machine::outlook job_watch::look(wall_time now) {
 }
 
 void job_watch::proposed(const machine::outlook& o, const machine::due_work& due) {
-  std::map<std::string, wall_time, std::less<>> now;
-  for (const auto& line : due.waiting) {
-    const auto before = waiting_.find(line);
-    now.emplace(line, before != waiting_.end() ? before->second : settled_);
-  }
-  waiting_ = std::move(now);
+  waiting_ = due.waiting;
   if (due.all) settled_ = o.now;
 }
 

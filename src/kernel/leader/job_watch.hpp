@@ -38,7 +38,7 @@ class job_watch {
   context& ctx_;
   std::map<session_epoch, instant> heard_;  // until when
   std::map<node_id, std::map<std::string, std::string>> tags_;
-  std::map<std::string, wall_time, std::less<>> waiting_;  // as of outlook
+  machine::waiting_lines waiting_;
   std::map<std::string, instant, std::less<>> withdrawn_;  // see outlook
   instant led_ = instant::min(), opened_ = instant::min();
   wall_time looked_ = wall_time::min(), settled_ = wall_time::min();

@@ -367,6 +367,8 @@ struct Request $C.variant("wire") {
     clientRunner :group {
       runner @178 :Text $C.name;
       registers @179 :Bool;
+      ownSlots @228 :UInt32 $C.member("slots.own");
+      hung @229 :UInt32 $C.member("slots.hung");
     }
     clientFinish @180 :FinishRun $C.member("run");
     clientUseCursor :group {

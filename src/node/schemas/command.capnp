@@ -86,6 +86,8 @@ struct Command $C.variant("machine") {
     }
     registerRunner :group {
       runner @23 :Text $C.name;
+      ownSlots @119 :UInt32 $C.member("slots.own") $C.since("runner_slots");
+      hung @120 :UInt32 $C.member("slots.hung") $C.since("runner_slots");
     }
     unregisterRunner :group {
       runner @24 :Text $C.name;
@@ -198,6 +200,7 @@ struct Command $C.variant("machine") {
     setPlaces :group {
       places @86 :UInt32;
       apart @87 :List(Text) $C.omitEmpty;  # runners
+      hung @121 :UInt32 $C.since("runner_slots");
     }
     forgetJobs @88 :Void;
     queueSet @89 :QueueSet;

@@ -16,6 +16,7 @@ client_standing standing_of(const machine::client_header& header, const replica&
 wire::client_state state_of(session_epoch epoch, const replica& r) {
   const auto& m = r.machine();
   wire::client_state state{r.core().applied(), m.session(epoch)->active};
+  state.level = m.globals().level;
   for (const auto& request : locks_in(m).requests_of(epoch)) state.locks.push_back({request.seq, request.fence});
   for (const auto* run : jobs_in(m).running_in(epoch))
     if (run->cancelled) state.stop.push_back({0, run->fence});

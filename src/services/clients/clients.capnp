@@ -126,6 +126,7 @@ struct ClientOpened {
   valid @2 :Int64;
   window @3 :UInt32;
   active @4 :Bool;
+  level @5 :UInt16;
 }
 
 struct ClientLock {
@@ -160,6 +161,7 @@ struct ClientState {
   runs @7 :List(DeliveredRun);
   overdue @8 :List(OverdueNotice) $C.omitEmpty;
   timedOut @9 :List(DeliveryId) $C.omitEmpty;
+  level @10 :UInt16;
 }
 
 struct ClientInfo {

@@ -21,6 +21,7 @@ struct client_opened {
   milliseconds ttl{0}, valid{0};
   std::uint32_t window = 0;
   bool active = true;
+  feature_level level = 0;
 };
 
 /// Identifies a delivery. A job run has no entry id.
@@ -64,6 +65,7 @@ struct client_state {
   std::vector<delivered_run> runs{};
   std::vector<overdue_notice> overdue{};
   std::vector<delivery_id> timed_out{};  ///< The part of `stop` that handler timeouts have caused. Renewals set it too.
+  feature_level level = 0;               ///< The cluster's level at `index`.
 
   std::size_t payload_size() const {
     std::size_t n = locks.size() * sizeof(client_lock) + overdue.size() * item_overhead;
@@ -205,9 +207,13 @@ struct client_results {
 struct client_runner {
   std::string runner;
   bool registers = true;
+  machine::runner_slots slots{};
 
   using response_type = done;
-  static constexpr operation traits() { return session_write; }
+  operation traits() const {
+    return {access_mode::write, prerequisite::client_session,
+            machine::level_if(slots != machine::runner_slots(), level_with::runner_slots), admitted::normally};
+  }
 };
 
 /// A run without a start time is timed from its claim.

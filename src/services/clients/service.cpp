@@ -11,8 +11,9 @@ namespace {
 wire::response opened_response(session_epoch epoch, const machine::machine& m, const options& o) {
   const auto* s = m.session(epoch);
   if (s == nullptr || m.clients().is_revoked(epoch)) return wire::client_gone{};
-  return wire::client_opened{s->epoch, s->ttl, client_validity(s->ttl, o),
-                             static_cast<std::uint32_t>(o.limits.used_per_client), s->active};
+  return wire::client_opened{
+      s->epoch,  s->ttl,           client_validity(s->ttl, o), static_cast<std::uint32_t>(o.limits.used_per_client),
+      s->active, m.globals().level};
 }
 
 void time_from_claim(machine::finish_run& end, session_epoch epoch, const machine::machine& m, wall_time now) {
@@ -67,11 +68,12 @@ void client_service::on_call(const admitted_call& c, wire::request& r) {
                  submit(std::move(x.results));
                },
                [&](wire::client_runner& x) {
-                 x.registers ? submit(machine::register_runner{x.runner})
+                 x.registers ? submit(machine::register_runner{x.runner, x.slots})
                              : submit(machine::unregister_runner{x.runner});
                },
                [&](wire::client_finish& x) {
                  machine::fit_to_limits(x.run, k.opt.limits);
+                 x.run.draining = x.run.draining && k.level() >= level_with::drained_runs;
                  if (x.run.started == wall_time())
                    time_from_claim(x.run, c.client.session, k.replica->machine(), k.ctx.now.wall);
                  submit(std::move(x.run));

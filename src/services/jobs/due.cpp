@@ -200,11 +200,13 @@ std::optional<fire_job> fire_delayed(const job_record& job, std::optional<wall_t
 // What was asked for by hand goes by no misfire policy; of an older version only the claim says when it was due.
 bool is_over(const job_record& job, const job_run_record& owed, wall_time now) {
   constexpr milliseconds patience_by_hand{3'600'000};
-  if (owed.what != outcome::unavailable) return false;
+  if (!lacks_runner(owed)) return false;
+  // A run that was returned for lack of a slot was not late until then.
+  const auto due = owed.what ? owed.scheduled : owed.not_before;
   if (owed.by_hand)
-    return now - owed.scheduled > (owed.follows ? std::max(job.config.catch_up, misfire_tolerance) : patience_by_hand);
+    return now - due > (owed.follows ? std::max(job.config.catch_up, misfire_tolerance) : patience_by_hand);
   const bool current = owed.version == job.version;
-  const auto late = now - (current ? owed.scheduled + delay_of(job) : std::max(owed.scheduled, owed.claimed));
+  const auto late = now - (current ? due + delay_of(job) : std::max(due, owed.claimed));
   return late > misfire_tolerance && (job.config.on_misfire == misfire_policy::skip || late > job.config.catch_up);
 }
 

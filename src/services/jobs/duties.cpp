@@ -212,7 +212,7 @@ class duty_list {
   std::map<session_epoch, std::size_t> given_;                                         // runs, by this list
   bool busy_ = false;  // a node has as many runs as it may have
   std::vector<command_body> out_;
-  std::vector<std::string> waiting_;
+  waiting_lines waiting_;
 };
 
 }  // namespace

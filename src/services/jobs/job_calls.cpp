@@ -55,13 +55,15 @@ void job_calls::set_places(call_id id, const wire::set_places& p) {
 void job_calls::tell_places() {
   if (!places_are_news_) return;
   const auto* here = replica_ && session_.epoch() ? replica_->machine().session(session_.epoch()) : nullptr;
-  if (here == nullptr || telling_places_ || replica_->machine().globals().level < level_with::job_places) return;
-  // The log accepts no fewer than one slot. If that one is occupied too, start_pending() returns the runs.
-  machine::set_places now{places_ - std::min(places_ - 1, static_cast<std::uint32_t>(abandoned_.size())), {}};
+  if (here == nullptr || telling_places_ || !has_level(level_with::job_places)) return;
+  machine::set_places now{places_, {}, static_cast<std::uint32_t>(abandoned_.size())};
+  for (const auto& [fence, r] : running_) now.hung += r.is_removed && !r.by.apart;
+  // Older nodes accept no fewer than one slot. If that one is occupied too, start_pending() returns the runs.
+  if (!has_level(level_with::runner_slots)) now.places -= std::min(places_ - 1, std::exchange(now.hung, 0));
   for (const auto& [name, r] : runners_)
     if (r.apart) now.apart.push_back(name);
   places_are_news_ = false;
-  if (here->places == now.places && here->apart == now.apart) return;
+  if (here->places == now.places && here->apart == now.apart && here->hung == now.hung) return;
   telling_places_ = outbox_.submit_in_any_case(this, std::move(now));
 }
 
@@ -103,12 +105,13 @@ void job_calls::abandon(std::uint64_t fence, const run& r) {
 
 // The leader counts all runs except the abandoned ones.
 bool job_calls::lacks_slot(const runner& r) const {
-  if (r.apart || abandoned_.empty() || replica_->machine().globals().level < level_with::job_places) return false;
+  if (r.apart || abandoned_.empty() || !has_level(level_with::job_places)) return false;
   const auto active = std::ranges::count_if(running_, [](const auto& x) { return !x.second.by.apart; });
   return abandoned_.size() + static_cast<std::size_t>(active) >= places_;
 }
 
 void job_calls::give_up(std::uint64_t fence, const run& r, std::string why, bool ended) {
+  if (r.is_removed) places_are_news_ = true;
   if (!ended) {
     abandon(fence, r);
     tell_places();  // Otherwise, the leader would fill the slot as soon as it sees the outcome.
@@ -124,10 +127,9 @@ void job_calls::hand_back(const machine::job_run_record& r, std::string why) {
   tell(machine::finish_run{r.job, r.fence, what, std::move(why), ctx_.now.wall, {}});
 }
 
-bool job_calls::hands_back() const { return replica_ && replica_->machine().globals().level >= level_with::owed_runs; }
-bool job_calls::knows_cuts() const {
-  return replica_ && replica_->machine().globals().level >= level_with::cut_off_runs;
-}
+bool job_calls::has_level(feature_level l) const { return replica_ && replica_->machine().globals().level >= l; }
+bool job_calls::hands_back() const { return has_level(level_with::owed_runs); }
+bool job_calls::knows_cuts() const { return has_level(level_with::cut_off_runs); }
 
 void job_calls::on_claimed(const machine::run_claimed& c) {
   if (!session_.epoch() || c.run.session != session_.epoch()) return;
@@ -163,6 +165,8 @@ void job_calls::start_pending() {
       continue;
     }
     if (lacks_slot(r->second)) {
+      places_are_news_ = true;  // The feature level may have risen.
+      tell_places();
       hand_back(c.run, "this node has no free slot, because runs that were asked to stop are still executing");
       continue;
     }
@@ -186,6 +190,11 @@ void job_calls::on_cancelled(const machine::run_cancelled& c) {
 
 void job_calls::on_finished(const machine::run_finished& f) {
   if (f.run.session == session_.epoch()) seen_.erase(f.run.fence);
+}
+
+void job_calls::on_removed(const std::string& job) {
+  for (auto& [fence, r] : running_)
+    if (r.job == job) r.is_removed = places_are_news_ = true;
 }
 
 void job_calls::on_lapsed(session_epoch old) {
@@ -216,6 +225,7 @@ void job_calls::complete(machine::close_session& c) const {
 void job_calls::finish(call_id id, const wire::finish_job& f) {
   auto end = f.run;
   machine::fit_to_limits(end, ctx_.opt->limits);
+  end.draining = closed_ && has_level(level_with::drained_runs);
   if (local_.finish(id, end)) return;
   if (abandoned_.erase(end.fence) != 0) places_are_news_ = true;
   const auto it = running_.find(f.run.fence);
@@ -230,9 +240,11 @@ void job_calls::finish(call_id id, const wire::finish_job& f) {
     if (!hands_back()) end.what = machine::outcome::aborted;
   }
   end.cut_off = (end.cut_off || it->second.told_to_stop) && knows_cuts();
+  if (it->second.is_removed) places_are_news_ = true;
+  const bool bounded = it->second.by.bounded;
   running_.erase(it);
   if (const auto t = outbox_.submit(this, end, never)) {
-    finishing_[t->id] = {id, f.run.fence};
+    finishing_[t->id] = {id, f.run.fence, bounded};
   } else {
     tell(std::move(end));  // it ends what was taken on: no limit may keep it out
     ctx_.reply(id, wire::done{});
@@ -255,7 +267,7 @@ void job_calls::on_answer(const outbox::answered& a) {
   }
   const auto it = finishing_.find(a.id);
   if (it == finishing_.end()) return;
-  const auto [call, fence] = it->second;
+  const auto [call, fence, bounded] = it->second;
   seen_.erase(fence);  // also when its job is gone
   if (a.what.ok())
     ctx_.reply(call, wire::done{});
@@ -294,6 +306,11 @@ void job_calls::abort() {
     give_up(r.first, r.second, machine::ignored_stop, false);
     return true;
   });
+}
+
+bool job_calls::has_bounded_run() const {
+  return std::ranges::any_of(running_, [](const auto& r) { return r.second.by.bounded; }) ||
+         std::ranges::any_of(finishing_, [](const auto& f) { return f.second.bounded; });
 }
 
 bool job_calls::is_repeated(const run& r) const {

@@ -34,6 +34,7 @@ class job_calls final : public proposer {
   void on_claimed(const machine::run_claimed&);
   void on_cancelled(const machine::run_cancelled&);
   void on_finished(const machine::run_finished&);
+  void on_removed(const std::string& job);
   void on_session();  ///< a new epoch is open: tell it which runners are here
   void on_renewed() { start_pending(); }
   /// Starts the runs that are due, and aborts those that have ignored a cancellation.
@@ -61,6 +62,8 @@ class job_calls final : public proposer {
   /// No end of a run is on its way to the log.
   bool has_told_all() const { return finishing_.empty() && local_.idle(); }
   bool idle() const { return running_.empty() && has_told_all(); }
+  /// Returns true if a run of a bounded runner is executing, or its outcome is not committed yet.
+  bool has_bounded_run() const;
 
  private:
   struct runner {
@@ -74,6 +77,7 @@ class job_calls final : public proposer {
     runner by;
     wall_time began;
     bool told_to_stop = false;  // not by a person: it may be the cluster's again
+    bool is_removed = false;    // Its job was removed, so the leader no longer counts it.
   };
   void start_pending();
   /// Keeps the slot of a run that is over for the cluster, until its runner reports that its code has returned.
@@ -84,6 +88,7 @@ class job_calls final : public proposer {
   void tell(machine::command_body body);
   void announce(const std::string& name);
   bool is_repeated(const run&) const;
+  bool has_level(feature_level) const;
   bool hands_back() const;
   bool knows_cuts() const;  ///< everybody does: finish_run::cut_off
   void hand_back(const machine::job_run_record&, std::string why);
@@ -111,6 +116,7 @@ class job_calls final : public proposer {
   struct ending {
     call_id call;
     std::uint64_t fence = 0;
+    bool bounded = false;
   };
   std::map<ticket, ending> finishing_;
   std::optional<std::string> closed_;  // why no run begins here

@@ -1,11 +1,14 @@
 #include "services/jobs/job_conditions.hpp"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "services/jobs/cancelled_runs.hpp"
 #include "services/jobs/jobs.hpp"
+#include "services/jobs/placement.hpp"
 
 namespace coterie::engine {
 
@@ -46,10 +49,49 @@ void add_jobs_without_runner(const machine::machine& m, wire::conditions& all) {
                                      "start one that registers it, or remove the job", ids));
   all.back().count = count;
 }
+
+// A cancelled run with rerun_if_lost stays active for as long as its handler hangs.
+bool is_full_with_hung_handler(const machine::machine& m, session_epoch epoch, std::string_view runner) {
+  const machine::node_places slots(jobs_in(m), m.who());
+  const auto stays_active = [&](const auto* run) { return run->cancelled_explicitly && !may_abort(m, *run); };
+  return slots.is_blocked(epoch, runner) ||
+         (slots.free(epoch, runner) == 0 && std::ranges::any_of(slots.occupants(epoch, runner), stays_active));
+}
+
+void add_jobs_behind_hung_handlers(const machine::machine& m, wall_time now, wire::conditions& all) {
+  std::vector<std::string> ids;
+  std::set<std::string> hosts;
+  std::uint64_t count = 0;
+  for (const auto& [time, name] : jobs_in(m).lines().heads()) {
+    const auto& line = jobs_in(m).lines().of(name);
+    const auto& first = *jobs_in(m).find(line.begin()->second);
+    if (!waits_for_slot(m, first, now)) continue;
+    auto owners = m.who().owners(first.config.runner);
+    std::erase_if(owners, [&](const auto& o) { return !is_full_with_hung_handler(m, o.first, first.config.runner); });
+    if (owners.empty()) continue;
+    for (const auto& [epoch, node] : owners) {
+      const auto* member = m.who().member(node);
+      hosts.insert(member != nullptr ? member->name : m.instance_of(epoch));
+    }
+    for (auto job = line.begin(); job != line.end() && job->first <= now; ++job)
+      if (++count <= max_collected_jobs) ids.emplace_back(job->second);
+  }
+  if (count == 0) return;
+  std::ranges::sort(ids);
+  const std::vector<std::string> names(hosts.begin(), hosts.end());
+  all.push_back(wire::make_condition(
+      "job_behind_hung_handler",
+      fmt::format(
+          "due runs of {} are waiting for slots on {}, where handlers of ended or cancelled runs have not returned",
+          wire::some_names(ids, count), wire::some_names(names, names.size())),
+      "if they hang, restart their process, or start another one with the runner", ids));
+  all.back().count = count;
+}
 }  // namespace
 
-void add_job_conditions(const machine::machine& m, wire::conditions& all) {
+void add_job_conditions(const machine::machine& m, wall_time now, wire::conditions& all) {
   add_failed_jobs(jobs_in(m), all);
+  add_jobs_behind_hung_handlers(m, now, all);
   add_jobs_without_runner(m, all);
 }
 

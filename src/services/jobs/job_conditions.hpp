@@ -6,6 +6,6 @@
 
 namespace coterie::engine {
 
-void add_job_conditions(const machine::machine&, wire::conditions&);
+void add_job_conditions(const machine::machine&, wall_time now, wire::conditions&);
 
 }  // namespace coterie::engine

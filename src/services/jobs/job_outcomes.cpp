@@ -58,7 +58,7 @@ void job_table::on_success(turn& t, const std::string& id) {
     const auto& job = it->second;
     auto f = unscheduled_fire(t, it);
     f.follows = true;
-    const auto lacks_node = [](const job_run_record& r) { return r.follows && r.what == outcome::unavailable; };
+    const auto lacks_node = [](const job_run_record& r) { return r.follows && lacks_runner(r); };
     std::string skipped;
     if (job.paused)
       skipped = "paused";

@@ -7,6 +7,7 @@
 #include "machine/check.hpp"
 #include "machine/machine.hpp"
 #include "services/jobs/jobs.hpp"
+#include "services/jobs/placement.hpp"
 
 namespace coterie::machine {
 namespace {
@@ -37,6 +38,12 @@ milliseconds pause_before(std::uint32_t retry, const job_config& c) {
   auto pause = c.retry_pause;
   for (; retry > 1 && pause < longest_retry_pause; --retry) pause *= 2;
   return std::min(pause, std::max(longest_retry_pause, c.retry_pause));
+}
+
+/// A drain refuses locks, so it may have caused a failure that a crash would have turned into a rerun.
+bool is_interrupted(const turn& t, const finish_run& c, const job_config& job) {
+  const bool is_draining = t.level >= level_with::drained_runs && (c.draining || !t.who.takes_work(t.session));
+  return c.cut_off || (is_draining && c.what == outcome::failed && job.rerun_if_lost);
 }
 
 }  // namespace
@@ -175,7 +182,7 @@ answer job_table::start(turn& t, map::iterator it, const fire_job& f, const regi
     run.retry = before->retry;
     run.follows = before->follows;
   }
-  const bool is_given_up = owed && run.what && before->what == outcome::unavailable;
+  const bool is_given_up = owed && run.what && lacks_runner(*before);
   if (!run.what && job.config.on_overlap == overlap_policy::skip && !job.running.empty()) {
     run.what = outcome::skipped;
     run.message = "the run before is not finished";
@@ -311,7 +318,7 @@ answer job_table::finish(turn& t, const finish_run& c) {
   auto run = *at;
   run.what = c.what;
   // What the cluster interrupted is lost, unless it may be tried again as a failure.
-  if (c.cut_off && !run.cancelled &&
+  if (is_interrupted(t, c, it->second.config) && !run.cancelled &&
       (c.what == outcome::aborted || (c.what == outcome::failed && run.retry >= it->second.config.retries)))
     run.what = outcome::lost;
   const auto message = run.cancelled && !c.message.empty() ? run.message + ": " + c.message
@@ -336,9 +343,12 @@ answer job_table::finish(turn& t, const finish_run& c) {
 void job_table::end_run(turn& t, map::iterator it, job_run_record run) {
   remove_run(run);
   if (run.cancelled && run.what != outcome::success && run.what != outcome::lost) run.what = outcome::aborted;
+  // The leader may have assigned the run before it learned of a hung handler. Such a run continues to wait for a slot.
+  const bool lacked_slot =
+      run.what == outcome::unavailable && node_places(*this, t.who).is_blocked(run.session, it->second.config.runner);
   change(it, [&](job_record& job) {
     std::erase_if(job.running, [&](const auto& r) { return r.fence == run.fence; });
-    job.last_outcome = run.what;
+    if (!lacked_slot) job.last_outcome = run.what;
     add_to_history(t, job, run);
     const bool newer_waits =
         waits_for_end(job) && std::ranges::find(job.owed, outcome::skipped, &job_run_record::what) != job.owed.end();
@@ -358,8 +368,9 @@ void job_table::end_run(turn& t, map::iterator it, job_run_record run) {
       again.not_before =
           t.stamp + std::clamp(run.scheduled + delay_of(job) - t.stamp, milliseconds(0), t.max.claim_ahead);
     }
+    if (lacked_slot) again.what.reset();
     if (t.level >= level_with::job_places && run.what == outcome::unavailable)
-      again.not_before = std::max(again.not_before, t.stamp + pause_before_next(run.attempt));
+      again.not_before = std::max(again.not_before, lacked_slot ? t.stamp : t.stamp + pause_before_next(run.attempt));
     // The oldest first: behind a thousand times that are to be made up for it would wait for all of them.
     const auto later = [&](const job_run_record& r) {
       return t.level >= level_with::job_places && r.scheduled > again.scheduled;

@@ -196,6 +196,7 @@ struct FinishRun {
   took @5 :Int64;
   output @6 :Text $C.omitEmpty;
   cutOff @7 :Bool;
+  draining @8 :Bool $C.since("drained_runs");
 }
 
 struct JobRun $C.custom {  # H, job, run number: one line of a job's history

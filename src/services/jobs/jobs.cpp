@@ -118,7 +118,8 @@ std::optional<wall_time> job_table::ready_from(const job_record& job) const {
   auto owed = owed_from(job);
   // A run that was cut off keeps its place in the line: else it would wait for all that others have to make up for.
   for (const auto& run : job.owed)
-    if (owed && run.what == outcome::lost && may_begin(job, run)) owed = std::min(*owed, run.scheduled + delay_of(job));
+    if (owed && (!run.what || run.what == outcome::lost) && may_begin(job, run))
+      owed = std::min(*owed, run.scheduled + delay_of(job));
   if (!job.next || job.paused) return owed;
   return std::min(*job.next + delay_of(job), owed.value_or(wall_time::max()));
 }

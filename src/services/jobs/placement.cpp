@@ -43,13 +43,38 @@ std::size_t node_places::free(session_epoch epoch, std::string_view runner) cons
     n = {n.all + t->second.all, n.in_places + t->second.in_places};
   const auto left = most_runs - std::min(most_runs, n.all);
   if (is_apart(*s, runner)) return left;
-  return std::min<std::size_t>(left, s->places - std::min<std::size_t>(s->places, n.in_places));
+  const auto [own, hung] = slots_of(*s, runner);
+  if (own != 0 && hung + own_runs(epoch, runner) >= own) return 0;
+  const auto occupied = n.in_places + (own != 0 ? 0 : hung);
+  return std::min<std::size_t>(left, s->places - std::min<std::size_t>(s->places, occupied));
+}
+
+bool node_places::is_blocked(session_epoch epoch, std::string_view runner) const {
+  const auto* s = who_.session(epoch);
+  return s != nullptr && slots_of(*s, runner).hung != 0 && free(epoch, runner) == 0;
+}
+
+std::vector<const job_run_record*> node_places::occupants(session_epoch epoch, std::string_view runner) const {
+  const bool has_own_slots = slots_of(*who_.session(epoch), runner).own != 0;
+  auto runs = jobs_.running_in(epoch);
+  std::erase_if(runs, [&](const job_run_record* run) {
+    return has_own_slots ? jobs_.find(run->job)->config.runner != runner : run->apart;
+  });
+  return runs;
+}
+
+std::size_t& node_places::own_runs(session_epoch epoch, std::string_view runner) const {
+  const auto [it, is_new] = own_runs_.try_emplace({epoch, runner});
+  if (is_new) it->second = occupants(epoch, runner).size();
+  return it->second;
 }
 
 void node_places::take(session_epoch epoch, std::string_view runner) {
   auto& n = taken_[epoch];
   ++n.all;
-  if (!is_apart(*who_.session(epoch), runner)) ++n.in_places;
+  const auto& s = *who_.session(epoch);
+  if (!is_apart(s, runner)) ++n.in_places;
+  if (slots_of(s, runner).own != 0) ++own_runs(epoch, runner);
 }
 
 // Ties go by hashes, so that an idle cluster has each job on the same node again, and its jobs spread.
@@ -100,21 +125,41 @@ bool placement::fits(const session_record& s, const job_config& c) const {
   });
 }
 
+// Returns the time after which due runs have found no free slot here, or the maximum if one is free. It follows from
+// the state, so a new leader does not take the times that waited under its predecessor for missed.
+wall_time placement::full_since(session_epoch epoch, std::string_view runner) const {
+  const node_places before(jobs_, who_);  // It omits the runs that this round has assigned.
+  if (before.free(epoch, runner) != 0) return wall_time::max();
+  const auto& s = *who_.session(epoch);
+  // Hung handlers may have outlasted an outage, but their session has not.
+  auto since = slots_of(s, runner).hung != 0 ? s.first_offer : wall_time();
+  for (const auto* run : before.occupants(epoch, runner)) {
+    // Unless a run was repeated or missed, only the lack of a slot can have delayed it.
+    const bool was_on_time =
+        run->attempt == 1 && run->coalesced == 0 && jobs_.find(run->job)->config.on_misfire != misfire_policy::fire_all;
+    since = std::max(since, was_on_time ? run->scheduled - milliseconds(1) : run->claimed);
+  }
+  return since != wall_time() ? since : wall_time::max();  // Otherwise, only other runners' runs are in the way.
+}
+
 // One that stops in order comes back, and one that is silent may.
 placement::group placement::group_of(std::string_view line, const job_config& c) const {
   group g{{}, false, look_};
-  if (look_.waiting != nullptr)
-    if (const auto since = look_.waiting->find(line); since != look_.waiting->end())
-      g.look.settled = std::min(g.look.settled, since->second);
+  if (const auto since = waiting_.find(line); since != waiting_.end())
+    g.look.settled = std::min(g.look.settled, since->second);
   const auto with = who_.with_runner().find(c.runner);
   if (with == who_.with_runner().end()) return g;
+  wall_time all_full_since{};
   for (const auto epoch : with->second) {
     const auto* s = who_.session(epoch);
     if (look_.avoids(placement_id(*s)) || !fits(*s, c)) continue;
     const bool may = who_.may_own(epoch, c.runner);
     g.offered |= may || s->stopping;
     if (may && look_.hears(epoch)) g.heard.emplace_back(epoch, placement_id(*s));
+    if (may && all_full_since < g.look.settled) all_full_since = std::max(all_full_since, full_since(epoch, c.runner));
   }
+  // A silent session may be left over from before an outage.
+  if (!g.heard.empty()) g.look.settled = std::min(g.look.settled, all_full_since);
   return g;
 }
 
@@ -134,6 +179,8 @@ void placement::add_to(std::vector<command_body>& out, std::size_t max) {
     if (from > until) break;
     const auto& line = jobs_.lines().of(name);
     lines.push_back({line.begin(), &line, name});
+    if (look_.waiting != nullptr)
+      if (const auto since = look_.waiting->find(name); since != look_.waiting->end()) waiting_.insert(*since);
   }
   std::priority_queue<next*, std::vector<next*>, decltype(later)> oldest(later);
   for (auto& l : lines) oldest.push(&l);
@@ -147,7 +194,10 @@ void placement::add_to(std::vector<command_body>& out, std::size_t max) {
       if (!x.common) x.common = group_of(x.name, job.config);
       if (!serve(job, *x.common)) continue;
     }
-    if (++x.at != x.in->end() && x.at->first <= until) oldest.push(&x);
+    if (++x.at != x.in->end() && x.at->first <= until)
+      oldest.push(&x);
+    else
+      waiting_.erase(std::string(x.name));
   }
 }
 
@@ -166,7 +216,7 @@ bool placement::serve(const job_record& job, const group& g) {
   const auto before = out_->size();
   bool served = begin_again(job, g);
   if (served && (!is_one_by_one(job.config) || out_->size() == before)) served = begin_due(job, g);
-  if (!served && !full()) waiting_.push_back(job_table::line_of(job));
+  if (!served && !full()) waiting_[job_table::line_of(job)] = g.look.settled;
   return served;
 }
 
@@ -185,7 +235,7 @@ bool placement::begin_again(const job_record& job, const group& g) {
     if (!jobs_.may_begin(job, run) || run.not_before > look_.now) continue;
     const bool newer_is_due = job.next && !job.paused && *job.next + delay_of(job) <= look_.now;
     if (run.what == outcome::failed && newer_is_due && is_one_by_one(job.config)) continue;
-    const bool over = is_over(job, run, look_.now);
+    const bool over = is_over(job, run, std::min(look_.now, g.look.settled));
     const auto node = over ? session_epoch() : node_for(job, run, g);
     if (!over && !node) return false;
     add(next_attempt(run, node));

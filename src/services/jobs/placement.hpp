@@ -22,8 +22,13 @@ class node_places {
  public:
   node_places(const job_table& jobs, const registry& who) : jobs_(jobs), who_(who) {}
 
-  /// That it can begin now of this runner. Runs of `apart` runners only count for what a node may have in all.
+  /// Returns the session's free slots, or 0 if the runner's own slots are full. Runs of `apart` runners count only
+  /// towards the limit on all runs of a session.
   std::size_t free(session_epoch, std::string_view runner) const;
+  /// Returns true if the runner has no free slot, and a hung handler occupies one.
+  bool is_blocked(session_epoch, std::string_view runner) const;
+  /// Returns the active runs in the runner's own slots or, if it has none, in those of its session.
+  std::vector<const job_run_record*> occupants(session_epoch, std::string_view runner) const;
   void take(session_epoch, std::string_view runner);
   /// Picks from `nodes` the one with the most free places, and avoids `before` where it can; zero = all are full.
   session_epoch best(std::string_view job, std::string_view runner,
@@ -33,9 +38,13 @@ class node_places {
                              const std::vector<std::pair<session_epoch, node_id>>& nodes, node_id before) const;
 
  private:
+  /// Returns the number of a runner's active and taken runs. The active ones are counted at the first call.
+  std::size_t& own_runs(session_epoch, std::string_view runner) const;
+
   const job_table& jobs_;
   const registry& who_;
   std::map<session_epoch, run_count> taken_;
+  mutable std::map<std::pair<session_epoch, std::string_view>, std::size_t> own_runs_;
 };
 
 class placement {
@@ -46,7 +55,7 @@ class placement {
   /// Adds what is to begin, or to be recorded, the oldest first, until there are `max` commands.
   void add_to(std::vector<command_body>&, std::size_t max);
   /// Lines (job_table::lines) of jobs that are due, and no node has a place for them.
-  std::vector<std::string> take_waiting() { return std::move(waiting_); }
+  waiting_lines take_waiting() { return std::move(waiting_); }
 
  private:
   using nodes = std::vector<std::pair<session_epoch, node_id>>;
@@ -57,6 +66,7 @@ class placement {
     outlook look;
   };
   group group_of(std::string_view line, const job_config&) const;
+  wall_time full_since(session_epoch, std::string_view runner) const;
   session_epoch node_for(const job_record&, const job_run_record& owed, const group&) const;
   bool fits(const session_record&, const job_config&) const;
 
@@ -77,7 +87,7 @@ class placement {
   node_places places_;
   std::vector<command_body>* out_ = nullptr;
   std::size_t max_ = 0;
-  std::vector<std::string> waiting_;
+  waiting_lines waiting_;
 };
 
 }  // namespace coterie::machine

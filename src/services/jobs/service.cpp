@@ -101,7 +101,9 @@ void job_service::list(const admitted_call& c, const wire::list_jobs& x) {
 }
 
 void job_service::on_applied(const applied_command& a) {
-  if (holds_alternative<machine::order_job>(a.body)) k.leadership.wake_duties();
+  const bool may_free_slot =
+      holds_alternative<machine::register_runner>(a.body) || holds_alternative<machine::set_places>(a.body);
+  if (may_free_slot || holds_alternative<machine::order_job>(a.body)) k.leadership.wake_duties();
   if (const auto* x = get_if<machine::unregister_runner>(&a.body); x != nullptr && !x->runner.empty())
     k.leadership.on_runner_withdrawn(x->runner);
 }
@@ -112,6 +114,7 @@ void job_service::on_happening(const machine::happening& h) {
   if (const auto* x = get_if<machine::session_ended>(&h)) return calls.on_ended(x->epoch);
   if (const auto* x = get_if<machine::run_claimed>(&h)) return calls.on_claimed(*x);
   if (const auto* x = get_if<machine::run_cancelled>(&h)) return calls.on_cancelled(*x);
+  if (const auto* x = get_if<machine::job_changed>(&h); x != nullptr && x->removed) return calls.on_removed(x->id);
   if (const auto* x = get_if<machine::run_finished>(&h)) {
     calls.on_finished(*x);
     // Its slot is free for a job that waits.
@@ -128,7 +131,8 @@ void job_service::enter(work_stage stage) {
 }
 
 pending_work job_service::pending(work_stage stage) const {
-  return {.running = !(stage == work_stage::abandoned ? calls.has_told_all() : calls.idle())};
+  return {.running = !(stage == work_stage::abandoned ? calls.has_told_all() : calls.idle()),
+          .bounded = calls.has_bounded_run()};
 }
 
 void job_service::announce(const machine::happening& h) {

@@ -9,7 +9,7 @@ answer job_table::execute(turn& t, command_body& body) {
   return visit_in(commands(), body,
                   overloaded{
                       [&](const register_runner& c) {
-                        auto result = t.who.register_runner(t, c.runner);
+                        auto result = t.who.register_runner(t, c.runner, c.slots);
                         own(t.session, t.who);
                         return result;
                       },
@@ -18,7 +18,7 @@ answer job_table::execute(turn& t, command_body& body) {
                         if (result.ok()) disown(t, t.session, c.runner);
                         return result;
                       },
-                      [&](const set_places& c) { return t.who.give_places(t, c.places, c.apart); },
+                      [&](const set_places& c) { return t.who.give_places(t, c.places, c.apart, c.hung); },
                       [&](const schedule_job& c) { return schedule(t, c, t.who); },
                       [&](const unschedule_job& c) { return unschedule(t, c); },
                       [&](const order_job& c) { return order(t, c, t.who); },

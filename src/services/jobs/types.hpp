@@ -57,11 +57,13 @@ feature_level level_of(const job_config&);
 
 // ---- commands -------------------------------------------------------------------------------------------------------
 
-/// The header's session can run jobs with that runner.
+/// The header's session can run jobs with that runner. A client repeats the command to change the runner's slots.
 struct register_runner {
   std::string runner;
-  static constexpr command_traits traits() {
-    return {first_level, sender::any_node, effect::housekeeping, resubmit::if_asked, own_entry};
+  runner_slots slots{};
+  command_traits traits() const {
+    return {level_if(slots != runner_slots(), level_with::runner_slots), sender::any_node, effect::housekeeping,
+            resubmit::if_asked, own_entry};
   }
 };
 
@@ -77,8 +79,10 @@ struct unregister_runner {
 struct set_places {
   std::uint32_t places = usual_places;
   std::vector<std::string> apart;  ///< runners whose runs take none of these places, sorted
-  static constexpr command_traits traits() {
-    return {level_with::job_places, sender::any_node, effect::housekeeping, resubmit::if_asked, own_entry};
+  std::uint32_t hung = 0;          ///< The handlers that occupy these slots although their runs are no longer active.
+  command_traits traits() const {
+    return {hung != 0 ? level_with::runner_slots : level_with::job_places, sender::any_node, effect::housekeeping,
+            resubmit::if_asked, own_entry};
   }
 };
 
@@ -201,12 +205,13 @@ struct finish_run {
   std::string message;
   wall_time started;
   milliseconds took{0};
-  std::string output{};  ///< what it printed, or the end of that; from level 2 on
-  bool cut_off = false;  ///< its node asked it to stop, and no person did; from level 4 on
+  std::string output{};   ///< what it printed, or the end of that; from level 2 on
+  bool cut_off = false;   ///< its node asked it to stop, and no person did; from level 4 on
+  bool draining = false;  ///< Its node or client refused locks, which the session's record may not show yet.
   command_traits traits() const {
-    const auto level =
-        std::max({level_if(cut_off, level_with::cut_off_runs), level_if(!output.empty(), level_with::job_orders),
-                  level_if(what == outcome::unavailable, level_with::owed_runs)});
+    const auto level = std::max(
+        {level_if(cut_off, level_with::cut_off_runs), level_if(!output.empty(), level_with::job_orders),
+         level_if(what == outcome::unavailable, level_with::owed_runs), level_if(draining, level_with::drained_runs)});
     return {level, sender::any_node, effect::changes_data, resubmit::if_asked, own_entry};
   }
 };
@@ -276,6 +281,7 @@ struct job_record {
   std::vector<job_run_record> running;  ///< claimed and not finished
   /// To begin yet, or again, each as its next attempt. `what` says why: `unavailable` was handed back, or had no node
   /// to run it; `lost` and `failed` are repeated by the configuration; `skipped` waits until no run is under way.
+  /// A run without `what` was returned by a runner that had no free slot.
   std::vector<job_run_record> owed;
   std::uint64_t history_first = 1, history_count = 0;  ///< numbers [first, first + count) are stored
   wall_time created;
@@ -294,6 +300,9 @@ struct job_record {
 };
 
 std::optional<wall_time> last_success(const job_record&);
+
+/// Returns true if a run is owed because no runner has started it yet.
+inline bool lacks_runner(const job_run_record& owed) { return !owed.what || owed.what == outcome::unavailable; }
 
 /// The message of a run that was aborted after its grace period.
 inline constexpr const char* ignored_stop = "it went on after it was asked to stop";

@@ -61,6 +61,12 @@ struct UsedRequest {
   ids @5 :List(UInt64);
 }
 
+struct RunnerSlots {
+  runner @0 :Text;
+  own @1 :UInt32;
+  hung @2 :UInt32;
+}
+
 struct SessionRecord {  # s, epoch
   epoch @0 :UInt64;
   node :group {
@@ -79,4 +85,7 @@ struct SessionRecord {  # s, epoch
   apart @12 :List(Text);  # runners whose runs take none of them
   isClient @13 :Bool;
   tags @14 :List(Pair);
+  hung @15 :UInt32;
+  slots @16 :List(RunnerSlots);
+  firstOffer @17 :Int64;
 }

@@ -98,6 +98,20 @@ TEST_CASE("client drains: a run is aborted two seconds after the client's stop r
   CHECK(recorded.took >= long_drain);
 }
 
+TEST_CASE("client drains: a run with rerun_if_lost that fails during the drain is lost") {
+  const std::string drain = GENERATE("none", "in the log", "reported");
+  const bool rerun_if_lost = GENERATE(true, false);
+  CAPTURE(drain, rerun_if_lost);
+  job_world w;
+  stuck_client c(w);
+  c.start_run(rerun_if_lost);
+  if (drain == "in the log") c.set_passive(true);
+  machine::finish_run end{"j", c.state.deliveries.at(0).fence, machine::outcome::failed, "", w.now().wall};
+  end.draining = drain == "reported";
+  expect<wire::done>(c.write(w, 0, wire::client_finish{end}));
+  CHECK(c.first_run().what == (rerun_if_lost && drain != "none" ? machine::outcome::lost : machine::outcome::failed));
+}
+
 TEST_CASE("client drains: the run of an older client is left alone, because its drain time is unknown") {
   job_world w(3);
   stuck_client c(w);

@@ -335,3 +335,52 @@ TEST_CASE("replacing a job keeps its next time unless its schedule changes") {
   add.job.config.when = calendar::interval_schedule{2h, {}};
   CHECK(expect<wire::job_added>(w.ask(0, add)).next >= first + 1h + 10s);
 }
+
+TEST_CASE("a run with rerun_if_lost that fails during a drain is rerun, and other failures keep their outcomes") {
+  const bool drains = GENERATE(true, false), rerun_if_lost = GENERATE(true, false);
+  const auto reported = GENERATE(machine::outcome::failed, machine::outcome::aborted);
+  CAPTURE(drains, rerun_if_lost, reported);
+  job_world w(3);
+  const auto backup = w.runner();
+  wire::add_job add;
+  add.job.id = "j";
+  add.job.config = {
+      .runner = "backup", .when = calendar::once_schedule{}, .params = {}, .rerun_if_lost = rerun_if_lost};
+  expect<wire::job_added>(w.ask(0, add));
+  const auto run = w.first_run(backup);
+  if (drains) w.call(0, wire::passivate_node{30s});
+  w.run(5s);
+  REQUIRE(w.stops(backup) == 0);
+  w.finish(run, reported);
+  const bool is_interrupted = drains && rerun_if_lost && reported == machine::outcome::failed;
+  CHECK(w.recorded().what == (is_interrupted ? machine::outcome::lost : reported));
+  const auto other = w.runner(1);
+  w.run(2s);
+  CHECK(w.runs(other).size() == (is_interrupted ? 1 : 0));
+}
+
+TEST_CASE("a stopping node keeps a command's run active throughout the default grace period, and still stops in time") {
+  job_world w(3);
+  const auto stopping = *w.leader(), staying = (stopping + 1) % 3;
+  const auto command = w.call(stopping, wire::add_runner{.runner = "backup", .bounded = true});
+  w.schedule("j", 200ms);
+  const auto run = w.first_run(command).run;
+  const auto other = w.runner(staying);
+  const auto has_successor = [&] { return !w.runs(other).empty(); };
+  w.call(stopping, wire::stop_node{}, 5s);
+  w.run(3500ms);
+  CHECK(w.leader().value_or(stopping) != stopping);
+  SECTION("the session expires if the command outlasts the stop") {
+    CHECK(w.run_until([&] { return w.end_of(stopping).has_value(); }, 1s));
+    CHECK(!w.run_until(has_successor, 2s));
+    CHECK(w.run_until(has_successor, 5s));
+    CHECK(w[staying].look().machine->member(run.node)->stopped);
+  }
+  SECTION("the session is closed if the command ends in time") {
+    CHECK(!has_successor());
+    w.call(stopping, wire::finish_job{{run.job, run.fence, machine::outcome::aborted, "", run.claimed}});
+    CHECK(w.run_until([&] { return w.end_of(stopping) && has_successor(); }, 400ms));
+    w.run(200ms);
+    CHECK(w[staying].look().machine->session(run.session) == nullptr);
+  }
+}

@@ -102,7 +102,7 @@ TEST_CASE("placement: what waited for a place alone is on time, whatever the job
     const auto due = w.m.duties(o, 10);
     CHECK(due.commands.empty());
     REQUIRE(due.waiting.size() == 1);
-    since.try_emplace(due.waiting[0], w.now - 500ms);  // when it last had nothing to do
+    since.try_emplace(due.waiting.begin()->first, w.now - 500ms);  // when it last had nothing to do
   }
   w.end(a, "long");
   w.pass(1s);
