@@ -58,7 +58,7 @@ def sigterm_for_all(c):
     sigterm(c)
 
 
-def sigterm_after_reexec(c):
+def sigterm_with_spawned_keeper(c):
     keeper = c.ancestor("coterie-keeper")
     eventually(lambda: read_proc(keeper, "cmdline"), lambda line: line.startswith("coterie-keeper"))
     sigterm(c)
@@ -317,7 +317,7 @@ MATRIX = [
     *[("kill $PPID", "./locked sh -c 'kill $PPID; exec sleep 900'", place, [signal_for_parent]) for place in ("no terminal", "lead")],
     ("nohup", "nohup ./locked env --default-signal=HUP sh work reloads &", "shell", [reload]),
     ("supervisord", f"./locked {PROGRAMS['supervisord'][0]}", "lead", [reload, kill_9]),
-    ("wrapped timeout", f"./locked {WRAPPED}", "job", [kill_9_keeper, sigterm_after_reexec]),
+    ("wrapped timeout", f"./locked {WRAPPED}", "job", [kill_9_keeper, sigterm_with_spawned_keeper]),
     ("wrapped timeout", f"./locked {WRAPPED}", "queue work", [sigterm_for_all]),
     ("plain", "./locked sh work", "no terminal", [sigint]),
     ("su -c under timeout", f"./locked timeout 900 {PROGRAMS['su -c'][0]}", "no terminal", [timeout_expires]),

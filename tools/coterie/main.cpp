@@ -2,10 +2,13 @@
 #include <algorithm>
 #include <csignal>
 
+#include <unistd.h>
+
 #include <fmt/format.h>
 
-#include "keeper/keeper.hpp"
+#include "keeper/launch.hpp"
 #include "shell/output.hpp"
+#include "shell/process.hpp"
 #include "words/grammar.hpp"
 #include "words/suggestions.hpp"
 
@@ -36,7 +39,7 @@ void protect_ipv6_seeds(std::vector<std::string>& words) {
 }
 
 int start(std::vector<std::string> words) {
-  resume_if_keeper(words);
+  run_if_keeper(words);
   if (!words.empty() && words.front() == "__complete") {  // The completion scripts call this.
     print_text(completions_for({words.begin() + 1, words.end()}));
     return ok;
@@ -87,7 +90,11 @@ int start(std::vector<std::string> words) {
 
 int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);
-  std::signal(SIGCHLD, SIG_DFL);  // If it were ignored, the kernel would discard the exit statuses of commands.
+  // Process 1 inherits all orphans of its container. Both calls also undo a caller's choice to ignore SIGCHLD.
+  if (::getpid() == 1)
+    coterie::command::discard_exit_statuses();
+  else
+    coterie::command::keep_exit_statuses();
   try {
     return coterie::command::start({argv + 1, argv + argc});
   } catch (const std::exception& e) {

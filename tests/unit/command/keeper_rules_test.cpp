@@ -40,6 +40,24 @@ TEST_CASE("a runnable leftover gets one second to become a daemon") {
   CHECK(d.signals == (detaches ? kills_own_group : kills_orphan_too));
 }
 
+TEST_CASE("a keeper names only the leftovers that it kills, and only once") {
+  auto dying = orphan, privileged = orphan, daemon = orphan;
+  dying.is_dying = true;
+  privileged.can_signal = false;
+  daemon.session = daemon.pid;
+  const std::vector<process_info> tree{shell, dying, privileged, daemon, {13, keeper, leader, session, "tee"}};
+  keeper_rules rules(usual);
+  SECTION("the command exits") {
+    const auto named = rules.decide({.status = succeeded, .descendants = tree}).leftovers;
+    REQUIRE(named.size() == 1);
+    CHECK(named[0].name == "tee");
+  }
+  SECTION("the whole command is killed") {
+    CHECK(rules.decide({.request = SIGKILL, .descendants = tree}).leftovers.empty());
+  }
+  CHECK(rules.decide({.status = succeeded, .descendants = tree}).leftovers.empty());
+}
+
 TEST_CASE("a wrapper's program can finish even if SIGTERM reaches the wrapper before the keeper") {
   keeper_rules rules(usual);
   const auto look = [&](std::optional<int> request) { return rules.decide({request, terminated, false, {orphan}}); };

@@ -322,6 +322,8 @@ class processing {
     if (input >= 0) ::close(input);
     ::close(out[0]);
     line(std::exchange(rest_, {}), v, false);
+    if (ended->start_error) throw *ended->start_error;
+    if (const auto notice = ended->leftover_notice()) complain(*notice);
     v.status = ended->exit_status();
     return v;
   }

@@ -276,9 +276,14 @@ class exec {
   }
 
   command_end finish() {
+    if (ended_->start_error) {
+      release();
+      throw *ended_->start_error;
+    }
     const bool was_stopped = !lost_.empty() && (told_to_end_ || WIFSIGNALED(ended_->wait_status));
     // A release would skip the lock delay, which protects the work that the stopped command left in progress.
     if (!(was_stopped || ended_->keeper_was_killed) || opt_.delay == 0ms) release();
+    if (const auto notice = ended_->leftover_notice()) complain(*notice);
     if (was_stopped)
       throw command_error(
           failed, fmt::format("{} was lost ({}): the command {} was stopped", opt_.name, lost_, opt_.command.front()),

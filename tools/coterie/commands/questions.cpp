@@ -125,6 +125,8 @@ class answering {
       if (!feed(in.fd[1], todo)) in.close(1);
       const bool open = read(out.fd[0], said);
       if (const auto s = child->try_wait()) {
+        if (s->start_error) return {q.question, true, s->start_error->what()};
+        if (const auto notice = s->leftover_notice()) complain(*notice);
         read(out.fd[0], said);
         if (said.size() > longest)
           return {q.question, true,

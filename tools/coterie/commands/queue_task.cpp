@@ -6,8 +6,6 @@
 
 #include <sysexits.h>
 
-#include <fmt/format.h>
-
 #include "commands/queue_environment.hpp"
 
 namespace coterie::command {
@@ -52,17 +50,18 @@ std::chrono::nanoseconds queue_task::keep_deadline(std::chrono::nanoseconds grac
   return grace;
 }
 
-std::optional<machine::entry_end> queue_task::outcome(bool look) {
+std::optional<machine::entry_end> queue_task::outcome() const {
   using enum machine::work_outcome;
   machine::entry_end end{entry_.id, entry_.fence, handed_back};
   if (!command_) return stopped_ ? std::optional(end) : std::nullopt;
-  const auto status = look ? command_->ended() : std::nullopt;
-  if (!status) return std::nullopt;
-  end.what = *status == 0 ? done : *status == EX_DATAERR ? refused : stopped_ ? handed_back : failed;
+  const auto& ended = command_->end();
+  if (!ended) return std::nullopt;
+  if (ended->start_error) return end;
+  const int status = ended->exit_status();
+  end.what = status == 0 ? done : status == EX_DATAERR ? refused : stopped_ ? handed_back : failed;
   if (end.what == done) end.message = command_->captured_output();
   if (end.what == done || end.what == handed_back) return end;
-  end.message = command_->last_line();
-  if (end.message.empty()) end.message = fmt::format("exit status {}", *status);
+  end.message = command_->failure_message();
   return end;
 }
 

@@ -23,7 +23,7 @@ class queue_task {
 
   /// It has not begun, and more than the grace is left of its lease.
   bool can_begin(std::chrono::nanoseconds grace) const;
-  /// Throws command_error when the command can't be started.
+  /// Throws command_error if no process can be created.
   void begin(const queue_work_options&, const std::filesystem::path& socket, shared_output&);
   void renew(clock_pair until);
   /// The command gets SIGTERM, or never begins.
@@ -33,8 +33,8 @@ class queue_task {
   /// Stops the command when only the grace is left, and kills it just before the deadline. Gives the time until it has
   /// to be called again.
   std::chrono::nanoseconds keep_deadline(std::chrono::nanoseconds grace);
-  /// What became of the entry, once that is known. `look`: a child of this process has ended.
-  std::optional<machine::entry_end> outcome(bool look);
+  /// Returns the entry's outcome, once it is known.
+  std::optional<machine::entry_end> outcome() const;
 
  private:
   wire::queue_entry entry_;

@@ -93,6 +93,7 @@ class shift {
     // Signals first: a command that got the same one has not failed.
     const bool has_ended = take_signals();
     for (auto& w : calls_) hear(w);
+    if (has_ended) collect_commands();
     if (opt_.drain && !ending_) ask_if_drained();
     begin_one();
     for (auto& w : calls_)
@@ -101,9 +102,18 @@ class shift {
       for (auto t = w.tasks.begin(); t != w.tasks.end();) {
         if (ending_) t->stop();
         wake_in(t->keep_deadline(grace_of(ttl_)));
-        const auto end = t->outcome(has_ended);
+        const auto end = t->outcome();
         if (end) report(w, *end);
         t = end ? w.tasks.erase(t) : std::next(t);
+      }
+  }
+
+  void collect_commands() {
+    for (auto& w : calls_)
+      for (auto& t : w.tasks) {
+        if (t.command() == nullptr) continue;
+        t.command()->collect();
+        if (const auto& ended = t.command()->end(); ended && ended->start_error) end_by(*ended->start_error);
       }
   }
 

@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "keeper/keeper.hpp"
+#include "keeper/command_end.hpp"
 #include "shell/errors.hpp"
 #include "shell/process.hpp"
 
@@ -58,6 +58,7 @@ findings collect_findings(pid_t child, int pipe) {
 std::function<findings()> start_in_child(std::function<findings()> checks) {
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC) != 0) return checks;
+  keep_exit_statuses();
   const pid_t child = ::fork();
   if (child == 0) report_findings(checks, ends[1]);
   ::close(ends[1]);

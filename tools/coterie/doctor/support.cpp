@@ -240,9 +240,10 @@ void pack(const folder& f, const std::string& file) {
   int status = -1;
   std::string why = "tar failed";
   try {
-    status = child_process({.command = {"tar", "-czf", "-", "-C", f.place().string(), f.name()}, .output = out})
-                 .wait()
-                 .exit_status();
+    const auto end =
+        child_process({.command = {"tar", "-czf", "-", "-C", f.place().string(), f.name()}, .output = out}).wait();
+    if (end.start_error) throw *end.start_error;
+    status = end.exit_status();
   } catch (const command_error& e) {
     why = e.what();
   }

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "keeper/command_end.hpp"
 #include "keeper/keeper.hpp"
 #include "shell/account.hpp"
 #include "shell/process.hpp"
@@ -21,14 +22,15 @@ struct spawn_options {
   std::string directory{};
   std::vector<std::string> not_inherited{};  ///< Variables of this process that the command does not receive.
   std::optional<caller_info> shares_terminal_with{};
-  /// A keeper is a fork of this process. Set this in a node, so that a long command does not pin a copy of its memory.
-  bool releases_memory = false;
+  /// Set this in a node, whose memory can make a fork expensive. See spawn_keeper().
+  bool avoids_fork = false;
 };
 
 /// This process gets SIGCHLD when the command has ended, together with all of its processes.
 class child_process {
  public:
-  /// Throws command_error if the command cannot be started.
+  /// Throws command_error if no process can be created. It does not wait for the rest of the start, which can hang, so
+  /// a later failure is the `start_error` of the command's end.
   explicit child_process(const spawn_options&);
   /// Kills the command and waits for it, unless it has ended.
   ~child_process();
@@ -46,13 +48,11 @@ class child_process {
  private:
   void collect(int wait_options);
 
+  const spawn_options options_;
   pid_t keeper_ = -1, command_ = -1;
   const caller_info caller_;
   descriptor terminal_, socket_;
   std::optional<command_end> end_;
 };
-
-/// Reaps the children that are not keepers. Process 1 of a container inherits the orphans of all others.
-void reap_orphans();
 
 }  // namespace coterie::command

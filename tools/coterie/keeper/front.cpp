@@ -58,6 +58,7 @@ std::optional<int> wait_status_of(pid_t child) {
 }  // namespace
 
 int run_behind_front(const std::function<command_end(const caller_info&, signal_queue&)>& work) {
+  keep_exit_statuses();
   const signal_queue signals{SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGCHLD, SIGCONT, SIGTTIN, SIGTTOU, SIGWINCH};
   const signal_queue suspensions{SIGTSTP};
   signal_queue relayed{SIGCHLD, signal_queue::relay_carrier()};

@@ -4,6 +4,7 @@
 
 #include <functional>
 
+#include "keeper/command_end.hpp"
 #include "keeper/keeper.hpp"
 #include "shell/process.hpp"
 

@@ -6,52 +6,44 @@
 #include <cstdlib>
 
 #include <poll.h>
-#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <fmt/format.h>
+
 #include "keeper/process_tree.hpp"
 #include "keeper/rules.hpp"
+#include "shell/process.hpp"
 
 namespace coterie::command {
 
 namespace {
 
-constexpr const char* keeper_name = "coterie-keeper";
-constexpr const char* keeper_argument = "__keep";
 constexpr int first_look_ms = 250;
-constexpr unsigned seconds_before_release = 1;  // Loading the program again would slow down short commands.
-
-/// An upgrade can have removed a library, and /proc/self/exe can be the dynamic loader or a debugging tool.
-bool can_load_program() {
-  const pid_t trial = ::fork();
-  if (trial == 0) ::_exit(::execl("/proc/self/exe", keeper_name, keeper_argument, nullptr));
-  int status = -1;
-  return trial > 0 && ::waitpid(trial, &status, 0) == trial && status == 0;
-}
+constexpr std::size_t max_named_leftovers = 5;
 
 class keeper {
  public:
   explicit keeper(const keeper_options& o)
       : options_(o),
         rules_({::getpid(), o.command, ::getsid(0), o.caller.group, o.input_is_terminal}),
-        terminal_(o.shares_terminal ? STDOUT_FILENO : -1) {
+        terminal_(o.shares_terminal ? STDERR_FILENO : -1) {
     sigset_t all;
     ::sigfillset(&all);
     signals_ = ::signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
     if (signals_ < 0) ::_exit(EXIT_FAILURE);  // The owner then kills the command.
-    if (o.releases_memory) ::alarm(seconds_before_release);
   }
 
-  command_end run() {
+  keeper_report run() {
     for (int timeout = first_look_ms;;) {
       std::array<pollfd, 2> sources{pollfd{signals_, POLLIN, 0}, pollfd{requests_, POLLIN, 0}};
       ::poll(sources.data(), sources.size(), timeout);
       take_signals();
       const auto d = rules_.decide(observe());
       carry_out(d);
+      if (!d.leftovers.empty()) report_leftovers(d.leftovers);
       if (d.is_finished) return finish(d.was_ctrl_c);
       timeout = static_cast<int>(d.look_again_in.count());
     }
@@ -65,25 +57,15 @@ class keeper {
       const auto number = static_cast<int>(info.ssi_signo);
       if (info.ssi_code == SI_USER && ::getpgid(static_cast<pid_t>(info.ssi_pid)) == options_.command)
         ::kill(options_.caller.pid, number);
-      else if (number == SIGALRM && options_.releases_memory && !has_had_request_ && !status_)
-        release_memory();
     }
-  }
-
-  /// If this fails, the keeper continues with the memory that it has.
-  void release_memory() const {
-    if (!can_load_program()) return;
-    const auto command = std::to_string(options_.command), pid = std::to_string(options_.caller.pid),
-               group = std::to_string(options_.caller.group);
-    ::execl("/proc/self/exe", keeper_name, keeper_argument, command.c_str(), pid.c_str(), group.c_str(), nullptr);
   }
 
   std::optional<int> take_request() {
     if (requests_ < 0) return std::nullopt;
     unsigned char request = 0;
     const auto size = ::recv(requests_, &request, 1, MSG_DONTWAIT);
-    if (size < 0 && errno == EAGAIN) return std::nullopt;
-    has_had_request_ = true;
+    // The socket can outlive the owner, because a fork of the owner may have a copy of its end.
+    if (size < 0 && errno == EAGAIN && ::getppid() == options_.owner) return std::nullopt;
     if (size == 1) return request;
     requests_ = -1;
     ::kill(-options_.command, SIGSTOP);  // The work ends now, however long it takes to find all of its processes.
@@ -96,7 +78,15 @@ class keeper {
     return event;
   }
 
+  void read_start_pipe() {
+    if (start_pipe_.fd >= 0 && ::read(start_pipe_.fd, &report_.start, sizeof report_.start) >= 0) start_pipe_.close();
+  }
+
   keeper_rules::observation observe() {
+    // A file system can delay even SIGKILL. A command that is killed while it starts can never run, so it has ended.
+    const bool is_killed = requests_ < 0 && ::kill(options_.command, SIGKILL) == 0;
+    read_start_pipe();
+    if (is_killed && start_pipe_.fd >= 0) status_ = W_EXITCODE(0, SIGKILL);
     keeper_rules::observation seen{.request = take_request()};
     // The command stays a zombie until the end, so that no other process group can get its id.
     if (const auto end = command_event(WEXITED | WNOWAIT); end.si_pid != 0)
@@ -129,11 +119,21 @@ class keeper {
     if (d.signal_for_caller != 0) ::kill(caller.group > 1 ? -caller.group : caller.pid, d.signal_for_caller);
   }
 
-  command_end finish(bool was_ctrl_c) {
-    status_ = status_.value_or(W_EXITCODE(0, SIGKILL));
+  void report_leftovers(const std::vector<process_info>& all) {
+    std::string text;
+    for (std::size_t i = 0; i < all.size() && i < max_named_leftovers; ++i)
+      text += fmt::format("{}{} (PID {})", i == 0 ? "" : ", ", all[i].name.empty() ? "?" : all[i].name, all[i].pid);
+    if (all.size() > max_named_leftovers) text += fmt::format(" and {} more", all.size() - max_named_leftovers);
+    text.copy(report_.leftovers.data(), report_.leftovers.size() - 1);
+  }
+
+  keeper_report finish(bool was_ctrl_c) {
     take_signals();
     command_event(WEXITED);
-    return {*status_, was_ctrl_c};
+    read_start_pipe();
+    report_.wait_status = status_.value_or(W_EXITCODE(0, SIGKILL));
+    report_.was_ctrl_c = was_ctrl_c;
+    return report_;
   }
 
   const keeper_options options_;
@@ -141,29 +141,16 @@ class keeper {
   const int terminal_;
   int signals_ = -1, requests_ = STDIN_FILENO;
   std::optional<int> status_;
-  bool has_had_request_ = false;
+  descriptor start_pipe_{STDOUT_FILENO};
+  keeper_report report_;
 };
 
 }  // namespace
 
-int command_end::exit_status() const noexcept {
-  return WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : 128 + WTERMSIG(wait_status);
-}
-
 void keep_command(const keeper_options& o) noexcept {
-  ::prctl(PR_SET_NAME, keeper_name);
-  const auto end = keeper(o).run();
-  ::send(STDIN_FILENO, &end, sizeof end, MSG_NOSIGNAL);
+  const auto report = keeper(o).run();
+  ::send(STDIN_FILENO, &report, sizeof report, MSG_NOSIGNAL);
   ::_exit(0);
-}
-
-void resume_if_keeper(const std::vector<std::string>& arguments) {
-  if (arguments.empty() || arguments[0] != keeper_argument) return;
-  if (arguments.size() == 1) ::_exit(0);
-  int is_subreaper = 0;
-  if (arguments.size() != 4 || ::prctl(PR_GET_CHILD_SUBREAPER, &is_subreaper) != 0 || is_subreaper == 0) return;
-  ::raise(SIGCHLD);  // The keeper may have taken one just before it executed this program.
-  keep_command({std::stoi(arguments[1]), {std::stoi(arguments[2]), std::stoi(arguments[3])}});
 }
 
 }  // namespace coterie::command

@@ -2,8 +2,7 @@
 // keeper/rules.hpp has its decisions.
 #pragma once
 
-#include <string>
-#include <vector>
+#include <array>
 
 #include <sys/types.h>
 
@@ -14,28 +13,32 @@ struct caller_info {
   pid_t pid = 0, group = 0;
 };
 
-struct command_end {
+struct start_failure {
+  enum class step : int { none, user, directory, program };
+  step at = step::none;
+  int error = 0;
+};
+
+/// This is a keeper's last message, from which its owner makes a `command_end`.
+struct keeper_report {
   int wait_status = 0;
-  bool was_ctrl_c = false;  ///< Ctrl-C has killed the command, and has not reached the caller.
-  bool keeper_was_killed = false;
-  /// Returns the command's exit status, or 128 plus the signal that killed it.
-  int exit_status() const noexcept;
+  bool was_ctrl_c = false;
+  start_failure start{};
+  std::array<char, 256> leftovers{};  ///< A zero byte ends the text.
 };
 
 struct keeper_options {
-  pid_t command = 0;
+  pid_t owner = 0, command = 0;
   caller_info caller{};
-  bool shares_terminal = false;  ///< The keeper's standard output is the controlling terminal.
+  bool shares_terminal = false;
   bool input_is_terminal = false;
-  bool releases_memory = false;  ///< See spawn_options.
 };
 
-/// Runs until the command has ended. All signals must be blocked, and standard input must be a socket to the keeper's
-/// owner. Each byte from there is a request, and its end means SIGKILL. The keeper answers once, with a `command_end`.
+/// Runs until the command has ended. All signals must be blocked, and the process must have these descriptors:
+///
+/// - 0 is a socket to the owner. Each byte from there is a request. Its end means SIGKILL, as does the owner's death.
+/// - 1 is a nonblocking pipe, which ends when the command's program is loaded, or delivers a `start_failure`.
+/// - 2 is the controlling terminal, if the command shares it.
 [[noreturn]] void keep_command(const keeper_options&) noexcept;
-
-/// A keeper releases its copy of its owner's memory by executing this program again. In that case, this function does
-/// not return.
-void resume_if_keeper(const std::vector<std::string>& arguments);
 
 }  // namespace coterie::command

@@ -56,10 +56,21 @@ bool proc_is_usable() {
   return ::readlink("/proc/self", self.data(), self.size() - 1) > 0 && std::atoi(self.data()) == ::getpid();
 }
 
+/// `fields` is the part of /proc/PID/stat after the state. A fatal signal shows as a pending SIGKILL, and later in the
+/// flags. Recent kernels also set the exit code at once, which covers the moment between the two.
+bool shows_death(char* fields) {
+  constexpr std::size_t first = 4, flags = 9, pending_signals = 31, exit_code = 52;  // proc(5) numbers the fields.
+  constexpr unsigned pf_exiting = 0x4, pf_signaled = 0x400;
+  std::array<unsigned long long, exit_code + 1> field{};
+  for (auto i = first; i < field.size(); ++i) field[i] = std::strtoull(fields, &fields, 10);
+  return (field[flags] & (pf_exiting | pf_signaled)) != 0 || (field[pending_signals] & (1u << (SIGKILL - 1))) != 0 ||
+         field[exit_code] != 0;
+}
+
 std::optional<process_info> inspect_process(pid_t pid) {
   using enum process_info::activity;
   process_info p{.pid = pid};
-  const auto stat = read_proc(pid, "stat");  // "PID (NAME) STATE PARENT ..."
+  auto stat = read_proc(pid, "stat");  // "PID (NAME) STATE PARENT ..."
   if (const auto name = stat.find('(') + 1, end = stat.rfind(") "); end != std::string::npos) {
     const char state = stat[end + 2];
     p.name = stat.substr(name, end - name);
@@ -67,6 +78,7 @@ std::optional<process_info> inspect_process(pid_t pid) {
     if (state == 'R' || state == 'D') p.state = runnable;
     if (state == 'T') p.state = stopped;
     if (state == 'Z' && threads_of(pid).size() <= 1) p.state = exited;  // Other threads can outlive the first.
+    p.is_dying = state == 'Z' ? p.state == exited : p.state != stopped && shows_death(&stat[end + 3]);
   }
   p.can_signal = ::kill(pid, 0) == 0;
   p.group = ::getpgid(pid);

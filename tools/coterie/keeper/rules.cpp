@@ -42,6 +42,7 @@ keeper_rules::decision keeper_rules::decide(const observation& seen) {
   const auto all = find_members(seen);
   if (std::ranges::any_of(all, [&](const auto& p) { return p.group == seen.foreground; }))
     last_terminal_user_ = *seen.foreground;
+  const bool was_killing = is_killing_;
   is_killing_ = is_killing_ || seen.request == SIGKILL || (seen.status && !spares_leftovers(seen, all));
 
   decision d;
@@ -51,6 +52,8 @@ keeper_rules::decision keeper_rules::decide(const observation& seen) {
     std::set<pid_t> targets{-setup_.command};
     for (const auto& p : all) targets.insert(p.group == setup_.caller_group || p.group <= 1 ? p.pid : -p.group);
     for (const pid_t target : targets) d.signals.push_back({target, SIGKILL});
+    for (const auto& p : all)
+      if (seen.status && !was_killing && p.can_signal && !p.is_dying) d.leftovers.push_back(p);
   } else {
     forward_signals(seen, all, d);
     if (seen.foreground) share_terminal(seen, all, d);

@@ -20,6 +20,7 @@ struct process_info {
   std::string name{};
   activity state = activity::sleeping;
   bool can_signal = true;
+  bool is_dying = false;  ///< It is exiting, or has received a fatal signal.
 };
 
 /// A request to a keeper is the number of a signal for the command, or this value. After it, the keeper no longer waits
@@ -56,6 +57,7 @@ class keeper_rules {
     bool is_finished = false;
     bool was_ctrl_c = false;  ///< Ctrl-C has killed the command, and has not reached the caller.
     std::chrono::milliseconds look_again_in{};
+    std::vector<process_info> leftovers{};  ///< The signals kill these, which have outlived the first process.
   };
 
   explicit keeper_rules(const setup&);

@@ -369,7 +369,6 @@ int attach(const common& c) {
     ::setsid();
     signals.emplace({SIGINT, SIGTERM, SIGHUP});
   }
-  std::signal(SIGCHLD, SIG_DFL);
   line_writer out(STDOUT_FILENO, {.gap = [](std::uint64_t count) {
                     const auto message = fmt::format("{} lines of the node's log were not read in time", count);
                     return json_text({{"type", "log"}, {"level", "warn"}, {"message", message}});

@@ -160,6 +160,7 @@ std::vector<local_node*> local_cluster::reap() {
   for (auto& n : nodes_)
     if (n.pid > 0 && !n.gone && n.process->try_wait()) {
       n.gone = true;
+      if (const auto error = n.process->wait().start_error) throw *error;
       r.push_back(&n);
     }
   return r;

@@ -76,6 +76,7 @@ class local_cluster {
   /// Sends the signal; a node that ends by it is noticed by reap().
   void signal(const local_node&, int) const;
   /// Those that have ended since the last call.
+  /// Throws command_error if a node's program could not be started.
   std::vector<local_node*> reap();
   void wait_gone(local_node&);
   /// SIGTERM to all, SIGKILL after 5 s, or at once when another signal comes.

@@ -26,7 +26,6 @@
 #include "api/bounded_runner.hpp"
 #include "commands.hpp"
 #include "coterie/node.hpp"
-#include "keeper/child_process.hpp"
 #include "net/control_place.hpp"
 #include "run/log.hpp"
 #include "run/manifests.hpp"
@@ -35,6 +34,7 @@
 #include "run/settings.hpp"
 #include "runtime/cgroup.hpp"
 #include "settings/check.hpp"
+#include "shell/process.hpp"
 
 namespace coterie::command {
 
@@ -141,13 +141,12 @@ class foreground {
   int run() {
     // It listens and can be asked. Waiting for the others may take as long as they need.
     notify("READY=1\nSTATUS=waiting for a majority");
-    const int patience = ::getpid() == 1 ? 500 : 10'000;  // process 1 gets the children of others
     if (owner_ != nullptr) owner_->on_started();
     bool settled = false;
     for (;;) {
       std::array<pollfd, 2> p{pollfd{signals_.fd(), POLLIN, 0}, pollfd{over_, POLLIN, 0}};
-      ::poll(p.data(), p.size(), owner_ != nullptr ? 50 : settled ? patience : 100);
-      reap_orphans();
+      ::poll(p.data(), p.size(), owner_ != nullptr ? 50 : settled ? 10'000 : 100);
+      reap_children();  // A script that ends with `exec coterie run` passes its children on.
       if (const int s = signals_.next(); s == SIGHUP)
         read_again();
       else if (s != 0 && owner_ != nullptr)
@@ -295,6 +294,7 @@ class foreground {
 int run(const common& c, const run_options& said, node_owner* owner) {
   ::signal(SIGPIPE, SIG_IGN);
   raise_descriptor_limit();
+  inherited_descriptors();
   std::optional<node_log> log;
   try {
     log.emplace(said.log_format == "json", in_force(said).name);

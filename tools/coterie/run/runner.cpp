@@ -66,7 +66,7 @@ class command_run {
       if (user) std::ignore = ::fchown(out[1], user->user, user->group);
       spawn_options child{opt_.command, environment(user), nothing, out[1], out[1], user, directory(user)};
       child.not_inherited = {settings::variable_of(settings::key_data_name)};
-      child.releases_memory = true;
+      child.avoids_fork = true;
       process.emplace(child);
     } catch (const command_error& e) {
       why = e.what();
@@ -121,7 +121,9 @@ class command_run {
       if (::poll(&p, 1, 50) > 0 && !read_from(out)) std::this_thread::sleep_for(10ms);
       if (const auto s = process.try_wait()) {
         read_from(out);  // what is in the pipe still
-        return judge(s->exit_status(), kill_at.has_value(), late);
+        if (const auto name = s->fatal_signal()) add_notice("the command was killed by " + *name);
+        if (const auto notice = s->leftover_notice()) add_notice(*notice);
+        return judge(*s, kill_at.has_value(), late);
       }
       const auto now = std::chrono::steady_clock::now();
       late |= opt_.timeout && now - began >= *opt_.timeout;
@@ -134,12 +136,20 @@ class command_run {
     }
   }
 
-  job_result judge(int status, bool told, bool late) const {
+  /// Adds a line to the run's log, but not to its message.
+  void add_notice(const std::string& text) {
+    const auto line = fmt::format("{}coterie: {}\n", kept_.empty() || kept_.ends_with('\n') ? "" : "\n", text);
+    output_.add(line);
+    kept_ += line;
+  }
+
+  job_result judge(const command_end& end, bool told, bool late) const {
+    if (end.start_error) return job_result::unavailable(end.start_error->what());
     const auto message = cut(rest_.empty() ? last_ : rest_, longest_message);
     if (late) return job_result::failed(fmt::format("stopped after its timeout of {}", human(*opt_.timeout)));
     if (told) return job_result::aborted(message.empty() ? "stopped" : message);
-    if (status == 0) return job_result::success(message);
-    return job_result::failed(message.empty() ? fmt::format("exit status {}", status) : message);
+    if (end.exit_status() == 0) return job_result::success(message);
+    return job_result::failed(cut(end.failure_message(message), longest_message));
   }
 
   /// Keeps the last line that says something; all of it goes to the log. False at the end. Who prints without end is
@@ -152,9 +162,10 @@ class command_run {
       for (ssize_t i = 0; i < n; ++i) {
         const char c = b[static_cast<std::size_t>(i)];
         if (c != '\n') {
-          if (rest_.size() < longest_message + 4) rest_ += c;
-        } else if (!rest_.empty()) {
-          last_ = std::exchange(rest_, {});
+          if (rest_.size() < 2 * longest_message) rest_ += c;
+        } else {
+          if (const auto line = without_leftover_notice(rest_); !line.empty()) last_ = line;
+          rest_.clear();
         }
       }
       output_.add({b.data(), static_cast<std::size_t>(n)});

@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "shell/errors.hpp"
+#include "shell/output.hpp"
 #include "shell/text.hpp"
 
 namespace coterie::command {
@@ -58,17 +59,20 @@ void piped_command::pass_on() {
   errors_.read();
 }
 
-std::optional<int> piped_command::ended() {
-  if (status_) return status_;
-  const auto s = process_->try_wait();
-  if (!s) return std::nullopt;
-  status_ = s->exit_status();
+void piped_command::collect() {
+  if (end_) return;
+  end_ = process_->try_wait();
+  if (!end_) return;
   pass_on();
+  const auto notice = end_->leftover_notice();
+  if (notice && !errors_.rest.empty()) errors_.rest += '\n';
   for (auto* each : {&out_, &errors_}) each->give(each->rest.size());
-  return status_;
+  if (notice) errors_.to.add(complaint(*notice));
 }
 
-std::string piped_command::last_line() const { return errors_.last.empty() ? out_.last : errors_.last; }
+std::string piped_command::failure_message() const {
+  return cut(end_->failure_message(errors_.last.empty() ? out_.last : errors_.last), kept_of_last_line);
+}
 
 void piped_command::stream::open(descriptor& for_the_command) {
   std::array<int, 2> ends{};
@@ -100,7 +104,7 @@ void piped_command::stream::give(std::size_t size) {
   const auto lines = rest.substr(0, size);
   rest.erase(0, size);
   to.add(lines);
-  const auto end = lines.find_last_not_of(" \t\r\n");
+  const auto end = without_leftover_notice(lines).find_last_not_of(" \t\r\n");
   if (end == lines.npos) return;
   const auto begin = lines.rfind('\n', end) + 1;  // zero when it is the first
   last = cut(std::string_view(lines).substr(begin, end + 1 - begin), kept_of_last_line);

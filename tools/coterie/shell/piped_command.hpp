@@ -25,7 +25,7 @@ struct shared_output {
 
 class piped_command {
  public:
-  /// Throws command_error when it can't be started. The destructor kills it, unless it has ended.
+  /// Throws command_error if no process can be created. The destructor kills it, unless it has ended.
   piped_command(spawn_options, std::string_view input, shared_output&);
 
   /// Adds the two descriptors by which it prints.
@@ -33,10 +33,11 @@ class piped_command {
   /// Passes on what it has printed, as much as a pipe holds.
   void pass_on();
   void signal(int s) { process_->signal(s); }
-  /// Its exit status, once it has ended. All that it printed is passed on then.
-  std::optional<int> ended();
-  /// The beginning of the last line that says something: of its standard error, else of its output.
-  std::string last_line() const;
+  /// Checks whether it has ended, and if so passes on the rest of its output. Call it after SIGCHLD.
+  void collect();
+  const std::optional<command_end>& end() const { return end_; }
+  /// Describes a failed command by its signal, and by the last line of its standard error or else of its output.
+  std::string failure_message() const;
   /// Keeps a copy of the first `max` bytes of its standard output. Call it before pass_on().
   void capture_output(std::size_t max) { out_.max_captured = max; }
   const std::string& captured_output() const { return out_.captured; }
@@ -56,7 +57,7 @@ class piped_command {
 
   stream out_, errors_;
   std::optional<child_process> process_;
-  std::optional<int> status_;
+  std::optional<command_end> end_;
 };
 
 }  // namespace coterie::command

@@ -2,15 +2,16 @@
 
 #include <cerrno>
 #include <csignal>
-#include <filesystem>
+#include <cstdlib>
 #include <fstream>
-#include <system_error>
 #include <utility>
 #include <vector>
 
+#include <dirent.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -20,7 +21,7 @@
 namespace coterie::command {
 
 namespace {
-rlimit limit_before{};  ///< of descriptors; zero = it was not raised
+std::optional<rlimit> limit_before;
 }  // namespace
 
 void raise_resource_error(const char* what) {
@@ -31,16 +32,27 @@ void descriptor::close() {
   if (fd >= 0) ::close(std::exchange(fd, -1));
 }
 
+std::vector<int> list_descriptors() {
+  std::vector<int> all;
+  DIR* directory = ::opendir("/proc/self/fd");
+  if (directory == nullptr) return all;
+  while (const dirent* entry = ::readdir(directory))
+    if (const int fd = std::atoi(entry->d_name); entry->d_name[0] != '.' && fd != ::dirfd(directory)) all.push_back(fd);
+  ::closedir(directory);
+  return all;
+}
+
+const std::vector<int>& inherited_descriptors() {
+  static const auto all = list_descriptors();
+  return all;
+}
+
 // close_range() needs glibc 2.34, and its system call needs Linux 5.9.
 void close_descriptors_from(int first) {
 #ifdef SYS_close_range
   if (::syscall(SYS_close_range, first, ~0u, 0u) == 0) return;
 #endif
-  std::vector<int> descriptors;
-  std::error_code ec;
-  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", ec))
-    descriptors.push_back(std::stoi(entry.path().filename()));
-  for (const int fd : descriptors)
+  for (const int fd : list_descriptors())
     if (fd >= first) ::close(fd);
 }
 
@@ -52,9 +64,22 @@ void raise_descriptor_limit() noexcept {
   ::setrlimit(RLIMIT_NOFILE, &limit);
 }
 
-void restore_descriptor_limit() noexcept {
-  if (limit_before.rlim_max != 0) ::setrlimit(RLIMIT_NOFILE, &limit_before);
+std::optional<rlimit> original_descriptor_limit() noexcept { return limit_before; }
+
+void reap_children() noexcept {
+  while (::waitpid(-1, nullptr, WNOHANG) > 0) {
+  }
 }
+
+void discard_exit_statuses() noexcept {
+  struct sigaction action {};
+  action.sa_handler = SIG_DFL;
+  action.sa_flags = SA_NOCLDWAIT;
+  ::sigaction(SIGCHLD, &action, nullptr);
+  reap_children();
+}
+
+void keep_exit_statuses() noexcept { ::signal(SIGCHLD, SIG_DFL); }
 
 // ---- signals -------------------------------------------------------------------------------------------------------
 

@@ -1,8 +1,11 @@
-// Manages the descriptors and the signals of this process.
+// Manages the descriptors, the children and the signals of this process.
 #pragma once
 
 #include <initializer_list>
+#include <optional>
+#include <vector>
 
+#include <sys/resource.h>
 #include <sys/types.h>
 
 namespace coterie::command {
@@ -20,11 +23,23 @@ struct descriptor {
   int fd = -1;
 };
 
+/// Returns the open descriptors, or none without /proc.
+std::vector<int> list_descriptors();
+/// Returns the descriptors that were open at the first call, which must precede the start of a node.
+const std::vector<int>& inherited_descriptors();
 void close_descriptors_from(int first);
 
 /// The soft limit of open files becomes the hard one, for this process; its commands get the old one.
 void raise_descriptor_limit() noexcept;
-void restore_descriptor_limit() noexcept;
+/// Returns the old limit, if it was raised.
+std::optional<rlimit> original_descriptor_limit() noexcept;
+
+/// Reaps all children that have exited.
+void reap_children() noexcept;
+/// From now on, the kernel reaps each child. SIGCHLD still arrives, and waitpid() fails once the child has exited.
+void discard_exit_statuses() noexcept;
+/// From now on, each child stays a zombie until it is reaped. Call this before starting a child whose status matters.
+void keep_exit_statuses() noexcept;
 
 /// Returns whether this process was started with SIGHUP ignored.
 bool is_under_nohup();

@@ -1,4 +1,5 @@
 // The commands and options for `coterie bench`.
+#include "shell/process.hpp"
 #include "words/grammar.hpp"
 
 namespace coterie::command {
@@ -97,8 +98,10 @@ class bench_words : word_group {
         ->check(CLI::Range(1, 1'000))
         ->capture_default_str();
     add_lasts(m, membership_.lasts, "Measure the idle cluster's resource usage for this long [default: 20s]");
-    auto* k = add(g, "cache", "Measure the read speed and hit rate of an in-process cache",
-                  [this] { return bench_cache(c, cache_); });
+    auto* k = add(g, "cache", "Measure the read speed and hit rate of an in-process cache", [this] {
+      keep_exit_statuses();  // The search for Java needs one.
+      return bench_cache(c, cache_);
+    });
     k->add_option("--entries", cache_.entries, "Fill the cache with this many entries")
         ->check(CLI::Range(100, 100'000))
         ->capture_default_str();
