@@ -8,7 +8,7 @@ from typing import Any, Callable
 
 from api import monitoring
 from background import background
-from nodes import LONG_TIMERS, TIMEOUT, TIMING, alive, check, cluster, eventually, finish, same, workspace
+from nodes import COTERIE, LONG_TIMERS, TIMEOUT, TIMING, alive, check, cluster, eventually, finish, same, workspace
 from ports import free_ports
 
 HTTP = dict(zip("abc", free_ports(3)))
@@ -152,6 +152,19 @@ def signals(c: cluster) -> None:
     check("and killed by a second signal", worker.end() == 143 and comes_to(c, "slow", due=1, taken=0), shown(c, "slow"))
 
 
+def refused_lock(c: cluster) -> None:
+    c.must("a", "queue", "set", "edits", "--attempts", "1")
+    add(c, "edits", "-", text="own\nrefused\nother\n")
+    script = """read -r entry; case $entry in *'"own"'*) exit 101;; esac; echo begun; status=0
+        while [ $status = 0 ]; do "$0" lock exec "page$COTERIE_ENTRY" -- sleep 0.1; status=$?; done
+        case $entry in *'"other"'*) exit 1;; esac; exit $status"""
+    worker = background(c, "c", "queue", "work", "edits", "--concurrency", "3", "--", "sh", "-c", script, COTERIE)
+    check("without a drain, the status 101 is a failure", comes_to(c, "edits", aside=1) and eventually(lambda: worker.out().count("begun") == 2))
+    c.must("c", "passivate", "--drain", "1m")
+    check("a drain's refusal of a lock uses no attempt, unlike another failure", comes_to(c, "edits", due=1, aside=2), shown(c, "edits"))
+    worker.end()
+
+
 def troubles(c: cluster) -> None:
     """One entry, whose command never ends by itself, goes from worker to worker."""
     folder = c.folder / "held"
@@ -206,7 +219,7 @@ with workspace(prefix="coterie-queues-") as home:
         for one in "abc":
             start(nodes, one)
         check("a cluster", nodes.wait(3) and eventually(lambda: queue(nodes, "set", "mail")[0] == 0))
-        for part in [troubles] if TIMING else [adding, slips, failing, large, signals]:
+        for part in [troubles] if TIMING else [adding, slips, failing, large, signals, refused_lock]:
             part(nodes)
     finally:
         nodes.end()

@@ -65,4 +65,9 @@ std::optional<machine::entry_end> queue_task::outcome() const {
   return end;
 }
 
+bool queue_task::was_refused_lock() const {
+  return !stopped_ && command_ && command_->end() &&
+         command_->end()->exit_status() == own_error + status_of(errc::passive);
+}
+
 }  // namespace coterie::command

@@ -35,6 +35,8 @@ class queue_task {
   std::chrono::nanoseconds keep_deadline(std::chrono::nanoseconds grace);
   /// Returns the entry's outcome, once it is known.
   std::optional<machine::entry_end> outcome() const;
+  /// Returns true if the command has failed with the exit status of a `lock exec` whose request was refused.
+  bool was_refused_lock() const;
 
  private:
   wire::queue_entry entry_;

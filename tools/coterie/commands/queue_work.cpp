@@ -38,7 +38,8 @@ struct work_call {
   std::optional<std::uint64_t> worker{};  ///< from when the node has named it, until end_work
   bool connected = true, over = false;
   std::list<queue_task> tasks{};
-  std::map<std::uint64_t, std::uint64_t> ends{};  ///< ids of entries, by calls that have no answer yet
+  std::map<std::uint64_t, std::uint64_t> ends{};           ///< ids of entries, by calls that have no answer yet
+  std::map<std::uint64_t, machine::entry_end> refusals{};  ///< Outcomes that wait for the node's state, by its call.
 };
 
 /// The work with one start of a node.
@@ -84,7 +85,9 @@ class shift {
   }
 
   bool is_over() const {
-    const auto has_ended = [](const work_call& w) { return !w.connected || (w.over && w.ends.empty()); };
+    const auto has_ended = [](const work_call& w) {
+      return !w.connected || (w.over && w.ends.empty() && w.refusals.empty());
+    };
     return ending_ && is_idle() && (std::ranges::all_of(calls_, has_ended) || clock_type::now() > patience_);
   }
 
@@ -103,7 +106,7 @@ class shift {
         if (ending_) t->stop();
         wake_in(t->keep_deadline(grace_of(ttl_)));
         const auto end = t->outcome();
-        if (end) report(w, *end);
+        if (end) t->was_refused_lock() ? ask_for_state(w, *end) : report(w, *end);
         t = end ? w.tasks.erase(t) : std::next(t);
       }
   }
@@ -194,6 +197,8 @@ class shift {
           on_work(w, *a);
         else if (a->call == look_ && &w == &calls_.front())
           on_look(a->what);
+        else if (const auto refusal = w.refusals.extract(a->call))
+          on_state(w, a->what, refusal.mapped());
         else
           on_reported(w, *a);
         if (clock_type::now() > enough) return wake_in(0ns);
@@ -254,6 +259,19 @@ class shift {
     } catch (const command_error& e) {
       end_by(e);
     }
+  }
+
+  void ask_for_state(work_call& w, const machine::entry_end& end) {
+    const auto call = send(w, wire::get_status{});
+    if (call == 0) return report(w, end);
+    w.refusals.emplace(call, end);
+  }
+
+  /// If a drain has refused the command its lock, the entry is requeued, as it is after a stop request.
+  void on_state(work_call& w, const wire::response& answer, const machine::entry_end& end) {
+    const auto* status = get_if<wire::status_info>(&answer);
+    const bool is_draining = status != nullptr && status->state == wire::node_phase::passivating;
+    report(w, is_draining ? machine::entry_end{end.id, end.fence, machine::work_outcome::handed_back} : end);
   }
 
   void report(work_call& w, const machine::entry_end& end) {
