@@ -40,12 +40,13 @@ struct slot_nodes : job_world {
     REQUIRE(run_until_active());
   }
 
-  void add_job(const std::string& id, const std::string& runner_name = "backup") {
+  void add_job(const std::string& id, const std::string& runner_name = "backup",
+               machine::misfire_policy on_misfire = machine::misfire_policy::skip) {
     wire::add_job add;
     add.job.id = id;
     add.job.config.runner = runner_name;
     add.job.config.when = calendar::once_schedule{};
-    add.job.config.on_misfire = machine::misfire_policy::skip;
+    add.job.config.on_misfire = on_misfire;
     expect<wire::job_added>(ask(0, add));
   }
 
@@ -119,7 +120,7 @@ TEST_CASE_METHOD(slot_nodes, "a hung job run occupies exactly one slot until it 
   for (const auto* id : {"x", "y", "z"}) add_job(id);
   run(3s);
   REQUIRE(runs(backup).size() == slots);
-  CHECK_THAT(warning(), ContainsSubstring("slots on " + name(0)));
+  CHECK_THAT(warning(), Catch::Matchers::ContainsSubstring("slots on " + name(0)));
   CHECK(refusal(finish(hung)) == errc::lock_lost);
   run(5s);
   CHECK(runs(backup).size() == slots + 1);
@@ -132,7 +133,7 @@ TEST_CASE_METHOD(slot_nodes, "a node whose job slots are all hung neither keeps 
   const auto backup = runner();
   abandoned_run(backup, "cancellation");
   CHECK(warning().empty());
-  add_job("x");
+  add_job("x", "backup", machine::misfire_policy::fire_once);
   run(70s);  // A run waits only for a minute if no node has its runner.
   SECTION("another node gets them") {
     const auto other = runner(1);
@@ -140,8 +141,14 @@ TEST_CASE_METHOD(slot_nodes, "a node whose job slots are all hung neither keeps 
   }
   SECTION("the slot is freed when the runner's process exits") {
     cancel(0, backup);
+    run(50s);
     const auto restarted = runner();
     CHECK(run_until([&] { return runs(restarted).size() == 1; }, 1s));
+  }
+  SECTION("they are dropped if the runner stays away for a minute") {
+    cancel(0, backup);
+    run(65s);
+    CHECK(jobs_in(*(*this)[0].look().machine).all().at("x").last_outcome == machine::outcome::unavailable);
   }
   SECTION("a runner with its own executor needs no slot") {
     const auto other = call(0, wire::add_runner{.runner = "mail", .apart = true});
@@ -202,7 +209,7 @@ TEST_CASE_METHOD(slot_nodes, "a client's runner gets runs only for its free slot
   expect<wire::done>(client.write(*this, 0, wire::client_finish{requeue}));
   add_job("y");
   CHECK(runs_after(70s, client).empty());
-  CHECK_THAT(warning(), ContainsSubstring("slots on shop/web"));
+  CHECK_THAT(warning(), Catch::Matchers::ContainsSubstring("slots on shop/web"));
   SECTION("its handlers return") {
     if (GENERATE(false, true)) REQUIRE(is<wire::done>(ask(0, wire::transfer_leadership{name((*leader() + 1) % 3)})));
     run(10s);  // The leader takes a client for silent after half of its TTL.

@@ -193,8 +193,8 @@ void report_entries(exchange& x) {
 }
 
 void register_runner(exchange& x) {
-  require_active_node(x);
   const machine::runner_slots slots{x.query.number<std::uint32_t>("slots"), x.query.number<std::uint32_t>("hung")};
+  if (slots.hung == 0) require_active_node(x);  // A handler can outlast the drain of the client's only node.
   write_and_reply(x, wire::client_runner{x.name, true, slots});
 }
 

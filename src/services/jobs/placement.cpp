@@ -281,6 +281,11 @@ bool placement::begin_due(const job_record& job, const group& g) {
 bool placement::pass_over(const job_record& job, const group& g) {
   auto past = g.look;
   past.now = std::min(look_.now, look_.given_up_for(job.config.runner));
+  // Times that were waiting for a slot when their runner left get its whole grace period, however old they are.
+  if (const auto line = waiting_.find(job_table::line_of(job)); line != waiting_.end() && past.now < look_.now) {
+    line->second = look_.now;  // They now count as missed.
+    return false;
+  }
   for (const auto& run : job.owed)
     if (run.follows && !full() && jobs_.may_begin(job, run) && past.now > run.scheduled && is_over(job, run, past.now))
       add(next_attempt(run, {}));
