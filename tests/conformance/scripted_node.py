@@ -57,6 +57,7 @@ class ScriptedNode:
         self.has_quorum = True
         self.reads_batches = True
         self.grant = {"id": 1, "ttl_ms": FOREVER_MS, "valid_ms": FOREVER_MS, "window": 4096, "active": True}
+        self.level: dict[str, int] = {}  # It has the field `level`, which nodes before 1.2.0 omit.
         self.handles: dict[str, str] = {}  # The sessions are called h1, h2 and so on.
         self.ended: set[str | None] = set()
         self.state: dict[str, Any] = {}
@@ -129,7 +130,7 @@ class ScriptedNode:
         """Sets the session's state, and delivers an entry for each ticket in `work`. `locks` has the fencing token of each request."""
         with self.changed:
             self.state = {"index": index, "locks": [{"request": number, "fence": fence} for number, fence in (locks or {}).items()], "stop": [],
-                          "active": self.grant["active"], "node_active": True, **fields}
+                          "active": self.grant["active"], "node_active": True, **self.level, **fields}
             self.work += map(delivery, work)
             self.version += 1
             self.changed.notify_all()
@@ -176,7 +177,7 @@ class ScriptedNode:
         if request.json["key"] not in self.handles:
             self.handles[request.json["key"]], self.work = f"h{len(self.handles) + 1}", []
             self.set_state(1)
-        ok(handle=self.handles[request.json["key"]], **self.grant | fields)(request)
+        ok(handle=self.handles[request.json["key"]], **self.grant | self.level | fields)(request)
 
     def renew(self, request: Request, **fields: Any) -> None:
         ok(**self.state | {"valid_ms": self.grant["valid_ms"]} | fields)(request)

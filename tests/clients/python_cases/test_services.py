@@ -177,6 +177,35 @@ def test_a_run_has_an_output_and_is_lost_if_the_program_exits(cluster, name):
     eventually(lambda: {run.outcome for run in jobs.history(name)} == {"success", "lost"})
 
 
+def start_jobs(cluster, runner: str, count: int) -> None:
+    for number in range(count):
+        cluster.jobs.put(f"{runner}.{number}", runner=runner, cron=NEVER)
+        cluster.jobs.run(f"{runner}.{number}")
+
+
+def test_a_runner_leaves_the_runs_that_it_cannot_start_to_others(cluster, other, name):
+    with cluster.jobs.runner(name) as busy:
+        start_jobs(cluster, name, 2)
+        with take(busy), other.jobs.runner(name) as idle:
+            take(idle).done()
+
+
+def test_a_dispatcher_gets_a_slot_for_each_run_that_it_holds(cluster, name):
+    with cluster.jobs.runner(name) as runner:
+        start_jobs(cluster, name, 4)
+        for run in [take(runner) for _ in range(4)]:
+            run.done()
+
+
+def test_runs_wait_in_a_runner_that_polls(cluster, name):
+    with cluster.jobs.runner(name) as runner:
+        assert runner.take(0) is None
+        start_jobs(cluster, name, 3)
+        eventually(lambda: len(runner._feed._items) == 3)
+        for _ in range(3):
+            runner.take(0).done()
+
+
 def test_a_runner_in_a_session_receives_the_local_jobs_of_its_node(nodes, cluster, name):
     with cluster.jobs.runner(name) as runner:
         nodes.must("a", "job", "add", name, "--local", "--every", "1s", "--runner", name)

@@ -9,12 +9,14 @@ from protocol.streams import READY
 from protocol.workers import CURSOR, serve_journal
 from remote import Remote
 from rules import rule
-from scripted_node import REGISTER, RENEW, RESULTS, ScriptedNode, delivery, run_delivery
+from scripted_node import REGISTER, RENEW, RESULTS, RUN_RESULT, ScriptedNode, delivery, run_delivery
 from waiting import eventually
 from wire import FOREVER_MS, drop, hold, ok, refuse, stream, when
 
 SECTION, OFFER, WITHDRAW = "Count occupied slots", "PUT session/runners", "DELETE session/runners"
 HUNG = "0.1"  # This is the ticket of the delivery whose handler hangs.
+NOTICE = f"0.{2**63 + 1}"  # This is the ticket of its overdue notice.
+LEVEL_8 = {"level": 8}
 
 
 class Application:
@@ -152,32 +154,96 @@ def free_runner(node: ScriptedNode, ending: Ending) -> None:
     hung.finish(outcome="done")
 
 
-@rule(SECTION, "A runner without a free slot registers in the next session only when its handler returns", RUN_ENDINGS)
+@rule(SECTION, "A runner without a free slot registers in the next session, and reports its handler until that returns", RUN_ENDINGS)
 def full_runner(node: ScriptedNode, ending: Ending) -> None:
     end, asynchronous = ending
+    node.level = LEVEL_8
     application = Application(node, asynchronous=asynchronous, job_concurrency=1)
     runner, hung = hang_run(node, application.client, 1)
     end(application)
-    equal(node.seen(OFFER, handle="h2"), [])
+    equal(node.wait(OFFER, handle="h2").hung, "1")
     hung.finish(outcome="done")
-    node.wait(OFFER, handle="h2")
+    node.wait(OFFER, handle="h2", hung=None)
     complete_run(node, runner)
+    equal(len(node.distinct(OFFER, "number", handle="h2")), 2)
 
 
-@rule(SECTION, "A busy runner withdraws only once the cluster has aborted its run, and requeues the runs that it cannot start")
+@rule(SECTION, "Below level 8, a full runner stays registered, keeps its local jobs and requeues runs, until the level rises")
 def aborted_run(node: ScriptedNode) -> None:
+    node.on("POST work/jobs", stream(READY))
     runner, hung = hang_run(node, node.connect(job_concurrency=1), 1)
+    node.wait("POST work/jobs")
     node.deliver(run_delivery("0.2", "other", "r"))
     node.publish(11, stop=[HUNG])
     await_polls(node, 1)
-    equal(node.seen(WITHDRAW), [])
+    equal(node.results(), {})
     del node.work[0]
     node.publish(12)
-    withdrawal = node.wait(WITHDRAW)
-    equal((node.wait_result("0.2"), runner.events.empty()), ("requeue", True))
+    equal(node.wait_result("0.2"), "requeue")
+    node.deliver(run_delivery("0.3", "other", "r"))
+    equal((node.wait_result("0.3"), runner.events.empty()), ("requeue", True))
+    equal((node.distinct(OFFER, "slots"), node.distinct(OFFER, "hung")), ([None], [None]))
+    node.publish(13, **LEVEL_8)
+    full = node.wait(OFFER, hung="1")
+    equal((node.seen(WITHDRAW), node.seen("POST results")), ([], []))
     hung.finish(outcome="done")
-    node.wait(OFFER, lambda request: request.number > withdrawal.number)
+    node.wait(OFFER, lambda request: request.number > full.number, hung=None)
     complete_run(node, runner)
+
+
+@rule(SECTION, "A runner reports an overdue run as hung before it answers the notice or requeues a run")
+def overdue_run(node: ScriptedNode) -> None:
+    node.level = LEVEL_8
+    _, hung = hang_run(node, node.connect(job_concurrency=1), 1)
+    node.deliver(run_delivery("0.2", "other", "r"))
+    node.publish(11, stop=[HUNG])
+    node.on(OFFER, hold)
+    node.deliver(run_delivery(NOTICE, "job", ""))
+    node.wait(OFFER, hung="1")
+    node.publish(12, stop=[HUNG])
+    equal(node.seen(RUN_RESULT), [])
+    node.on(OFFER, ok())
+    equal((node.wait_result(NOTICE), node.wait_result("0.2"), node.seen(WITHDRAW)), ("requeue", "requeue", []))
+    hung.finish(outcome="done")
+
+
+@rule(SECTION, "A runner answers an overdue notice even if a passive node refuses its registration", timing=True)
+def refused_update(node: ScriptedNode) -> None:
+    node.level = LEVEL_8
+    _, hung = hang_run(node, node.connect(job_concurrency=1), 1)
+    node.on(OFFER, refuse("passive"))
+    node.deliver(run_delivery(NOTICE, "job", ""))
+    equal(node.wait_result(NOTICE), "requeue")
+    node.wait(OFFER, hung="1", count=len(node.seen(OFFER, hung="1")) + 1)
+    hung.finish(outcome="done")
+
+
+@rule(SECTION, "A hung run counts for all runners that share job_concurrency, and in Python only for its own", {"limited": 2, "unlimited": None})
+def shared_slots(node: ScriptedNode, limit: int | None) -> None:
+    node.level = LEVEL_8
+    client = node.connect(job_concurrency=limit)
+    client.runner(name="other")
+    _, hung = hang_run(node, client, 1)
+    node.end_session("h1")
+    offers = [node.wait(OFFER, handle="h2", name=name) for name in ("r", "other")]
+    expected = [("1", "1"), ("1", None)] if node.driver.language == "Python" else [(None, "1" if limit else None)] * 2
+    equal([(offer.slots, offer.hung) for offer in offers], expected)
+    hung.finish(outcome="done")
+
+
+@rule(SECTION, "Without a session, a runner whose threads are hung reconnects, requeues runs, and lets local ones wait", unsupported=("TypeScript", "Java"))
+def full_stream(node: ScriptedNode) -> None:
+    route, local = "POST work/jobs", {"type": "work", "ticket": "w.2", "run": run_line("")["run"]}
+    node.on(route, stream(READY, run_line("w.1")))
+    runner = node.connect(sessions=False).runner(name="r", ignore_stop=True)
+    hung = runner.take()
+    node.on(route, stream(READY, local, run_line("w.3")))
+    for request in node.seen(route):
+        drop(request)
+    equal(node.wait_result("w.3"), "back")
+    hung.finish(outcome="done")
+    runner.take().finish(outcome="done")
+    equal(node.wait_result("w.2"), "done")
 
 
 @rule(SECTION, "A consumer takes its cursor in the next session only when its handler returns", SESSION_ENDINGS)

@@ -57,20 +57,23 @@ def ignored_cancellation(bed: Testbed) -> None:
         eventually(lambda: client.history(name=name), equals(["success", "success"]))
 
 
-@scenario("Jobs", "An aborted run keeps its slot, so the next run goes to another instance")
+@scenario("Jobs", "An aborted run keeps its slot, so the next run waits for that slot or goes to another instance")
 def occupied_slot(bed: Testbed) -> None:
     name = "occupied"
-    stuck, other = bed.connect(application=name, job_concurrency=1), bed.connect("b")
+    stuck, other = bed.connect(job_concurrency=1), bed.connect("b")
     runner = stuck.runner(name=name, ignore_stop=True)
     trigger_job(other, name, name, at_most_once=True)
     hung = runner.take()
     other.cancel_job(name=name)
-    eventually(lambda: [one["runners"] for one in other.instances(application=name)], equals([[]]))
-    next_runner = other.runner(name=name)
+    eventually(lambda: other.history(name=name), equals(["aborted"]))
     other.run_job(name=name)
+    next_runner = other.runner(name=name)
     next_runner.take().finish(outcome="done")
+    next_runner.close()
+    other.run_job(name=name)
     hung.finish(outcome="done")
-    eventually(lambda: [one["runners"] for one in other.instances(application=name)], equals([[name]]))
+    runner.take().finish(outcome="done")
+    eventually(lambda: other.history(name=name), equals(["success", "success", "aborted"]))
 
 
 @scenario("Sessions", "A backlog of short blocking handlers does not cost the session", timing=True)

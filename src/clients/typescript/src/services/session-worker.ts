@@ -52,8 +52,8 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   #deferred = 0;
   /** Deliveries can arrive before the registration is confirmed. They wait for `run`. */
   #isRunning = false;
-  /** The concurrency of the latest update of the registration. */
-  #offered = 0;
+  /** The numbers of the latest update of the registration. */
+  #offered = { concurrency: 0, hung: 0 };
   #failure: Error | undefined;
   #leaving: Promise<void> | undefined;
 
@@ -74,8 +74,11 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   }
 
   get concurrency(): number {
-    if (this.#runSlots) return this.#runSlots.isBlocked ? 0 : Infinity;
-    return this.#slots.free(this);
+    return this.#runSlots ? Infinity : this.#slots.free(this);
+  }
+
+  get hung(): number {
+    return this.#session.hasLevel8 ? this.#runSlots?.hung ?? 0 : 0;
   }
 
   get occupied(): number {
@@ -160,7 +163,7 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   }
 
   async #offer(onRefusal?: (error: Error) => void): Promise<void> {
-    this.#offered = this.concurrency;
+    this.#offered = { concurrency: this.concurrency, hung: this.hung };
     try {
       await this.#registration.update(onRefusal);
     } catch (error) {
@@ -171,7 +174,9 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   }
 
   #applySlots(): void {
-    if (!this.#isOver && this.#offered !== this.concurrency) this.#offer().catch(ignore);
+    const { concurrency, hung } = this.#offered;
+    const isOutdated = concurrency !== this.concurrency || hung !== this.hung;
+    if (isOutdated && !this.#isOver) this.#offer().catch(ignore);
     this.#changed.notify();
   }
 
@@ -233,7 +238,7 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     const session = this.#session;
     const isCancelled = (): boolean => session.state.stop.has(delivery.ticket);
     const isRefused = (): boolean => this.#isOver || !session.state.active ||
-      stop.aborted || isCancelled() || this.concurrency === 0;
+      stop.aborted || isCancelled() || (this.#runSlots?.areAllHung ?? this.concurrency === 0);
     // After an activation, work waits until the listeners have run and the caches are cleared.
     const mayContinue = (): boolean => isRefused() ||
       (this.#isRunning && this.#lifecycle.state === "active" && !this.#runSlots?.isFull);

@@ -78,9 +78,14 @@ export class RunSlots {
     return this.#runs.size >= this.#limit;
   }
 
-  /** Whether every slot has a run that the cluster no longer counts. */
-  get isBlocked(): boolean {
-    return this.isFull && [...this.#runs].every(([run, session]) => !session.counts(run));
+  /** The number of slots with a run that the cluster no longer counts. It is 0 without a limit. */
+  get hung(): number {
+    if (this.#limit === Infinity) return 0;
+    return [...this.#runs].filter(([run, session]) => !session.counts(run)).length;
+  }
+
+  get areAllHung(): boolean {
+    return this.hung >= this.#limit;
   }
 
   occupy(run: Delivery, session: Session): void {

@@ -25,6 +25,8 @@ export interface Outcome {
 
 export interface Receiver {
   readonly concurrency: number;
+  /** The hung runs to register. All runners of a client share their slots, and so this number. */
+  readonly hung: number;
   /** The number of deliveries that it is handling. */
   readonly load: number;
   receive(delivery: Delivery): void;
@@ -39,8 +41,11 @@ export class Registration {
   readonly #kind: WorkKind;
   readonly #name: string;
   /** The last confirmed change. `concurrency` is undefined after one with an unknown outcome. */
-  #confirmed: { concurrency?: number; index: number } = { concurrency: 0, index: 0 };
+  #confirmed: { concurrency?: number; hung: number; index: number } =
+    { concurrency: 0, hung: 0, index: 0 };
   #updates: Promise<unknown> = Promise.resolve();
+  /** Resolves when the latest update has ended, or passive nodes have refused it. */
+  #attempted: Promise<unknown> = Promise.resolve();
   /** The latest batches of results. A new batch waits for the oldest of them. */
   readonly #reports: Promise<unknown>[] = [];
   #batch: { results: string[]; bytes: number; sent: Promise<unknown> } | undefined;
@@ -57,13 +62,14 @@ export class Registration {
 
   /** Sends the combined concurrency of `receivers`, and returns the index of that change. */
   update(onRefusal: (error: Error) => void = ignore): Promise<number> {
-    this.#pendingUpdates.push(onRefusal);
+    const refused = new Promise<Error>((resolve) => this.#pendingUpdates.push(resolve));
     const update = this.#updates.then(() => this.#update()).finally(() => {
       this.lastError = undefined;
       this.#pendingUpdates.shift();
       if (this.#pendingUpdates.length === 0 && this.receivers.size === 0) this.#onUnused();
     });
     this.#updates = update.catch(ignore);
+    this.#attempted = Promise.race([this.#updates, refused.then(onRefusal)]);
     return update;
   }
 
@@ -80,6 +86,11 @@ export class Registration {
     const { what, message, failure, pauseMs, tookMs = 0, stopped } = outcome;
     const content = typeof message === "object" ? { messageHex: hexOf(message) } : { message };
     if (run) {
+      if (what === "requeue" && this.#session.hasLevel8) {
+        // The leader would refill a hung slot that the pending updates have yet to report.
+        const all = [...registrations.get(this.#session)?.values() ?? []];
+        await Promise.all(all.map((one) => one.#attempted));
+      }
       const of = resultBody({ ticket, job: run.job, what, ...content, tookMs, stopped, failure });
       await this.#session.settle({ method: "POST", path: "session/runs", ...of, isRelease: true });
     } else {
@@ -120,7 +131,8 @@ export class Registration {
     const { transport, ended } = this.#session;
     for (;;) {
       const concurrency = [...this.receivers].reduce((sum, one) => sum + one.concurrency, 0);
-      if (concurrency === this.#confirmed.concurrency) return this.#confirmed.index;
+      const [hung, confirmed] = [[...this.receivers][0]?.hung ?? 0, this.#confirmed];
+      if (concurrency === confirmed.concurrency && hung === confirmed.hung) return confirmed.index;
       // Nodes can stay passive for hours, and an unresolved write would block the session's window.
       let refusals = 0;
       const givesUp = (error: Error): boolean =>
@@ -128,8 +140,8 @@ export class Registration {
       const onError = (error: Error): void => { this.lastError = error; };
       try {
         const options = { ...ESSENTIAL, givesUp, onError };
-        const answer = await this.#session.write(this.#requestFor(concurrency), options);
-        this.#confirmed = { concurrency, index: answer.index };
+        const answer = await this.#session.write(this.#requestFor(concurrency, hung), options);
+        this.#confirmed = { concurrency, hung, index: answer.index };
         return this.#confirmed.index;
       } catch (error) {
         if (mayBeApplied(error)) delete this.#confirmed.concurrency;
@@ -141,10 +153,11 @@ export class Registration {
     }
   }
 
-  #requestFor(concurrency: number): Request {
+  #requestFor(concurrency: number, hung: number): Request {
     const target = { path: `session/${this.#kind}`, name: this.#name, returns: ["Coterie-Index"] };
     if (this.#kind === "queues") return { ...target, method: "PUT", query: { concurrency } };
-    return { ...target, method: concurrency > 0 ? "PUT" : "DELETE" };
+    if (concurrency === 0) return { ...target, method: "DELETE" };
+    return { ...target, method: "PUT", query: { hung: hung || undefined } };
   }
 }
 

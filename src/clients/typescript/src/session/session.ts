@@ -25,6 +25,8 @@ const CLOSE_MS = 5_000;
 const DRAIN_WAIT_MS = 5;
 /** Renewals and polls depend on the TTL, and not on the client's time limit for calls. */
 const HEARTBEAT = { background: true, singleAttempt: true, timeoutMs: Infinity };
+/** Distinguishes the ticket of an overdue notice from that of its run. */
+const NOTICE_BIT = 1n << 63n;
 
 export interface Grant {
   /** The log index at which the session was opened. */
@@ -36,6 +38,8 @@ export interface Grant {
   active: boolean;
   /** Nodes before 1.0.0 omit it. */
   nodeActive?: boolean;
+  /** The cluster's feature level. Nodes before 1.2.0 omit it. */
+  level?: number;
 }
 
 export interface Delivery {
@@ -53,6 +57,7 @@ interface State {
   timedOut?: string[];
   active: boolean;
   nodeActive: boolean;
+  level?: number;
 }
 
 interface Polled extends State {
@@ -104,6 +109,8 @@ export class Session {
   wasPolled = false;
   /** Whether the node of the latest poll aborts the runs of handlers that ignore a passivation. */
   endsOverdueWork = false;
+  /** Whether any node has reported feature level 8 or higher. */
+  hasLevel8: boolean;
 
   readonly #grant: Grant;
   readonly #process: string | undefined;
@@ -116,6 +123,8 @@ export class Session {
   /** When the clock should next be read, and how late the reads since the last renewal were. */
   #clock = { dueAt: Infinity, lateMs: 0 };
   #known: string[] = [];
+  /** The tickets among `#known` for which an overdue notice has arrived. */
+  #overdue: string[] = [];
   /** The index of the latest poll response that contained no work. */
   #drainedIndex = 0;
   /** The highest index that `drainTo` was called with. */
@@ -136,6 +145,7 @@ export class Session {
     this.state = { index: 0, locks: new Map(), stop: new Set(), timedOut: new Set(), active };
     this.closed = new Promise((resolve) => (this.#onClosed = resolve));
     this.hasQuorum = grant.nodeActive ?? false;
+    this.hasLevel8 = (grant.level ?? 0) >= 8;
     this.#grant = grant;
     this.#process = process;
     this.#sequence = new Sequence(grant.window, transport.endpoints.length);
@@ -342,9 +352,10 @@ export class Session {
     return headers;
   }
 
-  #accept({ index, locks, stop, timedOut, active, nodeActive }: State): void {
+  #accept({ index, locks, stop, timedOut, active, nodeActive, level = 0 }: State): void {
     if (!this.isValid()) throw this.ended.reason;
     this.nodeActive = nodeActive;
+    this.hasLevel8 ||= level >= 8;
     if (index < this.state.index) return;
     const fences = new Map(locks.map(({ request, fence }) => [request, fence]));
     this.state = { index, locks: fences, stop: new Set(stop), timedOut: new Set(timedOut), active };
@@ -428,14 +439,18 @@ export class Session {
     this.#known = response.tickets;
     this.endsOverdueWork = response.endsOverdueWork ?? false;
     const work = response.work.filter((delivery) => !isEntryNotice(delivery));
+    this.#overdue = this.#overdue.filter((ticket) => this.#known.includes(ticket));
+    for (const { ticket, runner } of this.hasLevel8 ? work : []) {
+      if (runner === "") this.#overdue.push(`0.${String(BigInt(ticket.slice(2)) & ~NOTICE_BIT)}`);
+    }
     if (work.length === 0) this.#drainedIndex = response.index;
     this.changed.notify();
     for (const delivery of work) this.onDelivery(delivery);
   }
 
-  /** Returns whether the cluster still counts a delivery, according to the latest poll. */
+  /** Returns whether the cluster still counts a delivery, and is not about to abort it. */
   counts({ ticket }: Delivery): boolean {
-    return !this.ended.aborted && this.#known.includes(ticket);
+    return !this.ended.aborted && this.#known.includes(ticket) && !this.#overdue.includes(ticket);
   }
 
   async #close(): Promise<void> {

@@ -18,6 +18,7 @@ from ..transport.retries import Tries, is_committed, passes, stopped_node
 
 MAX_BATCH = 256
 MAX_BATCH_BYTES = 256 << 10
+NOTICE_BIT = 1 << 63  # It distinguishes the ticket of an overdue notice from that of its run.
 
 
 class Source(NamedTuple):
@@ -27,20 +28,28 @@ class Source(NamedTuple):
     name: str
 
 
+class Slots(NamedTuple):
+    """A worker's slots. `hung` of them have handlers that the cluster no longer counts."""
+
+    total: int
+    hung: int = 0
+    prefetches: bool = False  # The runner accepts further runs, which wait for a slot.
+
+
 class Taker(Protocol):
     """A worker's registration in one session."""
 
     source: Source
-    concurrency: int
-    unsettled: int
+    slots: Slots
+    counted: set[str]  # These tickets have no outcome yet, and the cluster still counts them.
 
-    def slots(self) -> int:
-        """Returns the part of the worker's concurrency that the cluster may fill."""
+    def concurrency(self) -> int:
+        """Returns the number of slots that the cluster may fill."""
 
     def deliver(self, work: Json) -> SessionWorkItem:
         """Passes a delivery to the worker."""
 
-    def on_poll(self, tickets: list[str]) -> None:
+    def on_poll(self, tickets: set[str]) -> None:
         """Notifies the worker of the deliveries that the cluster still counts."""
 
 
@@ -61,7 +70,9 @@ class Deliveries:
         self._session = session
         self._transport = session.transport
         self._shifts: dict[Source, list[Taker]] = {}
-        self._registered: dict[Source, int | None] = {}  # None means that it is unknown.
+        self._registered: dict[Source, Json] = {}  # It has the parameters of each registration.
+        self._uncertain: set[Source] = set()  # Their latest change has no known outcome.
+        self._had_level_8 = session.has_level_8
         self._registering = asyncio.Lock()
         self._changed_at = 0  # The log index of the latest change of a registration.
         self._drained_at = 0  # The log index of the latest poll without work.
@@ -101,40 +112,55 @@ class Deliveries:
 
     async def _register(self, source: Source, tries: Tries) -> None:
         async with self._registering:
-            before = self._registered.get(source, 0)
-            if before is None:
+            if was_uncertain := source in self._uncertain:
                 await self._session.outlast_abandoned_writes(tries)
-            wanted = sum(shift.slots() for shift in self._shifts.get(source, []))
-            if source.kind == "queues":
-                request = Request("PUT", "session/queues", source.name, {"concurrency": wanted})
-            else:
-                wanted = min(wanted, 1)
-                request = Request("PUT" if wanted else "DELETE", "session/runners", source.name)
-            if wanted == before:
+            wanted = self._parameters(source)
+            if wanted == self._registered.get(source) and not was_uncertain:
                 return
-            self._registered[source] = None
+            self._uncertain.add(source)
             self._session.bell.ring()
             try:
-                self._changed_at = (await self._session.write(request, tries)).index
-                self._registered[source] = wanted
+                reply = await self._session.write(_registration(source, wanted), tries)
             except Error as error:
-                if not isinstance(error, Indeterminate) and not stopped_node(error):
-                    self._registered[source] = before
+                if not (was_uncertain or isinstance(error, Indeterminate) or stopped_node(error)):
+                    self._uncertain.remove(source)
                 raise
-            finally:
-                if self._registered[source] == 0:
-                    del self._registered[source]
+            self._changed_at = reply.index
+            self._uncertain.remove(source)
+            if wanted is None:
+                self._registered.pop(source, None)
+            else:
+                self._registered[source] = wanted
+
+    def _parameters(self, source: Source) -> Json | None:
+        """Returns the parameters of the source's registration, or None if it should have none."""
+        if not (shifts := self._shifts.get(source)):
+            return None
+        if source.kind == "queues":
+            concurrency = sum(shift.concurrency() for shift in shifts)
+            return {"concurrency": concurrency} if concurrency else None
+        hung = sum(shift.slots.hung for shift in shifts)
+        prefetches = not hung and any(shift.slots.prefetches for shift in shifts)
+        if prefetches or not self._session.has_level_8:
+            return {}
+        return {"slots": sum(shift.slots.total for shift in shifts), "hung": hung or None}
 
     # ---- deliveries
 
     def need_polls(self) -> bool:
-        return bool(self._registered or self._session.pieces) or self._drained_at < self._changed_at
+        return (bool(self._registered or self._uncertain or self._session.pieces)
+                or self._drained_at < self._changed_at)
 
     def on_poll(self, response: Json) -> None:
-        for shifts in self._shifts.values():
+        deliveries, counted = without_overdue_entries(response["work"]), set(response["tickets"])
+        if self._session.has_level_8:
+            counted -= {_overdue_ticket(work) for work in deliveries if work.get("runner") == ""}
+        for source, shifts in self._shifts.items():
             for shift in shifts:
-                shift.on_poll(response["tickets"])
-        deliveries = without_overdue_entries(response["work"])
+                shift.on_poll(counted)
+            if self._had_level_8 != self._session.has_level_8:
+                self.update(source)
+        self._had_level_8 = self._session.has_level_8
         for work in deliveries:
             if work["ticket"] not in self._session.pieces:
                 self._route(work)
@@ -149,9 +175,9 @@ class Deliveries:
         else:
             source = Source("runners", work["runner"])
             result.update(job=work["run"]["job"], took_ms=0, stopped=is_stopped)
-        shifts = [one for one in self._shifts.get(source, []) if one.slots()]
+        shifts = [one for one in self._shifts.get(source, []) if one.concurrency()]
         if shifts and self._session.is_active and not is_stopped:
-            shift = max(shifts, key=lambda one: one.concurrency - one.unsettled)
+            shift = max(shifts, key=lambda one: one.concurrency() - len(one.counted))
             self._session.pieces[work["ticket"]] = shift.deliver(work)
         else:
             self._session.runtime.spawn(self.report(source, result))
@@ -160,6 +186,10 @@ class Deliveries:
 
     async def report(self, source: Source, result: Json) -> None:
         """Sends a result. Raises LockLost if the session ends before it is confirmed."""
+        if source.kind == "runners" and result["what"] == "requeue" and self._session.has_level_8:
+            # The leader would refill a hung slot that the pending registrations have yet to report.
+            async with self._registering:
+                pass
         error = await self._send(source, encoded(result))
         if error and refuses_failure(error):
             error = await self._send(source, encoded({**result, "failure": None}))
@@ -219,6 +249,18 @@ class Deliveries:
         except Error as error:
             return error
         return None
+
+
+def _registration(source: Source, parameters: Json | None) -> Request:
+    if parameters is not None:
+        return Request("PUT", f"session/{source.kind}", source.name, dict(parameters))
+    if source.kind == "queues":
+        return Request("PUT", "session/queues", source.name, {"concurrency": 0})
+    return Request("DELETE", "session/runners", source.name)
+
+
+def _overdue_ticket(notice: Json) -> str:
+    return f"0.{int(notice['ticket'].removeprefix('0.')) & ~NOTICE_BIT}"
 
 
 def deliveries_of(session: Session) -> Deliveries:

@@ -15,12 +15,13 @@ from ..transport.http import Request
 from ..transport.nodes import Node
 from ..transport.retries import Tries
 from .client import Client
-from .deliveries import Source, deliveries_of
+from .deliveries import Slots, Source, deliveries_of
 from .feed import Ending
 from .work import Outcome, Piece, Shift, WorkFeed
 
 MAX_MESSAGE = 16 << 10  # An error or a job's note is truncated to this many bytes.
 LOCAL_RETRY = 2.0  # The seconds between attempts to receive a node's local jobs.
+REFILL_TIME = 1.0  # A shorter read can time out before the cluster has refilled a runner's slot.
 
 _RESULTS = {"again": "retry", "failed": "reject", "back": "requeue"}
 
@@ -33,23 +34,34 @@ class SessionShift(Shift):
     def __init__(self, feed: DeliveryFeed, session: Session, source: Source) -> None:
         super().__init__()
         self.source = source
-        self.concurrency = feed.session_slots()
-        self.unsettled = 0
+        self.slots = feed.session_slots()
+        self.counted: set[str] = set()
         self._feed = feed
         self._session = session
         self._unregistering: asyncio.Task[None] | None = None
 
-    def slots(self) -> int:
-        return max(self.concurrency - self._feed.withheld, 0)
+    def concurrency(self) -> int:
+        return max(self.slots.total - self.slots.hung - self._feed.withheld, 0)
 
-    def on_poll(self, tickets: list[str]) -> None:
+    def update_slots(self) -> None:
+        """Registers the worker's slots, and then requeues the waiting work if all are hung."""
+        if (slots := self._feed.session_slots()) != self.slots:
+            self.slots = slots
+            deliveries_of(self._session).update(self.source)
+            if not self._feed.free_slots():
+                for piece in [one for one in self.out.values() if not one.is_taken]:
+                    piece.halt()
+
+    def on_poll(self, tickets: set[str]) -> None:
         # A queue counts each delivery until its result, but an overdue run is aborted before that.
         if self.source.kind == "runners" and (aborted := self.out.keys() - tickets):
+            self.counted -= aborted
             self._feed.add_orphans(self.out[ticket] for ticket in aborted)
+            self.update_slots()
 
     def deliver(self, work: Json) -> Piece:
         piece = Piece(self._feed, self, work, self._session.validity)
-        self.unsettled += 1
+        self.counted.add(piece.ticket)
         self._feed.offer(piece)
         return piece
 
@@ -64,7 +76,7 @@ class SessionShift(Shift):
             result.update(message=None, message_hex=as_bytes(outcome.message).hex())
         else:
             result.update(pause_ms=outcome.pause_ms, failure=outcome.failure)
-        self.unsettled -= 1
+        self.counted.discard(piece.ticket)
         return deliveries_of(self._session).report(self.source, result)
 
     def unregister(self) -> asyncio.Task[None]:
@@ -168,7 +180,7 @@ class DeliveryFeed(SessionFeed):
     async def _work_in(self, session: Session, tries: Tries) -> None:
         shift = SessionShift(self, session, self._source)
         self._shifts.append(shift)
-        offering = self.client.spawn(self._offer_slots(shift, session))
+        offering = self.client.spawn(self._offer_slots(shift))
         try:
             await deliveries_of(session).add(shift, tries)
             self._on_ready()
@@ -186,20 +198,14 @@ class DeliveryFeed(SessionFeed):
                     piece.send(Outcome("back"))
             self._retire(shift)
 
-    def session_slots(self) -> int:
+    def session_slots(self) -> Slots:
         """Returns the free slots that the entries of a draining stream do not occupy."""
-        draining = self._stream.out if self._stream and self._source.kind == "queues" else ()
-        return max(self.free_slots() - len(draining), 0)
+        return Slots(max(self.free_slots() - len(self._stream.out if self._stream else ()), 0))
 
-    async def _offer_slots(self, shift: SessionShift, session: Session) -> None:
+    async def _offer_slots(self, shift: SessionShift) -> None:
         while True:
-            await self._bell.until(lambda: self.session_slots() != shift.concurrency)
-            shift.concurrency = self.session_slots()
-            session.bell.ring()
-            await asyncio.wait([deliveries_of(session).update(self._source)])
-            if not self.free_slots():
-                for piece in [one for one in shift.out.values() if not one.is_taken]:
-                    self._halt(piece)
+            await self._bell.until(lambda: self.session_slots() != shift.slots)
+            shift.update_slots()
 
     async def _serve_local_jobs(self, session: Session) -> None:
         """A queue has no local jobs."""
@@ -211,19 +217,31 @@ class RunnerFeed(DeliveryFeed):
     def __init__(self, client: Client, request: Request, source: Source) -> None:
         super().__init__(client, request, source, 1)
         self._readers = 0
+        self._prefetches = False
 
     async def take(self, timeout: float | None) -> Piece | Gap | None:
         pieces = set(self._orphans).union(*(shift.out.values() for shift in self._shifts))
         self._readers += 1
         held = sum(piece.is_taken and not piece.is_settled for piece in pieces)
         self._slots = max(self._slots, self._readers + held)
+        # Without waiting runs, an application that polls would get only one run in each interval.
+        self._prefetches |= timeout is not None and timeout < REFILL_TIME
+        self._bell.ring()
         try:
             return await super().take(timeout)
         finally:
             self._readers -= 1
 
-    def _takes_runs(self, session: Session) -> bool:
-        return session.is_active and self.free_slots() > 0
+    def session_slots(self) -> Slots:
+        return Slots(self._slots, self._slots - self.free_slots(), self._prefetches)
+
+    def _may_connect(self) -> bool:
+        """A node takes a runner without a stream for absent, and deletes its local jobs."""
+        return True
+
+    def _has_room_for(self, piece: Piece) -> bool:
+        is_local = piece.validity is None  # No other runner could take the run.
+        return super()._has_room_for(piece) and (is_local or self.free_slots() > 0)
 
     async def _serve_local_jobs(self, session: Session) -> None:
         """Receives the local jobs of the first node at which no other client receives them."""
@@ -232,7 +250,7 @@ class RunnerFeed(DeliveryFeed):
             await session.until(draining.done)
         while not self._is_closed:
             for node in self.transport.nodes:
-                await session.until(lambda: self._takes_runs(session))
+                await session.until(lambda: session.is_active)
                 if self._is_closed or await self._serve_local_jobs_at(node, session):
                     break
             await session.until(lambda: False, LOCAL_RETRY)
@@ -243,7 +261,7 @@ class RunnerFeed(DeliveryFeed):
         reading = self.client.spawn(self._read(node, request, None))
         reading.add_done_callback(lambda _: session.bell.ring())
         try:
-            await session.until(lambda: reading.done() or not self._takes_runs(session))
+            await session.until(lambda: reading.done() or not session.is_active)
             if self._stream:
                 await self._end_shift(self._stream, is_passivating=True)
             return not reading.done() or reading.result().heard

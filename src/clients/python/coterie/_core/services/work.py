@@ -347,8 +347,15 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         """Returns the slots to offer. A handler keeps its slot even after its delivery ends."""
         return max(self._slots - sum(piece.occupies_slot() for piece in self._orphans), 0)
 
+    def _may_connect(self) -> bool:
+        return self.free_slots() > 0
+
+    def _has_room_for(self, piece: Piece) -> bool:
+        """Returns whether a stream's item may wait for a reader."""
+        return len(self._items) < MOST_WAITING
+
     async def _read(self, node: Node, request: Request, limit: float | None) -> Ending:
-        await self._bell.until(self.free_slots)
+        await self._bell.until(self._may_connect)
         return await super()._read(node, request, limit)
 
     def _on_ready(self) -> None:
@@ -381,7 +388,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         elif kind == "work":
             piece = Piece(self, shift, line, shift.validity if "valid_ms" in line else None)
             if (self._is_closed or shift.is_spoiled or piece.stop.is_set()
-                    or len(self._items) >= MOST_WAITING):
+                    or not self._has_room_for(piece)):
                 await asyncio.wait([piece.send(Outcome("back"))])
                 return
             self._items.append(piece)

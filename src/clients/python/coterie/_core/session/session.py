@@ -45,6 +45,7 @@ class Session:
         self.stopped_tickets: set[str] = set()
         self.is_active: bool = opened["active"]
         self.is_node_active = True
+        self.has_level_8: bool = opened.get("level", 0) >= 8
         self.is_paused = is_paused
         self.is_restoring = False  # It is being made passive like its predecessor.
         self.is_watched = False  # It polls for its state even while it holds nothing.
@@ -237,6 +238,7 @@ class Session:
 
     def _on_state(self, state: Json) -> None:
         self.check_valid()
+        self.has_level_8 |= state.get("level", 0) >= 8
         if state["index"] < self.index:
             return
         self.index = state["index"]

@@ -13,6 +13,7 @@ import java.util.ArrayDeque;
 import java.util.Comparator;
 import java.util.Deque;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -22,7 +23,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
-import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /**
@@ -30,7 +30,8 @@ import java.util.stream.Stream;
  * share a registration with their combined concurrency. It runs on the loop.
  *
  * <p>A handler occupies its slot until it returns. The cluster counts only this session's current
- * deliveries, so the registrations omit the slots of all other handlers.
+ * deliveries, so a queue's registration omits the slots of all other handlers, and a runner's
+ * registration reports them as hung.
  */
 final class Dispatcher implements Session.Participant, WorkItem.Origin {
   private final Client client;
@@ -38,18 +39,23 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
   private final Session session;
   private final ResultSender results;
   private final Set<Registration> members = new LinkedHashSet<>();
-  /** The members that the cluster counts after the change in flight, with their offered slots. */
-  private final Map<Registration, Long> counted = new LinkedHashMap<>();
+  /** The members that the cluster counts after the change in flight, with their offers. */
+  private final Map<Registration, Offer> counted = new LinkedHashMap<>();
   private final Set<Registration> changes = new LinkedHashSet<>();
   private final Map<Object, WorkItem> deliveries = new HashMap<>();
-  /** The deliveries that no worker has yet. Only a run that waits for a slot stays here. */
+  /** The deliveries that no worker has yet. A run can wait here for a slot or for a change. */
   private final Deque<WorkItem> unassigned = new ArrayDeque<>();
   /** The slots that all runners share, or null if the client has no limit of its own. */
   private final Integer runSlots;
+  /** The tickets of the runs that the cluster aborts once their notices have been answered. */
+  private final Set<Object> overdue = new HashSet<>();
   private List<?> tickets = List.of();
   private Write lastChange;
   private long lastChangeIndex;
   private boolean changing;
+
+  /** A member's part of its registration. A runner's concurrency is 1 while it is registered. */
+  private record Offer(long concurrency, long hung) { }
 
   Dispatcher(Client client, Session session) {
     this.client = client;
@@ -102,6 +108,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     var work = response.objects("work", Function.identity());
     work.stream().filter(line -> !OlderNodes.isOverdueEntryNotice(line)).forEach(this::receive);
     tickets = response.list("tickets");
+    overdue.retainAll(tickets);
     updateSlots();
     if (members.isEmpty() && deliveries.isEmpty() && work.isEmpty()
         && response.number("index") >= lastChangeIndex) {
@@ -145,6 +152,11 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     if (deliveries.putIfAbsent(item.ticket(), item) != null) {
       return;
     }
+    if (session.hasLevel8() && line.has("run") && line.text("runner").isEmpty()) {
+      // A notice has the ticket of its run, with the highest bit set.
+      long number = Long.parseUnsignedLong(line.text("ticket").substring("0.".length()));
+      overdue.add("0." + (number & Long.MAX_VALUE));
+    }
     // A renewal may have brought the stop request before the poll brought the delivery.
     if (session.state().stop().contains(item.ticket())) {
       stop(item);
@@ -154,7 +166,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
 
   /** Corrects the outdated registrations, and assigns the deliveries that need not wait. */
   private void updateSlots() {
-    counted.keySet().stream().filter(member -> counted.get(member) != slotsToOffer(member))
+    counted.keySet().stream().filter(member -> !counted.get(member).equals(offerOf(member)))
         .toList().forEach(this::schedule);
     for (int left = unassigned.size(); left > 0; left--) {
       assign(unassigned.remove());
@@ -163,11 +175,19 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
 
   private void assign(WorkItem item) {
     var worker = membersFor(Registration.Target.of(item.line()))
-        .filter(member -> counted.get(member) > 0).map(member -> member.worker)
+        .filter(member -> counted.get(member).concurrency() > 0).map(member -> member.worker)
         .max(Comparator.comparingInt(Worker::freeSlots));
-    if (worker.isEmpty() || !session.state().active() || item.wasAskedToStop()) {
+    boolean isLimited = item.takesRunSlot() && runSlots != null;
+    if (!session.state().active() || item.wasAskedToStop()) {
       item.report(Result.requeue(), () -> { });
-    } else if (item.takesRunSlot() && areRunSlotsFull(run -> true)) {
+    } else if (worker.isEmpty() || isLimited && hungRuns() >= runSlots) {
+      // The leader would refill a hung slot that the pending changes have yet to report.
+      if (isLimited && changing && session.hasLevel8()) {
+        unassigned.add(item);
+      } else {
+        item.report(Result.requeue(), () -> { });
+      }
+    } else if (isLimited && runs().count() >= runSlots) {
       unassigned.add(item);
     } else {
       worker.get().offer(item);
@@ -175,21 +195,26 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     }
   }
 
-  /** Returns a queue worker's share of the concurrency. For a runner, 1 registers it. */
-  private long slotsToOffer(Registration member) {
+  private Offer offerOf(Registration member) {
     if (member.isStopping()) {
-      return 0;
+      return new Offer(0, 0);
     }
     if (member.target().isQueue()) {
-      return Math.max(0, member.worker.concurrency()
-          - member.worker.occupants().filter(item -> item.origin() != this).count());
+      long earlier = member.worker.occupants().filter(item -> item.origin() != this).count();
+      return new Offer(Math.max(0, member.worker.concurrency() - earlier), 0);
     }
-    return areRunSlotsFull(run -> run.origin() != this || !tickets.contains(run.ticket())) ? 0 : 1;
+    return new Offer(1, runSlots != null && session.hasLevel8() ? hungRuns() : 0);
   }
 
-  private boolean areRunSlotsFull(Predicate<WorkItem> counts) {
-    return runSlots != null && client.parts(Worker.class).stream().flatMap(Worker::occupants)
-        .filter(WorkItem::takesRunSlot).filter(counts).count() >= runSlots;
+  /** Returns the runs that occupy the client's slots, from this and earlier sessions. */
+  private Stream<WorkItem> runs() {
+    return client.parts(Worker.class).stream().flatMap(Worker::occupants)
+        .filter(WorkItem::takesRunSlot);
+  }
+
+  private long hungRuns() {
+    return runs().filter(run -> run.origin() != this || !tickets.contains(run.ticket())
+        || overdue.contains(run.ticket())).count();
   }
 
   private Stream<Registration> membersFor(Registration.Target target) {
@@ -212,9 +237,11 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     var member = changes.iterator().next();
     changes.remove(member);
     boolean stays = !member.isStopping();
-    boolean adds = counted.put(member, slotsToOffer(member)) == null && stays;
-    long concurrency = membersFor(member.target()).mapToLong(counted::get).sum();
-    lastChange = session.write(member.target().request(concurrency), null, (response, failure) -> {
+    boolean adds = counted.put(member, offerOf(member)) == null && stays;
+    var offers = membersFor(member.target()).map(counted::get).toList();
+    var request = member.target().request(offers.stream().mapToLong(Offer::concurrency).sum(),
+        offers.stream().mapToLong(Offer::hung).max().orElse(0));
+    lastChange = session.write(request, null, (response, failure) -> {
       if (session.isValid()) {
         lastChangeIndex = Math.max(lastChangeIndex, failure == null ? response.index() : 0);
         onChanged(member, adds, stays, failure);

@@ -22,9 +22,12 @@ final class Registration extends SessionSupply {
           : new Target(false, delivery.text("runner"));
     }
 
-    Request request(long concurrency) {
-      return isQueue ? new Request("PUT", "session/queues", name).option("concurrency", concurrency)
-          : new Request(concurrency > 0 ? "PUT" : "DELETE", "session/runners", name);
+    Request request(long concurrency, long hung) {
+      if (isQueue) {
+        return new Request("PUT", "session/queues", name).option("concurrency", concurrency);
+      }
+      return concurrency == 0 ? new Request("DELETE", "session/runners", name)
+          : new Request("PUT", "session/runners", name).option("hung", hung > 0 ? hung : null);
     }
   }
 

@@ -47,6 +47,7 @@ public final class Session {
   private final Set<Object> started = new HashSet<>();
   private State state;
   private long highestIndex;
+  private long level;
   private Failure ended;
   private long validUntil;
   private boolean valid = true;
@@ -96,6 +97,7 @@ public final class Session {
     hasQuorum = opened.flag("node_active");
     state = new State(0, Map.of(), Set.of(), Set.of(), opened.flag("active"), hasQuorum);
     highestIndex = id;
+    level = opened.number("level");
     renewal = new Renewal(transport);
     poll = new Poll(transport);
     expiry = transport.loop().timer(this::onExpiry);
@@ -122,6 +124,11 @@ public final class Session {
 
   public State state() {
     return state;
+  }
+
+  /** Returns whether any node has reported feature level 8 or higher. */
+  public boolean hasLevel8() {
+    return level >= 8;
   }
 
   /** Returns the modifiable set of tickets whose work has started and has no confirmed result. */
@@ -235,6 +242,7 @@ public final class Session {
   }
 
   private void apply(Json response, Address node) {
+    level = Math.max(level, response.number("level"));
     if (response.number("index") >= state.index()) {
       state = State.of(response);
       owner.onState(state);
