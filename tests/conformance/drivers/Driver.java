@@ -645,10 +645,21 @@ public final class Driver {
       case "requeue" -> Result.requeue();
       case "postpone" ->
           Result.postpone(Duration.ofSeconds(end.number("delay")), end.text("reason"));
-      case "throw" -> throw new Exception(end.text("reason"), new Exception(end.text("cause")));
+      case "throw" -> throw new Exception(end.text("reason"), causeOf(end));
       case "partial" -> Result.partial(end.number("last"));
       default -> end.has("result") ? Result.done(end.text("result")) : Result.done();
     };
+  }
+
+  private static Exception causeOf(Json end) throws InterruptedException {
+    try {
+      if (end.has("client")) {
+        ((Coterie) OBJECTS.get(end.number("client"))).lock(end.text("lock"));
+      }
+      return new Exception(end.text("cause"));
+    } catch (CoterieException e) {
+      return e;
+    }
   }
 
   /** Sends a work item on this stream, and returns the request that will finish it. */

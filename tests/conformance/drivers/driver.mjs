@@ -87,6 +87,10 @@ function middlewareOf(r, name) {
   };
 }
 
+function causeOf({ client, lock, cause }) {
+  return client ? objects.get(client).lock(lock).catch((error) => error) : new Error(cause);
+}
+
 function handler(r, describe) {
   return async (item, { signal, doneUpTo, progress, setResult }) => {
     if (r.block_ms) {
@@ -99,7 +103,7 @@ function handler(r, describe) {
     if (end.outcome === "partial") doneUpTo(end.last);
     if (end.outcome === "reject") throw new Reject(end.reason);
     if (end.outcome === "postpone") throw new Postpone(ms(end.delay), end.reason);
-    if (end.outcome === "throw") throw new Error(end.reason, { cause: new Error(end.cause) });
+    if (end.outcome === "throw") throw new Error(end.reason, { cause: await causeOf(end) });
     if (end.outcome !== "done") throw new Retry(end.reason ?? "", { backoffMs: 1 });
   };
 }

@@ -103,8 +103,10 @@ def announce(stream, fields, item=None):
 
 def throw(end):
     try:
+        if end.client:
+            objects[end.client].lock(end.lock)
         raise OSError(end.cause)
-    except OSError as cause:
+    except (OSError, coterie.Error) as cause:
         raise RuntimeError(end.reason) from cause
 
 

@@ -25,6 +25,27 @@ def stuck_handlers(bed: Testbed) -> None:
     assert next_worker.events.empty()
 
 
+@scenario("Instances", "Work whose wait for a lock is ended by a drain is repeated, except for a job without rerun_if_lost")
+def refused_locks(bed: Testbed) -> None:
+    name, once = "refused", "refused.once"
+    drained, other = bed.connect(), bed.connect("b")
+    runner, worker = drained.runner(name=name, concurrency=2), drained.work(name=name, concurrency=1)
+    hold = other.lock(name=name)
+    trigger_job(other, name, name)
+    trigger_job(other, once, name, at_most_once=True)
+    other.add(name=name, message="", attempts=1)
+    for item in (*runner.take(2), worker.take()):
+        item.finish(outcome="throw", reason="no lock", client=drained, lock=name)
+    eventually(lambda: other.waiters(name=name), equals(3))
+    drained.passivate(drain=600)
+    hold.release()
+    task = other.work(name=name, concurrency=1).take()
+    equal(task.attempt, 1)
+    for item in (task, other.runner(name=name).take()):
+        item.finish(outcome="done")
+    eventually(lambda: [other.history(name=job) for job in (name, once)], equals([["success", "lost"], ["failed"]]))
+
+
 @scenario("Jobs", "A run that ignores its cancellation is aborted, except with cancel_running or rerun_if_lost")
 def ignored_cancellation(bed: Testbed) -> None:
     client = bed.connect()

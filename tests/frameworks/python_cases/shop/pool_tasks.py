@@ -22,6 +22,12 @@ def process_id(leak=0):
     return os.getpid()
 
 
+@task
+def locking(name):
+    with cluster().lock(name):
+        return running_task().attempt
+
+
 @task(timeout=1)
 def hang():
     threading.Event().wait()

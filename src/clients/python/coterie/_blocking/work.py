@@ -36,7 +36,8 @@ class Work(Facade[aio.Work]):
     is expiring. Check `stop` regularly, and leave the block once it is set.
 
     If the block ends after `stop` was set, the item counts as interrupted. However, a block that
-    completes without ever accessing `stop` counts as done.
+    completes without ever accessing `stop` counts as done. A queue entry is also interrupted if its
+    block raises the error with which a drain of this client has refused a lock.
 
     An interrupted queue entry or journal batch is delivered again. An interrupted job run is
     recorded in the job's history as "lost" or "aborted". An interrupted request gets an error
@@ -132,6 +133,9 @@ class Task(Work, Delivery):
 
     def _has_timed_out(self) -> bool:
         return self._piece.has_timed_out
+
+    def _is_drained(self) -> bool:
+        return self._thread.run(self._piece.is_drained)
 
     def _set_options(self, handler_timeout: Duration | None, attempts: int) -> None:
         task = aio.Task(self._piece)

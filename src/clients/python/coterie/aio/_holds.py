@@ -12,7 +12,7 @@ from .._core.services.holds import Held
 from .._core.services.owner import Owner
 from .._core.services.session_locks import Claim, acquire
 from .._core.transport.http import Request
-from ..errors import LockLost
+from ..errors import Error, LockLost
 from ..records import Guard
 
 T = TypeVar("T", bound=AsyncContextManager[Any])
@@ -121,7 +121,11 @@ class Acquisition(Opening[Hold]):
         client, holder = self._owner.client(), holders.caller()
         if not begun:
             await client.holders.admit(holder)
-        held = await acquire(client, self._request, self._fallback, self._wait, begun, spent)
+        try:
+            held = await acquire(client, self._request, self._fallback, self._wait, begun, spent)
+        except Error as error:
+            client.lock_refusals += error.code == "passive"
+            raise
         client.holders.check_open()  # A lock that is granted after the drain is freed at once.
         held.holder = holder
         return Hold(held)

@@ -30,7 +30,8 @@ class Work:
     the item already has an outcome or no longer belongs to this worker.
 
     The client sets the item's `stop` event when processing must end early, e.g. because the lease
-    is expiring. It then interrupts the item by cancelling the block.
+    is expiring. It then interrupts the item by cancelling the block. A queue entry is also
+    interrupted if its block raises the error with which a drain of this client has refused a lock.
 
     An interrupted queue entry or journal batch is delivered again. An interrupted job run is
     recorded in the job's history as "lost" or "aborted". An interrupted request gets an error

@@ -2,8 +2,8 @@
 
 The worker sends ("start", Location), ("run", Delivery), ("stop", is_revoked) and ("reply", value).
 The child sends ("ready",), ("progress", text) and ("finished", Outcome). It waits for a reply to
-("report", Outcome), by which a task reports its own outcome, to ("wait_for_stop", seconds), and to
-("has_timed_out", None).
+("report", Outcome), by which a task reports its own outcome, to ("wait_for_stop", seconds), to
+("has_timed_out", None), and to ("is_drained", None).
 """
 
 from __future__ import annotations
@@ -87,6 +87,9 @@ class RemoteTask(Delivery):
 
     def _is_revoked(self) -> bool:
         return self._was_revoked
+
+    def _is_drained(self) -> bool:
+        return bool(self._ask("is_drained", None))
 
     def _has_timed_out(self) -> bool:
         """Asks the worker, because its "stop" message can be up to a poll interval late."""

@@ -14,7 +14,7 @@ from .. import BadArgument, Duration, Failure, Handled, QueueEntry, Task
 from .._core.common.clock import monotonic
 from .._core.common.middleware import Hooks, enter_handle_hooks
 from .._core.common.shapes import in_seconds
-from .._core.services.failures import failure_of, traceback_of
+from .._core.services.failures import failure_of, is_passive_refusal, traceback_of
 from .._workarounds import (
     UNLIMITED_ATTEMPTS, counted_error, current_attempt, follows_timeout, last_failure,
     postponements)
@@ -47,9 +47,10 @@ class TaskContext:
     delivery: Task
     _failed_after_stop: Callable[[], bool] = field(default=bool, repr=False, compare=False)
 
-    def _was_interrupted(self) -> bool:
+    def _was_interrupted(self, error: BaseException) -> bool:
         """Returns whether the exception that has ended the attempt does not count as a failure."""
-        return self.delivery.stop.is_set() or self._failed_after_stop()
+        return (self.delivery.stop.is_set() or self._failed_after_stop()
+                or is_passive_refusal(error) and self.delivery._is_drained())
 
 
 _current: ContextVar[TaskContext | None] = ContextVar("coterie_task", default=None)
@@ -204,7 +205,7 @@ def run_task(context: TaskContext, handler: Handler, message: dict[str, Any],
         return methodcaller("done", result)
     if unstorable is not None:  # A hook may have replaced the error, but the work is finished.
         return _dead_letter(context, context.attempt, describe(unstorable), unstorable)
-    if context._was_interrupted():
+    if context._was_interrupted(error):
         return interrupted(context, error)
     return failed(context, handler.policy, error)
 
@@ -230,7 +231,7 @@ def is_final(context: TaskContext, policy: RetryPolicy, error: BaseException) ->
     """Returns whether an attempt that ends with this exception dead-letters its task."""
     if context.delivery._has_timed_out():
         return is_last_attempt(context.delivery)
-    return not (context._was_interrupted() or policy.allows_retry(context, error))
+    return not (context._was_interrupted(error) or policy.allows_retry(context, error))
 
 
 def timed_out(context: TaskContext, policy: RetryPolicy, error: BaseException | Failure | None,

@@ -236,6 +236,8 @@ class _Child:
             task.progress(value)
         elif kind == "wait_for_stop":
             self._channel.send("reply", self._stopping.explains_failure(value))
+        elif kind == "is_drained":
+            self._channel.send("reply", task._is_drained())
         elif kind == "has_timed_out":
             self._channel.send("reply", task._has_timed_out())
         else:

@@ -1,5 +1,5 @@
 // Describes a thrown value with its stack and causes, for the cluster and for the log.
-import { messageOf } from "./errors.js";
+import { hasCode, messageOf } from "./errors.js";
 
 const MAX_CAUSES = 8;
 /** These limits keep a whole failure within 16 KiB. */
@@ -60,8 +60,8 @@ function describe(error: unknown, limits: typeof ERROR_BYTES): FailureCause {
   };
 }
 
-/** @internal The members of an `AggregateError` count as its causes. */
-export function failureOf(error: unknown): Failure {
+/** Returns the error and its causes, which include the members of an `AggregateError`. */
+function chainOf(error: unknown): unknown[] {
   const seen = new Set([error]);
   // A set's iterator also visits the items that are added during the loop.
   for (const one of seen) {
@@ -71,7 +71,17 @@ export function failureOf(error: unknown): Failure {
       if (cause !== undefined && cause !== null && seen.size <= MAX_CAUSES) seen.add(cause);
     }
   }
-  const causes = [...seen].slice(1).map((cause) => describe(cause, CAUSE_BYTES));
+  return [...seen];
+}
+
+/** @internal Returns whether the error or one of its causes has the code `passive`. */
+export function isPassiveRefusal(error: unknown): boolean {
+  return chainOf(error).some((one) => hasCode(one, "passive"));
+}
+
+/** @internal */
+export function failureOf(error: unknown): Failure {
+  const causes = chainOf(error).slice(1).map((cause) => describe(cause, CAUSE_BYTES));
   return { ...describe(error, ERROR_BYTES), causes };
 }
 

@@ -20,6 +20,8 @@ export class Handlers {
   /** Notified when a handler has returned. */
   readonly changed = new Condition();
   readonly running = new Set<Handler>();
+  /** The number of the client's lock calls that a drain has failed. */
+  lockRefusals = 0;
 
   async run<T>(handler: Handler, call: () => T): Promise<Awaited<T>> {
     this.running.add(handler);

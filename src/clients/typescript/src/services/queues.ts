@@ -180,8 +180,9 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
    * If the handler returns, the entry is complete. If it throws, the entry is retried after a
    * backoff, and dead-lettered after its last attempt. Throw `Reject` to dead-letter it
    * immediately, or `Postpone` to delay it without using an attempt. Once the handler's `signal` is
-   * aborted, other errors requeue the entry without counting a failed attempt. If the entry was
-   * cancelled, has timed out or was completed by a transaction, the handler's outcome is ignored.
+   * aborted, other errors requeue the entry without counting a failed attempt. So does the error
+   * with which a drain of this client refuses a lock. If the entry was cancelled, has timed out or
+   * was completed by a transaction, the handler's outcome is ignored.
    */
   async work(handler: QueueHandler<Out>, options: QueueWorkerOptions = {}): Promise<Worker> {
     warnUnknown("queue.work", options, [...WORKER, "concurrency", "atATime"]);

@@ -170,6 +170,15 @@ export class Acquisition {
   /** Returns the hold. Calls `fallback` with the remaining time if there is no session. */
   async run(fallback: Acquire): Promise<Hold> {
     if (Number.isNaN(this.#until)) throw new CoterieError("bad_argument", "waitMs is not a number");
+    try {
+      return await this.#acquire(fallback);
+    } catch (error) {
+      if (hasCode(error, "passive")) ++this.#sessions.transport.handlers.lockRefusals;
+      throw error;
+    }
+  }
+
+  async #acquire(fallback: Acquire): Promise<Hold> {
     for (;;) {
       const hold = await this.#sessions.use(this.#options, async (session, call) => {
         if (!session) return this.#withoutSession(fallback, call);

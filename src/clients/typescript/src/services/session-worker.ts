@@ -256,6 +256,8 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
 
     session.started.add(delivery.ticket);
     task.startedAt = now();
+    const { handlers } = session.transport;
+    const { lockRefusals } = handlers;
     const result = await perform(session.transport, this.#trade, delivery as W, stop, this.#report);
     const stopped = isCancelled();
     let what: Outcome["what"] = OUTCOMES[result.what];
@@ -267,7 +269,11 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     let { message } = result;
     if (typeof message === "string") message = Buffer.from(message).toString();
     const pauseMs = what === "requeue" ? NaN : Math.min(result.pauseMs ?? NaN, MAX_PAUSE_MS);
-    return { what, message, failure, stopped, pauseMs: pauseMs >= 0 ? pauseMs : undefined };
+    const hasFailed = what === "retry" || what === "reject";
+    const draining = hasFailed && handlers.lockRefusals > lockRefusals;
+    return {
+      what, message, failure, stopped, draining, pauseMs: pauseMs >= 0 ? pauseMs : undefined,
+    };
   }
 
   async #settle(task: Task, outcome: Outcome): Promise<void> {

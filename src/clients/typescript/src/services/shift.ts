@@ -1,6 +1,6 @@
 // One stream of work at one node: its tickets, their handlers and their results.
 import { CoterieError, hasCode, messageOf, Postpone, Reject, Retry } from "../common/errors.js";
-import { failureOf, type Failure } from "../common/failure.js";
+import { failureOf, isPassiveRefusal, type Failure } from "../common/failure.js";
 import { turnToStart } from "../common/handlers.js";
 import type { Data } from "../common/types.js";
 import { onAbort, pause, Scope, type Condition, type Signal } from "../common/waiting.js";
@@ -78,6 +78,7 @@ export async function perform<W>(
 ): Promise<Result> {
   const result: Omit<Result, "what"> = {};
   const source = trade.sourceOf(work);
+  const { lockRefusals } = handlers;
   try {
     await handlers.run({ source, stop }, () => trade.perform(work, stop, result));
     return { what: "done", ...result };
@@ -93,7 +94,9 @@ export async function perform<W>(
     if (isFailure && trade.acceptsFailure?.(work)) result.failure = failureOf(error);
     if (error instanceof Reject) return { ...result, what: "failed" };
     if (error instanceof Retry) result.pauseMs = error.pauseMs;
-    if (stop.aborted) return { ...result, what: "back" };
+    // Another client's refusal is a failure, because this worker would get the entry again at once.
+    const isDrained = source.queue !== undefined && handlers.lockRefusals > lockRefusals;
+    if (stop.aborted || (isDrained && isPassiveRefusal(error))) return { ...result, what: "back" };
     if (!(error instanceof Retry)) report(error, source);
     return { ...result, what: "again" };
   }

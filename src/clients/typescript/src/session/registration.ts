@@ -21,6 +21,8 @@ export interface Outcome {
   pauseMs?: number | undefined;
   tookMs?: number;
   stopped?: boolean;
+  /** Whether the handler has failed after a drain had refused the client a lock. */
+  draining?: boolean;
 }
 
 export interface Receiver {
@@ -91,7 +93,9 @@ export class Registration {
         const all = [...registrations.get(this.#session)?.values() ?? []];
         await Promise.all(all.map((one) => one.#attempted));
       }
-      const of = resultBody({ ticket, job: run.job, what, ...content, tookMs, stopped, failure });
+      const draining = outcome.draining && this.#session.hasLevel8 ? true : undefined;
+      const of = resultBody(
+        { ticket, job: run.job, what, ...content, tookMs, stopped, draining, failure });
       await this.#session.settle({ method: "POST", path: "session/runs", ...of, isRelease: true });
     } else {
       await this.#addToBatch(toJson({ ticket, what, ...content, pauseMs, failure }));

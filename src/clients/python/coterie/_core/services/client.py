@@ -71,6 +71,7 @@ class Client:
         self.workers: set[Callable[[], Awaitable[None]]] = set()
         self.streams: set[Callable[[], Awaitable[None]]] = set()
         self.holders = holders.Holders()
+        self.lock_refusals = 0  # A drain has failed this many of the client's lock calls.
         self.work: weakref.WeakSet[WorkItem] = weakref.WeakSet()
         self.deadline: float | None = None  # It replaces the grace period of closing workers.
         self.spawn, self.check_open = runtime.spawn, runtime.check_open

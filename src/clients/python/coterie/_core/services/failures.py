@@ -7,6 +7,7 @@ from dataclasses import asdict
 from typing import Any, Iterator
 
 from ..._outcomes import Failure, FailureCause
+from ...errors import Error
 from ..common.shapes import Json
 
 # The cluster would cut a stack at its end, where Python has the innermost call. These limits keep
@@ -40,6 +41,11 @@ def failure_of(error: BaseException | Failure) -> Failure:
 
 def failure_json(error: BaseException | Failure) -> Json:
     return asdict(failure_of(error))
+
+
+def is_passive_refusal(error: BaseException) -> bool:
+    """Returns whether the exception or one of its causes has the code "passive"."""
+    return any(isinstance(one, Error) and one.code == "passive" for one in _chain(error))
 
 
 def message_of(error: BaseException) -> str:

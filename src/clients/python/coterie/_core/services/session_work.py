@@ -72,12 +72,19 @@ class SessionShift(Shift):
         if isinstance(piece.record, DueRun):
             result.update(job=piece.record.job, took_ms=ms(monotonic() - piece.since),
                           stopped=piece.is_stopped_by_node, failure=outcome.failure)
+            has_failed = outcome.what in ("again", "failed")
+            if has_failed and piece.saw_lock_refusal() and self._session.has_level_8:
+                result["draining"] = True
         elif outcome.what == "done" and outcome.message:
             result.update(message=None, message_hex=as_bytes(outcome.message).hex())
         else:
             result.update(pause_ms=outcome.pause_ms, failure=outcome.failure)
         self.counted.discard(piece.ticket)
         return deliveries_of(self._session).report(self.source, result)
+
+    async def is_draining(self) -> bool:
+        is_node_active = await self._session.renew_at(self._session.transport.node)
+        return not (is_node_active and self._session.is_active)
 
     def unregister(self) -> asyncio.Task[None]:
         self._unregistering = self._unregistering or deliveries_of(self._session).remove(self)

@@ -25,7 +25,7 @@ from ..transport.connections import Connection
 from ..transport.http import Path, Request
 from ..transport.nodes import Node
 from .client import Client
-from .failures import failure_json, message_of
+from .failures import failure_json, is_passive_refusal, message_of
 from .feed import Ending, Feed
 from .queue_codec import bounded_result
 
@@ -59,6 +59,10 @@ class Shift:
     async def stop_deliveries(self) -> None:
         raise NotImplementedError
 
+    async def is_draining(self) -> bool:
+        """Asks a node whether a drain is stopping the deliveries."""
+        return False
+
     def forget(self, ticket: str) -> None:
         self.out.pop(ticket, None)
 
@@ -88,6 +92,10 @@ class StreamShift(Shift):
         with contextlib.suppress(Error):
             await self._send({"ticket": self._ticket, "what": "done"}, must_arrive=True)
         self.forget(self._ticket)
+
+    async def is_draining(self) -> bool:
+        status = await self._client.transport.status_of(self._connection.node)
+        return status["state"] in ("passive", "passivating")
 
     async def _send(self, result: Json, must_arrive: bool) -> None:
         """Is not retried after a lost answer: the node forgets a ticket with its first result."""
@@ -134,6 +142,7 @@ class Piece:
         self._worker = worker
         self._shift = shift
         self._is_requeued = False
+        self._earlier_refusals = worker.client.lock_refusals
         self._claims: list[str] = []  # "begin" and "recall" come from any thread. The first wins.
         shift.out[self.ticket] = self
         worker.client.work.add(self)
@@ -179,6 +188,19 @@ class Piece:
         is_latest = self.is_taken and self.taken_at == self._worker._reads
         return not self.is_settled and (self.has_begun or is_latest)
 
+    def saw_lock_refusal(self) -> bool:
+        """Returns whether a drain has refused the client a lock since this delivery."""
+        return self._worker.client.lock_refusals > self._earlier_refusals
+
+    async def is_drained(self) -> bool:
+        """Returns whether a `passive` error of a task belongs to a drain of its worker.
+
+        A task in a pool or a coroutine can use another client, which may learn of the drain first.
+        """
+        with contextlib.suppress(Error):
+            return self.saw_lock_refusal() or await self._shift.is_draining()
+        return False
+
     def halt(self) -> None:
         self._worker._halt(self)
 
@@ -216,6 +238,9 @@ class Piece:
             elif (self.stop.is_set() and (error or self.may_see_stop)) or (
                     error and not is_failure):
                 await self.interrupt(error)
+            elif (error and isinstance(self.record, QueueEntry) and is_passive_refusal(error)
+                  and self.saw_lock_refusal()):
+                await self.interrupt(error)
             elif error:
                 reason = f"{type(error).__name__}: {message_of(error)}"[:MOST_REASON]
                 await self.settle("again", reason.encode(errors="replace").decode(), error=error)
@@ -240,7 +265,7 @@ class Piece:
         return f"{self.describe()} (type {entry.type!r}, attempt {entry.attempt})"
 
     async def interrupt(self, error: BaseException | Failure | None) -> None:
-        """Reports that the handler has ended because of `stop`.
+        """Reports that the handler has ended because of `stop`, or because a drain refused a lock.
 
         In a session, the cluster stops an entry only if it has timed out or was cancelled. It then
         ignores the outcome, but keeps the failure, which shows where the handler was.

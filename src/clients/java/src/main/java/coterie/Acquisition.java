@@ -57,6 +57,17 @@ record Acquisition(Client client, String name, LockOptions options, Request requ
   }
 
   private <E extends Exception> Hold acquire(Wait<E> wait) throws E {
+    try {
+      return request(wait);
+    } catch (CoterieException e) {
+      if (e.code().equals("passive")) {
+        client.onLockRefusal();
+      }
+      throw e;
+    }
+  }
+
+  private <E extends Exception> Hold request(Wait<E> wait) throws E {
     var lock = new SessionLock(client, name, options, patience);
     var hold = wait.await(lock.start(), lock::cancel);
     if (hold == null) {
@@ -65,6 +76,6 @@ record Acquisition(Client client, String name, LockOptions options, Request requ
     }
     // A wait that began before the cluster supported sessions continues in a session.
     return hold != null ? hold
-        : new Acquisition(client, name, options, requestBound, lock.remaining()).acquire(wait);
+        : new Acquisition(client, name, options, requestBound, lock.remaining()).request(wait);
   }
 }

@@ -22,6 +22,8 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 
@@ -49,6 +51,7 @@ final class Client {
   private final Startup startup = new Startup(this);
   private final Stragglers stragglers;
   private final ExitHook exitHook;
+  private final AtomicLong lockRefusals = new AtomicLong();
   private volatile Instance.State state = Instance.State.ACTIVE;
   private volatile OptionalLong givenDeadline = OptionalLong.empty();
   private Dispatcher dispatcher;
@@ -152,6 +155,17 @@ final class Client {
 
   void setState(Instance.State next) {
     state = next;
+  }
+
+  /** Notes that a drain has failed one of the client's lock calls. */
+  void onLockRefusal() {
+    lockRefusals.incrementAndGet();
+  }
+
+  /** Returns a condition that becomes true when a drain next refuses the client a lock. */
+  BooleanSupplier watchLockRefusals() {
+    long earlier = lockRefusals.get();
+    return () -> lockRefusals.get() > earlier;
   }
 
   Duration drain() {

@@ -30,10 +30,14 @@ public record EntryFailure(String type, String message, String stack, List<Entry
     return j.has("failure") ? Optional.of(of(j.object("failure"))) : Optional.empty();
   }
 
+  /** Returns the exception and its causes. */
+  static Stream<Throwable> chainOf(Throwable error) {
+    return Stream.iterate(error, Objects::nonNull, Throwable::getCause).limit(MAX_DEPTH).distinct();
+  }
+
   /** Returns the fields that describe the exception to a node, with at most 16 KiB of text. */
   static Map<String, Object> fieldsOf(Throwable error) {
-    var causes = Stream.iterate(error, Objects::nonNull, Throwable::getCause).limit(MAX_DEPTH)
-        .distinct().skip(1).collect(Collectors.toCollection(ArrayList::new));
+    var causes = chainOf(error).skip(1).collect(Collectors.toCollection(ArrayList::new));
     // The root cause usually says the most, so a long chain loses its middle.
     if (causes.size() > MAX_CAUSES) {
       causes.subList(MAX_CAUSES - 1, causes.size() - 1).clear();

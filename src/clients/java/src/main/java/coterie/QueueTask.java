@@ -10,6 +10,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 
 /** Calls a queue worker's handler for each delivery. */
 final class QueueTask implements Worker.Task {
+  private final Client client;
   private final Transport transport;
   private final String queue;
   private final Handler<WorkQueue.Work> handler;
@@ -23,6 +24,7 @@ final class QueueTask implements Worker.Task {
       long postponements, ProgressReporter progress) { }
 
   QueueTask(Client client, String queue, Handler<WorkQueue.Work> innermost) {
+    this.client = client;
     this.queue = queue;
     transport = client.transport();
     var middleware = client.settings().middleware();
@@ -39,6 +41,7 @@ final class QueueTask implements Worker.Task {
   public Result run(Json line, Signal stop) {
     var fields = line.object("entry");
     var entry = WorkQueue.Entry.of(fields);
+    var sawLockRefusal = client.watchLockRefusals();
     try (var progress = new ProgressReporter(transport, queue, entry, this::warnOnce)) {
       stop.attach(new Context(queue, fields.flag("binary"), fields.optionalText("traceparent"),
           fields.number("postponements"), progress));
@@ -46,6 +49,11 @@ final class QueueTask implements Worker.Task {
           Worker.NULL_RESULT).forQueue(fields);
     } catch (Exception | Error e) {
       if (!stop.isSet()) {
+        // Another client's refusal is a failure, because this worker would get the entry again.
+        if (sawLockRefusal.getAsBoolean() && EntryFailure.chainOf(e).anyMatch(
+            one -> one instanceof CoterieException known && known.code().equals("passive"))) {
+          return Result.requeue();
+        }
         transport.loop().reporter().reportAndWait(new Problem(HandlerException.CODE,
             "the handler for entry " + entry.id() + " of the queue '" + queue
             + "' threw an exception in attempt " + entry.attempt(), e,

@@ -41,6 +41,9 @@ final class ResultSender {
       fields.remove("pause_ms");
       fields.putAll(Map.of("job", item.line().object("run").text("job"),
           "took_ms", item.elapsed(), "stopped", item.wasAskedToStop()));
+      if (result.isFailure() && item.sawLockRefusal() && session.hasLevel8()) {
+        fields.put("draining", true);
+      }
       write(null, List.of(pending), () -> { });
       return;
     }

@@ -3,6 +3,7 @@ package coterie;
 import coterie.internal.Json;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.function.BooleanSupplier;
 
 /** A queue entry, job run, request, journal batch or gap, until its result has been reported. */
 final class WorkItem {
@@ -13,6 +14,7 @@ final class WorkItem {
   private Thread thread;
   private long startedAt;
   private boolean started;
+  private BooleanSupplier sawLockRefusal = () -> false;
   private volatile boolean stoppedByCluster;
   private volatile boolean timedOut;
   private volatile boolean closesClient;
@@ -72,10 +74,16 @@ final class WorkItem {
     return line.text("type").equals("gap");
   }
 
-  void start() {
+  void start(BooleanSupplier lockRefusal) {
+    sawLockRefusal = lockRefusal;
     started = true;
     startedAt = System.nanoTime();
     origin.onStart(this);
+  }
+
+  /** Returns whether a drain has refused the client a lock since the handler started. */
+  boolean sawLockRefusal() {
+    return sawLockRefusal.getAsBoolean();
   }
 
   Duration elapsed() {

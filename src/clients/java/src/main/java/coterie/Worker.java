@@ -245,7 +245,7 @@ final class Worker implements Subscription, Client.Part {
         report(item, Result.requeue());
       } else {
         running.add(item);
-        item.start();
+        item.start(client.watchLockRefusals());
         transport.threads().execute(context.bind(() -> run(item)));
         item.onDispatched();
       }
