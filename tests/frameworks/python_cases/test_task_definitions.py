@@ -189,6 +189,27 @@ def test_a_task_whose_default_name_another_function_took_is_not_enqueued(queue):
         assert delete.using(priority=1).enqueue().get(PATIENCE) == "DELETED"
 
 
+def test_an_application_factory_can_be_called_twice(queue):
+    def create_app(factor=2, offset=0):
+        def scale(number):
+            return settings["factor"] * number
+
+        @task(queue=queue)
+        def compute(number, offset=offset):
+            return compute(-number) if number < 0 else scale(number) + offset
+
+        settings = {"factor": factor}
+        return compute
+
+    first, _ = create_app(), create_app()
+    with TaskWorker(queue):
+        assert first.enqueue(-21).get(PATIENCE) == 42
+    for different in ({"factor": 3}, {"factor": 2.0}, {"offset": 1}):
+        create_app(**different)
+        with pytest.raises(coterie.BadArgument, match="same default name"):
+            first.enqueue(21)
+
+
 def test_a_task_can_be_enqueued_after_its_module_was_reloaded(queue):
     modules = [{"__name__": queue, "task": task} for _ in range(2)]
     for module in modules:

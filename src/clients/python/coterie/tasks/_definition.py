@@ -8,6 +8,7 @@ import inspect
 import os
 import sys
 from datetime import datetime, tzinfo
+from types import CellType, FunctionType, MethodType
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generic, TypeVar, overload
 from uuid import UUID
 
@@ -168,8 +169,8 @@ class TaskFunction(Generic[P, R]):
 
     def _check_name(self) -> None:
         """Different functions can share a default name that contains <locals> or <lambda>."""
-        is_replaced = registry.get(self.name, self)._function != self._function
-        if is_replaced and "<" in self.name and self.name == _path_of(self._function):
+        if ("<" in self.name and self.name == _path_of(self._function)
+                and not _are_equivalent(registry.get(self.name, self)._function, self._function)):
             raise BadArgument(f"cannot enqueue {self.name}: a later task has the same default "
                               "name, and would run instead; use functools.wraps in your "
                               "decorator, or give each task its own name with @task(name=...)")
@@ -289,6 +290,49 @@ def task_queues() -> set[str]:
     """Returns the queues of all imported tasks, including those to which `using` sends a hook."""
     return {one.queue for function in registry.values()
             for one in (function, function._on_failure) if one}
+
+
+def _are_equivalent(first: object, second: object) -> bool:
+    """Returns whether two functions have the same code, and equal defaults and captured values."""
+    pending = [(first, second)]
+    seen: dict[tuple[int, int], object] = {}  # It keeps the pairs alive, so that no id is reused.
+    while pending:
+        one, other = pair = pending.pop()
+        if one is other or (id(one), id(other)) in seen:
+            continue
+        seen[id(one), id(other)] = pair
+        if type(one) is not type(other):
+            return False
+        parts, other_parts = _parts_of(one), _parts_of(other)
+        if len(parts) != len(other_parts) or not (parts or _are_equal(one, other)):
+            return False
+        pending += zip(parts, other_parts)
+    return True
+
+
+def _parts_of(value: Any) -> list[object]:
+    """Returns the values that determine a function or a container. Other values have none."""
+    if isinstance(value, FunctionType):
+        return [value.__code__, id(value.__globals__), value.__defaults__, value.__kwdefaults__,
+                value.__closure__, vars(value)]
+    if isinstance(value, TaskFunction):
+        return [value.name, value.queue, value._function, value._entry_options, value._database]
+    if isinstance(value, MethodType):
+        return [value.__func__, value.__self__]
+    if isinstance(value, functools.partial):
+        return [value.func, value.args, value.keywords]
+    if isinstance(value, CellType):
+        return [] if value == CellType() else [value.cell_contents]
+    if type(value) is dict:
+        return list(value.items())
+    return list(value) if type(value) in (list, tuple) else []
+
+
+def _are_equal(one: object, other: object) -> bool:
+    try:
+        return bool(one == other)
+    except Exception:  # The comparison of two arrays, for example, has no truth value.
+        return False
 
 
 def _given(**options: Any) -> dict[str, Any]:
