@@ -99,6 +99,8 @@ def inheritance(c: cluster) -> None:
              run_job(c, name, "ls /proc/self/fd | xargs echo $(ulimit -n)"), ("success", "500 0 1 2 3 9"))
         return run_job(c, name + "-parent", "xargs -0 </proc/$PPID/cmdline")[1]
 
+    ignored = run_job(c, "ignored", "grep SigIgn /proc/self/status")[1]
+    check("a job ignores no signal, except SIGHUP under nohup", int(ignored.split()[1], 16) <= 1, ignored)
     with open(c.program, "rb") as program:
         os.unlink(c.program)
         c.program = None

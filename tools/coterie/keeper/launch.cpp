@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
+#include <cstring>
 #include <list>
 #include <type_traits>
 
@@ -176,7 +177,12 @@ std::optional<pid_t> spawn_own_program(const descriptor& socket, const std::arra
   sigset_t all;
   ::sigfillset(&all);
   ::posix_spawnattr_setsigmask(&attributes, &all);
-  ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETPGROUP);
+  // Otherwise, glibc leaves its internal signals ignored. sigfillset() and signal() both skip them.
+  sigset_t defaults;
+  std::memset(&defaults, 0xff, sizeof defaults);
+  ::sigdelset(&defaults, SIGHUP);
+  ::posix_spawnattr_setsigdefault(&attributes, &defaults);
+  ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETPGROUP);
   std::vector<std::string> words{keeper_name, keeper_argument};
   pid_t pid = 0;
   const bool has_started =
