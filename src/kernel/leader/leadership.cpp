@@ -167,6 +167,9 @@ void leadership::reconcile_view() {
   for (const auto& [id, m] : replica_->machine().members()) {
     if (m.removed) continue;
     sighting s{.id = id, .failed = m.failed, .stopped = m.stopped, .seen = {}};
+    // A node that lets its session expire at a graceful stop has not failed.
+    for (const auto epoch : replica_->machine().who().sessions_of(id))
+      s.stopped |= replica_->machine().session(epoch)->stopping;
     if (id == ctx_.self)
       s.seen = swim::member_state::alive;
     else if (const auto* seen = members_.find(id))
