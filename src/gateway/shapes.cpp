@@ -516,8 +516,8 @@ constexpr auto all_options = std::to_array<option>({
      "ASCII case."},
     {"shared", "boolean", "Acquire the lock in shared mode."},
     {"slots", "integer",
-     "The number of runs that this runner can execute at once. By default, only the session's job concurrency limits "
-     "them. It needs feature level 8."},
+     "The number of runs that this runner can execute at once. Further runs go to other runners if possible. "
+     "It needs feature level 8."},
     {"stale", "boolean", "Read this node's local state without contacting a quorum. The data may be out of date."},
     {"state", "string",
      "Select entries in these comma-separated states: `ready`, `blocked`, `delayed`, `active`, `dead`, `completed`, "

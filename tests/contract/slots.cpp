@@ -191,7 +191,7 @@ TEST_CASE_METHOD(slot_nodes, "a run that waits for a slot is not missed, even if
   CHECK(run_until([&] { return runs(backup).size() == 4; }, 1s));
 }
 
-TEST_CASE_METHOD(slot_nodes, "a client's runner gets runs only for its free slots, and stays registered without any") {
+TEST_CASE_METHOD(slot_nodes, "a client's runner gets no runs for its hung slots, and stays registered") {
   client_session client(*this);
   REQUIRE(client.renew(*this, 0).level == newest_level);
   const auto own = GENERATE(0u, 2u);
@@ -226,8 +226,11 @@ TEST_CASE_METHOD(slot_nodes, "a client's runner gets runs only for its free slot
   }
   SECTION("its other runners have their own slots") {
     expect<wire::done>(client.write(*this, 0, wire::client_runner{"mail", true, {1, 0}}));
-    for (const auto* id : {"m", "n"}) add_job(id, "mail");
-    CHECK(runs_after(1s, client).size() == 1);
+    REQUIRE(is<wire::done>(ask(1, wire::set_places{1})));
+    const auto other = runner(1, "mail");
+    for (const auto* id : {"m", "n", "o"}) add_job(id, "mail");
+    CHECK(runs_after(1s, client).size() == 2);  // One queues up there, because both runners are busy.
+    CHECK(runs(other).size() == 1);
   }
 }
 

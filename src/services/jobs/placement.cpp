@@ -44,9 +44,17 @@ std::size_t node_places::free(session_epoch epoch, std::string_view runner) cons
   const auto left = most_runs - std::min(most_runs, n.all);
   if (is_apart(*s, runner)) return left;
   const auto [own, hung] = slots_of(*s, runner);
-  if (own != 0 && hung + own_runs(epoch, runner) >= own) return 0;
+  // Runs may queue up in a busy runner, but not behind a handler that should have returned.
+  if (has_full_own_slots(epoch, runner) &&
+      (hung != 0 || std::ranges::any_of(occupants(epoch, runner), &job_run_record::cancelled_explicitly)))
+    return 0;
   const auto occupied = n.in_places + (own != 0 ? 0 : hung);
   return std::min<std::size_t>(left, s->places - std::min<std::size_t>(s->places, occupied));
+}
+
+bool node_places::has_full_own_slots(session_epoch epoch, std::string_view runner) const {
+  const auto [own, hung] = slots_of(*who_.session(epoch), runner);
+  return own != 0 && hung + own_runs(epoch, runner) >= own;
 }
 
 bool node_places::is_blocked(session_epoch epoch, std::string_view runner) const {
@@ -81,11 +89,11 @@ void node_places::take(session_epoch epoch, std::string_view runner) {
 session_epoch node_places::best(std::string_view job, std::string_view runner,
                                 const std::vector<std::pair<session_epoch, node_id>>& nodes, node_id before) const {
   session_epoch best;
-  std::pair<bool, std::size_t> best_rank;
+  std::tuple<bool, bool, std::size_t> best_rank;
   std::uint64_t best_weight = 0;
   for (const auto& [epoch, node] : nodes) {
     const auto left = free(epoch, runner);
-    const std::pair rank(node != before, left);
+    const std::tuple rank(!has_full_own_slots(epoch, runner), node != before, left);
     if (left == 0 || (best && rank < best_rank)) continue;
     const auto weight = rendezvous_weight(job, node);
     if (best && rank == best_rank && weight <= best_weight) continue;

@@ -22,15 +22,16 @@ class node_places {
  public:
   node_places(const job_table& jobs, const registry& who) : jobs_(jobs), who_(who) {}
 
-  /// Returns the session's free slots, or 0 if the runner's own slots are full. Runs of `apart` runners count only
-  /// towards the limit on all runs of a session.
+  /// Returns the session's free slots, or 0 if the runner's own slots are full and one has a hung or cancelled
+  /// handler. Runs of `apart` runners count only towards the limit on all runs of a session.
   std::size_t free(session_epoch, std::string_view runner) const;
   /// Returns true if the runner has no free slot, and a hung handler occupies one.
   bool is_blocked(session_epoch, std::string_view runner) const;
   /// Returns the active runs in the runner's own slots or, if it has none, in those of its session.
   std::vector<const job_run_record*> occupants(session_epoch, std::string_view runner) const;
   void take(session_epoch, std::string_view runner);
-  /// Picks from `nodes` the one with the most free places, and avoids `before` where it can; zero = all are full.
+  /// Prefers a runner that can start at once, then one other than `before`, and then the session with the most free
+  /// slots. Returns zero if all are full.
   session_epoch best(std::string_view job, std::string_view runner,
                      const std::vector<std::pair<session_epoch, node_id>>& nodes, node_id before) const;
   /// The node behind `before` in an order of the job's own, of those with a place: so each of them has its turn.
@@ -38,6 +39,7 @@ class node_places {
                              const std::vector<std::pair<session_epoch, node_id>>& nodes, node_id before) const;
 
  private:
+  bool has_full_own_slots(session_epoch, std::string_view runner) const;
   /// Returns the number of a runner's active and taken runs. The active ones are counted at the first call.
   std::size_t& own_runs(session_epoch, std::string_view runner) const;
 

@@ -183,13 +183,6 @@ def start_jobs(cluster, runner: str, count: int) -> None:
         cluster.jobs.run(f"{runner}.{number}")
 
 
-def test_a_runner_leaves_the_runs_that_it_cannot_start_to_others(cluster, other, name):
-    with cluster.jobs.runner(name) as busy:
-        start_jobs(cluster, name, 2)
-        with take(busy), other.jobs.runner(name) as idle:
-            take(idle).done()
-
-
 def test_a_dispatcher_gets_a_slot_for_each_run_that_it_holds(cluster, name):
     with cluster.jobs.runner(name) as runner:
         start_jobs(cluster, name, 4)
@@ -197,9 +190,8 @@ def test_a_dispatcher_gets_a_slot_for_each_run_that_it_holds(cluster, name):
             run.done()
 
 
-def test_runs_wait_in_a_runner_that_polls(cluster, name):
+def test_runs_wait_in_a_runner_if_no_other_has_a_free_slot(cluster, name):
     with cluster.jobs.runner(name) as runner:
-        assert runner.take(0) is None
         start_jobs(cluster, name, 3)
         eventually(lambda: len(runner._feed._items) == 3)
         for _ in range(3):

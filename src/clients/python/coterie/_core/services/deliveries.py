@@ -33,7 +33,6 @@ class Slots(NamedTuple):
 
     total: int
     hung: int = 0
-    prefetches: bool = False  # The runner accepts further runs, which wait for a slot.
 
 
 class Taker(Protocol):
@@ -139,10 +138,9 @@ class Deliveries:
         if source.kind == "queues":
             concurrency = sum(shift.concurrency() for shift in shifts)
             return {"concurrency": concurrency} if concurrency else None
-        hung = sum(shift.slots.hung for shift in shifts)
-        prefetches = not hung and any(shift.slots.prefetches for shift in shifts)
-        if prefetches or not self._session.has_level_8:
+        if not self._session.has_level_8:
             return {}
+        hung = sum(shift.slots.hung for shift in shifts)
         return {"slots": sum(shift.slots.total for shift in shifts), "hung": hung or None}
 
     # ---- deliveries

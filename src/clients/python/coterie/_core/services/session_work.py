@@ -21,7 +21,6 @@ from .work import Outcome, Piece, Shift, WorkFeed
 
 MAX_MESSAGE = 16 << 10  # An error or a job's note is truncated to this many bytes.
 LOCAL_RETRY = 2.0  # The seconds between attempts to receive a node's local jobs.
-REFILL_TIME = 1.0  # A shorter read can time out before the cluster has refilled a runner's slot.
 
 _RESULTS = {"again": "retry", "failed": "reject", "back": "requeue"}
 
@@ -224,15 +223,12 @@ class RunnerFeed(DeliveryFeed):
     def __init__(self, client: Client, request: Request, source: Source) -> None:
         super().__init__(client, request, source, 1)
         self._readers = 0
-        self._prefetches = False
 
     async def take(self, timeout: float | None) -> Piece | Gap | None:
         pieces = set(self._orphans).union(*(shift.out.values() for shift in self._shifts))
         self._readers += 1
         held = sum(piece.is_taken and not piece.is_settled for piece in pieces)
         self._slots = max(self._slots, self._readers + held)
-        # Without waiting runs, an application that polls would get only one run in each interval.
-        self._prefetches |= timeout is not None and timeout < REFILL_TIME
         self._bell.ring()
         try:
             return await super().take(timeout)
@@ -240,7 +236,7 @@ class RunnerFeed(DeliveryFeed):
             self._readers -= 1
 
     def session_slots(self) -> Slots:
-        return Slots(self._slots, self._slots - self.free_slots(), self._prefetches)
+        return Slots(self._slots, self._slots - self.free_slots())
 
     def _may_connect(self) -> bool:
         """A node takes a runner without a stream for absent, and deletes its local jobs."""
