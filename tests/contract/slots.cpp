@@ -216,7 +216,7 @@ TEST_CASE_METHOD(slot_nodes, "a client's runner gets no runs for its hung slots,
     runs_after(1s, client);
     set_hung(slots - 2);
     const auto resumed = runs_after(1s, client);
-    REQUIRE(resumed.size() == 2);
+    REQUIRE(resumed.size() == (own != 0 ? 3 : 2));  // Without a hung handler, runs queue up behind its own slots.
     CHECK(resumed[0].job + resumed[1].job == "jx");
   }
   SECTION("another runner appears") {
