@@ -119,7 +119,7 @@ def process_one(folder):
     try:
         check("a node as process 1", n.up())
         n.must("a", "job", "add", "leave", "--every", "100ms", "--runner", "leave")
-        eventually(lambda: n.must("a", "job", "history", "leave").count("success") >= 10)
+        eventually(lambda: n.must("a", "job", "history", "leave", "--max", "1000").count("success") >= 10)
         n.must("a", "job", "remove", "leave")
         node = subprocess.run(["ps", "-o", "pid=", "--ppid", str(n.nodes["a"].pid)], capture_output=True, text=True).stdout.strip()
 
