@@ -105,7 +105,20 @@ void handovers::on_wish(node_id to) {
   else if (to == ctx_.self)
     placement_.hold();
   else if (replica_->leading())
-    std::ignore = replica_->core().transfer_leadership(to, ctx_.now.steady, static_cast<std::uint8_t>(motive::asked));
+    attempt(to);
+}
+
+// A failed attempt blocks writes for an election timeout, so the target must be responding. A voter whose disk hangs
+// still responds, so it must also have stored everything that was committed before the previous attempt.
+void handovers::attempt(node_id to) {
+  auto& core = replica_->core();
+  const auto followers = core.progress();
+  const auto target = std::ranges::find(followers, to, &raft::progress_view::id);
+  std::erase_if(attempted_at_, [&](const auto& earlier) { return !core.conf().is_voter(earlier.first); });
+  if (target == followers.end() || !target->recently_active || target->snapshotting) return;
+  if (target->match < attempted_at_[to]) return;
+  if (core.transfer_leadership(to, ctx_.now.steady, static_cast<std::uint8_t>(motive::asked)))
+    attempted_at_[to] = core.commit();
 }
 
 void handovers::retry() {

@@ -225,6 +225,29 @@ TEST_CASE("leadership goes to no stranger, to nobody without a vote, and to nobo
   REQUIRE_THAT(reason(r), ContainsSubstring(w.name(to) + " has not become the leader yet"));
 }
 
+TEST_CASE("a transfer to a voter that cannot lead does not stall writes, and succeeds once it can") {
+  active_nodes w(3);
+  const auto leader = *w.leader(), to = (leader + 1) % 3;
+  const bool is_down = GENERATE(true, false);
+  CAPTURE(is_down);
+  const auto write = [&] {
+    return is<wire::appended>(w.ask(leader, wire::append_journal{"j", "", {{"t", "m"}}}, 50ms));
+  };
+  is_down ? w.kill(to) : w.hold_disk(to);
+  REQUIRE(write());
+  w.run(1s);
+  const auto transfer = w.call(leader, wire::transfer_leadership{w.name(to)}, 60s);
+  if (!is_down) w.run(1s);  // A voter that responds gets one attempt.
+  for (int i = 0; i < 50; ++i) {
+    REQUIRE(write());
+    w.run(100ms);
+  }
+  is_down ? w.restart(to) : w.release_disk(to);
+  REQUIRE(w.run_until([&] { return w.answers(transfer).over; }));
+  CHECK(is<wire::done>(w.answers(transfer).list.front()));
+  CHECK(w.leader() == to);
+}
+
 TEST_CASE("a wish that nobody waits for any more is forgotten, one without a majority is told so") {
   ending_world w(3);
   const auto leader = *w.leader();
