@@ -14,6 +14,7 @@ namespace {
 
 constexpr duration gap_patience = 5s;      // behind for longer: what is missing is not to be had
 constexpr duration gossip_period = 1s;     // behind for longer: pull
+constexpr duration crash_patience = 20s;   // A member that is unreachable for this long counts as crashed.
 constexpr std::uint64_t little = 64;       // invalidations
 constexpr std::size_t max_caches = 1'024;  // that are registered at once
 constexpr std::size_t max_own_streams = 1'024;
@@ -308,6 +309,8 @@ void bus::on_member(const swim::event& e) {
   }
   if (e.kind == swim::event_kind::stopping || e.kind == swim::event_kind::left) known.stopped = true;
   if (has_returned) known.stopped = false;
+  const bool is_lost = e.who.state == swim::member_state::unreachable && !known.stopped;
+  known.clear_at = is_lost ? std::min(known.clear_at, ctx_.now.steady + crash_patience) : never;
   if (e.kind != swim::event_kind::unreachable && e.kind != swim::event_kind::left) return;
   // Its last words may have been said while there was no way here, and nobody keeps them.
   if (e.kind == swim::event_kind::left && !links_.up(who)) forget_all(who, boot);
@@ -317,6 +320,16 @@ void bus::on_member(const swim::event& e) {
   }
   if (!grantors_.departed().contains(who)) stop_waiting_for(who);
   if (e.kind == swim::event_kind::left) lives_.erase(who);
+}
+
+// A crashed member may have changed data without sending the invalidation. Clearing loads the application's database,
+// so one clear covers all members that are unreachable at that time.
+void bus::clear_after_crashes() {
+  const auto is_due = [this](const auto& member) { return member.second.clear_at <= ctx_.now.steady; };
+  const auto crashed = std::ranges::find_if(lives_, is_due);
+  if (crashed == lives_.end()) return;
+  for (const auto& [name, c] : caches_) forget(crashed->first, name);
+  for (auto& [id, known] : lives_) known.clear_at = never;
 }
 
 // A member that the leader's gossip has never met is not marked as failed, but its session expires.
@@ -463,6 +476,7 @@ void bus::chore() {
   trust_.hurry();
   tell_verified();
   excuse_failed();
+  clear_after_crashes();
   older_.chore();
 }
 

@@ -116,7 +116,8 @@ class bus {
   };
   struct life {
     boot_epoch boot;
-    bool stopped = false;  // in peace: what it had to say was said
+    bool stopped = false;      // in peace: what it had to say was said
+    instant clear_at = never;  // If it is still unreachable then, it counts as crashed.
   };
   using origin_key = std::pair<node_id, std::string>;  // and the stream
   /// Who waits until all live nodes have applied an invalidation.
@@ -155,6 +156,7 @@ class bus {
   void give_up(node_id origin, const std::string& stream, progress&);
   void forget_all(node_id origin, boot_epoch);  ///< every cache; what it says in that life is heard from the beginning
   void forget(node_id origin, const std::string& stream);  ///< clears its caches, and counts the repair
+  void clear_after_crashes();
   void fall_behind(const origin_key&, progress&);
   void tell(const std::vector<cache_trust::verdict>&);
   void acknowledge(node_id origin, const wire::invalidation_ack&);

@@ -280,6 +280,47 @@ TEST_CASE("a node that starts again clears the caches of others, unless it had s
   }
 }
 
+TEST_CASE("members that stay unreachable without announcing a stop clear the caches once") {
+  bus_world w(5);
+  w.run(5s);
+  const auto cache = w.cache(0);
+  const auto await_unreachable = [&](node_id id) {
+    REQUIRE(w.run_until([&] { return w[0].look().members->find(id)->state == swim::member_state::unreachable; }));
+  };
+  const auto d = w.id(3), e = w.id(4);
+  texts expected;
+  SECTION("two crashes cause one clear, in a client too") {
+    w.kill(3);
+    await_unreachable(d);
+    const auto due = w.now().steady + 20s;
+    w.kill(4);
+    await_unreachable(e);
+    w.run(due - 1s - w.now().steady);
+    const auto lease = expect<wire::cache_lease>(w.ask(0, wire::poll_cache{"client", {}}));
+    w.run(due - 100ms - w.now().steady);
+    CHECK(w.told(cache).empty());
+    w.run(500ms);
+    expected = {"d:*"};
+    CHECK(w.told(cache) == expected);
+    CHECK(expect<wire::cache_lease>(w.ask(0, wire::poll_cache{"client", {lease.at}})).reset);
+  }
+  SECTION("short outages do not add up") {
+    for (int i = 0; i < 3; ++i) {
+      w.cut(3);
+      await_unreachable(d);
+      w.run(8s);
+      w.cut(3, false);
+      REQUIRE(w.run_until([&] { return w[0].look().members->lives(d); }));
+    }
+  }
+  SECTION("a graceful stop clears nothing") {
+    w.call(3, wire::stop_node{});
+    await_unreachable(d);
+  }
+  w.run(60s);
+  CHECK(w.told(cache) == expected);
+}
+
 TEST_CASE("an invalidation of an earlier start is dropped and confirms nothing") {
   bus_world w(2);
   const auto id = w.cache(1);
