@@ -11,6 +11,9 @@ constexpr duration retry = 500ms;
 constexpr std::size_t max_unconfirmed = 65'536;
 constexpr std::size_t timed_renewals = 5;
 constexpr int renewals_in_a_ttl = 10;
+
+// Renewals also bound the age of stale reads, so a long TTL must not make them rare.
+duration renewal_interval(duration ttl) { return std::min<duration>(ttl / 3, 2s); }
 }  // namespace
 
 // ---- the node's side -----------------------------------------------------------------------------------------------
@@ -59,11 +62,11 @@ session::wants session::tend(bool member, bool stopping, bool active) {
     w.old = old_;
   }
   if (epoch_ && now >= next_renewal_) {
-    next_renewal_ = now + std::min<duration>(ttl() / 3, 2s);
+    next_renewal_ = now + renewal_interval(ttl());
     if (sent_.size() > 64) sent_.erase(sent_.begin());
     sent_[++next_id_] = ctx_.now;
     w.renew = next_id_;
-    // Until the first ack, and when one is missing, ask more often than each third.
+    // Until the first ack, and when one is missing, ask more often.
     if (left() < ttl() / 2) next_renewal_ = now + std::min<duration>(ttl() / 10, retry);
   }
   may_open_ = member && !stopping;
@@ -154,7 +157,7 @@ bool session::on_ack(session_epoch e, std::uint64_t id, bool ended) {
     lapse();
     return false;
   }
-  next_renewal_ = std::max(ctx_.now.steady, sent.steady + ttl() / 3);
+  next_renewal_ = std::max(ctx_.now.steady, sent.steady + renewal_interval(ttl()));
   ctx_.emit(validity());
   return true;
 }

@@ -129,6 +129,17 @@ TEST_CASE("how old a state may be follows from what was confirmed, when it is ap
   CHECK(*f.age(log_index(109), at(110s, 110s)) < 1'100ms);
 }
 
+TEST_CASE("a long session TTL does not make stale reads older") {
+  engine::options o;
+  o.session_ttl = 60s;
+  active_nodes w(3, o);
+  const auto follower = (*w.leader() + 1) % 3;
+  for (int i = 0; i < 30; ++i) {
+    w.run(1s);
+    expect<wire::lock_list>(w.ask(follower, wire::list_locks{"", wire::staleness{2'500ms}}));
+  }
+}
+
 TEST_CASE("a stale read needs no quorum and says how old it may be") {
   engine::options o;
   o.runner_patience = 0s;
