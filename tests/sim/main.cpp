@@ -29,7 +29,7 @@ struct arguments {
   std::string schedule, seed_file, marks_file;
   bool shrink = false, print = false, progress = false, list_marks = false, matrix = false, founding = false,
        queues = false, values = false, clients = false, reloads = false, pairs = false, drift = false,
-       comparisons = false;
+       comparisons = false, lasting = false;
 
   /// In the matrix four of each cell.
   std::uint64_t count() const { return seeds.value_or(matrix ? 4 * matrix_cells : 200); }
@@ -37,6 +37,7 @@ struct arguments {
     auto s = pairs ? as_pair(draw_kind(seed)) : draw_kind(seed);
     if (drift) s = with_full_drift(std::move(s));
     if (comparisons) s.set.verify_ms = 2'000;
+    if (lasting) s.set.lasting = 1;
     return reloads ? with_reloads(std::move(s)) : s;
   }
   sim::schedule draw_kind(std::uint64_t seed) const {
@@ -62,6 +63,7 @@ int usage() {
              "  --clients          the same faults, with applications that have client sessions\n"
              "  --reloads          in addition, nodes announce stops, and usually reverse them\n"
              "  --comparisons      in addition, the replicas are compared every two seconds\n"
+             "  --lasting          in addition, a majority must serve while the faults of other nodes last\n"
              "  --pairs            on two nodes, which transfer their vote at stops, passivations and requests\n"
              "  --drift            every clock is 1% slow or 1% fast\n"
              "  --search-steps N   limit the linearizability checker to N steps for each key\n"
@@ -120,6 +122,8 @@ std::optional<arguments> parse(int argc, char** argv) {
       a.reloads = true;
     } else if (o == "--comparisons") {
       a.comparisons = true;
+    } else if (o == "--lasting") {
+      a.lasting = true;
     } else if (o == "--pairs") {
       a.pairs = true;
     } else if (o == "--drift") {
@@ -215,9 +219,9 @@ struct session {
     if (args.progress) std::fflush(stdout);
     if (r.violations.empty()) return true;
     ++failed;
-    const auto again = fmt::format("sim {}{}{}{}{}--seed {}", args.kind(), args.reloads ? "--reloads " : "",
+    const auto again = fmt::format("sim {}{}{}{}{}{}--seed {}", args.kind(), args.reloads ? "--reloads " : "",
                                    args.pairs ? "--pairs " : "", args.drift ? "--drift " : "",
-                                   args.comparisons ? "--comparisons " : "", s.seed);
+                                   args.comparisons ? "--comparisons " : "", args.lasting ? "--lasting " : "", s.seed);
     fmt::print("seed {} failed (again: {} --trace; its needed faults: {} --shrink)\n", s.seed, again, again);
     for (const auto& v : r.violations) fmt::print("  {}\n", v);
     if (args.shrink || args.run.bug != planted_bug::none) {

@@ -10,6 +10,7 @@ world_sources = files(
   'founding.cpp',
   'founding_by_name.cpp',
   'job_checker.cpp',
+  'lasting.cpp',
   'matrix.cpp',
   'pipeline.cpp',
   'queue_checker.cpp',
@@ -127,6 +128,9 @@ endforeach
 test('sim_reloads', sim, args: ['--clients', '--reloads', '--seeds', '20', '--repeat-every', '10'], suite: 'sim', timeout: 300)
 # Replicas are also compared during the faults.
 test('sim_comparisons', sim, args: ['--clients', '--comparisons', '--seeds', '10', '--repeat-every', '10'], suite: 'sim', timeout: 300)
+# A majority serves while the faults of other nodes last.
+test('sim_lasting', sim, args: ['--lasting', '--first', '7', '--seeds', '10', '--repeat-every', '10'], suite: 'sim', timeout: 300)
+test('long_sim_lasting', sim, args: ['--lasting', '--seeds', '50', '--once'], suite: 'long', timeout: 0)
 # A leader is deposed while it sends a snapshot.
 test('sim_deposed_sender', sim, args: ['--values', '--comparisons', '--seed', '7020031', '--once'], suite: 'sim')
 # Two nodes transfer their vote at stops, passivations and requests.

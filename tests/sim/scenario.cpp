@@ -14,6 +14,7 @@
 #include "services/jobs/jobs.hpp"
 #include "services/kv/kv.hpp"
 #include "services/locks/locks.hpp"
+#include "sim/lasting.hpp"
 #include "sim/replica_checks.hpp"
 #include "sim/side_worlds.hpp"
 #include "sim/workload.hpp"
@@ -73,7 +74,7 @@ class scenario {
   bool over() const { return options_.stop_at_first && !out_.violations.empty(); }
 
   void start(std::size_t i) {
-    if (world_.up(i)) return;
+    if (world_.up(i) || kept_down_.contains(i)) return;
     if (world_.left(i)) work_.forget(i);
     world_.start(i);
     // What the message says: an empty directory, and the peers have the rest.
@@ -375,6 +376,10 @@ class scenario {
       if (!over() && out_.violations.empty()) misplace(c);
     if (saved_ && out_.violations.empty()) restore_saved();
     if (out_.violations.empty()) compare_replicas(world_);
+    if (plan_.set.lasting == 0 || !out_.violations.empty()) return;
+    world_.run_while_not([this] { return !work_.has_passive_nodes(); }, patience);
+    settle("before the lasting faults");
+    if (out_.violations.empty()) check_lasting_faults(world_, work_, plan_, [this](auto i) { kept_down_.insert(i); });
   }
 
   void judge(const side_world& w, const std::string& where) {
@@ -707,6 +712,7 @@ class scenario {
   world world_;
   workload work_;
   std::vector<std::optional<duration>> back_;  ///< when the next start of a node is due after its end
+  std::set<std::size_t> kept_down_;
   std::vector<copied> copies_;
   struct saved {
     test::memory_disk disk;

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Fresh seeds of the simulator on all cores: tools/sweep. Ends with what was covered and `SEEDS seeds, VIOLATIONS violations`.
 
-usage: sweep.py SIM KEEP [--seconds S] [--seeds N] [--first SEED] [--queues | --values | --clients] [--drift]
+usage: sweep.py SIM KEEP [--seconds S] [--seeds N] [--first SEED] [--queues | --values | --clients] [--drift] [--lasting]
   SIM is the built simulator; KEEP is the directory for what failed: its schedule, cut down to the needed faults, and its trace.
 """
 
@@ -27,6 +27,7 @@ def arguments():
     p.add_argument("--values", action="append_const", const="--values", dest="kind", help="with steps of the kv store")
     p.add_argument("--clients", action="append_const", const="--clients", dest="kind", help="with client sessions")
     p.add_argument("--drift", action="append_const", const="--drift", dest="kind", help="with clocks that drift by the full 1%%")
+    p.add_argument("--lasting", action="append_const", const="--lasting", dest="kind", help="with faults that never heal")
     a = p.parse_args()
     if a.seconds is None and a.seeds is None:
         a.seconds = 60

@@ -506,14 +506,14 @@ void workload::peek(const operation& o) {
   });
 }
 
-void workload::drain() {
+void workload::drain(std::size_t operator_node) {
   draining_ = true;
   for (auto& [number, application] : applications_) application.fall_silent();
   if (roamer_) roamer_->stop();
   transfers.drain();
-  if (world_.running(0)) {
-    lift_limits(0);
-    for (const auto& queue : queues_in_use()) retry_aside(0, queue);
+  if (world_.running(operator_node)) {
+    lift_limits(operator_node);
+    for (const auto& queue : queues_in_use()) retry_aside(operator_node, queue);
   }
   for (std::size_t n = 0; n < world_.size(); ++n)
     if (world_.running(n))

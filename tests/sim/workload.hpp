@@ -52,8 +52,8 @@ class workload {
   /// A client does this now, on a node that is up; on one that is paused its call waits with the process.
   void perform(const operation&);
   /// Every node processes what it has not yet. Entries of queues that are aside are tried again, and none fails any
-  /// more. Clients with sessions fall silent.
-  void drain();
+  /// more. Clients with sessions fall silent. The operator's requests go to `operator_node`.
+  void drain(std::size_t operator_node = 0);
   /// Why the queues are not empty, in memory and on all disks, with each entry done; empty = they are.
   std::string left_in_queues(const machine::machine&);
   /// Why values are still to end, or a disk has long values that its keys do not know; empty = neither.

@@ -1,0 +1,237 @@
+#include "sim/lasting.hpp"
+
+#include <algorithm>
+#include <array>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "kernel/leader/clock_watch.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/queues/queues.hpp"
+
+namespace coterie::sim {
+
+namespace {
+
+class lasting_phase {
+ public:
+  lasting_phase(world& w, workload& work, const schedule& s) : world_(w), work_(work), plan_(s), random_(s.seed) {}
+
+  void run(const std::function<void(std::size_t)>& keep_down) {
+    const auto faulty = choose_faulty();
+    replay_operations();
+    world_.run_until(world_.now() + random_.between(1s, busy_time));
+    for (const auto node : faulty) {
+      keep_down(node);
+      break_node(node);
+    }
+    world_.run_until(world_.now() + busy_time);
+    for (const auto node : healthy_) expect_response<wire::appended>(node, "an append", write());
+    if (!faulty.empty()) check_steady_writes(any_of(faulty));
+    check_caches();
+    // A node whose disk hangs renews its session but applies no grants, so it keeps locks and work until it is killed.
+    for (const auto node : hung_) world_.kill(node, false);
+    for (const auto node : healthy_) check_requests(node);
+    check_background_work();
+    // This records in the history that the holders on paused nodes have lost their locks.
+    for (const auto node : faulty) world_.kill(node, false);
+  }
+
+ private:
+  static constexpr duration busy_time = 5s, time_limit = 60s;
+  static constexpr std::chrono::seconds write_window = 10s;
+  enum class failure_mode : std::uint8_t { down, paused, cut_off, mute, deaf, hung_disk };
+  static constexpr std::array mode_names{"is down",     "is paused",      "is cut off",
+                                         "cannot send", "cannot receive", "has a hung disk"};
+
+  static wire::request write() { return wire::append_journal{"lasting", "", {{"t", "more"}}}; }
+  std::size_t any_of(const std::vector<std::size_t>& nodes) { return nodes[random_.below(nodes.size())]; }
+
+  // ---- faults
+
+  /// Keeps the smallest majority of the voters healthy, and about half of the other nodes. Returns the rest.
+  std::vector<std::size_t> choose_faulty() {
+    const auto& conf = world_.node(world_.leader().value()).look().raft->conf();
+    auto voters = conf.voters.size(), to_break = (voters - 1) / 2;
+    std::vector<std::size_t> faulty;
+    for (std::size_t node = 0; node < world_.size(); ++node) {
+      const bool votes = conf.is_voter(world_.node(node).look().raft->self());
+      const bool breaks = votes ? random_.below(voters--) < to_break : random_.chance(0.5);
+      if (votes && breaks) --to_break;
+      (breaks ? faulty : healthy_).push_back(node);
+    }
+    return faulty;
+  }
+
+  /// Repeats the schedule's last operations, so that nodes fail while they hold locks and queue entries.
+  void replay_operations() {
+    using enum operation_kind;
+    const auto from = std::chrono::milliseconds(plan_.set.end_ms) - busy_time;
+    for (const auto& o : plan_.operations)
+      if (o.at >= from && (o.what == lock || o.what == share || o.what == append || o.what == value || o.what == queue))
+        world_.after(o.at - from, [&work = work_, o] { work.perform(o); });
+  }
+
+  void cut_links(std::size_t node, bool outgoing, bool incoming) {
+    for (std::size_t peer = 0; peer < world_.size(); ++peer) {
+      if (peer == node) continue;
+      if (outgoing) world_.cut(node, peer);
+      if (incoming) world_.cut(peer, node);
+    }
+  }
+
+  void break_node(std::size_t node) {
+    const auto mode = random_.below(mode_names.size());
+    faults_.push_back(fmt::format("{} {}", world_.name(node), mode_names[mode]));
+    world_.trace(node, fmt::format("{} from now on", mode_names[mode]));
+    switch (static_cast<failure_mode>(mode)) {
+      case failure_mode::down:  // It crashes after acknowledging an invalidation that has reached nobody.
+        cut_links(node, true, false);
+        change_cached_row(node);
+        return world_.kill(node, random_.chance(0.5));
+      case failure_mode::paused:
+        return world_.pause(node);
+      case failure_mode::cut_off:
+        return cut_links(node, true, true);
+      case failure_mode::mute:
+        return cut_links(node, true, false);
+      case failure_mode::deaf:
+        return cut_links(node, false, true);
+      case failure_mode::hung_disk:
+        hung_.push_back(node);
+        return world_.stall_disk(node, world_.now() + 24h);
+    }
+  }
+
+  void change_cached_row(std::size_t writer) {
+    const auto key = "row of " + world_.name(writer);
+    for (const auto node : healthy_) work_.caches.loaded(node, key);
+    const auto version = work_.caches.changed(key);
+    if (succeeds<wire::done>(writer, wire::invalidate_cache{"names", key}))
+      work_.caches.acknowledged(writer, key, version);
+  }
+
+  // ---- checks
+
+  void report_violation(const std::string& what) {
+    if (!std::exchange(has_failed_, true))
+      world_.watch.violation(fmt::format("not live while {}: {}", fmt::join(faults_, ", "), what));
+  }
+
+  /// Waits until `problem` returns an empty string.
+  void expect_no(const std::function<std::string()>& problem) {
+    const auto deadline = world_.now() + time_limit;
+    while (!has_failed_) {
+      const auto what = problem();
+      if (what.empty()) return;
+      if (world_.now() >= deadline) return report_violation(what);
+      world_.run_until(world_.now() + 200ms);
+    }
+  }
+
+  /// Waits for the first response, and then cancels the call, which releases any lock.
+  template <class Response>
+  bool succeeds(std::size_t node, const wire::request& request) {
+    if (!world_.up(node)) return false;
+    const auto outcome = std::make_shared<std::optional<bool>>();
+    const auto life = world_.life(node);
+    const auto id = work_.call(node, request, [outcome](auto, const wire::response& r, bool last) {
+      if (!*outcome && (last || holds_alternative<Response>(r))) *outcome = holds_alternative<Response>(r);
+    });
+    world_.run_while_not([&] { return outcome->has_value() || world_.life(node) != life; }, time_limit);
+    world_.cancel(node, id);
+    return outcome->value_or(false);
+  }
+
+  template <class Response>
+  void expect_response(std::size_t node, const std::string& what, const wire::request& request) {
+    expect_no([&] { return succeeds<Response>(node, request) ? "" : what + " fails on " + world_.name(node); });
+  }
+
+  std::int64_t count_writes() {
+    std::int64_t count = 0;
+    for (const auto end = world_.now() + write_window; world_.now() < end; world_.run_until(world_.now() + 50ms))
+      count += succeeds<wire::appended>(any_of(healthy_), write());
+    return count;
+  }
+
+  void check_steady_writes(std::size_t target) {
+    const auto before = count_writes();
+    if (before < write_window / 1s) return report_violation(fmt::format("only {} writes succeed", before));
+    world_.call(any_of(healthy_), wire::transfer_leadership{world_.name(target)}, write_window);
+    if (const auto during = count_writes(); 2 * during < before)
+      report_violation(
+          fmt::format("a transfer to {} reduces the writes from {} to {}", world_.name(target), before, during));
+  }
+
+  void check_caches() {
+    change_cached_row(any_of(healthy_));
+    expect_no([this] {
+      const auto stale = work_.caches.stale();
+      return stale.empty() ? stale : "a stale cache: " + stale;
+    });
+  }
+
+  void check_requests(std::size_t node) {
+    expect_response<wire::lock_list>(node, "a linearizable read", wire::list_locks{});
+    for (const std::string name : lock_names)
+      expect_response<wire::lock_granted>(node, "acquiring " + name, wire::acquire_lock{name, "", {}});
+    // A wiped member of the first version keeps the feature level down.
+    if (work_.log.state().globals().level == newest_level)
+      expect_response<wire::kv_set>(node, "a put", wire::set_kv{{"lasting", "value"}});
+    expect_no([&] {
+      const auto expected = work_.messages.count() + healthy_.size() - 1;
+      world_.call(node, wire::publish{"hints", "lasting"});
+      const bool arrives = world_.run_while_not([&] { return work_.messages.count() >= expected; }, 1s);
+      return arrives ? "" : "subscribers miss the messages of " + world_.name(node);
+    });
+  }
+
+  /// Nothing corrects a wall clock that was set or has drifted, and no jobs run on a node whose clock is wrong.
+  bool clocks_allow_jobs() const {
+    if (!std::ranges::all_of(healthy_, [this](auto node) { return world_.wall_is_right(node); })) return false;
+    const auto leader = world_.leader();
+    if (!leader) return true;
+    const auto clocks = engine::look_at_clocks(*world_.node(*leader).look().raft, world_.clocks(*leader), 0);
+    return clocks.wrong.size() < healthy_.size();
+  }
+
+  void check_background_work() {
+    machine::schedule_job job;
+    job.id = "lasting";
+    job.config.runner = runner_name;
+    job.config.when = calendar::interval_schedule{1s, {}};
+    expect_response<wire::job_added>(any_of(healthy_), "adding a job", wire::add_job{job});
+    expect_no([&, starts = work_.jobs.starts()]() -> std::string {
+      work_.drain(healthy_.front());
+      if (clocks_allow_jobs() && work_.jobs.starts() < starts + 3) return "jobs do not run";
+      if (const auto entry = work_.journals.missing(healthy_); !entry.empty()) return "not processed: " + entry;
+      for (const auto& [name, q] : queues_in(work_.log.state()).all())
+        if (q.record().entries != 0) return fmt::format("the queue {} has {} entries", name, q.record().entries);
+      return {};
+    });
+  }
+
+  world& world_;
+  workload& work_;
+  const schedule& plan_;
+  rng random_;
+  std::vector<std::size_t> healthy_, hung_;
+  std::vector<std::string> faults_;
+  bool has_failed_ = false;
+};
+
+}  // namespace
+
+void check_lasting_faults(world& w, workload& work, const schedule& s,
+                          const std::function<void(std::size_t)>& keep_down) {
+  lasting_phase(w, work, s).run(keep_down);
+}
+
+}  // namespace coterie::sim
