@@ -101,7 +101,7 @@ void node::on_kernel_message(node_id from, wire::peer_message& what) {
                },
                [&](const swim::stream_ping& m) { members.on_stream_ping(from, m, ctx.now); },
                [&](const swim::stream_ack& m) {
-                 if (m.from == from) members.on_stream_ack(m, ctx.now);
+                 if (m.from == from && !hellos.take(m)) members.on_stream_ack(m, ctx.now);
                },
                [&](const wire::join_request& m) { joining.on_request(from, m); },
                [&](const wire::join_answer& m) { joining.on_answer(m); },
@@ -269,9 +269,9 @@ bool node::settle_members() {
                },
                a);
   }
-  if (out.superseded)
-    joining.on_answer({wire::join_verdict::outdated,
-                       "the cluster has seen a later start of this node, or a start with a different node key"});
+  if (out.has_wrong_key)
+    joining.on_answer(
+        {wire::join_verdict::outdated, "the cluster has seen a start of this node with a different node key"});
   if (!out.events.empty()) tree.on_change();
   for (const auto& e : out.events) {
     if (e.who.info.id != ctx.self) {  // else its tags

@@ -107,7 +107,7 @@ struct output {
   std::vector<node_id> unanswered;  ///< who did not answer the first ping of a probe in time, whatever came of it
   std::vector<echo> echoes;
   std::vector<log_line> log;
-  bool superseded = false;  ///< a later start of this node has spoken: it runs on an older copy of its disk
+  bool has_wrong_key = false;  ///< The log has another key for this node, so it runs on an older copy of its disk.
 };
 
 class membership {
@@ -252,6 +252,7 @@ class membership {
   void send(const address& to, node_id whom, message, corrections = {});
   void repair(std::size_t budget, datagram&);
   bool admissible(const address& from, const datagram&);
+  void answer_later_start(const address& from, const datagram&, record&, const times&);
   bool answer(const address& from, const datagram&, corrections, const times&);
   bool answer_ping_request(const address& from, node_id requester, const ping_request&, const times&);
   void answer_ack(node_id from, std::uint64_t probe, const times&);

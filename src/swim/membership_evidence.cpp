@@ -77,11 +77,6 @@ bool membership::hear(const statement& said, const heard& h, const times& now) {
 bool membership::hear_of_self(const statement& s) {
   const record& own = *roster_.find(self_);
   const incarnation mine = own.m.inc;
-  if (s.inc.epoch > epoch_ && demands_ && !is_accusation(s.state) && is_set(s.by.own) &&
-      proofs_.says_itself(s, own.by.key)) {
-    out_.superseded = true;
-    return false;
-  }
   if (s.inc.epoch > epoch_ || (s.inc > mine && s.inc.counter - mine.counter > absurd_jump)) {
     counters_.add("absurd_incarnations");
     if (!std::exchange(absurd_warned_, true)) {

@@ -209,6 +209,8 @@ bool membership::admissible(const address& from, const datagram& d) {
 void membership::on_datagram(const address& from, const datagram& d, const times& now) {
   observe(now);
   if (!admissible(from, d)) return;
+  if (record* known = roster_.find(d.from); known != nullptr && d.epoch > known->m.inc.epoch)
+    return answer_later_start(from, d, *known, now);
   corrections c{};
   for (const auto& s : d.statements) c.self |= hear(s, {d.from, false}, now);
   for (const auto& u : d.user) hear_user(u, false);
@@ -230,6 +232,14 @@ void membership::on_datagram(const address& from, const datagram& d, const times
     send(from, d.from, gossip_only{}, c);
   }
   if (r) maybe_exchange(*r, now);
+  settle(now);
+}
+
+/// A later start of a member may be a clone, so it counts only once a peer has accepted its hello (decision 5). If it
+/// responds at the member's address, an exchange of views opens the stream for that hello.
+void membership::answer_later_start(const address& from, const datagram& d, record& r, const times& now) {
+  if (std::holds_alternative<ping>(d.body)) answer(from, d, {}, now);
+  if (std::holds_alternative<ack>(d.body)) ask(r, false, now);
   settle(now);
 }
 

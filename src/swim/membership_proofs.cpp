@@ -143,7 +143,7 @@ void membership::demand_proofs(const times& now) {
 
 void membership::bind(node_id id, const public_key& key) {
   if (!proofs_.signs()) return;
-  if (id == self_ && roster_.find(self_)->by.key != key) out_.superseded = true;
+  if (id == self_ && roster_.find(self_)->by.key != key) out_.has_wrong_key = true;
   if (proofs_.size() > 2 * options_.max_members) proofs_.trim([&](node_id n) { return !roster_.find(n); });
   proofs_.bind(id, key);
   const record* r = roster_.find(id);

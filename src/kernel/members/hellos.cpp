@@ -11,6 +11,8 @@
 namespace coterie::engine {
 
 namespace {
+constexpr std::size_t max_probed_starts = 1'024;
+
 /// A node may have its machine's name without the domain.
 bool names_node(const std::vector<std::string>& certified, std::string_view node) {
   return std::ranges::any_of(certified, [&](std::string_view name) {
@@ -144,6 +146,10 @@ void hellos::on_hello(stream_id id, const swim::hello& h) {
   if (clones_.is_twin(h)) return clones_.on_twin(id, h);
   if (of_ours)
     if (auto refusal = judge(h)) return refuse(id, "hello.outdated", std::move(*refusal));
+  if (of_ours && may_displace_original(id, h)) {
+    links_.hang_up(id);
+    return probe_original(h);
+  }
   if (is_founder_new(h))
     return ctx_.halt(node_end::failed,
                      fmt::format("cluster {}, which this node was joining, no longer exists because its founder {} at "
@@ -160,7 +166,7 @@ void hellos::on_hello(stream_id id, const swim::hello& h) {
     ctx_.log(first ? log_level::warn : log_level::debug, text);
     return links_.hang_up(id);
   }
-  if (of_ours) links_.note_start(h.id, h.epoch, h.start);
+  if (of_ours && can_vouch_for(id, h)) links_.note_start(h.id, h.epoch, h.start);
   links_.bind(id, h.id, h.epoch);
   if (h.id == ctx_.self && ctx_.cluster) {
     if (const auto to = links_.dialled(id); to && selves_.size() < swim::max_seeds) selves_.insert(*to);
@@ -244,6 +250,38 @@ std::optional<wire::join_answer> hellos::too_old(const swim::hello& h) const {
                   h.name, h.advertise.str(), h.version, h.protocol_max, replica_->machine().globals().level)};
 }
 
+// An unchanged clone advertises its original's address. While the earlier start may be running, a later one is
+// therefore accepted only on a stream that this node has dialled to that address.
+bool hellos::may_displace_original(stream_id id, const swim::hello& h) const {
+  const auto* seen = members_.find(h.id);
+  if (seen == nullptr || ctx_.opt->bug == planted_bug::trusted_copy) return false;
+  if (h.epoch <= std::max(seen->inc.epoch, links_.boot_of(h.id)) || links_.dialled(id) == seen->info.at) return false;
+  return seen->state == swim::member_state::alive || (is_living(seen->state) && links_.up(h.id));
+}
+
+// After a real restart, the dial reaches the new process, or the ping shows that the old stream is dead.
+void hellos::probe_original(const swim::hello& h) {
+  if (!links_.up(h.id)) return links_.dial(h.advertise, duration());
+  if (has_original_.size() >= max_probed_starts) has_original_.clear();
+  has_original_.try_emplace({h.id, h.start}, false);
+  links_.send(h.id, swim::stream_ping{h.start, h.id});
+}
+
+bool hellos::take(const swim::stream_ack& a) {
+  const auto probed = has_original_.find({a.from, a.probe});
+  if (probed == has_original_.end()) return false;
+  return probed->second = true;
+}
+
+// Gossip carries no startup numbers. If this node knows a boot epoch only from gossip, the first hello with that epoch
+// may therefore be a clone's, and must not make the original look like one. Voters and standbys meet at each start.
+bool hellos::can_vouch_for(stream_id id, const swim::hello& h) const {
+  const auto* seen = members_.find(h.id);
+  if (seen == nullptr || seen->inc.epoch != h.epoch || links_.dialled(id) || !replica_) return true;
+  const auto& conf = replica_->core().conf();
+  return conf.contains(h.id) && conf.contains(ctx_.self);
+}
+
 // A disk that was copied or put back in time comes with a start that is over, or without what it acknowledged. Its
 // votes and acks must not count (docs/internals/consensus.md 1.6).
 std::optional<wire::join_answer> hellos::judge(const swim::hello& h) {
@@ -263,6 +301,10 @@ std::optional<wire::join_answer> hellos::judge(const swim::hello& h) {
                              fmt::format("node {} is alive at {}: a second one with the same id at {} cannot join "
                                          "until the first stops; check whether its data directory is a copy",
                                          h.id.short_str(), alive_at->str(), h.advertise.str())};
+  if (const auto probed = has_original_.find({h.id, h.start}); probed != has_original_.end() && probed->second)
+    return wire::join_answer{wire::join_verdict::outdated,
+                             fmt::format("a clone of {} ({}) was refused, because the original is still running at {}",
+                                         h.name, h.id.short_str(), h.advertise.str())};
   const bool older = links_.is_older(h.id, h.epoch, h.start);
   if (older || (seen && seen->inc.epoch > h.epoch)) return outdated("the cluster has seen a later start of this node");
   if (!replica_) return std::nullopt;

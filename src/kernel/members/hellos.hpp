@@ -50,6 +50,8 @@ class hellos {
   void on_hello(stream_id, const swim::hello&);
   /// From a stranger this node hears only messages that lead to one cluster, or tell that the two are not one.
   bool hears(node_id from, const wire::peer_message&) const;
+  /// Returns false unless this responds to a test of whether the member's earlier start is still running.
+  bool take(const swim::stream_ack&);
   void chore();
   /// A stream to that address led back here.
   bool is_self(const address& a) const { return selves_.contains(a); }
@@ -67,6 +69,9 @@ class hellos {
   void refuse(stream_id, const char* counter, wire::join_answer);
   void introduce(const swim::hello&);
   std::optional<wire::join_answer> judge(const swim::hello&);
+  bool may_displace_original(stream_id, const swim::hello&) const;
+  void probe_original(const swim::hello&);
+  bool can_vouch_for(stream_id, const swim::hello&) const;
 
   context& ctx_;
   links& links_;
@@ -83,6 +88,8 @@ class hellos {
   // What all were told: that its cluster is unused, and that it has a place there.
   std::pair<bool, bool> told_{false, true};
   std::map<node_id, swim::hello> out_of_scope_;  // with a stream, of another scope: what they last said of themselves
+  // By id and startup number: whether an earlier start of that node has responded since that hello.
+  std::map<std::pair<node_id, std::uint64_t>, bool> has_original_;
   std::string last_refusal_;
   bool demanded_ = false;  // proofs, when it was looked last
 };

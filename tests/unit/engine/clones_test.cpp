@@ -99,3 +99,31 @@ TEST_CASE("a copy that is refused while its original is down does not make the o
   CHECK(w.run_until([&] { return w.end_of(original) || w.active(original); }));
   CHECK(!w.end_of(original));
 }
+
+TEST_CASE("an unchanged clone is refused, and its original neither ends nor loses its place in gossip") {
+  engine::options o;
+  o.voters.standbys = 0;
+  cloned_nodes w(4, o);
+  const bool votes = GENERATE(true, false), lacks_entries = GENERATE(true, false);
+  CAPTURE(votes, lacks_entries);
+  std::size_t original = 0;
+  while (w[0].look().raft->conf().is_voter(w.id(original)) != votes) ++original;
+  const auto other = (original + 1) % 4;
+  const auto clone = w.clone(original, {nodes::address_of(other)});
+  if (lacks_entries) REQUIRE(is<wire::appended>(w.ask(0, wire::append_journal{"orders", "", {{"t", "m"}}})));
+  w.run(1s);
+  const auto session = w[original].look().session;
+  const auto boot = w[original].look().members->self_incarnation().epoch;
+  w.move(clone, nodes::address_of(original));  // Everything that is sent to this address reaches the original.
+  w.restart(clone);
+  w.run(10s);
+  REQUIRE(!w.end_of(original));
+  CHECK(w.end_of(clone));
+  CHECK(w[original].look().session == session);
+  for (std::size_t i = 0; i < 4; ++i) CHECK(w[i].look().members->find(w.id(original))->inc.epoch == boot);
+
+  w.restart(original);
+  w.run(20ms);
+  for (std::size_t i = 0; i < 4; ++i) CHECK(w[i].look().members->find(w.id(original))->inc.epoch > boot);
+  CHECK(w.run_until([&] { return w.active(original); }));
+}

@@ -72,6 +72,15 @@ TEST_CASE("one id at two addresses", "[swim][conflict]") {
   CHECK(s.m.find(id_of(1))->info.at.host == "10.6.6.6");
 }
 
+TEST_CASE("a later start counts only once its hello is accepted", "[swim][conflict]") {
+  solo s;
+  s.hear(said(1, inc(3, 2)));
+  s.hear(s.from(1, {said(1, inc(4, 1))}, 4));
+  CHECK(s.m.find(id_of(1))->inc == inc(3, 2));
+  s.m.on_peer_up(said(1, inc(4, 1)), s.clock());
+  CHECK(s.m.find(id_of(1))->inc == inc(4, 1));
+}
+
 TEST_CASE("who is replaced at its place stays dead, and is let in when it lives", "[swim][conflict]") {
   solo s;
   const auto at_the_place_of_1 = [](std::size_t id, member_state state) {

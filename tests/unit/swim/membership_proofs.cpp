@@ -134,22 +134,22 @@ TEST_CASE("a statement that changes nothing is not checked again", "[swim][proof
   CHECK(mine->checks == before + 1);
 }
 
-TEST_CASE("a later start of the same node ends this one, an accusation never does", "[swim][proofs]") {
+TEST_CASE("another key in the log ends this node, and gossip never does", "[swim][proofs]") {
   strict s;  // epoch 5
   s.hear(says(2, inc(1, 1)));
   const auto hear = [&](const statement& x) {
     s.m.on_datagram({"10.0.0.8", 7400}, s.from(2, {x}), s.clock());
-    return s.m.take().superseded;
+    return s.m.take().has_wrong_key;
   };
   CHECK_FALSE(hear(said(0, inc(6, 1))));
   CHECK_FALSE(hear(own_word(said(0, inc(6, 1)), 2)));
   CHECK_FALSE(hear(accuses(2, 0, inc(6, 1), unreachable, 2)));
   CHECK_FALSE(hear(says(0, inc(5, 9))));
-  CHECK(hear(says(0, inc(6, 1))));
+  CHECK_FALSE(hear(says(0, inc(6, 1))));
   s.m.bind(id_of(0), key_of(0)->own());
-  CHECK_FALSE(s.m.take().superseded);
+  CHECK_FALSE(s.m.take().has_wrong_key);
   s.m.bind(id_of(0), key_of(3)->own());  // a disk without the key that this node had
-  CHECK(s.m.take().superseded);
+  CHECK(s.m.take().has_wrong_key);
 }
 
 TEST_CASE("before all can sign, nobody has to; afterwards everybody says again who it is", "[swim][proofs]") {
