@@ -27,9 +27,8 @@ bool handovers::hand_over() {
     return std::tuple(!members_.lives(p.id), !can_store(p.id, members_),
                       std::ranges::find(ranking, p.id, &lead_candidate::id));
   });
-  constexpr auto why = static_cast<std::uint8_t>(motive::unfit);
   for (const auto& p : followers)
-    if (c.conf().is_voter(p.id) && p.recently_active && c.transfer_leadership(p.id, ctx_.now.steady, why)) break;
+    if (attempt(p.id, motive::unfit)) break;
   return true;
 }
 
@@ -105,20 +104,21 @@ void handovers::on_wish(node_id to) {
   else if (to == ctx_.self)
     placement_.hold();
   else if (replica_->leading())
-    attempt(to);
+    attempt(to, motive::asked);
 }
 
 // A failed attempt blocks writes for an election timeout, so the target must be responding. A voter whose disk hangs
 // still responds, so it must also have stored everything that was committed before the previous attempt.
-void handovers::attempt(node_id to) {
+bool handovers::attempt(node_id to, motive why) {
   auto& core = replica_->core();
   const auto followers = core.progress();
   const auto target = std::ranges::find(followers, to, &raft::progress_view::id);
   std::erase_if(attempted_at_, [&](const auto& earlier) { return !core.conf().is_voter(earlier.first); });
-  if (target == followers.end() || !target->recently_active || target->snapshotting) return;
-  if (target->match < attempted_at_[to]) return;
-  if (core.transfer_leadership(to, ctx_.now.steady, static_cast<std::uint8_t>(motive::asked)))
-    attempted_at_[to] = core.commit();
+  if (target == followers.end() || !target->recently_active || target->snapshotting) return false;
+  if (target->match < attempted_at_[to]) return false;
+  if (!core.transfer_leadership(to, ctx_.now.steady, static_cast<std::uint8_t>(why))) return false;
+  attempted_at_[to] = core.commit();
+  return true;
 }
 
 void handovers::retry() {

@@ -44,7 +44,7 @@ class handovers {
   std::string obstacle(node_id to) const;
   bool is_fulfilled(node_id to) const;
   void pass_on(node_id to);
-  void attempt(node_id to);
+  bool attempt(node_id to, motive);
   struct wish {
     node_id to;
     instant deadline, again;
@@ -57,7 +57,7 @@ class handovers {
   lead_placement& placement_;
   succession& succession_;
   std::map<call_id, wish> wishes_;
-  std::map<node_id, log_index> attempted_at_;  // The commit index at the last requested transfer to each voter.
+  std::map<node_id, log_index> attempted_at_;  // The commit index at the last transfer to each voter.
   instant next_relief_ = instant::min();
 };
 

@@ -29,7 +29,7 @@ std::string_view how_it_came(motive m) {
     case motive::nearer:
       return "it is nearer to the members than the previous leader";
     case motive::unfit:
-      return "the previous leader was passive, stopping or unable to store new data";
+      return "the previous leader was passive, stopping or unable to store new data, or was cut off from a member";
     case motive::asked:
     case motive::zone:
       return "an operator requested the change";
@@ -142,6 +142,7 @@ site lead_placement::site_of(const swim::member& m, const std::vector<raft::prog
     const auto p = std::ranges::find(progress, id, &raft::progress_view::id);
     s.willing = active && m.state == swim::member_state::alive && can_store(id, all_.members) && p != progress.end() &&
                 keeps_up(*p, core.last_index()) && !all_.distances.is_lossy(id);
+    s.follows = p != progress.end() && p->recently_active;
     if (const auto r = reports_.find(id); r != reports_.end()) told = r->second.what;
   }
   if (is_non_voter(id, all_.members)) s.willing = false;
@@ -190,8 +191,9 @@ void lead_placement::look() {
   if (!core.transfer_leadership(verdict.better, now, static_cast<std::uint8_t>(verdict.why))) return;
   damper_.on_attempt(now);
   ctx_.stats.add("leader.moves");
-  const auto why = verdict.why == motive::unfit ? "this node is passive, stopping or unable to store new data"
-                                                : fmt::format("it {}", why_it_goes(verdict.why));
+  const auto why = verdict.why == motive::unfit
+                       ? "this node is passive, stopping, unable to store new data or cut off from a member"
+                       : fmt::format("it {}", why_it_goes(verdict.why));
   ctx_.log(log_level::info,
            fmt::format("transferring leadership to {}, because {}", all_.names.of(verdict.better), why));
 }

@@ -51,6 +51,15 @@ duration mean_way(const site_map& map, std::size_t number) {
   return members == 0 ? sum : sum / members;
 }
 
+/// Counts the sites that could not follow this voter, although another voter reaches them.
+std::ptrdiff_t sites_cut_off(const site_map& map, const site& voter, bool leads) {
+  return std::ranges::count_if(map.sites, [&](const site& member) {
+    const auto reaches = [&](const site& s) { return s.votes && s.id != member.id && round_trip(s, member); };
+    return member.id != voter.id && !(leads && member.follows) && !reaches(voter) &&
+           std::ranges::any_of(map.sites, reaches);
+  });
+}
+
 bool is_nearer(const lead_candidate& other, const lead_candidate& leader) {
   if (!other.fit || !other.cost) return false;
   return !leader.cost || *leader.cost - *other.cost >= std::max(least_gain, *leader.cost / 10);
@@ -81,6 +90,14 @@ std::vector<lead_candidate> rank_leaders(const site_map& map, node_id leader, co
     c.in_zone = !zone.empty() && s.zone == zone;
     all.push_back(c);
   }
+  // A member that cannot follow the leader serves nothing, which matters more than a zone or an operator's choice.
+  const auto cut_off = [&](node_id id) {
+    return sites_cut_off(map, *std::ranges::find(map.sites, id, &site::id), id == leader);
+  };
+  auto fewest = std::ssize(map.sites);
+  for (const auto& c : all)
+    if (c.fit) fewest = std::min(fewest, cut_off(c.id));
+  for (auto& c : all) c.fit = c.fit && cut_off(c.id) == fewest;
   std::ranges::sort(all, {}, [](const lead_candidate& c) {
     return std::tuple(!c.fit, !c.in_zone, c.cost.value_or(duration::max()), c.id);
   });

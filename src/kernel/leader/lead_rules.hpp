@@ -26,6 +26,7 @@ struct site {
   duration usual_sync{}, slow_sync{};
   /// Its round trips to the others that answer it; nullopt: it tells nothing, as an earlier version.
   std::optional<std::map<node_id, duration>> ways{};
+  bool follows = true;  ///< It responds to the leader's appends.
 };
 
 struct site_map {

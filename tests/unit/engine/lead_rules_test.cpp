@@ -65,10 +65,21 @@ TEST_CASE("a node that tells no distance at all gains nothing") {
   CHECK(rated(map, e).cost == 156ms);
 }
 
+TEST_CASE("a voter is unfit if it would cut off a member that another fit voter reaches") {
+  auto map = voters_at({1ms, 1ms, 1ms});
+  map.sites[0].ways->erase(b);
+  CHECK(!rated(map, a, c).fit);
+  CHECK(rated(map, a, a).fit);  // Only its pings are lost.
+  map.sites[1].follows = map.sites[1].willing = false;
+  CHECK(!rated(map, a, a).fit);
+  map.sites[2].willing = false;
+  CHECK(rated(map, a, a).fit);
+}
+
 TEST_CASE("a cut counts when one end tells it, and who has no majority is unfit") {
   auto map = five();
   map.sites[1].ways->erase(a);
-  CHECK(rated(map, a).fit);
+  CHECK(rated(map, a).cost);
   CHECK(rank_leaders(map, e, "").front().id == c);
   map.sites[2].ways->erase(a);
   map.sites[3].ways->erase(a);
