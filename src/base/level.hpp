@@ -149,6 +149,8 @@ inline constexpr feature_level runner_slots = 8;
 inline constexpr feature_level drained_runs = 8;
 /// A node that lets its session expire at a graceful stop counts as stopped.
 inline constexpr feature_level expiring_stops = 8;
+/// A client can say that it closes its session because it has lost its lease.
+inline constexpr feature_level lapsed_closes = 8;
 }  // namespace level_with
 
 }  // namespace coterie

@@ -351,8 +351,10 @@ constexpr auto all_shapes = std::to_array<shape>({
      "valid_ms?:integer tickets?:[string] work?:[delivery] ends_overdue_work?:boolean level?:integer"},
     {"session_patch", "A change of state. `passive` applies to the whole instance, and `paused` to this session.",
      "passive?:boolean paused?:boolean"},
-    {"session_close", "The tickets of the deliveries that have started. Without the list, all count as started.",
-     "started?:[string]"},
+    {"session_close",
+     "The tickets of the deliveries that have started. Without the list, all count as started. "
+     "`lapsed` says that the client has lost its lease.",
+     "started?:[string] lapsed?:boolean"},
     {"session_grant", "The fencing token, or null while the request waits.", "fence:fence?"},
     {"session_release", "`released` is true if the request held the lock.", "released:boolean"},
     {"entry_results", "The outcomes of queue entries.", "results:[result]"},

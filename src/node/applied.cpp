@@ -50,6 +50,7 @@ void node::on_applied(applied_command& a) {
   }
   each_service(*this, [&](auto& service) { service.on_applied(a); });
   for (const auto& h : a.outcome.happened) on_happening(h);
+  lost_locks.on_applied(a);
 }
 
 void node::on_happening(const machine::happening& h) {
@@ -148,6 +149,17 @@ void node::on_read_state(const raft::read_state& r) {
 
 // ---- the own session -----------------------------------------------------------------------------------------------
 
+// A node that cannot store the log does not learn of the locks and the work that its session is given, so it would
+// block them. A hung disk may recover, so the session lasts for as long as the application holds anything with it.
+bool node::lets_session_expire() {
+  constexpr duration longest_hang = 40s;
+  if (ctx.is_data_deleted) return true;
+  if (!disk_watch.is_hung() || disk.sync_lag() < longest_hang) return false;
+  if (!session.epoch()) return true;
+  return !pending(work_stage::stopping).leased && !jobs.calls.is_running() &&
+         !kv_in(replica->machine()).owns(session.epoch());
+}
+
 void node::tend_session() {
   if (!replica) return;
   // Commands may still go on that have locks in the cluster that this node came from.
@@ -166,7 +178,7 @@ void node::tend_session() {
     outbox.on_session_over(w.old);
     outbox.deliver_answers();
   }
-  if (ctx.is_data_deleted) return;  // The node would not learn of the work that its session is given.
+  if (lets_session_expire()) return;
   if (w.open) {
     w.open->active = activity.opens_active();
     leadership.submit(*w.open);

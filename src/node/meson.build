@@ -15,6 +15,7 @@ sources = files(
   'ending.cpp',
   'engine.cpp',
   'incident_log.cpp',
+  'lost_locks.cpp',
   'member_feed.cpp',
   'new_cluster.cpp',
   'overview.cpp',

@@ -14,6 +14,7 @@
 #include "node/comparisons.hpp"
 #include "node/ending.hpp"
 #include "node/incident_log.hpp"
+#include "node/lost_locks.hpp"
 #include "node/member_feed.hpp"
 #include "node/overview.hpp"
 #include "node/report.hpp"
@@ -48,9 +49,10 @@ struct node_parts {
                    base.tree, base.levels, base.names, activity, activities, base.other_clusters, base.reads,
                    cluster_health, base.disk_watch, incidents}};
   coterie::engine::member_feed member_feed{base.ctx, {base.replica, activities, report}};
+  coterie::engine::lost_locks lost_locks{base, services.locks.calls, incidents};
 };
 COTERIE_COMPONENTS(node_parts, base, services, incidents, overview, key_changes, plugins, activity, activities, ending,
-                   own_conditions, scan, comparisons, cluster_health, report, member_feed)
+                   own_conditions, scan, comparisons, cluster_health, report, member_feed, lost_locks)
 
 struct node : kernel, service_list, node_parts {
   node(const options&, recovered_state, const times& now, std::uint64_t seed);
@@ -95,6 +97,7 @@ struct node : kernel, service_list, node_parts {
   void on_installed();
   void on_read_state(const raft::read_state&);
   void tend_session();
+  bool lets_session_expire();
   void on_keepalive_ack(const wire::keepalive_ack&);
 
   // ---- calls.cpp: what clients ask ----

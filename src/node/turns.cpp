@@ -210,6 +210,7 @@ void node::settle() {
   if (replica && outbox::quorum_contact(&*replica, ctx.now.steady)) ctx.had_quorum = ctx.now.steady;
   quorum.respond();
   each_service(*this, [](auto& service) { service.end_turn(); });
+  lost_locks.end_turn();
   cluster_health.watch();
   report.watch_phase();
   activity.on_told();

@@ -68,6 +68,7 @@ inline constexpr std::array known_counters = std::to_array<counter_info>({
     {"leader.moves", "Leadership transfers that this node started because another voter is better placed"},
     {"link.no_hello", "Peer connections closed because the handshake did not arrive in time"},
     {"link.no_stream", "Peer messages not sent because there was no connection to the destination"},
+    {"locks.lost", "Holds of locks that ended without their holder's request; one node counts each"},
     {"log.compactions", "Times this node discarded old entries of the Raft log"},
     {"loop.busy_waits", "Times the event loop briefly polled for work instead of sleeping"},
     {"loop.slow_turns", "Event loop iterations that took 20 ms or longer"},

@@ -155,7 +155,7 @@ void update_session(exchange& x) {
 
 void close_session(exchange& x) {
   const auto a = x.body("session_close");
-  machine::close_client close{.exited = !a.has("started")};
+  machine::close_client close{.exited = !a.has("started"), .lapsed = a.flag("lapsed")};
   for (const auto& ticket : a.texts("started")) close.started.push_back(delivery_in(ticket).fence);
   write_and_reply(x, wire::client_close{std::move(close)});
 }

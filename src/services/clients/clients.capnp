@@ -33,6 +33,7 @@ struct OpenClient {
 struct CloseClient {
   started @0 :List(UInt64);
   exited @1 :Bool;
+  lapsed @2 :Bool $C.since("lapsed_closes");
 }
 
 struct UpdateClient {

@@ -46,6 +46,8 @@ void client_service::on_call(const admitted_call& c, wire::request& r) {
                [&](wire::client_poll& x) { polls.begin(c.id, c.client, std::move(x)); },
                [&](wire::client_close& x) {
                  std::ranges::sort(x.close.started);
+                 if (!k.replica || k.replica->machine().globals().level < level_with::lapsed_closes)
+                   x.close.lapsed = false;
                  submit(std::move(x.close));
                },
                [&](wire::client_exited&) {

@@ -43,8 +43,10 @@ struct open_client {
 struct close_client {
   std::vector<std::uint64_t> started{};  ///< Fencing tokens, in ascending order.
   bool exited = false;                   ///< The process is gone, so all deliveries count as started.
-  static constexpr command_traits traits() {
-    return {level_with::client_sessions, sender::any_node, effect::changes_data, resubmit::if_asked, own_entry};
+  bool lapsed = false;                   ///< The client has lost its lease, so its locks are reported as lost.
+  command_traits traits() const {
+    return {lapsed ? level_with::lapsed_closes : level_with::client_sessions, sender::any_node, effect::changes_data,
+            resubmit::if_asked, own_entry};
   }
 };
 

@@ -61,6 +61,7 @@ class job_calls final : public proposer {
   void abort();
   /// No end of a run is on its way to the log.
   bool has_told_all() const { return finishing_.empty() && local_.idle(); }
+  bool is_running() const { return !running_.empty(); }
   bool idle() const { return running_.empty() && has_told_all(); }
   /// Returns true if a run of a bounded runner is executing, or its outcome is not committed yet.
   bool has_bounded_run() const;

@@ -76,6 +76,7 @@ class lock_callers {
   /// Starts the lock delay of a hold whose deadline has passed without a release. The hold is due again when the delay
   /// ends. Returns false if it has no delay, or if the delay was started before.
   bool begin_delay(call_id);
+  bool is_delayed(call_id id) const { return delayed_.contains(id); }
   /// Whether every remaining hold only waits for its lock delay to end.
   bool idle() const { return holds_.size() == delayed_.size(); }
   /// Somebody else waits: a client that may keep the grant is told once that it may not any more.

@@ -352,6 +352,7 @@ instant lock_calls::next_wake() const {
 void lock_calls::look_at(call_id id, bool quorum) {
   if (const auto h = callers_.holding().find(id); h != callers_.holding().end()) {
     if (!h->second.gone) return callers_.sweep(id);
+    if (!callers_.is_delayed(id)) abandoned_.push_back({h->second.name, h->second.label, closed_ && ends_holders_});
     if (callers_.begin_delay(id)) return;
     return end_hold(h, {});  // nobody knows what its last fence was, if it was kept
   }

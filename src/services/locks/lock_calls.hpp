@@ -36,7 +36,7 @@ class lock_calls final : public proposer {
         session_(s),
         inquiries_(q),
         replica_(r),
-        shares_(c, o, s, q, r),
+        shares_(c, o, s, q, r, abandoned_),
         lines_(c),
         callers_(c, s),
         places_(c, *this, o, s, r, lines_, callers_),
@@ -70,6 +70,7 @@ class lock_calls final : public proposer {
   /// What is due, as much as fits a turn.
   void tick();
   instant next_wake() const;
+  std::vector<abandoned_hold> take_abandoned() { return std::exchange(abandoned_, {}); }
 
   // ---- who uses what ----
   void on_question(node_id from, wire::lock_question);
@@ -100,6 +101,7 @@ class lock_calls final : public proposer {
   session& session_;
   lock_inquiries& inquiries_;
   const std::optional<replica>& replica_;
+  std::vector<abandoned_hold> abandoned_;
   lock_shares shares_;
   lock_lines lines_;
   lock_callers callers_;

@@ -266,6 +266,7 @@ void lock_shares::look_at(shares::iterator it, bool quorum) {
   }
   if (s.gone) {
     if (now < s.told) return arm(id, s, s.told);
+    if (!delayed_.contains(id)) abandoned_.push_back({s.what.name, s.what.label, closed_ && ends_holders_});
     if (const auto free_at = s.told + s.what.delay; now < free_at) {
       delayed_.insert(id);
       return arm(id, s, free_at);

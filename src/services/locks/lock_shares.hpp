@@ -10,6 +10,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "kernel/context.hpp"
 #include "kernel/log/replica.hpp"
@@ -20,10 +21,17 @@
 
 namespace coterie::engine {
 
+/// A hold that the node ended, because its caller's lease passed without a release.
+struct abandoned_hold {
+  std::string name, label;
+  bool was_evicted = false;  ///< The node had told its holders to stop. Otherwise, the caller disconnected.
+};
+
 class lock_shares final : public proposer {
  public:
-  lock_shares(context& c, outbox& o, session& s, lock_inquiries& q, const std::optional<replica>& r)
-      : ctx_(c), outbox_(o), session_(s), inquiries_(q), replica_(r) {}
+  lock_shares(context& c, outbox& o, session& s, lock_inquiries& q, const std::optional<replica>& r,
+              std::vector<abandoned_hold>& abandoned)
+      : ctx_(c), outbox_(o), session_(s), inquiries_(q), replica_(r), abandoned_(abandoned) {}
 
   void acquire(call_id, const wire::acquire_lock&, duration patience);
   /// False: it is none of these.
@@ -81,6 +89,7 @@ class lock_shares final : public proposer {
   session& session_;
   lock_inquiries& inquiries_;
   const std::optional<replica>& replica_;
+  std::vector<abandoned_hold>& abandoned_;
   shares shares_;
   std::map<ticket, call_id> requests_;
   std::map<inquiry_id, call_id> asked_;

@@ -170,6 +170,7 @@ void lock_table::free(turn& t, map::iterator it, const registry& who, bool delay
     if (!over(h)) return false;
     owners_.erase({h.session, name, h.request});
     if (h.until) delayed_.erase({*h.until, name, fence_of(h)});
+    if (!h.until && who.session(h.session) == nullptr) t.happened.emplace_back(lock_orphaned{l.name, h});
     if (delays && h.delay > milliseconds(0)) {
       h.until = t.lived + h.delay;
       delayed_.emplace(*h.until, name, fence_of(h));

@@ -65,6 +65,7 @@ void lock_service::announce(const machine::happening& h) {
                                           {"label", x.holder.label}});
           },
           [](const machine::lock_waited&) {},
+          [](const machine::lock_orphaned&) {},
           [&](const machine::lock_freed& x) {
             k.events.say("lock.released", {{"lock", x.name}, {"fence", std::to_string(x.fence)}});
           },

@@ -139,7 +139,13 @@ struct lock_broken {
   lock_holder holder;
 };
 
-using lock_happenings = type_list<lock_granted, lock_waited, lock_freed, lock_broken>;
+/// The holder's session has ended. The lock is freed after its delay.
+struct lock_orphaned {
+  std::string name;
+  lock_holder holder;
+};
+
+using lock_happenings = type_list<lock_granted, lock_waited, lock_freed, lock_broken, lock_orphaned>;
 template <listed_in<lock_happenings> T>
 struct happening_list<T> : lock_happenings {};
 

@@ -35,6 +35,7 @@ sources = files(
   'lock_calls_test.cpp',
   'lock_kept_test.cpp',
   'log_time_test.cpp',
+  'lost_locks_test.cpp',
   'member_feed_test.cpp',
   'pace_test.cpp',
   'pair_test.cpp',

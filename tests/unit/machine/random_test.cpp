@@ -332,6 +332,7 @@ class story {
     if (g.shared) ++reached_["shared"];
   }
   void note(const lock_broken&) { ++reached_["broken"]; }
+  void note(const lock_orphaned& o) { REQUIRE(a_.session(o.holder.session) == nullptr); }
   void note(const kv_changed& v) {
     ++reached_[v.ended ? "value ended" : "value"];
     REQUIRE(v.revision == ++last_revision_);
