@@ -12,7 +12,9 @@
 #include <fmt/ranges.h>
 
 #include "kernel/leader/clock_watch.hpp"
+#include "services/clients/protocol.hpp"
 #include "services/journals/protocol.hpp"
+#include "services/kv/kv.hpp"
 #include "services/queues/queues.hpp"
 
 namespace coterie::sim {
@@ -24,6 +26,8 @@ class lasting_phase {
   lasting_phase(world& w, workload& work, const schedule& s) : world_(w), work_(work), plan_(s), random_(s.seed) {}
 
   void run(const std::function<void(std::size_t)>& keep_down) {
+    // A node that returned with an old copy of its disk may be passive.
+    for (std::size_t node = 0; node < world_.size(); ++node) succeeds<wire::done>(node, wire::activate_node{});
     const auto faulty = choose_faulty();
     replay_operations();
     world_.run_until(world_.now() + random_.between(1s, busy_time));
@@ -31,12 +35,17 @@ class lasting_phase {
       keep_down(node);
       break_node(node);
     }
+    if (random_.chance(0.5)) disturb_majority();
     world_.run_until(world_.now() + busy_time);
+    await_reachable_leader();
     for (const auto node : healthy_) expect_response<wire::appended>(node, "an append", write());
-    if (!faulty.empty()) check_steady_writes(any_of(faulty));
+    // A node that reaches one peer may well take the leadership.
+    if (!unable_to_lead_.empty()) check_steady_writes(any_of(unable_to_lead_));
     check_caches();
-    // A node whose disk hangs renews its session but applies no grants, so it keeps locks and work until it is killed.
-    for (const auto node : hung_) world_.kill(node, false);
+    // A node whose disk hangs keeps its session for its ephemeral keys, and thus any lock that it is granted.
+    for (const auto node : hung_)
+      if (world_.up(node) && kv_in(*world_.node(node).look().machine).owns(world_.node(node).look().session))
+        world_.kill(node, false);
     for (const auto node : healthy_) check_requests(node);
     check_background_work();
     // This records in the history that the holders on paused nodes have lost their locks.
@@ -46,9 +55,9 @@ class lasting_phase {
  private:
   static constexpr duration busy_time = 5s, time_limit = 60s;
   static constexpr std::chrono::seconds write_window = 10s;
-  enum class failure_mode : std::uint8_t { down, paused, cut_off, mute, deaf, hung_disk };
-  static constexpr std::array mode_names{"is down",     "is paused",      "is cut off",
-                                         "cannot send", "cannot receive", "has a hung disk"};
+  enum class failure_mode : std::uint8_t { down, paused, cut_off, mute, deaf, one_peer, hung_disk };
+  static constexpr std::array mode_names{"is down",        "is paused",        "is cut off",     "cannot send",
+                                         "cannot receive", "reaches one peer", "has a hung disk"};
 
   static wire::request write() { return wire::append_journal{"lasting", "", {{"t", "more"}}}; }
   std::size_t any_of(const std::vector<std::size_t>& nodes) { return nodes[random_.below(nodes.size())]; }
@@ -78,9 +87,9 @@ class lasting_phase {
         world_.after(o.at - from, [&work = work_, o] { work.perform(o); });
   }
 
-  void cut_links(std::size_t node, bool outgoing, bool incoming) {
+  void cut_links(std::size_t node, bool outgoing, bool incoming, std::optional<std::size_t> spared = {}) {
     for (std::size_t peer = 0; peer < world_.size(); ++peer) {
-      if (peer == node) continue;
+      if (peer == node || peer == spared) continue;
       if (outgoing) world_.cut(node, peer);
       if (incoming) world_.cut(peer, node);
     }
@@ -90,6 +99,7 @@ class lasting_phase {
     const auto mode = random_.below(mode_names.size());
     faults_.push_back(fmt::format("{} {}", world_.name(node), mode_names[mode]));
     world_.trace(node, fmt::format("{} from now on", mode_names[mode]));
+    if (static_cast<failure_mode>(mode) != failure_mode::one_peer) unable_to_lead_.push_back(node);
     switch (static_cast<failure_mode>(mode)) {
       case failure_mode::down:  // It crashes after acknowledging an invalidation that has reached nobody.
         cut_links(node, true, false);
@@ -103,10 +113,28 @@ class lasting_phase {
         return cut_links(node, true, false);
       case failure_mode::deaf:
         return cut_links(node, false, true);
+      case failure_mode::one_peer:
+        return cut_links(node, true, true, any_of(healthy_));
       case failure_mode::hung_disk:
         hung_.push_back(node);
         return world_.stall_disk(node, world_.now() + 24h);
     }
+  }
+
+  /// Crashes or pauses healthy nodes, which then have to recover without the faulty ones.
+  void disturb_majority() {
+    std::vector<std::size_t> paused;
+    for (const auto node : healthy_) {
+      world_.run_until(world_.now() + random_.between(0s, 1s));
+      if (random_.chance(0.5)) {
+        world_.kill(node, random_.chance(0.5));
+      } else {
+        world_.pause(node);
+        paused.push_back(node);
+      }
+    }
+    world_.run_until(world_.now() + random_.between(1s, 10s));
+    for (const auto node : paused) world_.resume(node);
   }
 
   void change_cached_row(std::size_t writer) {
@@ -137,16 +165,17 @@ class lasting_phase {
 
   /// Waits for the first response, and then cancels the call, which releases any lock.
   template <class Response>
-  bool succeeds(std::size_t node, const wire::request& request) {
-    if (!world_.up(node)) return false;
-    const auto outcome = std::make_shared<std::optional<bool>>();
+  std::optional<Response> succeeds(std::size_t node, const wire::request& request) {
+    if (!world_.up(node)) return std::nullopt;
+    const auto outcome = std::make_shared<std::optional<wire::response>>();
     const auto life = world_.life(node);
     const auto id = work_.call(node, request, [outcome](auto, const wire::response& r, bool last) {
-      if (!*outcome && (last || holds_alternative<Response>(r))) *outcome = holds_alternative<Response>(r);
+      if (!*outcome && (last || holds_alternative<Response>(r))) *outcome = r;
     });
     world_.run_while_not([&] { return outcome->has_value() || world_.life(node) != life; }, time_limit);
     world_.cancel(node, id);
-    return outcome->value_or(false);
+    const auto* response = *outcome ? get_if<Response>(&**outcome) : nullptr;
+    return response != nullptr ? std::optional(*response) : std::nullopt;
   }
 
   template <class Response>
@@ -154,10 +183,28 @@ class lasting_phase {
     expect_no([&] { return succeeds<Response>(node, request) ? "" : what + " fails on " + world_.name(node); });
   }
 
+  /// A leader that reaches one peer may keep its quorum. It hands over after a backoff of up to ten minutes.
+  void await_reachable_leader() {
+    const auto is_healthy = [this](std::size_t node) { return std::ranges::count(healthy_, node) > 0; };
+    for (const auto end = world_.now() + 11min; world_.now() < end; world_.run_until(world_.now() + 1s))
+      if (const auto leader = world_.leader(); leader && is_healthy(*leader)) return;
+    report_violation("no healthy node leads");
+  }
+
+  void check_client_session(std::size_t node) {
+    const wire::client_open opening{{.credential = {1, 0}, .instance = {"lasting", "web"}, .ttl = 15s}};
+    expect_no([&] {
+      const auto opened = succeeds<wire::client_opened>(node, opening);
+      wire::request renewal = wire::client_renew{};
+      if (opened) renewal.client = {opened->session, opening.open.credential};
+      return opened && succeeds<wire::client_state>(node, renewal) ? "" : "no client session on " + world_.name(node);
+    });
+  }
+
   std::int64_t count_writes() {
     std::int64_t count = 0;
     for (const auto end = world_.now() + write_window; world_.now() < end; world_.run_until(world_.now() + 50ms))
-      count += succeeds<wire::appended>(any_of(healthy_), write());
+      count += succeeds<wire::appended>(any_of(healthy_), write()).has_value();
     return count;
   }
 
@@ -183,8 +230,10 @@ class lasting_phase {
     for (const std::string name : lock_names)
       expect_response<wire::lock_granted>(node, "acquiring " + name, wire::acquire_lock{name, "", {}});
     // A wiped member of the first version keeps the feature level down.
-    if (work_.log.state().globals().level == newest_level)
+    if (work_.log.state().globals().level == newest_level) {
       expect_response<wire::kv_set>(node, "a put", wire::set_kv{{"lasting", "value"}});
+      check_client_session(node);
+    }
     expect_no([&] {
       const auto expected = work_.messages.count() + healthy_.size() - 1;
       world_.call(node, wire::publish{"hints", "lasting"});
@@ -222,7 +271,7 @@ class lasting_phase {
   workload& work_;
   const schedule& plan_;
   rng random_;
-  std::vector<std::size_t> healthy_, hung_;
+  std::vector<std::size_t> healthy_, hung_, unable_to_lead_;
   std::vector<std::string> faults_;
   bool has_failed_ = false;
 };
