@@ -238,7 +238,7 @@ void membership::on_datagram(const address& from, const datagram& d, const times
 /// A later start of a member may be a clone, so it counts only once a peer has accepted its hello (decision 5). If it
 /// responds at the member's address, an exchange of views opens the stream for that hello.
 void membership::answer_later_start(const address& from, const datagram& d, record& r, const times& now) {
-  if (std::holds_alternative<ping>(d.body)) answer(from, d, {}, now);
+  if (std::holds_alternative<ping>(d.body)) answer(from, d, {.self = false, .them = true, .even_empty = false}, now);
   if (std::holds_alternative<ack>(d.body)) ask(r, false, now);
   settle(now);
 }
