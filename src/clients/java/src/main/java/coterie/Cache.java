@@ -66,7 +66,7 @@ public final class Cache<V> implements AutoCloseable {
     var loop = client.transport().loop();
     threads = loop.threads();
     counters = new CacheCounters(settings.hasStatistics());
-    entries = store == null ? new LruEntries<>(loop, settings, counters)
+    entries = store == null ? new LruEntries<>(loop, settings, counters, System::nanoTime)
         : new AttachedEntries<>(store, threads);
     codec = typed.codec();
     schemaVersion = codec == null ? null : codec.schemaVersion();
@@ -255,7 +255,7 @@ public final class Cache<V> implements AutoCloseable {
   }
 
   private void refreshIfDue(String key, V old, Function<String, ? extends V> function) {
-    if (refreshes == null || !refreshes.tryAcquire()) {
+    if (refreshes == null || !entries.isRefreshDue(key) || !refreshes.tryAcquire()) {
       return;
     }
     if (!entries.claimRefresh(key)) {

@@ -20,6 +20,11 @@ interface CacheEntries<V> {
   /** Stores a value that the first get() decodes. The loop calls this, so it must not block. */
   default void putEncoded(String key, Supplier<V> decoder) { }
 
+  /** Returns whether the key's value was due for a refresh when last read. It takes no lock. */
+  default boolean isRefreshDue(String key) {
+    return false;
+  }
+
   /** Returns true at most once per refresh interval, if the key's value is due for a refresh. */
   default boolean claimRefresh(String key) {
     return false;

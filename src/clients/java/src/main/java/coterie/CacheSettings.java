@@ -71,7 +71,7 @@ public final class CacheSettings {
 
   /**
    * Sets the maximum number of entries (at least 1). The least recently used entry is evicted
-   * first.
+   * first. Uses within one tick of {@link System#nanoTime} count as simultaneous.
    */
   public CacheSettings maxEntries(int count) {
     if (count < 1) {

@@ -1,13 +1,17 @@
 package coterie;
 
 import coterie.internal.Loop;
-import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
+import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
-/** The client's own storage for a cache, with least-recently-used eviction and expiry. */
+/**
+ * The client's own storage for a cache, with least-recently-used eviction and expiry. Changes take
+ * this object's monitor, and hits do not.
+ */
 final class LruEntries<V> implements CacheEntries<V> {
   private static final long MIN_SWEEP_INTERVAL = TimeUnit.MILLISECONDS.toNanos(100);
 
@@ -17,39 +21,49 @@ final class LruEntries<V> implements CacheEntries<V> {
   private final long afterWrite;
   private final long refreshAfter;
   private final CacheCounters counters;
-  private final Map<String, Entry<V>> kept = new LinkedHashMap<>(16, 0.75f, true);
+  private final LongSupplier nanoTime;
+  /** A clear replaces the map, so that readers lose all entries at the same moment. */
+  private volatile Map<String, Entry<V>> kept = new ConcurrentHashMap<>();
+  private AccessOrder order = new AccessOrder();
   private boolean sweeping;
 
-  private static final class Entry<V> {
+  private static final class Entry<V> extends AccessOrder.Item {
     /** This is null unless the value is a copy that has not been decoded yet. */
     private volatile Supplier<V> decoder;
     private volatile V value;
     private final long began;
-    private long refreshed;
-    private long used = System.nanoTime();
+    private volatile long refreshed;
 
-    Entry(V value, long began) {
+    Entry(String key, V value, long began, long now) {
+      super(key, now);
       this.value = value;
       this.began = began;
       refreshed = began;
     }
   }
 
-  LruEntries(Loop loop, CacheSettings settings, CacheCounters counters) {
+  LruEntries(Loop loop, CacheSettings settings, CacheCounters counters, LongSupplier nanoTime) {
     this.loop = loop;
     most = settings.most();
     afterAccess = settings.afterAccess();
     afterWrite = settings.afterWrite();
     refreshAfter = settings.refreshAfter();
     this.counters = counters;
+    this.nanoTime = nanoTime;
   }
 
   @Override
   public V get(String key) {
-    var entry = find(key);
+    var entry = kept.get(key);
     if (entry == null) {
       return null;
     }
+    long now = nanoTime.getAsLong();
+    if (isExpired(entry, now)) {
+      remove(entry);
+      return null;
+    }
+    entry.touch(now);
     // The application's codec must not run under the lock that the loop takes.
     var decoder = entry.decoder;
     if (decoder != null) {
@@ -61,60 +75,68 @@ final class LruEntries<V> implements CacheEntries<V> {
 
   @Override
   public synchronized void putEncoded(String key, Supplier<V> decoder) {
-    var entry = new Entry<V>(null, System.nanoTime());
+    long now = nanoTime.getAsLong();
+    var entry = new Entry<V>(key, null, now, now);
     entry.decoder = decoder;
-    store(key, entry);
+    store(entry);
+  }
+
+  @Override
+  public boolean isRefreshDue(String key) {
+    var entry = kept.get(key);
+    return entry != null && entry.used() - entry.refreshed >= refreshAfter;
   }
 
   @Override
   public synchronized boolean claimRefresh(String key) {
-    var entry = kept.get(key);
-    long now = System.nanoTime();
-    boolean isDue = entry != null && now - entry.refreshed >= refreshAfter;
+    boolean isDue = isRefreshDue(key);
     if (isDue) {
-      entry.refreshed = now;
+      kept.get(key).refreshed = nanoTime.getAsLong();
     }
     return isDue;
-  }
-
-  private synchronized Entry<V> find(String key) {
-    var entry = kept.get(key);
-    long now = System.nanoTime();
-    if (entry == null || isExpired(entry, now)) {
-      kept.remove(key);
-      return null;
-    }
-    entry.used = now;
-    return entry;
   }
 
   @Override
   public synchronized void put(String key, V value, long began, BooleanSupplier isCurrent) {
     if (isCurrent.getAsBoolean()) {
-      store(key, new Entry<>(value, began));
+      store(new Entry<>(key, value, began, nanoTime.getAsLong()));
     }
   }
 
   @Override
   public synchronized void evict(String key) {
     if (key == null) {
-      kept.clear();
+      kept = new ConcurrentHashMap<>();
+      order = new AccessOrder();
     } else {
-      kept.remove(key);
+      var entry = kept.remove(key);
+      if (entry != null) {
+        order.remove(entry);
+      }
     }
   }
 
-  private void store(String key, Entry<V> entry) {
-    kept.put(key, entry);
-    scheduleSweep();
-    if (kept.size() > most) {
-      kept.remove(kept.keySet().iterator().next());
+  /** Removes the entry, unless it has already been removed or replaced. */
+  private synchronized void remove(AccessOrder.Item entry) {
+    if (kept.remove(entry.key(), entry)) {
+      order.remove(entry);
+    }
+  }
+
+  private void store(Entry<V> entry) {
+    var replaced = kept.put(entry.key(), entry);
+    if (replaced != null) {
+      order.remove(replaced);
+    } else if (kept.size() > most) {
+      remove(order.oldest());
       counters.count(CacheCounters.Event.EVICTION);
     }
+    order.add(entry);
+    scheduleSweep();
   }
 
   private boolean isExpired(Entry<V> entry, long now) {
-    return now - entry.used >= afterAccess || now - entry.began >= afterWrite;
+    return now - entry.used() >= afterAccess || now - entry.began >= afterWrite;
   }
 
   /** Ensures that expired values are freed even if the cache is not used again. */
@@ -128,8 +150,8 @@ final class LruEntries<V> implements CacheEntries<V> {
   }
 
   private synchronized void sweep() {
-    long now = System.nanoTime();
-    kept.values().removeIf(entry -> isExpired(entry, now));
+    long now = nanoTime.getAsLong();
+    kept.values().stream().filter(entry -> isExpired(entry, now)).forEach(this::remove);
     sweeping = false;
     scheduleSweep();
   }

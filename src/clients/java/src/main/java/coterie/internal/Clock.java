@@ -2,6 +2,8 @@ package coterie.internal;
 
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+import java.util.function.Supplier;
 
 /**
  * A monotonic clock that includes the time during which the machine was suspended.
@@ -10,36 +12,66 @@ import java.util.concurrent.TimeUnit;
  */
 public final class Clock {
   private static final long JUMP = TimeUnit.MILLISECONDS.toNanos(20);
-  private static final Optional<Long> FIRST_UPTIME_OFFSET = uptimeOffset();
+  private static final Clock SYSTEM =
+      new Clock(System::nanoTime, System::currentTimeMillis, Clock::systemUptime);
 
-  private static volatile long lastWallOffset = wallOffset();
-  private static volatile long suspended;
+  private final LongSupplier nanoTime;
+  private final LongSupplier wallMillis;
+  private final Supplier<Optional<Long>> uptime;
+  private final Optional<Long> firstUptimeOffset;
+  /** This is written after `suspended`, so a reader that sees no jump also sees the suspend. */
+  private volatile long lastWallOffset;
+  private volatile long suspended;
 
-  private Clock() { }
+  Clock(LongSupplier nanoTime, LongSupplier wallMillis, Supplier<Optional<Long>> uptime) {
+    this.nanoTime = nanoTime;
+    this.wallMillis = wallMillis;
+    this.uptime = uptime;
+    firstUptimeOffset = uptimeOffset();
+    lastWallOffset = wallNanos() - nanoTime.getAsLong();
+  }
 
   /** Returns the time in nanoseconds. */
   public static long now() {
-    if (Math.abs(wallOffset() - lastWallOffset) > JUMP) {
-      measureSuspend();
-    }
-    return System.nanoTime() + suspended;
+    return SYSTEM.read();
   }
 
-  private static synchronized void measureSuspend() {
-    long jump = wallOffset() - lastWallOffset;
+  long read() {
+    long wall = wallNanos();
+    long nanos = nanoTime.getAsLong();
+    if (Math.abs(wall - nanos - lastWallOffset) > JUMP) {
+      // If this thread was merely preempted between the two readings, it needs no lock.
+      if (Math.abs(wallJump()) > JUMP) {
+        measureSuspend();
+      }
+      nanos = nanoTime.getAsLong();
+    }
+    return nanos + suspended;
+  }
+
+  private synchronized void measureSuspend() {
+    long jump = wallJump();
     if (Math.abs(jump) > JUMP) {
-      var measured = FIRST_UPTIME_OFFSET.flatMap(first -> uptimeOffset().map(now -> now - first));
+      var measured = firstUptimeOffset.flatMap(first -> uptimeOffset().map(now -> now - first));
       suspended = Math.max(suspended, measured.orElse(suspended + jump));
       lastWallOffset += jump;
     }
   }
 
-  private static long wallOffset() {
-    return TimeUnit.MILLISECONDS.toNanos(System.currentTimeMillis()) - System.nanoTime();
+  private long wallJump() {
+    return wallNanos() - nanoTime.getAsLong() - lastWallOffset;
   }
 
-  private static Optional<Long> uptimeOffset() {
+  private long wallNanos() {
+    return TimeUnit.MILLISECONDS.toNanos(wallMillis.getAsLong());
+  }
+
+  private Optional<Long> uptimeOffset() {
+    return uptime.get().map(nanos -> nanos - nanoTime.getAsLong());
+  }
+
+  private static Optional<Long> systemUptime() {
     return ProcessIdentity.read("/proc/uptime").filter(text -> text.matches("\\d+\\.\\d+ .*"))
-        .map(text -> (long) (Double.parseDouble(text.split(" ")[0]) * 1e9) - System.nanoTime());
+        .map(text -> (long) (Double.parseDouble(text.split(" ")[0]) * 1e9));
   }
 }
