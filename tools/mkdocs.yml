@@ -86,6 +86,7 @@ nav:
       - Aliases: reference/aliases.md
   - Internals:
       - Architecture: internals/architecture.md
+      - Glossary: internals/glossary.md
       - Consensus: internals/consensus.md
       - Membership: internals/membership.md
       - Wire protocol: internals/protocol.md
