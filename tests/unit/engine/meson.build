@@ -14,6 +14,7 @@ sources = files(
   'disk_watch_test.cpp',
   'plugins_test.cpp',
   'end_test.cpp',
+  'failure_modes_test.cpp',
   'forming_test.cpp',
   'founding_test.cpp',
   'gate_test.cpp',
