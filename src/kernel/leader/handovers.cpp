@@ -12,7 +12,7 @@
 namespace coterie::engine {
 
 namespace {
-constexpr duration hand_over_period = 500ms;
+constexpr duration hand_over_period = 500ms, max_transfer_backoff = 16s;
 constexpr duration relief_patience = 1s;  // a leader's disk is low for so long before another should lead
 }  // namespace
 
@@ -39,6 +39,7 @@ void handovers::on_disk_space(bool low) {
 }
 
 void handovers::relieve() {
+  if (replica_) attempts_.erase(replica_->leader());
   if (ctx_.end != end_wanted::none || ctx_.now.steady < next_relief_) return;
   next_relief_ = ctx_.now.steady + relief_patience;
   if (!replica_ || !replica_->leading() || (!ctx_.low_disk && !has_failing_disk(ctx_.self, members_))) return;
@@ -108,16 +109,22 @@ void handovers::on_wish(node_id to) {
 }
 
 // A failed attempt blocks writes for an election timeout, so the target must be responding. A voter whose disk hangs
-// still responds, so it must also have stored everything that was committed before the previous attempt.
+// still responds, so it must also have stored everything that was committed before the previous attempt. The backoff
+// covers all other causes, but a leader that has to go cannot wait for it.
 bool handovers::attempt(node_id to, motive why) {
   auto& core = replica_->core();
   const auto followers = core.progress();
   const auto target = std::ranges::find(followers, to, &raft::progress_view::id);
-  std::erase_if(attempted_at_, [&](const auto& earlier) { return !core.conf().is_voter(earlier.first); });
+  std::erase_if(attempts_, [&](const auto& earlier) { return !core.conf().is_voter(earlier.first); });
   if (target == followers.end() || !target->recently_active || target->snapshotting) return false;
-  if (target->match < attempted_at_[to]) return false;
+  auto& last = attempts_[to];
+  if (target->match < last.commit || (why == motive::asked && ctx_.now.steady < last.again)) return false;
   if (!core.transfer_leadership(to, ctx_.now.steady, static_cast<std::uint8_t>(why))) return false;
-  attempted_at_[to] = core.commit();
+  last.commit = core.commit();
+  if (why == motive::asked) {
+    last.backoff = std::clamp(2 * last.backoff, 2 * hand_over_period, max_transfer_backoff);
+    last.again = ctx_.now.steady + last.backoff;
+  }
   return true;
 }
 

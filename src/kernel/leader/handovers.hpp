@@ -45,6 +45,11 @@ class handovers {
   bool is_fulfilled(node_id to) const;
   void pass_on(node_id to);
   bool attempt(node_id to, motive);
+  struct last_attempt {
+    log_index commit;
+    duration backoff{};
+    instant again = instant::min();
+  };
   struct wish {
     node_id to;
     instant deadline, again;
@@ -57,7 +62,7 @@ class handovers {
   lead_placement& placement_;
   succession& succession_;
   std::map<call_id, wish> wishes_;
-  std::map<node_id, log_index> attempted_at_;  // The commit index at the last transfer to each voter.
+  std::map<node_id, last_attempt> attempts_;  // It has the voters that have not led since a transfer to them.
   instant next_relief_ = instant::min();
 };
 
