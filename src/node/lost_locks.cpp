@@ -17,14 +17,21 @@ std::string describe_instance(const machine::instance_id& id) {
   return fmt::format("the instance '{}' of '{}'", id.name, id.application);
 }
 
+// A label is unchecked if its caller was served from a cached grant.
 std::string describe_hold(std::string_view lock, std::string_view label) {
-  return label.empty() ? fmt::format("'{}'", lock) : fmt::format("'{}' (label '{}')", lock, label);
+  return machine::check_name("label", label) ? fmt::format("'{}' (label '{}')", lock, label)
+                                             : fmt::format("'{}'", lock);
 }
 
 std::string_view cause_of_end(machine::client_change how, const machine::command_body& command) {
   const auto* close = get_if<machine::close_client>(&command);
   if (how == machine::client_change::expired || (close != nullptr && close->lapsed)) return "its session expired";
   return how == machine::client_change::exited ? "its process exited" : "";
+}
+
+std::string_view cause_of_end(const abandoned_hold& hold) {
+  if (hold.by_operator) return "an operator broke it";
+  return hold.was_evicted ? "the node is stopping or passive" : "it disconnected without a release";
 }
 }  // namespace
 
@@ -54,8 +61,7 @@ void lost_locks::on_applied(const applied_command& a) {
 
 void lost_locks::end_turn() {
   for (const auto& hold : calls_.take_abandoned())
-    report("a caller on this node", {describe_hold(hold.name, hold.label)},
-           hold.was_evicted ? "the node is stopping or passive" : "it disconnected without a release");
+    report("a caller on this node", {describe_hold(hold.name, hold.label)}, cause_of_end(hold));
 }
 
 void lost_locks::remember(ended_session s) {

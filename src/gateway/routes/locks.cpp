@@ -83,6 +83,7 @@ class hold final : public activity {
   }
 
   void on_gone(bool in_order) override {
+    is_disconnected_ = !in_order;
     if (fence_ != 0 && delay_ > 0ms)
       return due_.set_in(delay_ + (in_order ? 0ms : milliseconds(valid_ms()) + x.all.grace()));
     if (fence_ != 0 && in_order) return release();
@@ -90,13 +91,14 @@ class hold final : public activity {
   }
 
   void release() {
-    x.all.tell(wire::release_lock{x.name, fence_});
+    x.all.tell(wire::release_lock{.name = x.name, .fence = fence_, .after_disconnect = is_disconnected_});
     x.finish();
   }
 
   const char* const first_line_;
   const milliseconds delay_;
   std::uint64_t fence_ = 0;  // zero while it waits
+  bool is_disconnected_ = false;
   instant until_{};
   boot_instant until_boot_{};
   std::optional<problem> why_;  // it is ending
@@ -168,7 +170,7 @@ void free_lock(exchange& x) {
            fmt::format("this caller does not hold '{}' with fencing token {} on this node", x.name, fence));
   if (!other) return x.ask(wire::break_lock{x.name, fence}, done);
   static_cast<hold*>(other->doing())->end(is_own);
-  x.ask(wire::release_lock{x.name, fence}, done);
+  x.ask(wire::release_lock{.name = x.name, .fence = fence, .by_operator = !is_own}, done);
 }
 
 void show_leader(exchange& x) {

@@ -105,6 +105,8 @@ struct Request $C.variant("wire") {
     releaseLock :group {
       name @12 :Text $C.name;
       fence @13 :UInt64;
+      byOperator @230 :Bool;
+      afterDisconnect @231 :Bool;
     }
     listLocks :group {
       name @14 :Text $C.name;  # empty = all

@@ -164,6 +164,7 @@ bool lock_shares::release(call_id id, const wire::release_lock& r) {
   const auto h = held_.find({r.name, r.fence});
   if (h == held_.end()) return false;
   const auto it = shares_.find(h->second);
+  if (r.by_operator || r.after_disconnect) abandoned_.push_back({r.name, it->second.what.label, false, r.by_operator});
   give_back(it->second);
   if (!it->second.gone) ctx_.reply(it->first, wire::done{});
   drop(it);

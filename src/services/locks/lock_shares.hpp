@@ -21,10 +21,11 @@
 
 namespace coterie::engine {
 
-/// A hold that the node ended, because its caller's lease passed without a release.
+/// A hold that the node ended without its caller's request.
 struct abandoned_hold {
   std::string name, label;
-  bool was_evicted = false;  ///< The node had told its holders to stop. Otherwise, the caller disconnected.
+  bool was_evicted = false;  ///< The node had told its holders to stop.
+  bool by_operator = false;  ///< If neither is set, the caller disconnected.
 };
 
 class lock_shares final : public proposer {

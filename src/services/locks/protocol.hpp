@@ -117,6 +117,8 @@ struct acquire_lock {
 struct release_lock {
   std::string name;
   std::uint64_t fence = 0;  ///< that the last owner under the grant had
+  /// If either is set, the holder did not ask for the release, so the lock is reported as lost.
+  bool by_operator = false, after_disconnect = false;
 
   using response_type = done;
   static constexpr operation traits() { return {access_mode::write, prerequisite::log, first_level, admitted::always}; }

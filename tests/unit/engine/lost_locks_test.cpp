@@ -41,6 +41,12 @@ TEST_CASE("one node logs and counts a lost lock, with its holder and the cause")
     expect<wire::done>(w.ask(w.other, wire::break_lock{"import", fence}));
     cause = "an operator broke it";
   }
+  SECTION("an operator releases it") {
+    expect<wire::done>(w.ask(w.holder, wire::release_lock{.name = "import", .fence = fence, .by_operator = true}));
+    reporter = w.holder;
+    holder = "a caller on this node";
+    cause = "an operator broke it";
+  }
   SECTION("its caller is gone") {
     w.cancel(w.holder, w.hold);
     reporter = w.holder;
