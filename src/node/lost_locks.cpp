@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "machine/check.hpp"
 #include "services/clients/clients.hpp"
 
 namespace coterie::engine {
