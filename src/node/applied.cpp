@@ -154,7 +154,7 @@ void node::on_read_state(const raft::read_state& r) {
 bool node::lets_session_expire() {
   constexpr duration longest_hang = 40s;
   if (ctx.is_data_deleted) return true;
-  if (!disk_watch.is_hung() || disk.sync_lag() < longest_hang) return false;
+  if (!disk_watch.is_hung() || disk.write_lag() < longest_hang) return false;
   if (!session.epoch()) return true;
   return !pending(work_stage::stopping).leased && !jobs.calls.is_running() &&
          !kv_in(replica->machine()).owns(session.epoch());

@@ -56,6 +56,12 @@ duration disk_queue::sync_lag() const {
   return {};
 }
 
+duration disk_queue::write_lag() const {
+  for (const auto& w : waiting_)
+    if (!std::holds_alternative<nobody>(w.who)) return ctx_.now.steady - w.since;
+  return {};
+}
+
 std::uint64_t disk_queue::enqueue(write_waiter who, bool sync) {
   waiting_.push_back({++next_, std::move(who), sync, ctx_.now.steady});
   return next_;

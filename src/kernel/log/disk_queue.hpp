@@ -53,6 +53,8 @@ class disk_queue {
   std::vector<write_waiter> on_written(std::uint64_t sequence);
   /// Returns how long the oldest unfinished synced write has been waiting.
   duration sync_lag() const;
+  /// Returns the same for any write whose completion is awaited. An observer does not sync its log.
+  duration write_lag() const;
   const sync_times& recent_syncs() const { return syncs_; }
 
  private:
