@@ -35,6 +35,13 @@ using wall_time = std::chrono::sys_time<std::chrono::milliseconds>;  ///< UTC
 
 inline constexpr instant never = instant::max();
 
+/// Limits a duration to 100 years in either direction. The result can be converted to nanoseconds, which overflow
+/// after 292 years, and added to the time of any clock.
+constexpr std::chrono::milliseconds saturated(std::chrono::milliseconds d) {
+  constexpr std::chrono::milliseconds limit = std::chrono::years(100);
+  return std::clamp(d, -limit, limit);
+}
+
 /// What the clocks said when the turn began (docs/internals/consensus.md 2, S5).
 struct times {
   instant steady;

@@ -16,6 +16,7 @@
 
 #include "base/bytes.hpp"
 #include "base/result.hpp"
+#include "base/time.hpp"
 #include "shell/errors.hpp"
 #include "wire/codec.hpp"
 #include "wire/parts.hpp"
@@ -24,7 +25,7 @@
 namespace coterie::command {
 
 using deadline = std::chrono::steady_clock::time_point;
-inline deadline in(ms d) { return std::chrono::steady_clock::now() + d; }
+inline deadline in(ms d) { return std::chrono::steady_clock::now() + saturated(d); }
 /// For poll(2)'s events, or an error that the next call will tell. False: not by then.
 bool wait_for(int fd, short what, deadline);
 
