@@ -120,7 +120,7 @@ wire::answer_question answer_to(const wire::question_out& q, const std::function
   } catch (...) {
     runtime::rethrow_thread_exit();
     if (std::chrono::steady_clock::now() >= deadline) throw;
-    a = {q.question, true, "the handler threw an object that is not a std::exception"};
+    a = {q.question, true, "the handler threw " + runtime::describe_thrown_object()};
   }
   return a;
 }

@@ -1,8 +1,12 @@
 #include "threads/callbacks.hpp"
 
+#include <cstdlib>
 #include <exception>
 #include <new>
+#include <string_view>
 #include <utility>
+
+#include <cxxabi.h>
 
 #include "base/assert.hpp"
 #include "threads/threads.hpp"
@@ -84,6 +88,21 @@ void rethrow_thread_exit() {
   if (!std::current_exception()) throw;  // forced unwinding is not a C++ exception
 }
 
+std::string exception_name(const std::type_info& type) {
+  const std::unique_ptr<char, decltype(&std::free)> demangled(
+      abi::__cxa_demangle(type.name(), nullptr, nullptr, nullptr), &std::free);
+  std::string name = demangled ? demangled.get() : type.name();
+  constexpr std::string_view wrapper = "std::_Nested_exception<";
+  if (!name.starts_with(wrapper)) return name;
+  name = name.substr(wrapper.size(), name.size() - wrapper.size() - 1);
+  return name.substr(0, name.find_last_not_of(' ') + 1);
+}
+
+std::string describe_thrown_object() {
+  const auto* type = std::current_exception() ? abi::__cxa_current_exception_type() : nullptr;
+  return "an object that is not a std::exception" + (type != nullptr ? " (" + exception_name(*type) + ")" : "");
+}
+
 void guarded(const std::function<void(const std::string&)>& report, const char* what, const std::function<void()>& f) {
   try {
     f();
@@ -91,7 +110,7 @@ void guarded(const std::function<void(const std::string&)>& report, const char* 
     if (report) report(std::string(what) + " threw: " + e.what());
   } catch (...) {
     rethrow_thread_exit();
-    if (report) report(std::string(what) + " threw an object that is not a std::exception");
+    if (report) report(std::string(what) + " threw " + describe_thrown_object());
   }
 }
 

@@ -15,6 +15,7 @@
 #include <mutex>
 #include <string>
 #include <thread>
+#include <typeinfo>
 #include <utility>
 #include <vector>
 
@@ -129,6 +130,11 @@ class strand : public std::enable_shared_from_this<strand> {
 /// For use in `catch (...)`: rethrows if pthread_exit() is unwinding the thread, because swallowing that aborts the
 /// process. CPython ends threads in this way when they are inside a callback while the interpreter shuts down.
 void rethrow_thread_exit();
+
+/// Returns the name of a type, without the wrapper that std::throw_with_nested() adds.
+std::string exception_name(const std::type_info&);
+/// Describes the object that the caller has caught, which is not a std::exception, and names its type.
+std::string describe_thrown_object();
 
 /// Calls f and reports what it throws. Only the unwinding of pthread_exit() passes through.
 void guarded(const std::function<void(const std::string&)>& report, const char* what, const std::function<void()>& f);
