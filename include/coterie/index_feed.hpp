@@ -28,7 +28,8 @@ struct index_rebuild {
 
 /// The callbacks through which an index_feed applies journal entries to the application's index, such as a search
 /// index. They run one at a time on the feed's thread and may make blocking calls. If a callback throws, the feed
-/// logs the exception and backs off. It then calls `position` to find out where to resume.
+/// logs the exception and backs off. It then calls `position` to find out where to resume. After three
+/// consecutive failures, the node reports the health condition `index_failing`.
 struct index_functions {
   /// A callback that must return the id of the last journal entry that was indexed, or 0 if there is no index yet.
   /// Store this id atomically with the index so that the two cannot diverge.
@@ -38,10 +39,13 @@ struct index_functions {
   std::function<void(std::span<const journal_entry>)> add{};
   /// A callback that must rebuild the index from scratch. It is called if there is no index yet, if the journal has
   /// deleted entries that were not indexed, if the index is from another cluster or from before a restore, or if you
-  /// call index_feed::rebuild(). Implement it in one of two ways:
+  /// call index_feed::rebuild(). Implement it in one of three ways:
   /// - Build the index from the application's own data, then store index_rebuild::position as the last indexed id.
   ///   Until you finish, keep the old index or store the id 0, so that a partial index is never used after a crash.
   /// - Clear the index and store 0 as the last indexed id. The feed then replays all retained journal entries.
+  /// - Install a copy of another node's index, together with that copy's position. The feed then adds the later
+  ///   entries. If the copy is older than the retention or than a restore, the feed reports an error, backs off and
+  ///   calls this function again.
   std::function<void(const index_rebuild&)> rebuild{};
 };
 

@@ -694,6 +694,12 @@ void driver::happened(engine::event e) {
   post([i = impl_.get(), e = std::move(e)]() mutable { i->events.push_back(std::move(e)); });
 }
 
+void driver::set_conditions(const void* owner, wire::conditions all) {
+  post([i = impl_.get(), owner, all = std::move(all)] {
+    i->warnings.set(warning_list::source::application, all, owner);
+  });
+}
+
 void driver::post(std::function<void()> f) {
   if (impl_->calls.post(std::move(f))) impl_->wake_loop();
 }

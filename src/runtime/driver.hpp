@@ -68,6 +68,8 @@ class driver {
 
   /// Something that only whoever sits above can know. From any thread; dropped when the node is over.
   void happened(engine::event);
+  /// Replaces the health conditions of one of the application's objects. Any thread may call it.
+  void set_conditions(const void* owner, wire::conditions);
   /// Runs on the loop thread soon.
   void post(std::function<void()>);
   void post_after(std::chrono::milliseconds, std::function<void()>);

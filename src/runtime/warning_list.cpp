@@ -4,10 +4,10 @@
 
 namespace coterie::runtime {
 
-void warning_list::set(source of, wire::conditions found) {
-  auto& known = by_source_[of];
-  if (known == found) return;
-  known = std::move(found);
+void warning_list::set(source of, wire::conditions found, const void* owner) {
+  const bool is_same = std::exchange(by_source_[{of, owner}], found) == found;
+  if (found.empty()) by_source_.erase({of, owner});
+  if (is_same) return;
   wire::conditions all;
   for (const auto& [from, list] : by_source_) all.insert(all.end(), list.begin(), list.end());
   changed_({std::move(all)});

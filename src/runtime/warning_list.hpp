@@ -12,16 +12,26 @@ namespace coterie::runtime {
 
 class warning_list {
  public:
-  enum class source : std::uint8_t { address, key_file, certificate_files, certificates, api_certificate, cpu, memory };
+  enum class source : std::uint8_t {
+    address,
+    key_file,
+    certificate_files,
+    certificates,
+    api_certificate,
+    cpu,
+    memory,
+    application
+  };
 
   explicit warning_list(std::function<void(engine::local_conditions)> changed) : changed_(std::move(changed)) {}
 
   /// Replaces the conditions of one source. If they differ from before, it passes those of all sources to `changed`.
-  void set(source, wire::conditions);
+  /// `owner` distinguishes several sources of one kind.
+  void set(source, wire::conditions, const void* owner = nullptr);
 
  private:
   std::function<void(engine::local_conditions)> changed_;
-  std::map<source, wire::conditions> by_source_;
+  std::map<std::pair<source, const void*>, wire::conditions> by_source_;
 };
 
 }  // namespace coterie::runtime

@@ -71,6 +71,7 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"dead_letters", severity::warning, "queue"},
     {"job_failed", severity::warning, "job"},
     {"job_behind_hung_handler", severity::warning, "job"},
+    {"index_failing", severity::warning, "node"},
     {"shared_cursor", severity::warning, "node"},
     {"node_outdated", severity::warning, "node"},
     {"bootstrap_setting", severity::warning, "node"},

@@ -62,6 +62,10 @@ void calls::happened(engine::event e) {
   if (const auto d = driver()) d->happened(std::move(e));
 }
 
+void calls::set_conditions(const void* owner, wire::conditions all) {
+  if (const auto d = driver()) d->set_conditions(owner, std::move(all));
+}
+
 engine::call_id calls::submit(wire::request r, on_answer f, std::optional<ms> timeout) {
   if (const auto d = driver()) return d->submit(std::move(r), std::move(f), timeout);
   f(node_closed(here()), true);

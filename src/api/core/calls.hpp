@@ -37,6 +37,8 @@ class calls {
   bool with_old_headers() const noexcept { return with_old_headers_; }
   /// Tells the engine what only the API can know.
   void happened(engine::event);
+  /// See driver::set_conditions().
+  void set_conditions(const void* owner, wire::conditions);
 
   /// Answers come on the loop thread, or at once with errc::closed when the node is over and errc::limit when it has
   /// too much to do. Never waits.
