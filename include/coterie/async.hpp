@@ -31,9 +31,9 @@ struct call_state {
 };
 
 /// Adapts an async_call to an Asio completion token. If the compiler reports that this type is incomplete, include
-/// coterie/asio.hpp, which defines it.
+/// coterie/asio.hpp, which defines it. To pass a callback without Asio, use async_call::start() instead.
 template <class Token>
-struct token_of_asio;
+struct token_of_asio;  // Include coterie/asio.hpp, or write async_get(key).start(callback).
 
 /// Satisfied if `Token` is not convertible to any of `Arguments`. This keeps overload resolution from mistaking an
 /// optional argument, such as kv_options, for an Asio completion token.

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -73,6 +74,24 @@ constexpr const char* enumerator_name(Enum value, std::initializer_list<const ch
   const auto index = static_cast<std::size_t>(value);
   return index < names.size() ? names.begin()[index] : "unknown";
 }
+
+/// Matches `{"type", "message"}` in a braced batch, for deleted overloads. Without them, the batch would become one
+/// item, and each pair of literals would become the iterator range of a string.
+struct braced_item {
+  template <std::same_as<char> Char, std::size_t Size>
+  braced_item(const char*, const Char (&)[Size]) {}  // NOLINT(*-avoid-c-arrays)
+};
+using pass_a_vector_of_items = std::initializer_list<braced_item>;
+/// Matches `{.type = "type", .message = "message"}`, which g++ 12 also accepts as the iterator range of a string.
+struct designated_item {
+  struct tag {
+    constexpr explicit tag(std::nullptr_t, std::nullptr_t) {}
+  } not_positional{nullptr, nullptr};
+  const char* type{};
+  const char* const& message;
+  const char *key{}, *group{};
+};
+using pass_a_vector_instead = std::initializer_list<designated_item>;
 
 /// The base of results that later versions can extend with further functions. Their layout never changes. They are
 /// immutable, thread-safe and cheap to copy, and may outlive their node. A default-constructed one is empty.

@@ -147,7 +147,10 @@ constexpr const char* to_string(outcome value) noexcept {
 
 /// A scalar value of a job parameter.
 using job_param = std::variant<std::int64_t, double, bool, std::string>;
-/// A job's named parameters. Each is a scalar or a list, and the total size is limited to 64 KiB.
+/// A job's named parameters. Each is a scalar or a list, and the total size is limited to 64 KiB. The
+/// variants are nested, so reading a scalar takes two steps:
+///
+///     std::get<std::string>(std::get<coterie::job_param>(run.params.at("space")))
 using job_params = std::map<std::string, std::variant<job_param, std::vector<job_param>>>;
 
 /// A job's configuration: which callback to run, when to run it, and how to handle failures. Pass it to

@@ -382,6 +382,9 @@ class [[gnu::visibility("default")]] queue {
                                  std::error_code& ec) {
     return add_with(items, options, &ec);
   }
+  /// A braced list is not a batch. Pass a `std::vector<queue_item>` or an array.
+  void add(detail::pass_a_vector_of_items, auto&&...) = delete;
+  void add(detail::pass_a_vector_instead, auto&&...) = delete;
   /// Adds an item as add() does, and also returns whether its idempotency key was already in use.
   added_entry add_if_absent(const queue_item&, const add_options& = {});
   added_entry add_if_absent(const queue_item&, const add_options&, std::error_code&);
@@ -553,6 +556,8 @@ class [[gnu::visibility("default")]] queue {
   auto async_add(std::span<const queue_item> items, const std::same_as<add_options> auto& options, auto token) {
     return async_add(items, options)(std::move(token));
   }
+  void async_add(detail::pass_a_vector_of_items, auto&&...) = delete;
+  void async_add(detail::pass_a_vector_instead, auto&&...) = delete;
   auto async_add_if_absent(const queue_item& item, const add_options& options, auto token) {
     return async_add_if_absent(item, options)(std::move(token));
   }

@@ -21,6 +21,10 @@
   auto async_add(std::span<const queue_item> items, const enqueue_options& options, auto token) {
     return async_add(items, options)(std::move(token));
   }
+  void add(detail::pass_a_vector_of_items, const enqueue_options&, auto&&...) = delete;
+  void add(detail::pass_a_vector_instead, const enqueue_options&, auto&&...) = delete;
+  void async_add(detail::pass_a_vector_of_items, const enqueue_options&, auto&&...) = delete;
+  void async_add(detail::pass_a_vector_instead, const enqueue_options&, auto&&...) = delete;
 
   /// Like details(), but without the queue's controls and workers.
   COTERIE_DEPRECATED("use details() or async_details()")
