@@ -158,6 +158,30 @@ TEST_CASE("a leader without a majority is told to stop") {
   CHECK(said.take() == "stops");
 }
 
+TEST_CASE("without a quorum, watchers keep the last leader that their node knew") {
+  mailbox<std::uint64_t> elected, watched;
+  hosts w(2, {.session_ttl = longest_ttl});
+  auto e = w[1].election("e");
+  const auto candidate = e.stand([&](const held_lock& term, const std::stop_token& stop) {
+    elected.put(term.fence);
+    wait_for_stop(stop);
+  });
+  const auto fence = elected.take();
+  const auto record = [&](const std::optional<lock_info>& leader) { watched.put(leader ? leader->fence : 0); };
+  const auto earlier = e.watch(record);
+  REQUIRE(watched.take() == fence);
+  w[0].stop(0ms);
+  const auto read_leader = [&] {
+    const call_within limit(100ms);
+    return code_of([&] { std::ignore = e.leader(); });
+  };
+  REQUIRE(eventually(read_leader, errc::no_quorum));
+  const auto later = e.watch(record);
+  CHECK(watched.take() == fence);
+  CHECK(watched.size() == 0);
+  w[1].stop(0ms);
+}
+
 TEST_CASE("a candidate stands again after it threw or returned, and may withdraw in its term") {
   mailbox<std::string> said;
   mailbox<subscription> own;

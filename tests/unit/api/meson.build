@@ -1,5 +1,6 @@
 sources = files(
   'activity_test.cpp',
+  'fatal_errors_test.cpp',
   'files_test.cpp',
   'flood_test.cpp',
   'jobs_test.cpp',

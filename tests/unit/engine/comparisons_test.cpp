@@ -143,6 +143,12 @@ TEST_CASE("comparisons: suspects that share a fault do not clear each other") {
   CHECK(w.suspects(0) == names{"a", "b"});
 }
 
+TEST_CASE("comparisons: replicas that all have the same fault are equal") {
+  compared_nodes w(3);
+  for (std::size_t i = 0; i < w.size(); ++i) w.plant_text(i, "x");
+  CHECK(w.verify() == "===");
+}
+
 TEST_CASE("comparisons: a single node is equal unless it cannot read a row") {
   compared_nodes w(1);
   CHECK(w.verify() == "=");
