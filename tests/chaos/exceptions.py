@@ -104,6 +104,20 @@ def requests(c):
         c.all_ready()
 
 
+async def crashes(c: fragile) -> None:
+    for name in "abc":
+        c.plant(name, how="abort")
+    async with coterie.aio.connect([c.folder / name for name in "abc"], timeout=TIMEOUT, sessions=False) as client:
+        read = asyncio.create_task(client.jobs.get(VICTIM))
+        statuses = [await asyncio.to_thread(c.nodes[name].wait, TIMEOUT) for name in "abc"]
+        read.cancel()
+    same("the retry of a request that crashes its node crashes the next one", statuses, [-signal.SIGABRT] * 3)
+    for name in "abc":
+        c.spare(name)
+        c.start(name)
+    c.all_ready()
+
+
 def numbers(c, name):
     """Returns a new fencing token, revision, journal id and queue entry id."""
     api = c.api(name)
@@ -189,6 +203,7 @@ with workspace() as place:
             nodes.all_ready()
             connections(nodes)
             requests(nodes)
+            asyncio.run(crashes(nodes))
             failed = failing_entry(nodes)
             nodes.end()
             nodes = fragile(place, "z")

@@ -114,6 +114,7 @@ TEST_CASE("a write that is pending when the leader fails is applied once, and it
   w.wait_for<wire::appended>(write);
   w.wait_for<wire::kv_list>(read);
   w.run(10s);
+  CHECK(w[w.leading].look().raft->current_role() != raft::role::leader);
   CHECK(w.consume(w.other) == 1);
   CHECK(!w.answers(hold).over);
 }
