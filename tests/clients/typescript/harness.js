@@ -90,11 +90,11 @@ export function gate() {
   return Object.assign(opened, { open });
 }
 
-/** Fallbacks are expected to warn. Any other warning fails the suite. */
+/** Fallbacks and lost sessions are expected to warn. Any other warning fails the suite. */
 export const fallbackWarnings = [];
 process.removeAllListeners("warning").on("warning", (warning) => {
   if (warning.name === "CoterieFallback") fallbackWarnings.push(warning.message);
-  else console.error(warning);
+  else if (warning.name !== "CoterieSession") console.error(warning);
 });
 
 /** Returns the arguments of each process warning during `action`, which is not emitted. */

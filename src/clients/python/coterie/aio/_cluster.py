@@ -96,7 +96,8 @@ class Cluster(Service):
         """Joins a leader election, waits until elected, and returns the leadership as a Hold.
 
         Release the Hold to resign. `label` is visible to all observers, e.g. the leader's address.
-        Raises Busy if not elected within `wait` seconds; None waits indefinitely.
+        Raises Busy if not elected within `wait` seconds. None waits indefinitely, and also outlasts
+        any outage once the cluster has accepted the candidate.
         """
         fallback = Request("POST", "elections", election, body=as_bytes(label))
         return self._hold(fallback, {"permits": 1, "label": label}, wait)

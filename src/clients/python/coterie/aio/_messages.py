@@ -30,7 +30,8 @@ class Channel(NamedService):
         """Sends a message to the channel's current subscribers, with at-most-once delivery."""
         client = self._client
         await client.json(Request("POST", "messages", self.name, body=as_bytes(body),
-                                  new_query=client.identity, sender=_sender(client)))
+                                  new_query=client.identity, sender=_sender(client),
+                                  follows_majority=True))
 
     def listen(self, *, remote: bool = False) -> Watch[Message | Missed]:
         """Subscribes to the channel and returns a watch that yields its messages.
@@ -40,7 +41,8 @@ class Channel(NamedService):
         messages published on the node that the watch is connected to.
         """
         request = Request("GET", "messages", self.name, {"remote": remote},
-                          new_query=self._client.identity if remote else {})
+                          new_query=self._client.identity if remote else {},
+                          follows_majority=self._client.options.enabled or not remote)
         return Watch(MessageWatch(self._client, request))
 
     async def ask(self, body: bytes | str = b"", *, node: str | None = None,
@@ -107,4 +109,5 @@ class Cache(NamedService):
         event means that invalidations may be lost, because the watch is disconnected or its node is
         partitioned. Bypass the cache from then until you receive Verified(True).
         """
-        return Watch(CacheWatch(self._client, Request("GET", "caches", self.name)))
+        request = Request("GET", "caches", self.name, follows_majority=True)
+        return Watch(CacheWatch(self._client, request))

@@ -34,6 +34,8 @@ export interface Request {
   hasOwnConnection?: boolean | undefined;
   /** The request frees a lock or reports a result, so it overtakes the client's other calls. */
   isRelease?: true;
+  /** The request leaves a node that is cut off from the majority, but needs no quorum. */
+  followsMajority?: boolean;
   /**
    * What distinguishes a node's success from a proxy's: a stored value with its revision, or these
    * JSON fields. The list may also name the header "Coterie-Index".
@@ -50,6 +52,10 @@ export interface Request {
 }
 
 export type JsonRequest = Request & { returns: readonly string[] };
+
+export function requiringQuorum<R extends Request>(request: R): R {
+  return { ...request, headers: { ...request.headers, "Coterie-Require-Quorum": "true" } };
+}
 
 /** The keys in these members are the user's. */
 const OPAQUE = new Set(["params", "tags", "counters", "plugins"]);

@@ -62,7 +62,7 @@ export async function broadcast(
   if (options.wait) {
     await sendWithQuorum(transport, { ...request, hasOwnConnection: true }, options);
   } else {
-    await transport.send(request, options);
+    await transport.send({ ...request, followsMajority: true }, options);
   }
 }
 
@@ -99,7 +99,7 @@ export class Cache {
     warnUnknown("cache.follow", options, FEED);
     let isNew = true;
     return Feed.open(this.#transport, options, {
-      request: () => ({ path: "caches", name: this.name }),
+      request: () => ({ path: "caches", name: this.name, followsMajority: true }),
       *hear(line: CacheLine | Cut): Iterable<CacheEvent> {
         switch (line.type) {
           case "cut here":

@@ -160,6 +160,7 @@ export async function connectWith(
     timeoutMs: options.timeoutMs ?? 30_000,
     sessionTtlMs: identity.usesSessions ? identity.fields.ttlMs : undefined,
     isLazy: options.lazyConnect ?? false,
+    followsNode: identity.followsNode,
     onError: options.onError,
   });
   const sessions = new Sessions(transport, identity);

@@ -1,9 +1,9 @@
 // Locks and elections: waiting for a hold, and looking at those of others.
-import { CoterieError, hasCode, ignore } from "../common/errors.js";
+import { CoterieError, hasCode, ignore, isOutage, messageOf } from "../common/errors.js";
 import { checkName } from "../common/names.js";
 import { FEED, READ, WAIT, warnUnknown } from "../common/options.js";
 import type { FeedOptions, ReadOptions } from "../common/types.js";
-import { now } from "../common/waiting.js";
+import { now, pause, Scope } from "../common/waiting.js";
 import type { Request } from "../common/wire.js";
 import { Feed, type Cut } from "../transport/feed.js";
 import type { Transport } from "../transport/transport.js";
@@ -16,12 +16,14 @@ import { StreamHold, type HoldLine } from "./stream-hold.js";
 
 /** A request that does not wait for the lock does not wait long for a quorum either. */
 const TRY_MS = 5_000;
+const CAMPAIGN_BACKOFF_MS = 250;
 
 /** @internal A request that has ended holds nothing, so waiting goes on at another node. */
 export function acquire(
   sessions: Sessions,
   request: Request & { name: string },
   { signal, timeoutMs = Infinity, waitMs = Infinity }: WaitLimits,
+  onAccepted: () => void = ignore,
 ): Promise<Hold> {
   const until = now() + waitMs;
   if (waitMs <= 0) timeoutMs = Math.min(timeoutMs, TRY_MS);
@@ -29,6 +31,7 @@ export function acquire(
     const leftMs = until === Infinity ? undefined : Math.max(until - now(), 0);
     const query = { ...request.query, beats: true, waitMs: leftMs };
     const stream = await turn.endpoint.open<HoldLine>({ ...request, query }, turn);
+    onAccepted();
     let hasWaited = false;
     let hold: Hold | undefined;
     try {
@@ -81,15 +84,35 @@ export class Election extends NamedService {
   /**
    * Joins the election and resolves to a `Hold` once the caller is elected. Release the `Hold` to
    * resign. Throws a `CoterieError` with the code `held` if the caller is not elected within
-   * `waitMs`.
+   * `waitMs`. Without `waitMs` and `timeoutMs`, the call outlasts any outage once the cluster has
+   * accepted the candidate.
    */
   campaign(options: WaitOptions = {}): Promise<Hold> {
     warnUnknown("election.campaign", options, WAIT);
-    const { name } = this;
-    const request = { method: "POST", path: "elections", name, body: options.label } as const;
-    const { signal, timeoutMs, waitMs, label } = options;
-    return new Acquisition(this.sessions, name, { signal, timeoutMs, waitMs, label, permits: 1 })
-      .run((remaining) => acquire(this.sessions, request, remaining));
+    return this.#campaign(options);
+  }
+
+  async #campaign({ signal, timeoutMs, waitMs, label }: WaitOptions): Promise<Hold> {
+    const { name, sessions, transport } = this;
+    const request = { method: "POST", path: "elections", name, body: label } as const;
+    const isUnlimited = Math.min(timeoutMs ?? Infinity, waitMs ?? Infinity) === Infinity;
+    const acquisition =
+      new Acquisition(sessions, name, { signal, timeoutMs, waitMs, label, permits: 1 });
+    const onAccepted = (): void => { acquisition.wasAccepted = true; };
+    for (;;) {
+      try {
+        return await acquisition.run((limits) => acquire(sessions, request, limits, onAccepted));
+      } catch (error) {
+        // A node that is shutting down also reports `closed`.
+        const isTemporary = isOutage(error) || hasCode(error, "session_ended", "closed");
+        const isCancelled = transport.closed.aborted || signal?.aborted;
+        if (!isUnlimited || !acquisition.wasAccepted || !isTemporary || isCancelled) throw error;
+        process.emitWarning(`the campaign in election ${name} continues when the cluster is ` +
+          `available again: ${messageOf(error)}`, "Coterie");
+      }
+      const scope = new Scope(signal, transport.closed);
+      await pause(CAMPAIGN_BACKOFF_MS, scope).finally(() => { scope.leave(); });
+    }
   }
 
   /** @deprecated Use `campaign`. */

@@ -113,7 +113,8 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
     const [name, body] = [this.name, this.#encode(message)];
     const newQuery = { client: this.sessions.identity.clientId };
     const request = { method: "POST", path: "messages", name, body, newQuery } as const;
-    await this.transport.send({ ...request, latestQuery: this.#sender }, options);
+    await this.transport.send(
+      { ...request, latestQuery: this.#sender, followsMajority: true }, options);
   }
 
   /**
@@ -124,10 +125,11 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
     warnUnknown("channel.listen", options, [...FEED, "remote"]);
     const newQuery = { client: this.sessions.identity.clientId };
     const query = { remote: options.remote };
+    const followsMajority = this.sessions.identity.usesSessions || !options.remote;
     const last = new Map<string, { boot: string; seq: number }>();
     const eventOf = this.#eventOf.bind(this);
     return Feed.open(this.transport, options, {
-      request: () => ({ path: "messages", name: this.name, query, newQuery }),
+      request: () => ({ path: "messages", name: this.name, query, newQuery, followsMajority }),
       *hear(line: Sent<Message> | Omitted | Cut): Iterable<MessageEvent<Out>> {
         if (line.type === "cut here" || last.size > MOST_SENDERS) last.clear();
         if (line.type === "cut here") yield { type: "gap" };

@@ -88,7 +88,9 @@ export class NearCache {
   async #invalidate(key: string | undefined, background: boolean): Promise<void> {
     this.#evict(key);
     const [name, query] = [this.#name, { key }];
-    const request = { method: "DELETE", path: "caches", name, query, isIdempotent: true } as const;
+    const request = {
+      method: "DELETE", path: "caches", name, query, isIdempotent: true, followsMajority: true,
+    } as const;
     await this.#transport.send(request, { background }).catch((error: unknown) => {
       if (!this.#transport.closed.aborted) this.#transport.errors.report(error);
     });

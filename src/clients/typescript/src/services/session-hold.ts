@@ -155,6 +155,8 @@ class SessionHold extends Hold {
 
 /** One call of `lock` or `campaign`, which may span several sessions. */
 export class Acquisition {
+  /** Whether the cluster has accepted any of the call's requests. */
+  wasAccepted = false;
   readonly #sessions: Sessions;
   readonly #name: string;
   readonly #options: LockOptions;
@@ -217,6 +219,7 @@ export class Acquisition {
     const claim = new Claim(session, this.#name);
     try {
       await claim.send(this.#options, tries, call);
+      this.wasAccepted = true;
       if (claim.fence() === null) {
         const waitMs = tries ? RECALL_MS : this.#until - now();
         await session.changed.until(() => claim.fence() !== null, waitMs, call.signal)

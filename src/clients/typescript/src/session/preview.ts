@@ -3,10 +3,10 @@
 import { hasCode, ignore } from "../common/errors.js";
 import type { Status } from "../common/types.js";
 import { pause, Scope } from "../common/waiting.js";
-import type { Request } from "../common/wire.js";
+import { requiringQuorum, type Request } from "../common/wire.js";
 import type { Endpoint } from "../transport/endpoint.js";
-import { requiringQuorum } from "../transport/quorum.js";
-import { STATUS, type Transport } from "../transport/transport.js";
+import { STATUS } from "../transport/majority.js";
+import type { Transport } from "../transport/transport.js";
 import type { Identity } from "./identity.js";
 import { ATTEMPT_MS, stateRequest, type KnownState } from "./startup.js";
 

@@ -7,20 +7,21 @@ import {
 import {
   Condition, later, now, pause, Scope, within, type CallLimits, type Signal,
 } from "../common/waiting.js";
-import { toJson, type JsonRequest, type Request } from "../common/wire.js";
+import { requiringQuorum, toJson, type JsonRequest, type Request } from "../common/wire.js";
 import { isEntryNotice } from "../compat/notices.js";
 import { FailureStreak } from "../transport/background-errors.js";
 import { isProxyLimit } from "../transport/call.js";
 import type { Endpoint } from "../transport/endpoint.js";
-import { requiringQuorum } from "../transport/quorum.js";
 import type { Answer } from "../transport/reply.js";
-import type { Course, Transport } from "../transport/transport.js";
+import { isFinal, type Course, type Transport } from "../transport/transport.js";
 import { Sequence, type Slot } from "./sequence.js";
 
 /** How long the application has to stop before the client frees what it has lost. */
 export const GRACE_MS = 1_000;
 /** Limits how long an unreachable cluster delays closing. The session then expires instead. */
 const CLOSE_MS = 5_000;
+/** The close of a lapsed session is retried this often in the background. */
+const CLOSE_INTERVAL_MS = 1_000;
 /** How long a poll waits while a worker is closing. Zero would spin on a node that lags. */
 const DRAIN_WAIT_MS = 5;
 /** Renewals and polls depend on the TTL, and not on the client's time limit for calls. */
@@ -179,19 +180,27 @@ export class Session {
     return !this.ended.aborted;
   }
 
-  /** Stops using the session immediately, and closes it after the grace period. */
+  /** Logs the loss of the session, stops using it, and closes it after the grace period. */
   lapse(why: string, cause?: unknown): void {
+    if (this.ended.aborted) return;
+    const reason = why + this.#explainExpiry();
+    process.emitWarning(`session ${this.id} has ended, and any locks, work items and ephemeral ` +
+      `keys that it held are lost: ${reason}`, "CoterieSession");
+    this.#end(reason, cause);
+  }
+
+  #end(reason: string, cause?: unknown): void {
     if (this.ended.aborted) return;
     clearTimeout(this.#timer);
     this.#timer = later(GRACE_MS, () => void this.close()).unref();
-    const message = `the client's session has ended: ${why}${this.#explainExpiry()}`;
+    const message = `the client's session has ended: ${reason}`;
     this.#ended.abort(new CoterieError("session_ended", message, { repeat: "safe", cause }));
     this.changed.notify();
   }
 
   /** Frees everything that the session holds. Never throws. */
   close(): Promise<void> {
-    this.lapse("the client is closed");
+    this.#end("the client is closed");
     clearTimeout(this.#timer);
     return (this.#closing ??= this.#close().catch(ignore).finally(this.#onClosed));
   }
@@ -457,7 +466,23 @@ export class Session {
     // The header must count the writes that the lapse has just abandoned.
     await this.changed.until(() => !this.isWriting);
     const timeoutMs = Math.min(this.transport.timeoutMs, this.#grant.ttlMs, CLOSE_MS);
-    await this.#sendClose({ timeoutMs });
+    await this.#sendClose({ timeoutMs }).catch((error: unknown) => {
+      if (!isFinal(error)) this.#keepClosing().catch(ignore);
+    });
+  }
+
+  /** After an outage, the session would otherwise keep its locks and work for another TTL. */
+  async #keepClosing(): Promise<void> {
+    const { transport } = this;
+    for (let next = transport.first; !this.#isEndConfirmed; next = transport.after(next)) {
+      await pause(CLOSE_INTERVAL_MS, transport.closed, { background: true });
+      try {
+        await unless("session_ended", transport.probe(next, this.closeRequest()));
+        this.#isEndConfirmed = true;
+      } catch (error) {
+        if (isFinal(error)) return;
+      }
+    }
   }
 
   async #sendClose(limits: CallLimits): Promise<void> {

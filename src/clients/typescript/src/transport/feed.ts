@@ -55,14 +55,19 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
     const { signal } = scope;
     const { background } = options;
     let current: Opened<L> | undefined;
-    /** Aborts when the current stream, which has no quorum, can move to a node that has one. */
-    let fallback: Signal | undefined;
+    /** Whether the client has closed the current stream, to continue at a node with a quorum. */
+    let isMoving = false;
     let listening: Listening | undefined;
     /** The node that has just lost its quorum. The feed stays there if no other node has one. */
     let start: Endpoint | undefined;
     const disconnect = (): void => {
       listening?.remove();
+      listening = undefined;
       current?.stream.close();
+    };
+    const move = (): void => {
+      isMoving = true;
+      disconnect();
     };
     const end = (): void => {
       scope.leave();
@@ -72,11 +77,15 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
       try {
         const request = { ...source.request(), method: "GET" } as const;
         const course = { signal, lasting, start, background };
+        let fallback: Signal | undefined;
         ({ result: current, fallback } = source.isReplicated
           ? await preferQuorum(transport, request, course, openStream<L>)
           : { result: await transport.open<L>(request, course) });
-        listening = fallback && onAbort(fallback, disconnect);
-        if (fallback?.aborted) disconnect();
+        isMoving = false;
+        listening = request.followsMajority
+          ? transport.majority?.onCutOff(current.endpoint, move)
+          : fallback && onAbort(fallback, move);
+        if (fallback?.aborted) move();
         signal.throwIfAborted();
         return current;
       } catch (error) {
@@ -109,7 +118,7 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
       }
       start = hasCode(cause, "no_quorum") ? endpoint : undefined;
       disconnect();
-      if (!fallback?.aborted) transport.avoid(endpoint, cause);
+      if (!isMoving) transport.avoid(endpoint, cause);
       yield* source.hear({ type: "cut here" });
     }
 

@@ -1,17 +1,13 @@
 // Sends requests to a node that has a quorum, because an isolated node does not see any changes.
 import { hasCode, type CoterieError } from "../common/errors.js";
 import type { CallLimits, Signal } from "../common/waiting.js";
-import type { Request } from "../common/wire.js";
+import { requiringQuorum, type Request } from "../common/wire.js";
+import { STATUS } from "./majority.js";
 import type { Answer } from "./reply.js";
 import type { Course, Transport, Turn } from "./transport.js";
 
-const REQUIRE_QUORUM = { "Coterie-Require-Quorum": "true" };
 /** An address may be a load balancer, so a single refusal does not describe all nodes. */
 const MIN_ATTEMPTS = 3;
-
-export function requiringQuorum<R extends Request>(request: R): R {
-  return { ...request, headers: { ...request.headers, ...REQUIRE_QUORUM } };
-}
 
 /** Sends an idempotent request. Throws `no_quorum` if no address has a quorum in time. */
 export async function sendWithQuorum(
@@ -66,7 +62,7 @@ export function preferQuorum<T>(
 
 /** Returns whether an address has a quorum, and makes later calls start there. */
 async function findQuorum(transport: Transport): Promise<boolean> {
-  const probe = requiringQuorum({ method: "GET", path: "status", returns: ["node"] });
+  const probe = requiringQuorum(STATUS);
   for (const endpoint of transport.endpoints) {
     try {
       await transport.send(probe, { endpoint, background: true, singleAttempt: true });

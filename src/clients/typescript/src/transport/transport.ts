@@ -13,6 +13,7 @@ import type { Fallbacks } from "../compat/fallbacks.js";
 import { BackgroundErrors, FailureStreak } from "./background-errors.js";
 import { isProxyLimit, MOVED, QueueTimeout, type Attempt } from "./call.js";
 import type { Endpoint } from "./endpoint.js";
+import { Majority, STATUS } from "./majority.js";
 import type { Answer } from "./reply.js";
 import { SILENCE_MS, type Line, type Stream } from "./stream.js";
 
@@ -23,8 +24,6 @@ const PROBE_INTERVAL_MS = 5_000;
 /** With these statuses, a call may return instead of throwing. */
 const ORDINARY_REFUSALS = [404, 409, 412];
 
-export const STATUS: JsonRequest = { method: "GET", path: "status", returns: ["node"] };
-
 export interface Course extends CallLimits, Priority {
   /** After a cut: `free` has left nothing behind, `keyed` is safe to retry, `once` is not. */
   kind: "free" | "keyed" | "once";
@@ -32,6 +31,8 @@ export interface Course extends CallLimits, Priority {
   endpoint?: Endpoint | undefined;
   /** The node for the first attempt. By default, it is the one that the client currently uses. */
   start?: Endpoint | undefined;
+  /** Each attempt goes to the substitute of a node that is cut off. */
+  followsMajority?: boolean | undefined;
   /** It has worked before: only an error that `isFinal` ends it, and no deadline. */
   lasting?: boolean;
   /** It gives something back, and so goes on while the client closes. */
@@ -51,6 +52,7 @@ export interface TransportOptions {
   /** It is undefined if sessions are turned off. */
   sessionTtlMs: number | undefined;
   isLazy: boolean;
+  followsNode: boolean;
   onError: ((error: unknown) => void) | undefined;
 }
 
@@ -119,6 +121,8 @@ export class Transport {
   afterClose: (() => Promise<void>) | undefined;
   readonly endpoints: readonly Endpoint[];
   readonly fallbacks: Fallbacks;
+  /** It is undefined if the client has only one address, or follows its first node. */
+  readonly majority: Majority | undefined;
   readonly #sessionTtlMs: number | undefined;
   readonly #closing = new Scope();
   readonly #closed = new Scope();
@@ -132,6 +136,7 @@ export class Transport {
     this.errors = new BackgroundErrors(options.onError);
     this.endpoints = endpoints;
     this.fallbacks = fallbacks;
+    this.majority = endpoints.length > 1 && !options.followsNode ? new Majority(this) : undefined;
     this.#sessionTtlMs = options.sessionTtlMs;
     this.first = this.#preferred = endpoints[0];
   }
@@ -191,6 +196,9 @@ export class Transport {
     let isAnswered = false;
     try {
       for (let failures = 0; ; ) {
+        if (course.followsMajority && this.majority) {
+          endpoint = await this.majority.route(endpoint, deadline - now(), signal, course);
+        }
         signal.throwIfAborted();
         const leftMs = Math.max(deadline - now(), 1);
         const connectMs = this.#patienceAfter(failures);
@@ -260,8 +268,18 @@ export class Transport {
     const isKeyed = request.isIdempotent ?? request.headers?.["Idempotency-Key"] !== undefined;
     const kind = request.method === "GET" ? "free" : isKeyed ? "keyed" : "once";
     const { signal, timeoutMs, endpoint, tidies, background, singleAttempt } = options;
-    const course: Course = { kind, signal, timeoutMs, endpoint, tidies, background, singleAttempt };
+    const { followsMajority } = request;
+    const course: Course =
+      { kind, signal, timeoutMs, endpoint, tidies, background, singleAttempt, followsMajority };
     return this.persist(course, (turn) => turn.endpoint.call(request, turn));
+  }
+
+  /** Makes one short attempt in the background, whose outcome does not affect other calls. */
+  async probe(endpoint: Endpoint, request: Request): Promise<unknown> {
+    const ms = this.#patienceAfter(0);
+    const limits = { leftMs: ms, connectMs: ms, silenceMs: ms };
+    const attempt = { ...limits, signal: this.closed, background: true, isRetryable: true };
+    return (await endpoint.call({ ...request, hasOwnConnection: true }, attempt)).json;
   }
 
   async json<T>(request: JsonRequest, options: Omit<Course, "kind" | "lasting">): Promise<T> {
@@ -289,7 +307,9 @@ export class Transport {
   }
 
   open<L extends Line>(request: Request, course: Omit<Course, "kind">): Promise<Opened<L>> {
-    return this.persist({ ...course, kind: "free" }, (turn) => openStream(request, turn));
+    const { followsMajority } = request;
+    return this.persist(
+      { ...course, kind: "free", followsMajority }, (turn) => openStream(request, turn));
   }
 
   /** `drain` ends the workers and waits for the holders of locks, while calls still work. */

@@ -52,5 +52,5 @@ async def _send_ordered(client: Client, method: str, name: str, query: Json, sch
 async def _send(client: Client, method: str, name: str, query: Json, body: bytes = b"") -> None:
     wait, transport = query["wait"], client.transport
     request = Request(method, "caches", name, query, body, is_idempotent=True, needs_quorum=wait,
-                      path=Path.ALONE if wait else Path.SHARED)
+                      path=Path.ALONE if wait else Path.SHARED, follows_majority=not wait)
     await transport.call(request, transport.patience if wait else 0, extends_timeout=False)

@@ -29,7 +29,7 @@ def as_it_is(item: Any) -> Any:
 
 
 class Ending(NamedTuple):
-    """Whether a connection delivered a line, and why it ended: None if its fallback has ended."""
+    """Whether a connection delivered a line, and why it ended: None if the client replaces it."""
 
     heard: bool
     error: Error | None
@@ -43,6 +43,7 @@ class Feed(Generic[T]):
         self.transport = client.transport
         self._owner = client.runtime.owner()
         self._request = request
+        self._follows_majority = request.follows_majority and self.transport.majority.is_followed
         self._items: deque[T] = deque()
         self._bell = Bell()
         self._pump: asyncio.Task[None] | None = None
@@ -148,6 +149,8 @@ class Feed(Generic[T]):
         taken: set[Node] = set()  # there another has this runner, or answers on this channel
         while True:
             node = self._only_at or self.transport.node
+            if self._follows_majority:
+                node = await self.transport.majority.route(node, tries.left())
             had_begun, began = self._has_begun, monotonic()
             heard, error = await self._read_at(node, tries)
             if self._is_closed:
@@ -181,15 +184,18 @@ class Feed(Generic[T]):
                 tries = Tries(self.transport, math.inf)
 
     async def _read_at(self, node: Node, tries: Tries) -> Ending:
-        return await self._read(node, self._request, self._time_to_open(tries))
+        read = self._read(node, self._request, self._time_to_open(tries))
+        if self._follows_majority:
+            return await self._read_until(self.transport.majority.until_cut_off(node), read)
+        return await read
 
     def _time_to_open(self, tries: Tries) -> float:
         fails_over_early = self.client.options.enabled and not self._stays_at_node
         return tries.cap(tries.begin_attempt() if fails_over_early else self.transport.stream_time)
 
-    async def _read_until(self, fallback_end: Awaitable[None], read: Awaitable[Ending]) -> Ending:
-        """Reads a stream that serves as a fallback, and closes it when the fallback ends."""
-        reading, waiting = self.client.spawn(read), self.client.spawn(fallback_end)
+    async def _read_until(self, move: Awaitable[None], read: Awaitable[Ending]) -> Ending:
+        """Reads a stream, and closes it when `move` reports that a better one is available."""
+        reading, waiting = self.client.spawn(read), self.client.spawn(move)
         try:
             await asyncio.wait([reading, waiting], return_when=asyncio.FIRST_COMPLETED)
             return reading.result() if reading.done() else Ending(True, None)

@@ -36,7 +36,8 @@ async def client_for(addresses: Addresses, token: str | None, ca: Trust, timeout
         addresses = os.environ.get("COTERIE_API", "").strip() or None
     found = await _of_this_machine(timeout) if addresses is None else _named(listed(addresses))
     tls = _context(ca) if any(node.tls for node in found) else None
-    settings = Settings(found, token, tls, timeout, options.enabled, options.ttl / 4)
+    settings = Settings(found, token, tls, timeout, options.enabled, options.ttl / 4,
+                        options.follow_node)
     return Client(Runtime(on_error), settings, options)
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from typing import Callable
 
 from ...errors import Error, Indeterminate, LockLost, Unavailable
 from ..common import native
@@ -169,7 +170,8 @@ class StreamHeld(Held):
             await self.release()
 
 
-async def acquire(client: Client, request: Request, wait: float | None) -> Held:
+async def acquire(client: Client, request: Request, wait: float | None,
+                  on_accepted: Callable[[], None]) -> Held:
     """Goes on at another node after any cut, for a request that has ended holds nothing."""
     end = None if wait is None else monotonic() + wait
     transport = client.transport
@@ -181,6 +183,7 @@ async def acquire(client: Client, request: Request, wait: float | None) -> Held:
         has_waited = False
         try:
             connection = await transport.open(node, request, tries.cap(transport.stream_time))
+            on_accepted()
             try:
                 timeline = Timeline(connection.sent)
                 while (line := await transport.line(connection)) is not None:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import math
+import ssl
+from typing import Callable
 
 from ...errors import Busy, Error, Indeterminate, LockLost, Unavailable
 from ..common.clock import monotonic
@@ -16,6 +18,7 @@ from . import holds
 from .client import Client
 
 RECALL_TIME = 2.0  # A node has this long to return a cached grant to a caller that does not wait.
+CAMPAIGN_BACKOFF = 0.25
 
 
 class Claim:
@@ -196,8 +199,31 @@ async def acquire(client: Client, request: Request, fallback: Request, wait: flo
                   begun: Claim | None = None, spent: float = 0) -> holds.Held:
     """Acquires a lock with `request` in a session, or with `fallback` if there are no sessions.
 
-    It continues a request on which an application's thread has spent some seconds already.
+    It continues a request on which an application's thread has spent some seconds already. A
+    campaign without a time limit outlasts any outage once the cluster has accepted it.
     """
+    outlasts_outages = False
+
+    def on_accepted() -> None:
+        nonlocal outlasts_outages
+        outlasts_outages = fallback.route == "elections" and wait in (None, math.inf)
+
+    while True:
+        try:
+            return await _acquire(client, request, fallback, wait, begun, spent, on_accepted)
+        except Unavailable as error:
+            if (not outlasts_outages or error.code == "passive"
+                    or isinstance(error.__cause__, ssl.SSLCertVerificationError)):
+                raise
+            log.warning("the campaign in election %s continues when the cluster is available "
+                        "again: %s", request.name, error)
+        begun, spent = None, 0
+        await client.runtime.pause(CAMPAIGN_BACKOFF)
+
+
+async def _acquire(client: Client, request: Request, fallback: Request, wait: float | None,
+                   begun: Claim | None, spent: float,
+                   on_accepted: Callable[[], None]) -> holds.Held:
     end = math.inf if wait is None else monotonic() + wait - spent
 
     def new_tries() -> Tries:
@@ -210,13 +236,14 @@ async def acquire(client: Client, request: Request, fallback: Request, wait: flo
         session = begun.session if begun else await client.sessions.current(tries)
         if not session:
             if held := await _without_session(client, fallback,
-                                              wait and max(end - monotonic(), 0)):
+                                              wait and max(end - monotonic(), 0), on_accepted):
                 return held
             tries = new_tries()
             continue
         node, claim, begun = client.transport.node, begun or Claim(session, request), None
         try:
             await _submit(claim, request, tries)
+            on_accepted()
             try:
                 left = RECALL_TIME if wait == 0 else end - monotonic()
                 fence = await _await_grant(claim, left)
@@ -235,12 +262,12 @@ async def acquire(client: Client, request: Request, fallback: Request, wait: flo
             await tries.after(node, error)
 
 
-async def _without_session(client: Client, request: Request,
-                           wait: float | None) -> holds.Held | None:
+async def _without_session(client: Client, request: Request, wait: float | None,
+                           on_accepted: Callable[[], None]) -> holds.Held | None:
     """Acquires a request-bound lock, or returns None if the cluster gains sessions first."""
     if not client.options.enabled:
-        return await holds.acquire(client, request, wait)
-    acquiring = client.spawn(holds.acquire(client, request, wait))
+        return await holds.acquire(client, request, wait, on_accepted)
+    acquiring = client.spawn(holds.acquire(client, request, wait, on_accepted))
     support = client.spawn(client.sessions.wait_for_support())
     try:
         await asyncio.wait([acquiring, support], return_when=asyncio.FIRST_COMPLETED)

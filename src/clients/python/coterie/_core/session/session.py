@@ -6,6 +6,7 @@ docs/reference/session-protocol.md specifies the protocol.
 from __future__ import annotations
 
 import asyncio
+import itertools
 import math
 from typing import Any, Awaitable, Callable, Coroutine, TypeVar
 
@@ -25,6 +26,7 @@ from .window import Window, Write
 T = TypeVar("T")
 
 LAPSE_GRACE = 1.0  # Handlers have this long to stop before a lapsed session is closed.
+CLOSE_INTERVAL = 1.0  # The close of a lapsed session is retried this often in the background.
 HOLD_POLL_DELAY = 0.05  # Most locks are released sooner than this, and then need no poll.
 
 
@@ -130,6 +132,7 @@ class Session:
             log.warning("session %s has ended, and any locks, work items and ephemeral keys that "
                         "it held are lost: %s", self.id, reason)
             self.end(reason, LAPSE_GRACE)
+            self.runtime.spawn(self._keep_closing())
 
     async def _close_after_end(self) -> None:
         try:
@@ -147,12 +150,31 @@ class Session:
             if not self.is_close_confirmed:
                 await self._try_to_close(tries)
 
+    async def _keep_closing(self) -> None:
+        """After an outage, the session would otherwise keep its locks and work for another TTL."""
+        await asyncio.wait([self.closed])
+        failure = self.closed.exception()
+        for node in itertools.cycle(self.transport.nodes):
+            await self.runtime.pause(CLOSE_INTERVAL)
+            is_temporary = isinstance(failure, Error) and (
+                passes(failure) or isinstance(failure, Indeterminate))
+            if self.is_close_confirmed or failure and not is_temporary:
+                return
+            try:
+                await self.transport.probe(node, self.signed(self._close_request()))
+                self.is_close_confirmed = True
+            except Error as error:
+                failure = error
+                self.is_close_confirmed |= error.code == "session_ended"
+
+    def _close_request(self) -> Request:
+        return Request("POST", "session/close", headers={"Coterie-Sequence": self._sequence(0)},
+                       body=encoded({"started": self._started()}), path=Path.ALONE)
+
     async def _try_to_close(self, tries: Tries) -> None:
-        request = Request("POST", "session/close", headers={"Coterie-Sequence": self._sequence(0)},
-                          body=encoded({"started": self._started()}), path=Path.ALONE)
         node = self.transport.node
         try:
-            await self._attempt(node, request, tries.begin_attempt())
+            await self._attempt(node, self._close_request(), tries.begin_attempt())
         except NotAllowed:
             raise
         except Error as error:

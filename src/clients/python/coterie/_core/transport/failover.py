@@ -6,8 +6,11 @@ import ssl
 from dataclasses import dataclass
 
 from ...errors import Error
+from ..common.clock import monotonic
 from ..common.fallbacks import Fallbacks, Probe
 from ..common.runtime import Runtime
+from ..common.shapes import Json, ms
+from .http import Request, Timing
 from .nodes import Node
 from .pool import Pool
 
@@ -25,6 +28,7 @@ class Settings:
     # balancer. This holds for clients with sessions.
     fails_over_early: bool = False
     longest_attempt: float = ATTEMPT_TIME
+    follows_node: bool = False
 
 
 class Failover:
@@ -53,6 +57,12 @@ class Failover:
             self.pools[node].close_idle()
         if self.node == node:
             self.node = self.nodes[(self.nodes.index(node) + 1) % len(self.nodes)]
+
+    async def probe(self, node: Node, request: Request) -> Json:
+        """Makes one short attempt, whose outcome does not affect other calls."""
+        limit = self.attempt_time
+        timing = Timing(ms(limit), limit, monotonic() + limit)
+        return (await self.pools[node].exchange(request, timing)).json
 
     async def _find_node(self, probe: Probe[Node]) -> bool:
         """Switches to the first node that passes the probe, and returns whether there is one."""

@@ -91,6 +91,7 @@ class Request:
     needs_session: str | None = None  # The feature for which this write must belong to a session.
     path: Path = Path.SHARED
     sender: str | None = None  # The instance that sends a message. It is omitted before 0.5.0.
+    follows_majority: bool = False  # It leaves a node that is cut off, but needs no quorum.
 
     @property
     def may_repeat(self) -> bool:
@@ -102,7 +103,7 @@ class Request:
         return Request(self.method, self.route, self.name, self.query, self.body,
                        {**self.headers, **headers}, self.key, self.is_idempotent,
                        self.is_key_automatic, self.new_query, self.needs_quorum, self.resent_after,
-                       self.needs_session, self.path, self.sender)
+                       self.needs_session, self.path, self.sender, self.follows_majority)
 
     def target(self, timeout_ms: int | None) -> str:
         """Returns the path and the query, without an address's path prefix."""

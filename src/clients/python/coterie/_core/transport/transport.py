@@ -18,6 +18,7 @@ from .connections import Connection
 from .failover import LATENESS, Failover, Settings
 from .http import NODE_SHARE, Path, Reply, Request, Timing
 from .lanes import Lanes
+from .majority import Majority
 from .nodes import Node
 from .replies import NotSent
 from .retries import Failure, Tries, interruption_of, is_committed, passes, stopped_node
@@ -35,6 +36,7 @@ class Transport(Failover):
         super().__init__(runtime, settings)
         self._lanes = {node: Lanes(runtime, pool, self.fallbacks)
                        for node, pool in self.pools.items()}
+        self.majority = Majority(self)
         self._first_node_checked = -math.inf
         # While it is set, a call that a node has answered awaits it, for at most the given time.
         self.on_answer: Callable[[Node, float], Awaitable[None]] | None = None
@@ -60,6 +62,8 @@ class Transport(Failover):
                 try:
                     if failure:
                         raise failure.error
+                    if request.follows_majority and self.majority.is_followed:
+                        node = await self.majority.route(node, tries.left())
                     if fails_over_early and not request.may_repeat:
                         await self._check_responsive(node, tries)
                     timing = self.timing_of_call(request, tries, fails_over_early, lasts, end)

@@ -11,11 +11,12 @@ import java.util.Optional;
  *
  * @param requestBound the request to use without a session
  * @param patience how long to wait for other holders, or null to wait indefinitely
+ * @param onAccepted runs on the loop before the call fails, if the cluster had accepted it
  */
 record Acquisition(Client client, String name, LockOptions options, Request requestBound,
-    Duration patience) {
+    Duration patience, Runnable onAccepted) {
   Acquisition(Client client, String name, LockOptions options, Duration patience) {
-    this(client, name, options, options.request("locks", name), patience);
+    this(client, name, options, options.request("locks", name), patience, () -> { });
   }
 
   /** Blocks until a lock is granted. `cancel` gives up the request. */
@@ -68,14 +69,15 @@ record Acquisition(Client client, String name, LockOptions options, Request requ
   }
 
   private <E extends Exception> Hold request(Wait<E> wait) throws E {
-    var lock = new SessionLock(client, name, options, patience);
+    var lock = new SessionLock(client, name, options, patience, onAccepted);
     var hold = wait.await(lock.start(), lock::cancel);
     if (hold == null) {
-      var holding = new Holding(client, requestBound, lock.remaining());
+      var holding = new Holding(client, requestBound, lock.remaining(), onAccepted);
       hold = wait.await(holding.start(), holding::cancel);
     }
     // A wait that began before the cluster supported sessions continues in a session.
     return hold != null ? hold
-        : new Acquisition(client, name, options, requestBound, lock.remaining()).request(wait);
+        : new Acquisition(client, name, options, requestBound, lock.remaining(), onAccepted)
+            .request(wait);
   }
 }

@@ -298,7 +298,8 @@ public final class Caches {
 
   private Request request(String method, String cache, String key, boolean wait) {
     var request = new Request(method, "caches", cache).option("key", key).option("wait", wait)
-        .requiringQuorum(wait).repeatable().within(client.transport().timeout());
+        .requiringQuorum(wait).followingMajority(!wait).repeatable()
+        .within(client.transport().timeout());
     return wait ? request.taking(Duration.ofSeconds(5)) : request;
   }
 }

@@ -594,7 +594,7 @@ public final class Coterie implements AutoCloseable {
         ssl = Tls.trusting(authorities != null || file.isEmpty() ? authorities : Path.of(file));
       }
       return new Transport(newLoop(), new Transport.Options(token.isEmpty() ? null : token,
-          ssl, patience, options.attemptTimeout(), options.enabled()));
+          ssl, patience, options.attemptTimeout(), options.enabled(), options.followNode()));
     }
 
     private Loop newLoop() {

@@ -19,7 +19,7 @@ public class CoterieException extends RuntimeException {
    * Returns a code that identifies the error and is stable across releases. Errors reported by a
    * node have codes such as {@code held}, {@code not_found} and {@code no_quorum}. Errors detected
    * by the client itself also use {@code no_node}, {@code several_clusters}, {@code unreachable},
-   * {@code tls}, {@code session_ended}, {@code bad_answer}, {@code interrupted} and
+   * {@code tls}, {@code session_ended}, {@code bad_answer}, {@code gap}, {@code interrupted} and
    * {@code client_closed}.
    */
   public String code() {

@@ -115,6 +115,11 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
   }
 
   @Override
+  public void onMove() {
+    source.onMove();
+  }
+
+  @Override
   public void onDown() {
     source.onDown(this::offer);
   }

@@ -1,14 +1,19 @@
 package coterie;
 
 import coterie.internal.Json;
+import coterie.internal.Log;
+import coterie.internal.Problem;
 import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 
 /** A leader election, in which at most one candidate leads at a time. This class is thread-safe. */
 public final class Election {
+  private static final long BACKOFF_MS = 250;
+
   private final Client client;
   private final String name;
 
@@ -32,13 +37,25 @@ public final class Election {
 
   /**
    * Joins the election and blocks until the caller is elected. Close the returned {@link Hold} to
-   * resign.
+   * resign. Once the cluster has accepted the candidate, the call outlasts any outage.
    *
    * @param label a description that all observers can see, e.g. the leader's address
    * @throws InterruptedException if the thread is interrupted while waiting
    */
   public Hold campaign(String label) throws InterruptedException {
-    return standing(label, null).acquire();
+    var wasAccepted = new AtomicBoolean();
+    while (true) {
+      try {
+        return standing(label, null, () -> wasAccepted.set(true)).acquire();
+      } catch (CoterieException e) {
+        if (!wasAccepted.get() || !Problem.isOutage(e.code())) {
+          throw e;
+        }
+        Log.warn("the campaign in election " + name + " continues when the cluster is available"
+            + " again: " + e.getMessage(), null);
+      }
+      Thread.sleep(BACKOFF_MS);
+    }
   }
 
   /** Superseded by {@link #campaign}. */
@@ -54,7 +71,7 @@ public final class Election {
    * @throws InterruptedException if the thread is interrupted while waiting
    */
   public Optional<Hold> tryCampaign(String label, Duration wait) throws InterruptedException {
-    return standing(label, wait).tryAcquire();
+    return standing(label, wait, () -> { }).tryAcquire();
   }
 
   /** Superseded by {@link #tryCampaign}. */
@@ -88,8 +105,9 @@ public final class Election {
     });
   }
 
-  private Acquisition standing(String label, Duration wait) {
+  private Acquisition standing(String label, Duration wait, Runnable onAccepted) {
     var request = new Request("POST", "elections", name).body(Request.utf8(label));
-    return new Acquisition(client, name, new LockOptions().permits(1).label(label), request, wait);
+    return new Acquisition(client, name, new LockOptions().permits(1).label(label), request, wait,
+        onAccepted);
   }
 }

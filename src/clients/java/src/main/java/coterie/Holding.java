@@ -27,6 +27,7 @@ final class Holding implements Receiver, Client.Part, HeldLock {
   private final Thread owner = Thread.currentThread();
   private final Request request;
   private final Duration patience;
+  private final Runnable onAccepted;
   private final long began = System.nanoTime();
   private final Attempts attempts;
   private final Loop.Timer again;
@@ -47,10 +48,11 @@ final class Holding implements Receiver, Client.Part, HeldLock {
   private volatile Problem why;
 
   /** Without patience it waits for ever. */
-  Holding(Client client, Request request, Duration patience) {
+  Holding(Client client, Request request, Duration patience, Runnable onAccepted) {
     this.client = client;
     this.request = request.option("beats", true);
     this.patience = patience;
+    this.onAccepted = onAccepted;
     transport = client.transport();
     attempts = new Attempts(transport, null);
     again = transport.loop().timer(this::open);
@@ -214,6 +216,9 @@ final class Holding implements Receiver, Client.Part, HeldLock {
       lose(failure.error());
       streamEnded.complete(null);
       return;
+    }
+    if (exchange.wasAdmitted()) {
+      onAccepted.run();
     }
     long pause = attempts.pause(failure);
     long next = System.nanoTime() + pause;

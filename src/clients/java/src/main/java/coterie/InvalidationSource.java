@@ -17,7 +17,7 @@ final class InvalidationSource implements Source<Invalidation> {
 
   @Override
   public Request request() {
-    return Request.get("caches", cache);
+    return Request.get("caches", cache).followingMajority(true);
   }
 
   @Override

@@ -1,6 +1,7 @@
 package coterie;
 
 import coterie.internal.Json;
+import coterie.internal.Problem;
 import coterie.internal.transport.Request;
 import java.util.HashMap;
 import java.util.Map;
@@ -10,6 +11,9 @@ import java.util.function.Consumer;
 /**
  * The publish/subscribe service. Messages are not stored, and each subscriber receives a message at
  * most once. This class is thread-safe.
+ *
+ * <p>After a subscription has left a node that is cut off from the majority,
+ * {@link Coterie.Builder#onError} receives an error with the code {@code gap}.
  */
 public final class Messaging {
   private final Client client;
@@ -32,7 +36,7 @@ public final class Messaging {
   /** Sends a binary message to the channel's current subscribers. */
   public void publish(String channel, byte[] bytes) {
     client.calls().call(new Request("POST", "messages", channel).body(bytes).identified()
-        .sentBy(client.options().qualifiedName()));
+        .sentBy(client.options().qualifiedName()).followingMajority(true));
   }
 
   /**
@@ -65,14 +69,27 @@ public final class Messaging {
     Objects.requireNonNull(channel, "channel");
     return new Watch<>(client, () -> new Source<>() {
       private final Map<String, Omitted> omitted = new HashMap<>();
+      private boolean hasMoved;
 
       @Override
       public Request request() {
-        return Request.get("messages", channel).option("remote", remote).identified();
+        return Request.get("messages", channel).option("remote", remote).identified()
+            .followingMajority(client.options().enabled() || !remote);
+      }
+
+      @Override
+      public void onMove() {
+        hasMoved = true;
       }
 
       @Override
       public void onLine(Json line, Consumer<Message> out) {
+        // The new stream is open by now, so an application that reloads its state misses nothing.
+        if (hasMoved) {
+          hasMoved = false;
+          client.transport().loop().reporter().report("messages on channel " + channel
+              + " may have been lost", new Problem("gap", "the subscription's node was cut off"));
+        }
         var own = omitted.get(line.text("sender"));
         long count = own != null && own.boot().equals(line.text("boot")) ? own.count() : 0;
         if (line.text("type").equals("omitted")) {

@@ -30,6 +30,7 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
   private final Request request;
   private final Duration delay;
   private final Long waitsUntil;
+  private final Runnable onAccepted;
   private final Signal ending;
   private final Loop.Timer retry;
   private final Loop.Timer timeout;
@@ -48,9 +49,11 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
   private volatile Lease lease;
   private volatile Problem lossCause;
 
-  SessionLock(Client client, String name, LockOptions options, Duration patience) {
+  SessionLock(Client client, String name, LockOptions options, Duration patience,
+      Runnable onAccepted) {
     this.client = client;
     this.name = name;
+    this.onAccepted = onAccepted;
     transport = client.transport();
     request = options.request("session/locks", name);
     delay = options.lockDelay();
@@ -205,6 +208,7 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
       onRefused(failure);
     } else {
       index = response.index();
+      onAccepted.run();
       if (waitsUntil != null) {
         timeout.setAt(onlyTries ? System.nanoTime() + TIME_TO_RECALL : waitsUntil);
       }

@@ -11,4 +11,7 @@ interface Source<T> {
   void onLine(Json line, Consumer<T> out);
 
   default void onDown(Consumer<T> out) { }
+
+  /** Notes that the stream is leaving a node that is cut off. */
+  default void onMove() { }
 }

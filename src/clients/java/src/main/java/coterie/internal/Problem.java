@@ -41,6 +41,15 @@ public final class Problem extends Exception {
         write + " may or may not have been applied: " + cause.getMessage(), cause);
   }
 
+  /** Returns whether the code says that no working node with a quorum has responded. */
+  public static boolean isOutage(String code) {
+    return switch (code) {
+      case "unreachable", "unavailable", "no_quorum", "timeout", "closed", "bad_answer",
+          "indeterminate", "session_ended" -> true;
+      default -> false;
+    };
+  }
+
   public String code() {
     return code;
   }

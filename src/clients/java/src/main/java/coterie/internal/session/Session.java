@@ -2,6 +2,7 @@ package coterie.internal.session;
 
 import coterie.internal.Clock;
 import coterie.internal.Json;
+import coterie.internal.Log;
 import coterie.internal.Loop;
 import coterie.internal.Problem;
 import coterie.internal.transport.Address;
@@ -175,6 +176,8 @@ public final class Session {
     if (ended == null) {
       owner.onLapsed(this);
       end(why);
+      transport.threads().execute(() -> Log.warn("session " + id + " has ended, and any locks, work"
+          + " items and ephemeral keys that it held are lost: " + why.getMessage(), null));
     }
   }
 

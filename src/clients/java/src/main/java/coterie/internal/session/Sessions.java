@@ -6,6 +6,7 @@ import coterie.internal.Problem;
 import coterie.internal.ProcessIdentity;
 import coterie.internal.Promise;
 import coterie.internal.compat.Feature;
+import coterie.internal.transport.Address;
 import coterie.internal.transport.Failure;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
@@ -28,6 +29,8 @@ public final class Sessions {
   /** The JVM normally halts within this time after the exit hook has ended the session. */
   private static final long TIME_TO_HALT = TimeUnit.SECONDS.toNanos(2);
   private static final long CLOSE_BACKOFF = TimeUnit.MILLISECONDS.toNanos(250);
+  /** The close of a lapsed session is retried this often in the background. */
+  private static final long CLOSE_INTERVAL = TimeUnit.SECONDS.toNanos(1);
   private static final Duration TIME_TO_CLOSE = Duration.ofSeconds(7);
   /** A client that starts in the background waits this long for its first session. */
   private static final long START_TIME = TimeUnit.SECONDS.toNanos(10);
@@ -221,13 +224,12 @@ public final class Sessions {
     });
   }
 
-  // A session that cannot be closed expires, so the client only persists for waiting callers.
   private Promise<Response> sendClose(Session session) {
     var attempts = new AtomicInteger(transport.attemptsPerRound());
     var request = session.closeRequest().within(TIME_TO_CLOSE)
         .repeatedWhile(() -> attempts.decrementAndGet() > 0);
     var closing = transport.send(request);
-    closing.then((response, error) -> onCloseOutcome(session, error == null || hasEnded(error)));
+    closing.then((response, error) -> onCloseOutcome(session, error));
     return closing;
   }
 
@@ -248,14 +250,25 @@ public final class Sessions {
         && (e.code().equals("session_ended") || hasEnded(e.getCause()));
   }
 
-  private void onCloseOutcome(Session session, boolean isClosed) {
+  private void onCloseOutcome(Session session, Problem error) {
     var callers = List.copyOf(unclosed.getOrDefault(session, Set.of()));
-    if (isClosed || callers.isEmpty()) {
+    if (error == null || hasEnded(error) || callers.isEmpty()) {
       unclosed.remove(session);
       callers.forEach(caller -> caller.complete(true));
+      keepClosing(session, transport.nodes().get(0), error);
     } else {
       transport.loop().timer(() -> sendClose(session)).setIn(CLOSE_BACKOFF);
     }
+  }
+
+  // After an outage, the session would otherwise keep its locks and work for another TTL.
+  private void keepClosing(Session session, Address node, Problem last) {
+    if (closed || last == null || hasEnded(last)
+        || !Problem.isOutage(last.code()) && !last.is("limit")) {
+      return;
+    }
+    transport.loop().timer(() -> transport.probe(node, session.closeRequest(),
+        (body, error) -> keepClosing(session, transport.after(node), error))).setIn(CLOSE_INTERVAL);
   }
 
   private void finishOpening(Failure failure) {

@@ -33,6 +33,10 @@ final class Call implements Receiver {
   }
 
   private void attempt() {
+    transport.majority().route(request, attempts, this::send);
+  }
+
+  private void send() {
     if (answer.isDone()) {
       return;
     }

@@ -85,6 +85,11 @@ public final class EventStream {
     }
   }
 
+  /** Returns whether the node has begun a successful response, even one without a line. */
+  public boolean wasAdmitted() {
+    return exchange.status() == 200;
+  }
+
   private void open(boolean sendsClientId) {
     var reader = new Reader(sendsClientId);
     exchange = new Exchange(transport, node,

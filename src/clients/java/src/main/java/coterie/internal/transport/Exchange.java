@@ -98,6 +98,11 @@ final class Exchange implements Link.User {
     return over;
   }
 
+  /** Returns the status of the response, or 0 before it has arrived. */
+  int status() {
+    return parser.status();
+  }
+
   /** Returns whether the node may have received the whole request. */
   boolean wasSent() {
     return link == null ? wasSent : link.hasSentAll();

@@ -24,6 +24,7 @@ public final class Feed implements Receiver {
   private final long deadline;
   private final Runnable recheck = this::leaveIfQuorumIsBack;
   private final Runnable recovery = this::recover;
+  private final Runnable move = this::moveToMajority;
   private EventStream exchange;
   private long openedAt;
   private boolean hasLines;
@@ -37,6 +38,9 @@ public final class Feed implements Receiver {
 
     /** The stream has ended. */
     void onDown();
+
+    /** The stream that has just ended was closed because its node is cut off. */
+    default void onMove() { }
 
     /** No other will follow. */
     void onFailed(Problem why);
@@ -91,6 +95,7 @@ public final class Feed implements Receiver {
     stopped = true;
     transport.loop().cancelRecovery(recovery);
     again.cancel();
+    transport.majority().cancel(move);
     transport.fallbacks().cancel(recheck);
     started.fail(Problem.closed());
   }
@@ -114,11 +119,20 @@ public final class Feed implements Receiver {
         again.setIn(READER_CHECK);
         return;
       }
+      var request = reader.request();
+      transport.majority().route(request, attempts, () -> send(request));
+    }
+  }
+
+  private void send(Request request) {
+    if (!stopped && exchange == null) {
       openedAt = System.nanoTime();
       hasLines = false;
       long left = started.isDone() ? Long.MAX_VALUE : deadline - openedAt;
-      var request = reader.request();
       exchange = transport.stream(attempts, request, left, this);
+      if (transport.majority().isFollowedBy(request)) {
+        transport.majority().onCutOff(attempts.node(), move);
+      }
       if (request.followsState() && !request.requiresQuorum()) {
         transport.fallbacks().announce(Feature.QUORUM);
         transport.fallbacks().atNextCheck(recheck);
@@ -133,6 +147,15 @@ public final class Feed implements Receiver {
       exchange.abandon();
       reopen(new Problem("unavailable", "the client has reset its connections"));
     }
+  }
+
+  private void moveToMajority() {
+    transport.majority().cancel(move);
+    exchange.close();
+    exchange = null;
+    reader.onDown();
+    reader.onMove();
+    open();
   }
 
   private void leaveIfQuorumIsBack() {
@@ -168,6 +191,7 @@ public final class Feed implements Receiver {
   @Override
   public void onFailure(Failure told) {
     exchange = null;
+    transport.majority().cancel(move);
     transport.fallbacks().cancel(recheck);
     reader.onDown();
     if (stopped) {

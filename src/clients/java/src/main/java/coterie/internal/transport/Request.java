@@ -39,6 +39,7 @@ public final class Request {
   private boolean divisible;
   private boolean identified;
   private boolean followsState;
+  private boolean followsMajority;
   private boolean requiresQuorum;
   private Long resentAfter;
   private String optional;
@@ -248,6 +249,12 @@ public final class Request {
     return this;
   }
 
+  /** Sets whether the request leaves a node that is cut off, although it needs no quorum. */
+  public Request followingMajority(boolean follows) {
+    followsMajority = follows;
+    return this;
+  }
+
   /** Sends the client's id to nodes that accept it. */
   public Request identified() {
     identified = true;
@@ -348,6 +355,10 @@ public final class Request {
 
   boolean followsState() {
     return followsState;
+  }
+
+  boolean followsMajority() {
+    return followsMajority;
   }
 
   boolean requiresQuorum() {

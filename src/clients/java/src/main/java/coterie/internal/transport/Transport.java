@@ -27,6 +27,7 @@ public final class Transport {
   private final Pool pool;
   private final Fallbacks fallbacks;
   private final QuorumSearch quorum = new QuorumSearch(this);
+  private final Majority majority = new Majority(this);
   private final Map<Address, Endpoint> endpoints = new HashMap<>();
   /** Identifies the client in requests that need no session. */
   private final String clientId = ProcessIdentity.randomHex(32);
@@ -42,9 +43,10 @@ public final class Transport {
    * @param attemptTimeout the nanoseconds after which a node counts as silent
    * @param failsOverQuickly whether the client may change nodes freely and identify itself, which
    *     it does unless sessions are disabled
+   * @param followsNode whether messages and invalidations stay at a node that is cut off
    */
   public record Options(String token, SSLContext ssl, Duration timeout, long attemptTimeout,
-      boolean failsOverQuickly) { }
+      boolean failsOverQuickly, boolean followsNode) { }
 
   public Transport(Loop loop, Options options) {
     this.loop = loop;
@@ -151,9 +153,13 @@ public final class Transport {
 
   /** Makes one short attempt at one node. The callback receives null if it fails. */
   public void probe(Address node, Request request, Consumer<Json> callback) {
+    probe(node, request, (body, error) -> callback.accept(body));
+  }
+
+  /** Makes one short attempt at one node, and passes its response or its error to the callback. */
+  public void probe(Address node, Request request, BiConsumer<Json, Problem> callback) {
     var limit = Duration.ofNanos(options.attemptTimeout());
-    fetch(request.at(node).once().in(Lane.DIRECT).within(limit),
-        (body, error) -> callback.accept(body));
+    fetch(request.at(node).once().in(Lane.DIRECT).within(limit), callback);
   }
 
   /** Returns how many attempts count as trying every node. An address may be a load balancer. */
@@ -178,6 +184,10 @@ public final class Transport {
       operation.then((value, error) -> timer.cancel());
     });
     return operation;
+  }
+
+  Majority majority() {
+    return majority;
   }
 
   QuorumSearch quorum() {
