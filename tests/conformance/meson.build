@@ -13,6 +13,8 @@ if is_variable('coterie_command')
     depends: coterie_command, is_parallel: false, timeout: 900)
   test('long_clients_two_failures', files('two_failures.py'), suite: 'long', env: conformance_environment,
     depends: coterie_command, is_parallel: false, timeout: 900)
+  test('long_clients_crashed_member', files('crashed_member.py'), suite: 'long', env: conformance_environment,
+    depends: coterie_command, is_parallel: false, timeout: 600)
   foreach route : ['direct', 'haproxy']
     test('long_clients_' + route, files('trials.py'), args: route, suite: 'long', env: conformance_environment,
       depends: coterie_command, is_parallel: false, timeout: 1800)

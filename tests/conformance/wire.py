@@ -19,7 +19,7 @@ FRAMES = "application/vnd.coterie.responses"
 PROBLEMS = {"bad_argument": (400, "no"), "no_token": (401, "no"), "not_allowed": (403, "no"), "not_found": (404, "no"), "other_method": (405, "no"),
             "held": (409, "no"), "lock_lost": (409, "no"), "session_ended": (410, "no"), "other_revision": (412, "no"), "limit": (429, "safe"),
             "no_quorum": (503, "safe"), "passive": (503, "safe"), "unavailable": (503, "safe"), "indeterminate": (504, "same_key"),
-            "internal_error": (403, "no")}
+            "internal_error": (403, "no"), "closed": (503, "safe")}
 
 
 class Connection:

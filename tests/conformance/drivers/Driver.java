@@ -234,7 +234,9 @@ public final class Driver {
 
       case "lock" -> keep(lock());
       case "waiters" -> c.lockInfo(name).waiters();
-      case "campaign" -> keep(c.election(name).campaign(r.text("label")));
+      case "campaign" -> keep(r.has("wait")
+          ? c.election(name).tryCampaign(r.text("label"), seconds("wait").get()).orElseThrow()
+          : c.election(name).campaign(r.text("label")));
       case "leader" -> orNull(c.election(name).leader().map(Election.Leader::label));
       case "watch_leader" -> keep(c.election(name).watch()
           .listen(leader -> emit(orNull(leader.map(Election.Leader::label)))));
@@ -356,6 +358,9 @@ public final class Driver {
       case "job_instance" -> orNull(c.scheduler().getJobDetails(name).get().instance());
       case "plugins" -> describe(c.plugins());
       case "instances" -> describe(c.instances(r.text("application")));
+      case "watch_members" -> keep(c.watchMembers().listen(event -> emit("members")));
+      case "watch_cache" -> keep(c.caches().watch(name).listen(event -> emit(
+          event.bytes().length > 0 ? event.text() : event.kind().name().toLowerCase())));
       case "watch_instances" ->
           keep(c.watchInstances(r.text("application")).listen(all -> emit(describe(all))));
       case "ask_instances" ->

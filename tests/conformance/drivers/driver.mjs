@@ -283,7 +283,8 @@ const OPERATIONS = {
     signal: r.signal,
   })),
   waiters: async (c, r) => (await c.locks.info(r.name)).waiters,
-  campaign: async (c, r) => keepHold(r, await c.election(r.name).campaign({ label: r.label })),
+  campaign: async (c, r) => keepHold(r, await c.election(r.name)
+    .campaign({ label: r.label, waitMs: ms(r.wait), signal: r.signal })),
   leader: async (c, r) => (await c.election(r.name).leader()).label,
   watch_leader: (c, r) => forward(r, c.election(r.name).watch(), ({ label }) => label || null),
   holder_instances: async (c, r) => instancesOf((await c.locks.info(r.name)).holders),
@@ -381,6 +382,8 @@ const OPERATIONS = {
   cache: openCache,
   load: (cache, r) => cache.get(r.key),
   invalidate: (cache, r) => cache.invalidate(r.key),
+  watch_cache: (c, r) => forward(r, c.cache(r.name).follow(),
+    (event) => event.key ?? (event.is === false ? "unverified" : event.type)),
   invalidate_key: (c, r) => c.cache(r.name).invalidate(r.key),
   invalidate_and_wait: (c, r) => c.cache(r.name).invalidate({ key: r.key, wait: true }),
   invalidate_tag: (cache, r) => cache.invalidateTag(r.tag),
@@ -404,6 +407,7 @@ const OPERATIONS = {
   owners: (c, r) => Promise.all(r.keys.map((key) => c.instance.ownerOf(key))),
   run_bound: runBound,
   instances: async (c, r) => describeInstances(await c.instances(r.application)),
+  watch_members: (c, r) => forward(r, c.watchMembers(), () => "members"),
   watch_instances: (c, r) => forward(r, c.watchInstances(r.application), describeInstances),
 
   break_lock: (c, { name, fence }) => c.admin.breakLock({ name, fence }),

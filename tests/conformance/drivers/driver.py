@@ -146,6 +146,12 @@ def describe_change(change):
     return ["removed", change.key] if isinstance(change, coterie.Removed) else [type(change).__name__.lower()]
 
 
+def describe_invalidation(event: object) -> str:
+    if isinstance(event, coterie.Verified):
+        return "verified" if event == coterie.Verified(True) else "unverified"
+    return getattr(event, "key", "reset")
+
+
 def describe_instances(instances):
     fields = ("instance", "address", "tags", "state", "locks", "queues", "runners")
     return [{"session": str(one.session), **{field: getattr(one, field) for field in fields}} for one in instances]
@@ -295,6 +301,8 @@ OPERATIONS = {
     "logged": lambda _, r: [line for line in Log.lines if r.containing in line],
     "node": lambda c, r: c.status().node,
     "members": lambda c, r: [member.name for member in c.members()],
+    "watch_members": lambda c, r: forward(r, c.watch_members(), lambda _: "members"),
+    "watch_events": lambda c, r: forward(r, c.watch_events(), str),
     "data_directory": lambda c, r: str(c.data_directory(r.folder)),
     "shared_directory": lambda c, r: str(c.shared_directory(r.folder)),
     "plugins": lambda c, r: dataclasses.asdict(c.plugins()),
@@ -321,7 +329,7 @@ OPERATIONS = {
 
     "lock": lambda c, r: keep_hold(r, c.lock(r.name, wait=r.wait, shared=bool(r.shared), permits=r.permits, delay=r.delay)),
     "waiters": lambda c, r: c.lock_info(r.name).waiters,
-    "campaign": lambda c, r: keep_hold(r, c.campaign(r.name, label=r.label)),
+    "campaign": lambda c, r: keep_hold(r, c.campaign(r.name, label=r.label, wait=r.wait)),
     "leader": lambda c, r: c.leader(r.name).label or None,
     "watch_leader": lambda c, r: forward(r, c.watch_leader(r.name), lambda leader: leader.label or None),
     "holder_instances": lambda c, r: [holder.instance for holder in c.lock_info(r.name).holders],
@@ -396,6 +404,7 @@ OPERATIONS = {
     "stats": lambda cache, r: pick(cache.stats(), "hits", "misses", "loads"),
     "flush_all": lambda c, r: c.flush_all(),
     "invalidate": lambda cache, r: cache.invalidate(r.key),
+    "watch_cache": lambda c, r: forward(r, c.cache(r.name).watch(), describe_invalidation),
     "invalidate_key": lambda c, r: c.cache(r.name).invalidate(r.key),
     "invalidate_and_wait": lambda c, r: c.cache(r.name).invalidate(r.key, wait=True),
     "invalidate_tag": lambda cache, r: cache.invalidate_all(tag=r.tag),
@@ -435,6 +444,8 @@ async def call_async(target, r):
         return (await target.status()).node
     if r.op == "lock":
         return keep_hold(r, await target.lock(r.name))
+    if r.op == "campaign":
+        return keep_hold(r, await target.campaign(r.name, label=r.label, wait=r.wait))
     result = OPERATIONS[r.op](target, r)
     return await result if inspect.isawaitable(result) else result
 
