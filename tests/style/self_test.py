@@ -26,6 +26,7 @@ struct halt {
 };
 """
 PAGE, TIES = "docs/services/a.md", "tests/guarantees.txt"
+FAILURES = "docs/services/failure-modes.md"
 GUARANTEES = {
     PAGE: """# A
 
@@ -51,6 +52,7 @@ Runs start.
 
 This is no guarantee.
 """,
+    FAILURES: "# Failures\n\nAn introduction.\n\n## A crash\n\n| locks | They expire. |\n\n## A partition\n\n| locks | They are lost. |\n",
     TIES: """# A comment.
 docs/services/a.md: One holder
   tests/unit/api/a_test.cpp: one holder
@@ -63,6 +65,10 @@ docs/services/a.md: Writes
 docs/services/a.md: On time
   tests/conformance/protocol/a.py: on_time
   tests/clients/python_cases/test_a.py: test_on_time
+docs/services/failure-modes.md: locks | They expire
+  tests/chaos/a.py: locks end
+docs/services/failure-modes.md: locks | They are lost
+  tests/chaos/a.py: locks end
 """,
     "tests/unit/api/a_test.cpp": HEAD + 'TEST_CASE("one holder", "[locks]") {}\n',
     "tests/unit/api/meson.build": "sources = files('a_test.cpp')\n",
@@ -72,6 +78,8 @@ docs/services/a.md: On time
     "tests/sim/meson.build": "world_sources = files('a.cpp')\n",
     "tests/integration/a.py": 'check("keys last", True)\n',
     "tests/integration/meson.build": "scripts = ['a.py']\n",
+    "tests/chaos/a.py": 'check("locks end", True)\n',
+    "tests/chaos/meson.build": "test('a', files('a.py'), suite: 'chaos')\n",
     "tests/conformance/scenarios/a.py": '@scenario("A", "B")\ndef keys(bed):\n    pass\n',
     "tests/conformance/protocol/a.py": '@rule("A", "B", {\n    "case": 1})\ndef on_time(node):\n    pass\n',
     "tests/clients/python_cases/test_a.py": "def test_on_time():\n    pass\n",
@@ -156,6 +164,10 @@ PLANTED = [
     (changed(PAGE, "One holder", "One holdership"), TIES + ":2: 0 guarantees of a.md begin with 'One holder'"),
     (changed(PAGE, "## Guarantees", "## Promises"), TIES + ":2: 0 guarantees of a.md"),
     (changed(PAGE, "Writes are", "Keys are"), TIES + ":5: 2 guarantees of a.md begin with 'Keys'"),
+    (changed(FAILURES, "lost. |\n", "lost. |\n| jobs | They stop. |\n"), FAILURES + ":12: no test is tied to 'jobs"),
+    (changed(FAILURES, "crash\n", "crash\n\nNothing is lost.\n"), FAILURES + ":7: no test is tied to 'Nothing is lost.'"),
+    (changed(TIES, "locks | They expire", "locks"), TIES + ":13: 2 guarantees of failure-modes.md begin with 'locks'"),
+    (changed("tests/chaos/meson.build", "'chaos'", "'long'"), TIES + ":14: tests/chaos/a.py is not among the files"),
     (changed(TIES, "a.md: Keys", "a.md Keys"), TIES + ":5: cannot be read"),
     (changed(TIES, "sim/a.cpp", "sim/b.cpp"), TIES + ":9: tests/sim/b.cpp does not exist"),
     (changed(TIES, "sim/a.cpp", "guarantees.txt"), TIES + ":9: tests/guarantees.txt is in none of"),

@@ -12,15 +12,18 @@ Say = Callable[[pathlib.Path, int, str], None]
 
 TABLE = "tests/guarantees.txt"
 PAGES = ("README.md", "docs/services/*.md")
+FAILURE_MODES = "failure-modes.md"  # Each of its sections counts as a section "Guarantees".
 
 # Directory -> how its files declare the test NAME, and how its meson.build lists the file STEM for `tools/test --ci`.
 # Catch2 skips cases with a tag such as [.slow]. The directories without a second pattern run all their files.
 CATCH2 = r'^TEST_CASE(_METHOD)?\((\w+,)?\s*"NAME"(?!,\s*"[^"]*\[\.)'
+SCRIPT = r'\b(check|same)\(f?"NAME"'
 SUITES: dict[str, tuple[str, str | None]] = {
     "tests/unit/*": (CATCH2, r"'STEM\.cpp'"),
     "tests/contract": (CATCH2, r"'STEM'"),
     "tests/sim": (r'"NAME ?"', r"^world_sources = files\([^)]*'STEM\.cpp'"),
-    "tests/integration": (r'\b(check|same)\(f?"NAME"', r"^scripts = \[[^]]*'STEM\.py'"),
+    "tests/integration": (SCRIPT, r"^scripts = \[[^]]*'STEM\.py'"),
+    "tests/chaos": (SCRIPT, r"(files\('STEM\.py'\)|\bSTEM_script), suite: 'chaos'"),
     "tests/conformance/scenarios": (r"^@scenario\(.*\n(?:[ }].*\n)*def NAME\(", None),
     "tests/conformance/protocol": (r"^@rule\(.*\n(?:[ }].*\n)*def NAME\(", None),
     "tests/clients/python_cases": (r"^def (?=test_)NAME\(", None),
@@ -56,7 +59,8 @@ def statements(page: pathlib.Path) -> Iterator[Statement]:
     for number, (previous, line, following) in enumerate(zip(["", *lines], lines, [*lines[1:], ""]), 1):
         heading = None if in_code else re.match(r"(#+) ", line)
         if heading and (not level or len(heading[1]) <= level):
-            level, in_subsection = len(heading[1]) if plain(line) == "Guarantees" else 0, False
+            has_guarantees = plain(line) == "Guarantees" or (page.name == FAILURE_MODES and heading[1] == "##")
+            level, in_subsection = len(heading[1]) if has_guarantees else 0, False
         elif heading:
             in_subsection = True
             yield Statement(page, number, plain(line))
