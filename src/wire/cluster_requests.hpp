@@ -125,6 +125,7 @@ struct member_info {
   std::optional<std::uint64_t> lag{};  ///< committed entries that it lacks, or 0 if it is less than 2 s behind
   std::vector<broken_link> broken_links{};
   std::vector<std::string> conditions{};  ///< The codes of those that name this member, except for notices.
+  bool stopped = false;                   ///< It is down after a graceful stop.
 };
 
 struct member_list {

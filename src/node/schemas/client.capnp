@@ -471,6 +471,7 @@ struct Member {
   }
   brokenLinks @21 :List(BrokenLink) $C.omitEmpty;
   conditions @22 :List(Text) $C.omitEmpty;
+  stopped @23 :Bool;
 }
 
 struct HealthCondition {
