@@ -11,6 +11,7 @@
 #include <poll.h>
 
 #include "base/hash.hpp"
+#include "base/time.hpp"
 #include "managed/admission.hpp"
 #include "managed/context.hpp"
 #include "managed/launcher.hpp"
@@ -325,7 +326,7 @@ class attachment {
   const std::filesystem::path directory_ = absolute(run_notes{request_.settings.local_home}.directory());
   /// The facts that result from this process's own actions.
   process_rules::facts known_{.own = {.fingerprint = fingerprint_of(request_, directory_)}};
-  process_rules::state state_ = process_rules::initial_state(std::chrono::steady_clock::now(), timeout_);
+  process_rules::state state_ = process_rules::initial_state(std::chrono::steady_clock::now(), saturated(timeout_));
   const claims claims_{directory_};
   const lock_file users_{directory_ / users_lock_name};
   std::optional<lock_file> entrance_;

@@ -11,6 +11,7 @@
 
 #include <sys/prctl.h>
 
+#include "base/time.hpp"
 #include "coterie/health.hpp"
 #include "coterie/node.hpp"
 #include "managed/claims.hpp"
@@ -54,7 +55,7 @@ class attached_applications final : public node_owner {
   }
 
   std::string_view reason_to_stop(const node& n) override {
-    node_rules::facts f{.now = clock::now(), .linger = request_.linger, .signalled = signalled_};
+    node_rules::facts f{.now = clock::now(), .linger = saturated(request_.linger), .signalled = signalled_};
     f.is_used = !users_.try_lock(LOCK_EX);
     f.is_stop_requested = users_.flag();
     f.has_signalled_process = signalled_ && (claims_.find(process_signalled) || old_reader_.is_held());

@@ -12,6 +12,7 @@
 
 #include <fmt/format.h>
 
+#include "base/time.hpp"
 #include "coterie/error.hpp"
 #include "coterie/files.hpp"
 #include "settings/toml.hpp"
@@ -139,7 +140,7 @@ manifests read_manifests(const fs::path& shared_home, ms patience) {
   auto read = std::make_shared<std::packaged_task<manifests()>>([p = shared_home / "plugins"] { return read_all(p); });
   auto done = read->get_future();
   std::thread([read] { (*read)(); }).detach();
-  if (done.wait_for(patience) != std::future_status::ready)
+  if (done.wait_for(saturated(patience)) != std::future_status::ready)
     throw command_error(timed_out,
                         fmt::format("the shared directory {} does not answer: check its mount", shared_home.string()));
   return done.get();

@@ -15,6 +15,7 @@
 
 #include <fmt/format.h>
 
+#include "base/time.hpp"
 #include "keeper/child_process.hpp"
 #include "run/runner.hpp"
 #include "settings/assign.hpp"
@@ -126,10 +127,10 @@ class command_run {
         return judge(*s, kill_at.has_value(), late);
       }
       const auto now = std::chrono::steady_clock::now();
-      late |= opt_.timeout && now - began >= *opt_.timeout;
+      late |= opt_.timeout && now - began >= saturated(*opt_.timeout);
       if (!kill_at && (late || run_.stop.stop_requested())) {
         process.signal(SIGTERM);
-        kill_at = now + opt_.grace;
+        kill_at = now + saturated(opt_.grace);
       }
       if (kill_at && cancelled_.stop_requested() && !std::exchange(was_cancelled, true)) process.abandon_other_users();
       if (kill_at && now >= *kill_at) process.signal(SIGKILL);

@@ -1,4 +1,5 @@
 // The commands and options for `coterie bench`.
+#include "base/time.hpp"
 #include "shell/process.hpp"
 #include "words/grammar.hpp"
 
@@ -13,7 +14,7 @@ class bench_words : word_group {
  private:
   static void add_lasts(CLI::App* b, ms& to, const std::string& help) {
     add_duration(
-        b, "--lasts", [&to](ms d) { to = d; }, help);
+        b, "--lasts", [&to](ms d) { to = saturated(d); }, help);
   }
 
   void benches() {
