@@ -2,10 +2,7 @@
 // (docs/services/caches.md). Types are the headers' business.
 #include <algorithm>
 #include <atomic>
-#include <cerrno>
 #include <cstddef>
-#include <cstdio>
-#include <cstdlib>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -13,19 +10,10 @@
 #include <utility>
 #include <vector>
 
-#include <linux/membarrier.h>
-#include <malloc.h>
-#include <sched.h>
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
-#if __has_include(<sys/rseq.h>)
-#include <sys/rseq.h>
-#endif
-
 #include <fmt/format.h>
 
 #include "api/cache_copies.hpp"
+#include "api/cache_platform.hpp"
 #include "api/core/callback_owner.hpp"
 #include "api/core/under_way.hpp"
 #include "api/module_caches.hpp"
@@ -41,7 +29,6 @@ using local::cache_contents;
 using cache_use = runtime::callback_gate::pass;
 using clock_reading = cache_contents::time (*)();
 constexpr ms least_staleness{500};
-constexpr ms ever = std::chrono::years(100);  // a clock of nanoseconds counts not much further
 
 /// A cache whose entries do not expire, and that goes by nobody's word, needs no clock. One whose entries live for a
 /// second or longer has the kernel's of a few milliseconds' steps: reading it takes a sixth of the time.
@@ -53,46 +40,6 @@ clock_reading clock_for(const cache_settings& s, bool has_terms) {
   if (shortest == ms::max() && !has_terms && (s.local || s.serve_unverified))
     return [] { return cache_contents::time{}; };
   return runtime::contact_page::now;
-}
-
-/// glibc leaves what was freed in small pieces to whoever needs memory next. After a million entries that one waits for
-/// a second: a thread of the host, or of a node. To join them it looks through all free pieces, the host's too: it gets
-/// no more time for that than there was in between.
-void join_freed_memory() {
-#ifdef __GLIBC__
-  using clock = std::chrono::steady_clock;
-  static thread_local clock::time_point next{};
-  const auto begun = clock::now();
-  if (begun < next) return;
-  ::malloc_trim(0);
-  const auto end = clock::now();
-  next = end + (end - begun);
-#endif
-}
-
-/// membarrier(2); null where the kernel or a sandbox has none.
-local::read_lanes::barrier barrier_of_process() {
-  static const bool can = ::syscall(SYS_membarrier, MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED, 0, 0) == 0;
-  if (!can) return nullptr;
-  return [] {
-    while (::syscall(SYS_membarrier, MEMBARRIER_CMD_PRIVATE_EXPEDITED, 0, 0) != 0) {
-      if (errno == ENOMEM) continue;  // for a moment
-      // A reader may be where nobody sees him: to go on could free what he reads.
-      std::fputs(
-          "coterie: membarrier(2) was blocked after caches started using it: allow it, or install the system call "
-          "filter before creating a cache\n",
-          stderr);
-      std::abort();
-    }
-  };
-}
-
-/// What sched_getcpu reads where the C library has registered restartable sequences.
-local::read_lanes::processor_place place_of_processor() {
-#ifdef RSEQ_SIG
-  if (__rseq_size > 0) return __rseq_offset + static_cast<std::ptrdiff_t>(offsetof(rseq, cpu_id));
-#endif
-  return std::nullopt;
 }
 
 result<void> check(std::string_view name, const cache_types& t, const cache_settings& s) {
@@ -135,18 +82,14 @@ std::uint64_t digest_of(const cache_settings& s) {
 
 cache_contents::options contents_options(const cache_settings& s) {
   const auto lifetime = [](const std::optional<ms>& t) -> std::optional<cache_contents::span> {
-    return t ? std::optional<cache_contents::span>(std::min(*t, ever)) : std::nullopt;
+    return t ? std::optional<cache_contents::span>(saturated(*t)) : std::nullopt;
   };
-  cache_contents::options o;
+  auto o = platform_cache_options();
   o.max_entries = s.max_entries;
   o.max_weight = s.max_weight;
   o.expire_after_access = lifetime(s.expire_after_access);
   o.expire_after_write = lifetime(s.expire_after_write);
   o.refresh_after_write = lifetime(s.refresh_after_write);
-  o.freed_many = join_freed_memory;
-  o.processor = ::sched_getcpu;
-  o.processor_at = place_of_processor();
-  o.barrier = barrier_of_process();
   return o;
 }
 
@@ -189,7 +132,7 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
       o.terms_of = [this](const std::string& key, const void* v) {
         auto given = terms_of(key, v);
         cache_contents::terms own{{}, std::move(given.marks)};
-        if (given.expire_after) own.lasts = std::clamp(*given.expire_after, ms(0), ever);
+        if (given.expire_after) own.lasts = saturated(std::max(*given.expire_after, ms(0)));
         return own;
       };
     o.refresh = [this](const std::string& key) {
@@ -402,7 +345,7 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   std::shared_ptr<module_caches> modules;  // It is null unless this is a local cache of a single value.
   const clock_reading now;
   const bool needs_contact = !settings.local && !settings.serve_unverified;  // others may invalidate what it has
-  const cache_contents::span staleness = std::min(settings.max_staleness, ever);
+  const cache_contents::span staleness = saturated(settings.max_staleness);
   std::mutex forgetting;
   std::atomic<std::uint64_t> activation;
   std::recursive_mutex closing;  // The destructor of a value or callback may remove the cache again.

@@ -7,6 +7,7 @@ sources = files(
   'c/services.cpp',
   'c/transactions.cpp',
   'cache_copies.cpp',
+  'cache_platform.cpp',
   'caches.cpp',
   'core/callback_owner.cpp',
   'core/calls.cpp',
