@@ -2,6 +2,7 @@
 examples = [
   'catalogue_plugin',
   'embed_min',
+  'index_from_peer',
   'search_service',
   'session_store',
 ]

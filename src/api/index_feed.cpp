@@ -7,7 +7,9 @@
 #include <exception>
 #include <mutex>
 #include <optional>
+#include <stdexcept>
 #include <thread>
+#include <tuple>
 #include <utility>
 
 #include "api/core/node_core.hpp"
@@ -67,16 +69,22 @@ struct index_feed::impl : std::enable_shared_from_this<impl> {
 
  private:
   std::string subject() const { return "index feed of journal '" + name + "'"; }
-  /// Calls one of the application's callbacks, and logs its exception, unless that is its response to stop().
+  /// Calls one of the application's callbacks, and reports its exception, unless a stop can have caused it.
   template <class F>
   auto logged(const char* callback, const F& f) {
     try {
       return f();
     } catch (...) {
-      if (!ending.stop_requested()) node->host->log_exception(subject(), callback);
+      runtime::rethrow_thread_exit();
+      if (ending.stop_requested() || is_node_stopping()) throw;
+      node->host->log_exception(subject(), callback);
+      count_index_failure();
       throw;
     }
   }
+  bool is_node_stopping();
+  void count_index_failure();
+  void clear_index_failures();
   std::uint64_t stored_position() { return logged("the callback 'position'", index.position); }
   void run();
   void go_on();
@@ -99,6 +107,7 @@ struct index_feed::impl : std::enable_shared_from_this<impl> {
            shown.position >= upto;
   }
   void end(const std::string& why) {
+    clear_index_failures();
     {
       const std::scoped_lock lock(mutex);
       shown.state = index_state::stopped;
@@ -128,6 +137,8 @@ struct index_feed::impl : std::enable_shared_from_this<impl> {
   std::uint64_t expired_at_rebuild = 0;   // The journal reports no gap after 0, so later expiries show in this.
   bool replaying = false;                 // See wire::read_journal::replaying.
   bool idle = false;                      // nothing is behind
+  bool just_rebuilt = false;              // The journal has not yet judged the position that a rebuild stored.
+  std::uint64_t index_failures = 0;       // Unlike shown.failures, it omits the reads that the node refused.
 };
 
 namespace {
@@ -138,6 +149,7 @@ struct node_has_ended {
 };
 
 constexpr ms count_period{1'000};
+constexpr std::uint64_t failures_for_warning = 3;
 
 result<void> check_feed(const index_functions& f, const index_feed_options& o) {
   if (!f.position || !f.add || !f.rebuild)
@@ -167,7 +179,7 @@ void index_feed::impl::run() {
     } catch (const std::exception& e) {
       why = e.what();
     } catch (...) {
-      why = "an object that is not a std::exception was thrown";
+      why = runtime::describe_thrown_object() + " was thrown";
     }
     if (node->life.over()) return end("the node has stopped");
     pause_after(why);
@@ -190,8 +202,34 @@ void index_feed::impl::go_on() {
   if (wanted || (*position == 0 && !emptied)) return rebuild();
   auto found = read(*position, idle);
   if (!found) return;  // something else is to be done
-  if (found->gap || (*position == 0 && found->trimmed > expired_at_rebuild)) return rebuild();
-  take(std::move(*found));
+  const bool has_gap = found->gap || (*position == 0 && found->trimmed > expired_at_rebuild);
+  const bool is_first_read = std::exchange(just_rebuilt, false);
+  if (!has_gap) return take(std::move(*found));
+  if (!is_first_read) return rebuild();
+  const std::string why =
+      "the rebuilt index already has a gap: store the position that rebuild receives, or copy a current index, "
+      "and keep the retention longer than a rebuild";
+  node->host->error_log(subject())(why);
+  count_index_failure();
+  throw std::runtime_error(why);
+}
+
+bool index_feed::impl::is_node_stopping() {
+  // The turn that begins a stop can refuse calls before it publishes the state, so this waits for a later turn.
+  std::ignore = node->calls.ask(wire::read_journal{name, wire::from_now});
+  const auto state = node->life.state();
+  return node->life.over() || state == node_state::stopping || state == node_state::leaving;
+}
+
+void index_feed::impl::count_index_failure() {
+  if (++index_failures != failures_for_warning) return;
+  node->calls.set_conditions(
+      this, {wire::make_condition("index_failing", "the " + subject() + " keeps failing, so its index is out of date",
+                                  "see the error in the application's log")});
+}
+
+void index_feed::impl::clear_index_failures() {
+  if (std::exchange(index_failures, 0) >= failures_for_warning) node->calls.set_conditions(this, {});
 }
 
 void index_feed::impl::take(wire::entries found) {
@@ -207,6 +245,7 @@ void index_feed::impl::take(wire::entries found) {
   position = next;
   replaying = found.replaying;
   idle = behind == 0;
+  clear_index_failures();
   {
     const std::scoped_lock lock(mutex);
     shown.failures = 0;
@@ -225,6 +264,7 @@ void index_feed::impl::rebuild() {
     shown.done = shown.total = 0;
   }
   position = 0;
+  replaying = false;
   show(index_state::rebuilding, 0);
   count_missing(0);
   const auto told = [this](std::uint64_t done, std::uint64_t total) {
@@ -244,7 +284,8 @@ void index_feed::impl::rebuild() {
   position = stored_position();
   emptied = *position == 0;
   expired_at_rebuild = now->trimmed;
-  replaying = *position < now->next;
+  replaying = emptied && now->next > 0;  // Any other position, such as that of a copy, has to be validated.
+  just_rebuilt = true;
   idle = false;
 }
 
@@ -301,7 +342,9 @@ void index_feed::impl::pause_after(const std::string& why) {
   const auto doublings = std::min<std::uint64_t>(shown.failures++, 30);
   shown.state = index_state::retrying;
   shown.error = why;
-  const auto pause = std::min(opt.first_pause * (std::int64_t{1} << doublings), opt.longest_pause);
+  const auto factor = std::int64_t{1} << doublings;
+  const auto pause =
+      saturated(opt.first_pause > opt.longest_pause / factor ? opt.longest_pause : opt.first_pause * factor);
   const auto until = std::chrono::steady_clock::now() + pause;
   changed.notify_all();
   for (auto now = until - pause; now < until && !better && !ending.stop_requested();
@@ -331,7 +374,7 @@ result<bool> index_feed::impl::wait_current(ms timeout) {
   if (is_here())
     return fail(errc::in_callback,
                 "waiting for an index feed in one of its own callbacks would deadlock: wait on another thread");
-  const auto until = std::chrono::steady_clock::now() + std::clamp(timeout, ms(0), ms(std::chrono::hours(24 * 365)));
+  const auto until = std::chrono::steady_clock::now() + detail::bounded(timeout);
   if (const auto seen = node->calls.ask(wire::wait_visible{}, timeout); !seen) {
     if (seen.error().code == errc::timeout || seen.error().code == errc::indeterminate) return false;
     return tl::unexpected(seen.error());

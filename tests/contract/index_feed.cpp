@@ -1,5 +1,6 @@
 // What hosts make of journals: their own indexes (coterie/index_feed.hpp), consumers, and entries as they come, in
 // clusters of 1, 3 and 5 nodes.
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <future>
@@ -227,6 +228,56 @@ TEST_CASE("an index of an empty journal is rebuilt if the first entries expire b
   };
   index_feed feed(journal, functions, quick);
   CHECK(eventually([&] { return index.words().contains("missed"); }));
+}
+
+TEST_CASE("a copy from before the retention or a recovery is refused, and the feed backs off") {
+  const bool is_recovered = GENERATE(false, true);
+  one_node w;
+  const std::filesystem::path at = w.home;
+  auto docs = w.n.open_journal("docs");
+  const auto copied = docs.append({.message = "copied"});
+  if (is_recovered) {
+    w.n.stop();
+    recover_from_home(at / "a", {.local_home = at / "b", .name = "b", .advertise = "127.0.0.1"});
+    w.n = start_node("b", at, {});
+    REQUIRE(w.n.wait_ready(patience));
+    docs = w.n.open_journal("docs");
+  } else {
+    docs.append({.message = "expired"});
+    docs.set_retention(1s);
+    REQUIRE(eventually([&] { return docs.size(); }, 0));
+  }
+  std::atomic<std::uint64_t> position = 0, rebuilds = 0;
+  index_feed feed(docs,
+                  {.position = [&] { return position.load(); },
+                   .add = [](auto) {},
+                   .rebuild = [&](const index_rebuild& r) { position = ++rebuilds == 1 ? copied : r.position; }},
+                  {.first_pause = ms::max(), .longest_pause = ms::max()});
+  REQUIRE(eventually([&] { return feed.progress().error.starts_with("the rebuilt index already has a gap"); }));
+  CHECK_FALSE(feed.wait_current(50ms));
+  CHECK(rebuilds == 1);
+  feed.rebuild();
+  CHECK(feed.wait_current(patience));
+  CHECK(rebuilds == 2);
+}
+
+TEST_CASE("all nodes warn of an index that keeps failing, until it recovers or its feed stops") {
+  cluster c(2);
+  const auto warns_of = [&](const std::string& journal) {
+    return std::ranges::any_of(c.nodes[0].health().conditions(), [&](const health_condition& x) {
+      return x.code() == "index_failing" && x.severity() == health_severity::warning &&
+             x.subjects() == std::vector<std::string>{"b"} && x.summary().find(journal) != std::string::npos;
+    });
+  };
+  host_index docs, users;
+  docs.breaks = users.breaks = 1'000'000;
+  const index_feed recovers(c.last().open_journal("docs"), docs.functions(), quick);
+  index_feed stops(c.last().open_journal("users"), users.functions(), quick);
+  REQUIRE(eventually([&] { return warns_of("docs") && warns_of("users"); }));
+  docs.breaks = 0;
+  CHECK(eventually([&] { return !warns_of("docs") && warns_of("users"); }));
+  stops.stop();
+  CHECK(eventually([&] { return !warns_of("users"); }));
 }
 
 TEST_CASE("what the host's functions throw is told and tried again, and a feed ends with its node or by itself") {
