@@ -71,8 +71,11 @@ class candidate final : public detail::subscription_state, public std::enable_sh
     const auto withdrawn = withdrawn_.get_token();
     for (ms pause(0); node_.life.wait_active(pause, withdrawn);) {
       pause = after_a_failed_term;
-      runtime::guarded(node_.host->error_log(fmt::format("election '{}'", name_)), "the leader callback",
-                       [&] { pause = stand(withdrawn); });
+      try {
+        pause = stand(withdrawn);
+      } catch (...) {
+        node_.host->log_exception(fmt::format("election '{}'", name_), "the leader callback");
+      }
     }
   }
 

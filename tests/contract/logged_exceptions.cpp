@@ -49,6 +49,53 @@ TEST_CASE("an index that keeps failing is logged once") {
   CHECK(lines.take() == "error index feed of journal 'edits': the callback '" + broken + "' threw: out of order");
 }
 
+TEST_CASE("the log names the type of an object that is not a std::exception") {
+  mailbox<std::string> lines;
+  one_node w({.log = [&](const std::string& line) {
+    if (line.starts_with("error watch")) lines.put(line);
+  }});
+  const auto watch = w.n.kv().watch("a", {}, [](const auto&) { throw 17; });
+  w.n.kv().put("a", "1");
+  CHECK(lines.take() == "error watch of key 'a': a callback threw an object that is not a std::exception (int)");
+}
+
+TEST_CASE("an index callback that fails because its node stops is not logged") {
+  mailbox<std::string> lines;
+  mailbox<bool> started;
+  one_node w({.log = [&](const std::string& line) {
+    if (line.starts_with("error index")) lines.put(line);
+  }});
+  const auto read_until_refused = [&](const index_rebuild&) {
+    started.put(true);
+    for (;;) w.n.kv().get("page");
+  };
+  const index_feed feed(w.n.open_journal("edits"), {[] { return 0u; }, [](auto) {}, read_until_refused});
+  w.n.bound_executor()([&] {  // This task keeps the log open until the callback has failed.
+    started.put(true);
+    eventually([&] { return feed.progress().state != index_state::rebuilding; });
+  });
+  started.take();
+  started.take();
+  w.n.stop(patience);
+  CHECK(lines.size() == 0);
+}
+
+TEST_CASE("a task that outlives its node does not use the application's log") {
+  mailbox<std::string> lines;
+  mailbox<bool> started, stopped;
+  one_node w(logging_to(lines));
+  w.n.bound_executor()([&] {
+    started.put(true);
+    stopped.take();
+    break_down();
+  });
+  started.take();
+  w.n.stop(0ms);
+  stopped.put(true);
+  REQUIRE(w.n.wait_for_completions(patience));
+  CHECK(lines.size() == 0);
+}
+
 TEST_CASE("a cache logs a failed refresh, and a copy that it cannot decode") {
   mailbox<std::string> lines;
   hosts w(2, logging_to(lines));

@@ -238,7 +238,12 @@ executor life::bound_executor(std::weak_ptr<life> of) {
     if (!self->gate()) runtime::raise({errc::passive, refusal_of_tasks(self->state()), 0, 0});
     self->work_.post([host = self->host_.shared_from_this(), f = std::move(f)]() mutable {
       const runtime::callback_gate::pass running(host->completions);
-      runtime::guarded(host->error_log("bound executor"), "a task", std::exchange(f, nullptr));
+      const auto task = std::exchange(f, nullptr);
+      try {
+        task();
+      } catch (...) {
+        host->log_exception("bound executor", "a task");
+      }
     });
   };
 }
