@@ -231,6 +231,27 @@ def older_forms(*options: str) -> list[str]:
     return wrong + [f"with {options}: {message}" for message in said if status != 0 or not any(f".cpp:{line}:" in message for line in expected)]
 
 
+def braced_lists() -> str:
+    """Returns assertions that a braced batch of literals does not compile, and that other lists keep their meaning."""
+    refused_lists = ["{" + ", ".join([item] * count) + "}" for count in range(4)
+                     for item in ('{"a", "x"}', '{.type = "a", .message = "x"}')]
+    one_item = ["{item}", '{"a"}', '{"a", "x"}', '{{"a"}, {"x"}}', "{{}, {}}", "{{p, p + 1}, {p, p + 1}}", '{.type = "a", .message = "x"}']
+    batches = ["{{item, item}}", '{{{"a", "x"}, {"b", "y"}}}', '{{{"a"}, {"b"}}}']
+    calls = {"journal": ["append(%s)", "append(%s, {}, ec)", "async_append(%s)", "async_append(%s, {})"],
+             "queue": ["add(%s)", "add(%s, ec)", "add(%s, add_options())", "add(%s, {.binary = true}, ec)", "async_add(%s)",
+                       "async_add(%s, add_options())", "async_add(%s, {.binary = true})"]}
+    source = ""
+    for handle, forms in calls.items():
+        parameters = f"{handle}_item item, const char* p, std::error_code ec"
+        source += f"template <class Handle> void braced(Handle& h, {parameters}) {{\n"
+        for form in forms:
+            source += "".join(f"static_assert(!requires {{ h.{form % text}; }});\n" for text in refused_lists)
+            for lists, meaning in ((one_item, "item"), (batches, "std::vector{item}")):
+                source += "".join(f"static_assert(std::same_as<decltype(h.{form % text}), decltype(h.{form % meaning})>);\n" for text in lists)
+        source += f"}}\ntemplate void braced({handle}&, {parameters});\n"
+    return source
+
+
 def library_mismatch() -> list[str]:
     """Returns what is wrong with the note about a library from the other side of libstdc++ 16. It must fail no build."""
     command = [*os.environ.get("CXX", "c++").split(), "-std=c++20", "-fsyntax-only", "-Werror", f"-I{INCLUDE}", "-xc++", "-"]
@@ -253,7 +274,7 @@ def main() -> int:
         wrong.append(f"a host hears more than that it needs C++20: {len(said)} errors")
 
     head = "#include <coterie/coterie.hpp>\nusing namespace coterie;\nusing namespace std::chrono_literals;\n" + PRIVATE
-    head = FORWARD_DECLARATIONS + head + RELEASED_PATTERNS
+    head = FORWARD_DECLARATIONS + head + RELEASED_PATTERNS + braced_lists()
     source = head + "void f(node& n, cluster_mutex& m, journal& j, index_feed& feed, std::error_code& ec) {\n" + "\n".join(IGNORED) + "\n}\n"
     status, said = errors_of(source, "-Wall", "-Wextra")
     if status != 0:
