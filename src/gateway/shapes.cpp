@@ -408,10 +408,11 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"member",
      "A member, as this node sees it. `lag` is the number of committed log entries that it lacks, and `broken_links` "
      "lists the faulty links from it to live members. `conditions` has the codes of its health conditions, except for "
-     "notices. The changes of a watch and older nodes omit these three.",
+     "notices. The changes of a watch and older nodes omit these three. `stopped` is true if its `state` is "
+     "`unreachable` because it was stopped gracefully. Older nodes omit it.",
      "name:string id:string address:string state:string role:string since:time? rtt_ms:number? tags:object "
      "version:string leader:boolean self:boolean passive:boolean log:integer parent:string? depth:integer "
-     "lag?:integer? broken_links?:[broken_link] conditions?:[string]"},
+     "lag?:integer? broken_links?:[broken_link] conditions?:[string] stopped?:boolean"},
     {"member_list", "All members.", "items:[member] next:string?"},
     {"members_line",
      "All members that have not left. It is the first line of a watch, is sent again after a slow client has missed "

@@ -73,6 +73,11 @@ bool cluster_health::has_reached_seed() const {
          });
 }
 
+bool cluster_health::has_stopped(node_id id) const {
+  const auto* known = k_.replica ? k_.replica->machine().member(id) : nullptr;
+  return stopped_.contains(id) || (known != nullptr && known->stopped);
+}
+
 bool cluster_health::has_quorum() const {
   return k_.replica && outbox::quorum_contact(&*k_.replica, k_.ctx.now.steady);
 }
@@ -286,10 +291,10 @@ void cluster_health::add_sole_voter(wire::conditions& all) const {
 // A member without a vote that was stopped on purpose is no problem.
 void cluster_health::add_missing_members(wire::conditions& all) const {
   name_list missing, stopped, restarting;
-  const auto add = [&](node_id id, const std::string& name, bool was_stopped) {
-    const auto announced = stopped_.find(id);
-    if (!was_stopped && announced == stopped_.end()) return missing.push_back(name);
+  const auto add = [&](node_id id, const std::string& name) {
+    if (!has_stopped(id)) return missing.push_back(name);
     if (!k_.replica || !k_.replica->core().conf().is_voter(id)) return;
+    const auto announced = stopped_.find(id);
     const auto since = announced != stopped_.end() ? announced->second : started_;
     (k_.ctx.now.steady - since < restart_time ? restarting : stopped).push_back(name);
   };
@@ -298,13 +303,12 @@ void cluster_health::add_missing_members(wire::conditions& all) const {
     for (const auto& [id, m] : k_.replica->machine().members()) {
       const auto* seen = k_.members.find(id);
       const bool is_gone = seen != nullptr ? seen->state == swim::member_state::unreachable : has_met_members();
-      if (!m.removed && is_gone && std::ranges::count(replaced, m.name) == 0) add(id, m.name, m.stopped);
+      if (!m.removed && is_gone && std::ranges::count(replaced, m.name) == 0) add(id, m.name);
     }
   } else if (k_.opt.gossip_only) {
     // A restart without a data directory changes a node's id but not its name.
     for (const auto& m : k_.members.everybody())
-      if (m.state == swim::member_state::unreachable && !k_.members.find_name(m.info.name))
-        add(m.info.id, m.info.name, false);
+      if (m.state == swim::member_state::unreachable && !k_.members.find_name(m.info.name)) add(m.info.id, m.info.name);
   }
   // A removal needs a quorum. Without one, the members that seem to be missing may be the healthy ones.
   add_for(std::move(missing), all, "member_unreachable", "{} cannot be reached",

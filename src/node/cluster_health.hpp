@@ -27,6 +27,8 @@ class cluster_health {
   void watch();
   void chore();
 
+  /// Returns whether a member that is down has closed its session or announced its shutdown.
+  bool has_stopped(node_id) const;
   /// Returns all conditions, in no particular order.
   wire::conditions conditions() const;
   /// Adds the conditions and the time without a quorum, and lowers `may_fail` by the risks to the quorum.

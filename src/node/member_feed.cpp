@@ -15,7 +15,7 @@ bool is_member_down(const wire::member_info& m) {
 
 /// Returns the fields whose change is a membership_change::updated.
 auto watched_fields(const wire::member_info& m) {
-  return std::make_tuple(std::cref(m.name), std::cref(m.at), std::cref(m.version), m.state, m.role,
+  return std::make_tuple(std::cref(m.name), std::cref(m.at), std::cref(m.version), m.state, m.stopped, m.role,
                          m.activity == wire::member_activity::passive);
 }
 

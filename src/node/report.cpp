@@ -119,6 +119,7 @@ std::optional<wire::member_info> reporter::member(node_id id) const {
   if (!seen) {  // Gossip has not met it since this node started.
     i.name = known->name;
     i.state = known->failed ? wire::member_standing::failed : wire::member_standing::unreachable;
+    i.stopped = i.state == wire::member_standing::unreachable && all_.health.has_stopped(id);
     i.at = known->at;
     return i;
   }
@@ -126,6 +127,7 @@ std::optional<wire::member_info> reporter::member(node_id id) const {
   i.state = standing_of(seen->state);
   if (known && known->removed) i.state = wire::member_standing::left;
   if (known && known->failed && !is_living(seen->state)) i.state = wire::member_standing::failed;
+  i.stopped = i.state == wire::member_standing::unreachable && all_.health.has_stopped(id);
   i.version = seen->info.version;
   i.at = seen->info.at;
   i.since = seen->since;

@@ -127,7 +127,8 @@ json to_json(const wire::member_info& m) {
           {"depth", m.depth},
           {"lag", m.lag ? json(*m.lag) : json(nullptr)},
           {"broken_links", links},
-          {"conditions", m.conditions}};
+          {"conditions", m.conditions},
+          {"stopped", m.stopped}};
 }
 
 json to_json(const wire::member_list& l) {

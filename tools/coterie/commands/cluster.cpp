@@ -27,7 +27,8 @@ int why(const common& c, const std::string& node) {
     return ok;
   }
   print_text(fmt::format("{} ({}) at {} is {}{}\n", e.who.name, e.who.id.short_str(), e.who.at.str(),
-                         painted(e.who.state), e.who.since == wall_time() ? "" : " since " + clock_of(e.who.since)));
+                         e.who.stopped ? "stopped" : painted(e.who.state),
+                         e.who.since == wall_time() ? "" : " since " + clock_of(e.who.since)));
   print_text(fmt::format("its gossip incarnation is {}.{}\n", e.epoch, e.counter));
   if (e.local_health > 0)
     print_text(fmt::format(

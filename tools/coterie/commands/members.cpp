@@ -22,7 +22,7 @@ namespace {
 
 bool passes_filter(const json& member, const member_filter& filter) {
   const auto has_state = [&](const std::string& state) {
-    return state == "passive" ? flag_at(member, "passive") : text_at(member, "state") == state;
+    return state == "passive" || state == "stopped" ? flag_at(member, state) : text_at(member, "state") == state;
   };
   const auto has_role = [&](const std::string& role) {
     return role == "leader" ? flag_at(member, "leader") : text_at(member, "role") == role;
@@ -46,8 +46,12 @@ json select_members(const json& all, const member_filter& filter) {
 
 // ---- text ----------------------------------------------------------------------------------------------------------
 
+std::string shown_state(const json& member) {
+  return flag_at(member, "stopped") ? "stopped" : text_at(member, "state");
+}
+
 table::cell state_cell(const json& member) {
-  auto cell = table::state(text_at(member, "state"));
+  auto cell = table::state(shown_state(member));
   if (flag_at(member, "passive")) cell.text += ", passive";
   return cell;
 }
@@ -181,13 +185,13 @@ json await_members(const common& c, std::uint32_t count, const member_filter& fi
 /// Returns the counts by state, and a table that begins with the members in trouble, because the screen may cut it off.
 std::string members_overview(const json& selected) {
   std::map<std::string, std::size_t> counts;
-  for (const auto& m : selected) ++counts[visible(text_at(m, "state"))];
+  for (const auto& m : selected) ++counts[visible(shown_state(m))];
   std::string text;
   for (const auto& [state, count] : counts) text += fmt::format("{}{} {}", text.empty() ? "" : ", ", count, state);
   std::vector<json> sorted(selected.begin(), selected.end());
   std::ranges::stable_sort(sorted, {}, [](const json& m) {
     const auto state = text_at(m, "state");
-    return std::tuple(state == "left", state == "alive", value_at(m, "conditions").empty(),
+    return std::tuple(state == "left", state == "alive", flag_at(m, "stopped"), value_at(m, "conditions").empty(),
                       value_at(m, "broken_links").empty());
   });
   return fmt::format("Members: {}\n\n{}", text.empty() ? "none" : text, members_table(sorted));

@@ -34,7 +34,7 @@ colour colour_of(std::string_view s) {
   if (s == "alive" || s == "success" || s == "active") return colour::green;
   if (s == "suspect" || s == "stopping" || s == "aborted" || s == "skipped") return colour::yellow;
   if (s == "unreachable" || s == "failed" || s == "lost" || s == "unavailable") return colour::red;
-  return s == "left" ? colour::grey : colour::none;
+  return s == "left" || s == "stopped" ? colour::grey : colour::none;
 }
 
 std::string table::text() const {

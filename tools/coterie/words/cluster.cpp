@@ -38,7 +38,7 @@ class cluster_words : word_group {
           });
     };
     add_filter("state", members_.filter.states, "List only members in one of these states",
-               {"alive", "suspect", "stopping", "unreachable", "failed", "left", "passive"});
+               {"alive", "suspect", "stopping", "unreachable", "failed", "left", "passive", "stopped"});
     add_filter("role", members_.filter.roles, "List only members with one of these roles (the leader is also a voter)",
                {"leader", "voter", "standby", "observer"});
     m->add_option("--tag", members_.filter.tags, "List only members with this tag; repeat it to require several tags")
@@ -267,7 +267,9 @@ class cluster_words : word_group {
 
 void add_cluster_words(grammar& g) {
   g.groups.push_back(std::make_shared<cluster_words>(g));
-  g.add_note("members", "LAG is the number of committed log entries that a member lacks.");
+  g.add_note("members",
+             "LAG is the number of committed log entries that a member lacks. A member that was stopped gracefully is "
+             "shown as stopped. It also matches --state unreachable, which is its state in JSON.");
   for (const char* command : {"members", "status", "events"})
     g.add_note(command,
                "From another machine, pass --node https://HOST:PORT and --token-file with a read-only token. If no "
