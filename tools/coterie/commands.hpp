@@ -196,7 +196,7 @@ int cluster_verify(const common&);
 int dashboard(const common&, std::uint16_t port, bool opens_browser);
 
 // ---- events.cpp
-int events(const common&, std::uint64_t since);
+int events(const common&, std::uint64_t since, const std::vector<std::string>& kinds);
 
 // ---- cluster.cpp
 int why(const common&, const std::string& node);

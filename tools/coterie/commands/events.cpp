@@ -1,4 +1,5 @@
 // `coterie events`. It must not depend on how the node is reached.
+#include <algorithm>
 #include <array>
 #include <string>
 #include <string_view>
@@ -113,11 +114,27 @@ std::string event_line(const json& event) {
                  fmt::format("{} [{}]", event_text(event), text_at(event, "kind")));
 }
 
+/// "cluster" selects the same kinds as the dashboard's filter of that name.
+bool selects_kind(std::string_view wanted, std::string_view kind) {
+  if (wanted != "cluster") return wanted == kind || wanted == kind.substr(0, kind.find('.'));
+  constexpr std::array parts{"member", "leader", "view", "node", "level", "session.ended"};
+  return std::ranges::any_of(parts, [kind](const char* part) { return selects_kind(part, kind); });
+}
+
 }  // namespace
 
-int events(const common& c, std::uint64_t since) {
-  return open_view(c)->follow_events(
-      since, [&](const json& event) { c.as_json ? print_line(event) : print_text(event_line(event)); });
+int events(const common& c, std::uint64_t since, const std::vector<std::string>& kinds) {
+  for (const auto& wanted : kinds)
+    if (std::ranges::none_of(event_sentences, [&](const auto& row) { return selects_kind(wanted, row.kind); }))
+      throw command_error(
+          wrong_usage,
+          fmt::format("'{}' is not a kind of event: use a kind such as job.finished, its first part, or cluster",
+                      wanted));
+  return open_view(c)->follow_events(since, [&](const json& event) {
+    const auto selects = [&](const std::string& wanted) { return selects_kind(wanted, text_at(event, "kind")); };
+    if (kinds.empty() || std::ranges::any_of(kinds, selects))
+      c.as_json ? print_line(event) : print_text(event_line(event));
+  });
 }
 
 }  // namespace coterie::command

@@ -81,8 +81,14 @@ class cluster_words : word_group {
         "Wait up to this long for --ready or --replaceable to pass. If fewer than three nodes can vote, --replaceable "
         "fails immediately, unless two running nodes have --transfer-vote-on-stop [default: 0s]");
     auto* e = add(&app, "events", "Stream cluster events, such as membership changes and job runs",
-                  [this] { return events(c, since_); });
+                  [this] { return events(c, since_, kinds_); });
     e->add_option("--since", since_, "Start after the event with this index")->capture_default_str();
+    e->add_option("--kind", kinds_,
+                  "Show only events of these kinds (e.g. job.finished) or with these first parts (e.g. job). 'cluster' "
+                  "selects the changes of members, the leader and this node")
+        ->type_name("KIND,...")
+        ->delimiter(',')
+        ->allow_extra_args(false);
     add(&app, "why", "Explain a member's recent state changes (e.g. from alive to dead), as seen by this node",
         [this] { return why(c, name_); })
         ->add_option("NODE", name_, "The member's name, or a prefix of its ID")
@@ -260,6 +266,7 @@ class cluster_words : word_group {
   std::optional<bool> hold_level_;
   ms drain_{30'000};
   std::uint64_t since_ = 0;
+  std::vector<std::string> kinds_;
   bool ready_ = false, replaceable_ = false, verbose_ = false, force_ = false;
 };
 
@@ -280,6 +287,7 @@ void add_cluster_words(grammar& g) {
   g.add_example("status", "coterie status");
   g.add_example("status", "coterie status --ready --wait 60s");
   g.add_example("status", "coterie status --replaceable --wait 60s");
+  g.add_example("events", "coterie events --kind cluster,job.finished");
   g.add_example("events", "coterie events --json --since 120");
   g.add_note("rtt", "The time is an estimate. If this node is one of the two members, the measured time is shown too.");
   g.add_note(
