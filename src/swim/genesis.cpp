@@ -133,8 +133,8 @@ result<void> genesis::check_cluster(const hello& h, slot* at, bool is_seed) {
   }
   if (h.placeless)
     return fail(errc::unavailable, "is itself waiting to join a cluster, so this node cannot join through it yet");
-  if (h.record->seeds.size() > max_seeds || h.record->voters.empty() || h.record->cluster != h.cluster ||
-      h.record->id() != h.cluster_known) {
+  // The record keeps the name under which the cluster was formed, which may since have changed on all nodes.
+  if (h.record->seeds.size() > max_seeds || h.record->voters.empty() || h.record->id() != h.cluster_known) {
     return fail(
         errc::bad_argument,
         "sent a malformed bootstrap record (the description of how its cluster was formed), so this node rejected it");

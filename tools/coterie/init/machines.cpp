@@ -13,6 +13,7 @@
 
 #include "settings/seeds.hpp"
 #include "settings/toml.hpp"
+#include "shell/output.hpp"
 #include "shell/text.hpp"
 
 namespace coterie::command {
@@ -106,6 +107,7 @@ planned_machine machine_in(const toml::table& file, const std::string& name) {
     refuse_machine(fmt::format("name must be \"{}\", like the directory: rename one of them", name));
   planned_machine m;
   m.name = checked_machine_name(name);
+  m.cluster = file["cluster"].value_or(std::string());
   const auto bind = parse_machine_address(required("bind"));
   m.at = canonical_address(file.contains("advertise") ? parse_machine_address(required("advertise"), bind.port) : bind);
   m.api_port = parse_machine_address(required("api"), init_options().api_port).port;
@@ -187,7 +189,7 @@ std::string planned_machine::configuration() const {
   for (const auto& seed : seeds) seed_texts.push_back(seed.str());
   return fmt::format(R"(# The settings of this node. `man coterie.toml` describes all settings.
 name = "{}"
-bind = "{}"
+{}bind = "{}"
 advertise = "{}"
 seeds = ["{}"]
 {}data = "/var/lib/coterie"
@@ -198,7 +200,8 @@ api-names = ["{}"]
 api-certificate = "/etc/coterie/node.pem"
 api-certificate-key = "/etc/coterie/node.key"
 )",
-                     name, address{listens_on, at.port}.str(), at.str(), fmt::join(seed_texts, "\", \""),
+                     name, cluster.empty() ? "" : fmt::format("cluster = {}\n", json(cluster).dump()),
+                     address{listens_on, at.port}.str(), at.str(), fmt::join(seed_texts, "\", \""),
                      seeds == std::vector{at} ? "bootstrap = \"single\"\n" : "", address{listens_on, api_port}.str(),
                      fmt::join(certificate_hosts(), "\", \""));
 }
@@ -249,6 +252,7 @@ void add_machines(std::vector<planned_machine>& all, const init_options& o) {
       refuse_machine(fmt::format("{} is also the address of the HTTP API: change it, or use --api-port", m.at.str()));
     m.api_names = api_names;
     m.is_new = true;
+    if (existing > 0) m.cluster = all.front().cluster;
     for (const auto& other : all) check_compatible(m, other);
     all.push_back(std::move(m));
   }

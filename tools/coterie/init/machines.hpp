@@ -14,7 +14,8 @@ namespace coterie::command {
 
 struct planned_machine {
   std::string name;
-  address at;  ///< Other nodes connect to this address.
+  std::string cluster;  ///< It is empty unless the operator has named the cluster.
+  address at;           ///< Other nodes connect to this address.
   std::uint16_t api_port = 0;
   std::vector<std::string> api_names;
   std::vector<address> seeds;

@@ -57,6 +57,7 @@ report() {
     case $problems in *'our key'*) fail "$name has not joined, because its cluster key is refused:
 $problems
 If you are starting over with a new directory, run its scripts on the other machines too.
+If the other machines set 'cluster' in $etc/coterie.toml, this one needs the same name.
 If the key was rotated, $refresh" ;;
     esac
     patience=0s
