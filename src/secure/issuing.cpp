@@ -148,4 +148,24 @@ result<wall_time> certificate_expiry(const certificates::text& text) {
   return wall_time(std::chrono::seconds(::timegm(&ends)));
 }
 
+bool is_valid_for_host(const certificates::text& text, const std::string& host) {
+  begin_openssl();
+  const auto all = certificates_in(text);
+  if (!all) return false;
+  constexpr int not_an_ip_address = -2;
+  if (const int found = X509_check_ip_asc(all->front().get(), host.c_str(), 0); found != not_an_ip_address)
+    return found == 1;
+  return X509_check_host(all->front().get(), host.data(), host.size(), X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, nullptr) ==
+         1;
+}
+
+bool is_signed_by(const certificates::text& text, const certificates::text& ca) {
+  begin_openssl();
+  const auto own = certificates_in(text), issuers = certificates_in(ca);
+  const bool is_signed =
+      own && issuers && X509_verify(own->front().get(), X509_get0_pubkey(issuers->front().get())) == 1;
+  ERR_clear_error();
+  return is_signed;
+}
+
 }  // namespace coterie::secure

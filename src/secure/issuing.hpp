@@ -36,4 +36,10 @@ result<std::string> issue_certificate(const certificate_request&, const certific
 /// Returns the time at which the first certificate in the text expires.
 result<wall_time> certificate_expiry(const certificates::text&);
 
+/// Returns whether a TLS client would accept the first certificate in the text for this host name or IP address.
+bool is_valid_for_host(const certificates::text&, const std::string& host);
+
+/// Returns whether the first certificate in the text was signed by the first one in `ca`.
+bool is_signed_by(const certificates::text&, const certificates::text& ca);
+
 }  // namespace coterie::secure

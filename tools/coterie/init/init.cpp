@@ -2,8 +2,10 @@
 // The directory itself is the only state, so a run that was interrupted can simply be repeated.
 #include <algorithm>
 #include <chrono>
+#include <set>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/time_text.hpp"
 #include "commands.hpp"
@@ -133,6 +135,26 @@ class cluster_setup {
         {files_.path_of("ca.pem"), ca.view()}, {files_.path_of("ca.key"), ca_key.view()}));
   }
 
+  /// Reissues a certificate that lacks a host under which clients reach the machine, or else adds a warning.
+  void complete_certificate(const planned_machine& m, const secret_text& key) {
+    const auto file = m.name + "/node.pem";
+    const auto pem = required(file), ca = required("ca.pem");
+    const secure::certificates::text certificate{file, pem.view()};
+    std::set missing(m.api_names.begin(), m.api_names.end());
+    missing.insert(m.at.host);
+    std::erase_if(missing, [&](const std::string& host) { return secure::is_valid_for_host(certificate, host); });
+    if (missing.empty()) return;
+    std::string obstacle = "another CA issued it: request a new certificate from that CA";
+    try {
+      if (secure::is_signed_by(certificate, {"ca.pem", ca.view()}))
+        return files_.update(file, certificate_for(m, key), access::shareable);
+    } catch (const command_error& e) {
+      obstacle = e.what();
+    }
+    certificate_warnings_.push_back(fmt::format("{} is not valid for {}, and was not reissued because {}",
+                                                files_.path_of(file), fmt::join(missing, ", "), obstacle));
+  }
+
   void plan_machine(const planned_machine& m) {
     const auto own = [&](const char* file) { return m.name + "/" + file; };
     if (m.is_new) files_.create(own("coterie.toml"), m.configuration(), access::shareable);
@@ -147,6 +169,7 @@ class cluster_setup {
       files_.update(own("node.pem"), certificate_for(m, key), access::shareable);
     if (!old_key) files_.create(own("node.key"), key.view(), access::secret);
     expiry_of(own("node.pem"));  // Refuses a damaged certificate.
+    complete_certificate(m, key);
 
     const auto ca = required("ca.pem"), configuration = required(own("coterie.toml"));
     const auto certificate = required(own("node.pem"));
@@ -160,7 +183,7 @@ class cluster_setup {
   bool was_written(const std::string& name) const { return std::ranges::count(written_, name) > 0; }
 
   std::vector<std::string> warnings() const {
-    std::vector<std::string> all;
+    auto all = certificate_warnings_;
     if (machines_.size() < 3) all.emplace_back("a cluster needs three machines to survive the failure of one");
     for (const auto& m : machines_)
       if (machines_.size() > 1 && m.seeds == std::vector{m.at})
@@ -177,7 +200,7 @@ class cluster_setup {
   const std::filesystem::path path_;
   setup_directory files_;
   std::vector<planned_machine> machines_;
-  std::vector<std::string> written_;
+  std::vector<std::string> written_, certificate_warnings_;
   bool is_first_run_ = false;
 };
 
