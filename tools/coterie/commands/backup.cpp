@@ -1,8 +1,11 @@
 // Snapshots of the cluster's state as files, and new clusters made of them. Knows the file, which is the node's answers
 // frame by frame, not what is in them.
+#include <array>
 #include <cerrno>
+#include <fstream>
 #include <optional>
 #include <string>
+#include <thread>
 
 #include <unistd.h>
 
@@ -87,6 +90,26 @@ void write_to_standard_output(byte_view data) {
                                             reason(errno)));
 }
 
+/// Returns a path that leads to standard input. A socket cannot be opened by its path, and neither can another user's
+/// pipe or file, as under sudo. A thread then copies the input into a new pipe, which takes its place.
+std::string path_of_standard_input() {
+  constexpr auto path = "/dev/stdin";
+  if (std::ifstream(path)) return path;
+  const int input = ::dup(STDIN_FILENO);
+  std::array<int, 2> ends{};
+  if (input < 0 || ::pipe(ends.data()) != 0 || ::dup2(ends[0], STDIN_FILENO) < 0)
+    throw command_error(failed, fmt::format("standard input cannot be read ({}): specify a file name", reason(errno)),
+                        errc::bad_argument);
+  ::close(ends[0]);
+  std::thread([input, output = ends[1]] {
+    std::array<std::byte, 1 << 16> buffer{};
+    for (ssize_t n = 0; (n = TEMP_FAILURE_RETRY(::read(input, buffer.data(), buffer.size()))) > 0;)
+      if (!write_fully(output, byte_view(buffer).first(static_cast<std::size_t>(n)))) break;
+    ::close(output);
+  }).detach();
+  return path;
+}
+
 }  // namespace
 
 int cluster_snapshot(const common& c, const backup_options& o) {
@@ -122,7 +145,7 @@ int cluster_snapshot(const common& c, const backup_options& o) {
 int cluster_restore(const common& c, const backup_options& o) {
   try {
     const auto first = new_home_of(o);
-    return tell(c, o, first, restore_snapshot(o.file == "-" ? "/dev/stdin" : o.file, first));
+    return tell(c, o, first, restore_snapshot(o.file == "-" ? path_of_standard_input() : o.file, first));
   } catch (const error& e) {
     raise(e);
   }
