@@ -58,11 +58,9 @@ result<void> mirror(const std::filesystem::path& from, const std::filesystem::pa
                                              from.string(), ec.message()));
 }
 
-result<void> try_data(driver_options o) {
+result<void> try_copy_of_data(driver_options o) {
   const auto home = o.home;
   std::error_code ec;
-  if (exists(home / "lock", ec))
-    if (const auto locked = data_directory::open(home); !locked) return tl::unexpected(locked.error());
   // The copy is on the same file system, and as private as the data.
   auto parent = home;
   while (!exists(symlink_status(parent, ec)) && parent.has_relative_path()) parent = parent.parent_path();
@@ -80,6 +78,17 @@ result<void> try_data(driver_options o) {
   for (auto at = why.message.find(copy); at != std::string::npos; at = why.message.find(copy))
     why.message.replace(at, copy.size(), home.string());
   return tl::unexpected(std::move(why));
+}
+
+/// The first attempt leaves the directory unlocked, so that a node can start meanwhile. Such a node makes the copy
+/// inconsistent, so a failure counts only if it recurs under the lock.
+result<void> try_data(const driver_options& o) {
+  std::error_code ec;
+  if (exists(o.home / "lock", ec))
+    if (const auto locked = data_directory::open(o.home); !locked) return tl::unexpected(locked.error());
+  if (auto ok = try_copy_of_data(o); ok || !exists(o.home / "lock", ec)) return ok;
+  const auto locked = data_directory::open(o.home);
+  return locked ? try_copy_of_data(o) : tl::unexpected(locked.error());
 }
 
 result<void> try_listeners(const driver_options& o, const address& monitoring) {

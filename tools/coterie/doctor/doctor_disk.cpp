@@ -89,7 +89,7 @@ finding directory(const looked_at& l, const fs::path& data) {
     if (l.pid != 0 && (holder == l.pid || holder == 0))
       return {name, verdict::ok, fmt::format("{}, used by {} (pid {})", about, l.node, l.pid), ""};
     return {name, verdict::wrong, fmt::format("{} is in use by another process (pid {})", data.string(), holder),
-            "stop it or choose another --data"};
+            "stop it or choose another --data; if it is a service that keeps restarting, its log says why"};
   }
   if (::access(data.c_str(), R_OK | W_OK | X_OK) != 0)
     return {name, verdict::wrong,
