@@ -59,7 +59,10 @@ void cluster_health::on_member(const swim::event& e) {
 }
 
 void cluster_health::watch() {
-  if (k_.replica) applications_.watch(k_.replica->machine(), k_.ctx.now.steady);
+  if (k_.replica)
+    applications_.watch(k_.replica->machine(), k_.ctx.now.steady);
+  else
+    started_ = k_.ctx.now.steady;
 }
 
 void cluster_health::chore() {
@@ -220,7 +223,7 @@ void cluster_health::add_quorum(wire::conditions& all) const {
   const auto& voters = k_.replica->core().conf().voters;
   const auto lives = [&](node_id id) { return id == k_.ctx.self || k_.members.lives(id); };
   const bool has_live_majority = 2 * std::ranges::count_if(voters, lives) > std::ssize(voters);
-  if (k_.ctx.now.steady - k_.ctx.had_quorum < settling_time && (has_live_majority || !has_met_members()))
+  if (!has_met_members() || (has_live_majority && k_.ctx.now.steady - k_.ctx.had_quorum < settling_time))
     return all.push_back(wire::make_condition("awaiting_leader", "no leader is known at the moment, so writes wait",
                                               "wait a few seconds", {k_.opt.name}));
   const char* remedy = has_live_majority
@@ -314,7 +317,8 @@ void cluster_health::add_missing_members(wire::conditions& all) const {
   add_for(std::move(missing), all, "member_unreachable", "{} cannot be reached",
           fmt::format("check the process, the machine and the network{}",
                       has_quorum() ? "; use coterie remove for a member that is gone for good" : ""));
-  constexpr std::string_view still_votes = "{} stopped but can still vote, so the cluster tolerates fewer failures";
+  constexpr std::string_view still_votes =
+      "the voters still include {}, which stopped, so the cluster tolerates fewer failures";
   add_for(std::move(stopped), all, "voter_stopped", still_votes, "restart or replace it");
   add_for(std::move(restarting), all, "voter_restarting", still_votes, "stop no other voter until it is back");
 }

@@ -63,9 +63,9 @@ class cluster_health {
   const activities& activities_;
   const comparisons& comparisons_;
   passive_applications applications_;
-  const instant started_ = k_.ctx.now.steady;
-  bool has_reached_seed_ = false;       // A seed name may later resolve to other addresses.
-  std::map<node_id, instant> stopped_;  // The members that have announced their shutdown, and when.
+  instant started_ = k_.ctx.now.steady;  // The wait for the cluster to form does not count.
+  bool has_reached_seed_ = false;        // A seed name may later resolve to other addresses.
+  std::map<node_id, instant> stopped_;   // The members that have announced their shutdown, and when.
 };
 
 }  // namespace coterie::engine

@@ -82,7 +82,7 @@ std::string incident_log::end_of(const open_condition& open, instant now) const 
 void incident_log::on_gossip(const swim::event& e, bool is_registered, instant now) {
   using state = swim::member_state;
   const auto& info = e.who.info;
-  const known_member current{info.name, e.who.inc.epoch, e.who.state};
+  const known_member current{info.name, e.who.inc.epoch, e.who.state, info.at};
   const auto before = std::exchange(members_.try_emplace(info.id, current).first->second, current);
   const auto say = [&](std::string what, std::string details = {}) {
     on_member_change({aspect::reachability, info.name, std::move(what), std::move(details)}, now);
@@ -98,6 +98,8 @@ void incident_log::on_gossip(const swim::event& e, bool is_registered, instant n
     say("has stopped");
   else if (current.state == state::unreachable)
     say("is unreachable", e.evidence);
+  else if (current.at != before.at)
+    say("is reachable at a new address", fmt::format("{}; it was at {}", introduction, before.at.str()));
   else if (current.boot != before.boot)
     say("is reachable again after a restart", introduction);
   else if (!is_living(before.state))

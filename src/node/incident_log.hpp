@@ -71,6 +71,7 @@ class incident_log {
     std::string name;
     boot_epoch boot;
     swim::member_state state;
+    address at;
   };
 
   std::string end_of(const open_condition&, instant now) const;

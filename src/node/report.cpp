@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/overloaded.hpp"
+#include "base/time_text.hpp"
 #include "kernel/leader/lead_placement.hpp"
 #include "kernel/leader/vote_report.hpp"
 #include "kernel/log/replica.hpp"
@@ -235,9 +236,7 @@ void reporter::announce(const machine::happening& h) {
                  events_.say("session.ended", {{"node", all_.names.of(x.node)},
                                                {"epoch", number(x.epoch.value)},
                                                {"how", x.expired ? "expired" : "closed"}});
-                 if (x.expired)
-                   log_agreed(x.node, {incident_log::aspect::session, all_.names.of(x.node),
-                                       "did not renew its session in time, so any locks that it held were released"});
+                 if (x.expired) log_expiry(x);
                },
                [](const machine::activity_changed&) {},  // node/activities.cpp
                [&](const machine::member_changed& x) {
@@ -250,11 +249,7 @@ void reporter::announce(const machine::happening& h) {
                                               {"node", x.member.name},
                                               {"id", x.member.id.str()},
                                               {"change", to_string(x.what)}});
-                 if (x.what == machine::member_change::removed)
-                   log_agreed(x.member.id, {incident_log::aspect::membership, x.member.name,
-                                            x.member.forgotten ? "was away for too long, and is no longer a member"
-                                                               : "was removed from the cluster",
-                                            "node id " + x.member.id.short_str()});
+                 if (x.what == machine::member_change::removed) log_removal(x.member);
                },
                [](const machine::key_bound&) {},
                [&](const machine::level_raised& x) {
@@ -331,10 +326,42 @@ void reporter::log_agreed(node_id id, incident_log::member_change change) {
   if (has_had_session_ && id != ctx_.self) all_.incidents.on_member_change(std::move(change), ctx_.now.steady);
 }
 
+// The session of a removed member expires too, such as that of each old member after a restore.
+void reporter::log_expiry(const machine::session_ended& x) {
+  const auto& state = all_.replica->machine();
+  if (const auto* m = state.member(x.node); m == nullptr || m->removed) return;
+  const auto* newest = state.newest_session(x.node);
+  log_agreed(x.node, {incident_log::aspect::session, all_.names.of(x.node),
+                      newest != nullptr && newest->epoch > x.epoch
+                          ? "has a new session, and any locks of its previous one have now been released"
+                          : "did not renew its session in time, so any locks that it held were released"});
+}
+
+void reporter::log_removal(const machine::member_record& m) {
+  const bool is_replaced = all_.members.find_name(m.name).value_or(m.id) != m.id;
+  const auto* what = is_replaced   ? "has a new node id, so its old one was removed"
+                     : m.forgotten ? "was away for too long, and is no longer a member"
+                                   : "was removed from the cluster";
+  log_agreed(m.id, {incident_log::aspect::membership, m.name, what,
+                    fmt::format("{} id {}", is_replaced ? "old" : "node", m.id.short_str())});
+}
+
+// A restore sets `keys_tracked_since` to the index at which the new cluster's log begins.
+void reporter::log_restore() {
+  const auto& state = all_.replica->machine();
+  if (all_.genesis && is_restored(all_.genesis->state(), state) &&
+      all_.replica->core().applied() == state.globals().keys_tracked_since)
+    ctx_.log(log_level::info,
+             fmt::format(
+                 "this node is starting a new cluster from restored or recovered data, whose last log entry is from {}",
+                 rfc3339(state.globals().last_stamp)));
+}
+
 void reporter::log_phase(wire::node_phase now, wire::node_phase before) {
   const auto say = [this](const char* text) {
     all_.incidents.on_change("state", {log_level::info, text}, ctx_.now.steady);
   };
+  if (before == wire::node_phase::unknown) log_restore();
   if (now == wire::node_phase::active)
     say("ready: this node is an active member of the cluster");
   else if (now == wire::node_phase::passive)

@@ -74,6 +74,9 @@ class reporter {
   void watch_log();
   void log_raft_violations();
   void log_agreed(node_id, incident_log::member_change);
+  void log_expiry(const machine::session_ended&);
+  void log_removal(const machine::member_record&);
+  void log_restore();
   void log_phase(wire::node_phase now, wire::node_phase before);
   context& ctx_;
   event_feed& events_;

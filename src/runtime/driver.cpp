@@ -35,6 +35,7 @@
 #include "runtime/fatal_exception.hpp"
 #include "runtime/inbox.hpp"
 #include "runtime/periodic_checks.hpp"
+#include "runtime/run_marker.hpp"
 #include "runtime/start.hpp"
 #include "runtime/store_thread.hpp"
 #include "runtime/turn_meter.hpp"
@@ -193,6 +194,7 @@ struct driver::impl {
   std::unique_ptr<store_thread> disk_thread;  // null without a home
   std::optional<disk_prober> prober;          // empty without a data directory
   std::unique_ptr<zone_thread> zone_reader;   // null where there are no jobs
+  std::optional<run_marker> marker;           // empty without a data directory
   std::optional<periodic_checks> checks;
   std::thread loop;
 };
@@ -227,6 +229,10 @@ result<void> driver::impl::start() {
   if (opt.engine.advertise.port == 0) opt.engine.advertise.port = bound.port;
   if (opened) log(log_level::info, first_log_line(opt, bound));
   if (!home->warning.empty()) log(log_level::warn, home->warning);  // The next start would not repeat it.
+  if (home->disk && marker.emplace(opt.home, home->state.boot).follows_crash())
+    log(log_level::warn,
+        "this node is starting after a crash: its process was killed, its machine went down, or its data directory was "
+        "copied while it ran");
   if (!opened) return tl::unexpected(opened.error());
   network = std::move(*opened);
   if (proof.keys) log(log_level::info, in_words(proof));
@@ -384,6 +390,7 @@ driver::impl::~impl() {
     network->stop();
   }
   prober.reset();
+  marker.reset();
   disk_thread.reset();
 }
 
@@ -446,7 +453,8 @@ void driver::impl::turn() {
   network->flush();
   if (!disk_work.empty()) disk_thread->submit(std::exchange(disk_work, {}));
   if (!over) arm(now.steady);
-  if (const auto found = meter.ended(read_steady() - now.steady, batch, more_calls)) log(log_level::warn, *found);
+  if (const auto found = meter.ended(read_steady() - now.steady, batch, more_calls))
+    log(2 * meter.slow().longest < opt.engine.raft.election_timeout_min ? log_level::info : log_level::warn, *found);
 }
 
 /// Handles the current exception. The rest of the turn's output is dropped, so the disk and the peers see a crash. This

@@ -11,6 +11,7 @@ sources = files(
   'log_thread.cpp',
   'memory_watch.cpp',
   'periodic_checks.cpp',
+  'run_marker.cpp',
   'standard_error.cpp',
   'start.cpp',
   'store_thread.cpp',

@@ -10,6 +10,7 @@
 
 #include "base/assert.hpp"
 #include "base/big_endian.hpp"
+#include "machine/check.hpp"
 #include "net/endpoint.hpp"
 #include "net/host_names.hpp"
 #include "runtime/credentials.hpp"
@@ -269,6 +270,12 @@ result<opened_home> open_home(const driver_options& o) {
   if (!p->note.empty()) home.warning = p->note;
   if (!p->state.acceptor.committed)
     if (auto ok = check_founding(o.engine, false); !ok) return tl::unexpected(ok.error());
+  // Earlier versions accepted such a name, and their nodes must still start.
+  if (const auto ok = machine::check_name("node", o.engine.name); !ok && !o.engine.gossip_only) {
+    const auto why = ok.error().message + ", so the cluster cannot register this node: choose another name with --name";
+    if (p->state.boot.value == 1) return fail(errc::bad_name, why);
+    home.warning += (home.warning.empty() ? "" : "; ") + why;
+  }
   home.has_cluster = p->state.acceptor.committed.has_value();
   if (auto done = home.disk->write(p->first_write, true); !done) return tl::unexpected(done.error());
   if (lost || harmless)

@@ -10,41 +10,25 @@
 
 #include <fmt/format.h>
 
-#include "base/overloaded.hpp"
-
 namespace coterie::runtime {
-
-using namespace std::string_view_literals;
 
 namespace {
 
 constexpr duration reading_period = 5ms;  // of turns: the processor's clock is read no more often, and as often
 constexpr std::size_t max_kinds = 3;
 
-std::string_view kind_of(const engine::event& e) {
-  return std::visit(overloaded{
-                        [](const engine::datagram_in&) { return "gossip"sv; },
-                        [](const engine::frame_in&) { return "peers"sv; },
-                        [](const engine::written&) { return "disk"sv; },
-                        [](const engine::read_done&) { return "disk"sv; },
-                        [](const engine::call& c) { return c.what.type().name(); },
-                        [](const engine::cancel_call&) { return "cancel"sv; },
-                        [](const auto&) { return "other"sv; },
-                    },
-                    e);
-}
-
-/// The most frequent first: "3 publish, 1 gossip".
-std::string kinds_of(std::span<const engine::event> events) {
+/// Names the most frequent requests, as in " (requests: 3 publish, 1 list_jobs)", if there are any.
+std::string requests_among(std::span<const engine::event> events) {
   std::map<std::string_view, std::size_t> counts;
-  for (const auto& e : events) ++counts[kind_of(e)];
+  for (const auto& e : events)
+    if (const auto* c = std::get_if<engine::call>(&e)) ++counts[c->what.type().name()];
   std::vector<std::pair<std::size_t, std::string_view>> order;
   for (const auto& [kind, n] : counts) order.emplace_back(n, kind);
   std::sort(order.begin(), order.end(), std::greater<>());
   if (order.size() > max_kinds) order.resize(max_kinds);
   std::string r;
   for (const auto& [n, kind] : order) r += fmt::format("{}{} {}", r.empty() ? "" : ", ", n, kind);
-  return r.empty() ? "timers" : r;
+  return r.empty() ? r : fmt::format(" (requests: {})", r);
 }
 
 }  // namespace
@@ -67,8 +51,8 @@ std::optional<std::string> turn_meter::ended(duration wall, std::span<const engi
   slow_.longest = std::max(slow_.longest, took);
   if (took < 2 * told_) return std::nullopt;
   told_ = took;
-  return fmt::format("the event loop was busy for {} ms and could not receive messages; it was handling: {}",
-                     took / 1ms, kinds_of(handled));
+  return fmt::format("the event loop was busy for {} ms, which delayed other work{}", took / 1ms,
+                     requests_among(handled));
 }
 
 /// Never more than it was. A turn that was short on the wall needs no other clock; those since the last reading are

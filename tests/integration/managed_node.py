@@ -246,7 +246,7 @@ def reloading(folder):
     os.kill(pids[other], signal.SIGKILL)
     witness = folder / next(name for name in pids if name != other)
     check("a node that dies with its container has not failed",
-          eventually(lambda: f"{other} stopped but can still vote" in str(told(witness, "status"))))
+          eventually(lambda: f"the voters still include {other}, which stopped" in str(told(witness, "status"))))
 
 
 def exiting(folder):

@@ -76,9 +76,12 @@ void election_pace::look(replica& r, const swim::membership& members, duration s
   const auto longest = core.longest_election_timeout();
   if (!core.conf().is_voter(ctx_.self) || !tells_apart(longest, told_, ctx_.opt->raft.election_timeout_max)) return;
   const auto ms = [](duration d) { return std::chrono::duration<double, std::milli>(d).count(); };
-  ctx_.log(log_level::info, fmt::format("the election timeout is now up to {:.0f} ms: a quorum of the voters responds "
-                                        "in {:.1f} ms, and synced writes take up to {:.1f} ms on this node",
-                                        ms(longest), ms(round_trip), ms(sync)));
+  // The timeout of a busy machine often doubles for a moment, which hardly delays a failover.
+  const bool is_long = std::max(longest, told_) >= 4 * ctx_.opt->raft.election_timeout_max;
+  ctx_.log(is_long ? log_level::info : log_level::debug,
+           fmt::format("the election timeout is now up to {:.0f} ms: a quorum of the voters responds "
+                       "in {:.1f} ms, and synced writes take up to {:.1f} ms on this node",
+                       ms(longest), ms(round_trip), ms(sync)));
   told_ = longest;
 }
 

@@ -185,6 +185,39 @@ TEST_CASE("a member's removal is logged, but not by a node that joins later") {
   CHECK(w.logged(later, "was removed") == 0);
 }
 
+TEST_CASE("the expiry of a restarted member's old session does not read like a new failure") {
+  active_nodes w(3);
+  w.kill(2);
+  w.restart(2);
+  w.run(1min);
+  CHECK(w.logged(0, "c has a new session") == 1);
+  CHECK(w.logged(0, "did not renew") == 0);
+}
+
+TEST_CASE("the removal of a replaced member names its old id") {
+  active_nodes w(3);
+  w.kill(2);
+  w.run(30s);
+  const auto successor = w.add("c", nodes::address_of(2));
+  REQUIRE(w.run_until([&] { return w.active(successor); }, 2min));
+  w.run(5s);
+  CHECK(w.logged(0, "c has a new node id, so its old one was removed") == 1);
+  CHECK(w.logged(0, "c was removed") == 0);
+}
+
+TEST_CASE("a long wait for the seeds does not count as time without a quorum") {
+  nodes w(3);
+  w.kill(2);
+  w.run(20s);
+  w.restart(2);
+  w.way = [](std::size_t, std::size_t) -> duration { return 20ms; };
+  REQUIRE(w.run_until([&] {
+    const auto conditions = expect<wire::status_info>(w.ask(0, wire::get_status{})).conditions;
+    REQUIRE(std::ranges::count(conditions, "no_quorum", &wire::condition::code) == 0);
+    return w.active(0);
+  }));
+}
+
 TEST_CASE("a gossip-only node is ready, but warns until it has reached another seed") {
   engine::options o;
   o.gossip_only = true;

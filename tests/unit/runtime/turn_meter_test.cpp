@@ -56,14 +56,13 @@ TEST_CASE("slow turns are counted, and the log tells what was in those that were
   CHECK(l.meter.slow().turns == 0);
   l.events = {engine::written{1}, engine::call{engine::call_id(1), wire::list_jobs{}},
               engine::call{engine::call_id(2), wire::list_jobs{}}};
-  CHECK(l.turn(50ms) ==
-        "the event loop was busy for 50 ms and could not receive messages; it was handling: 2 list_jobs, 1 disk");
+  CHECK(l.turn(50ms) == "the event loop was busy for 50 ms, which delayed other work (requests: 2 list_jobs)");
   CHECK(l.turn(30ms).empty());
   CHECK(l.turn(60ms).empty());
   CHECK(l.meter.slow().turns == 3);
   CHECK(l.meter.slow().longest == 60ms);
   l.events.clear();
-  CHECK(l.turn(100ms) == "the event loop was busy for 100 ms and could not receive messages; it was handling: timers");
+  CHECK(l.turn(100ms) == "the event loop was busy for 100 ms, which delayed other work");
 }
 
 }  // namespace

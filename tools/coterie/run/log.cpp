@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstdlib>
 #include <ctime>
 #include <fstream>
 #include <iterator>
@@ -28,6 +29,13 @@ std::string local_time() {
   ::localtime_r(&t, &parts);
   return fmt::format("{:04}-{:02}-{:02} {:02}:{:02}:{:02}", parts.tm_year + 1900, parts.tm_mon + 1, parts.tm_mday,
                      parts.tm_hour, parts.tm_min, parts.tm_sec);
+}
+
+/// Child processes inherit JOURNAL_STREAM, so it counts only if it describes standard error (systemd.exec(5)).
+bool writes_to_journal() {
+  const char* stream = std::getenv("JOURNAL_STREAM");
+  struct stat s {};
+  return stream != nullptr && ::fstat(STDERR_FILENO, &s) == 0 && fmt::format("{}:{}", s.st_dev, s.st_ino) == stream;
 }
 
 }  // namespace
@@ -84,6 +92,7 @@ std::string kept_lines::read(const std::filesystem::path& directory) {
 // Who writes them may outlive this log.
 node_log::node_log(bool as_json, std::string node)
     : json_(as_json),
+      in_journal_(writes_to_journal()),
       node_(std::move(node)),
       out_(STDERR_FILENO, {.gap = [as_json, name = node_](std::uint64_t count) {
              const auto what =
@@ -106,7 +115,7 @@ void node_log::pass_on(std::string_view line) {
 }
 
 void node_log::say(log_level level, std::string_view message, const json& fields) {
-  if (level >= least_.load()) write(line_of(level, message, fields));
+  if (level >= least_.load()) write(level, line_of(level, message, fields));
 }
 
 void node_log::pass_on_output(const std::string& job, std::string_view line) {
@@ -117,8 +126,9 @@ void node_log::pass_on_output(const std::string& job, std::string_view line) {
 }
 
 void node_log::say_last(const command_error& why, bool asked_for) {
-  if (json_) say(log_level::error, why.what());
-  if (!json_ || asked_for) out_.add(complaint(why));
+  const bool as_log_line = json_ || in_journal_;
+  if (as_log_line || kept_) say(log_level::error, why.what());
+  if (!as_log_line || asked_for) out_.add(complaint(why));
 }
 
 std::string node_log::line_of(bool as_json, const std::string& node, log_level level, std::string_view message,
@@ -130,9 +140,11 @@ std::string node_log::line_of(bool as_json, const std::string& node, log_level l
   return json_text(j);
 }
 
-void node_log::write(const std::string& line) {
+void node_log::write(log_level level, const std::string& line) {
+  // The journal removes this prefix, and stores it as the priority (sd-daemon(3)).
+  const auto* priority = !in_journal_ || level < log_level::warn ? "" : level == log_level::warn ? "<4>" : "<3>";
   const std::scoped_lock lock(mutex_);
-  out_.add(line);
+  out_.add(priority + line);
   if (kept_)
     kept_->add(line);
   else if (early_.size() < most_due)

@@ -54,8 +54,8 @@ class node_log {
   void pass_on_output(const std::string& job, std::string_view line);
   /// A moment at most, for jobs that print more than is read.
   void wait_for_reader() { out_.wait_for_room(); }
-  /// Why the command ends, as all commands say it. A log in JSON has it as a line of its own kind, and in the form
-  /// of all commands only where that is `asked_for`, by --json.
+  /// Reports why the command ends. A log in JSON, in systemd's journal or of a started node gets an error line. The
+  /// form of all commands follows, in the first two cases only if --json has `asked_for` it.
   void say_last(const command_error& why, bool asked_for);
 
   static log_level level_of(std::string_view line);
@@ -66,9 +66,9 @@ class node_log {
   }
   static std::string line_of(bool as_json, const std::string& node, log_level, std::string_view message,
                              const json& fields);
-  void write(const std::string& line);
+  void write(log_level, const std::string& line);
 
-  const bool json_;
+  const bool json_, in_journal_;
   const std::string node_;
   std::atomic<log_level> least_ = log_level::info;
   line_writer out_;
