@@ -80,7 +80,7 @@ export function drawJobs(d, members, events) {
   const by_node = m => {
     const mine = runs.filter(r => r.node === m.name), busy = running.filter(r => r.node === m.name), own = jobs.filter(j => j.owner === m.name);
     return h('tr', null, first(cut(m.name)),
-      h('td', null, h(gone(m) ? 'span.bad' : 'span.dim', null, m.state)),
+      h('td', null, h(gone(m) ? 'span.bad' : 'span.dim', null, m.stopped ? 'stopped' : m.state)),
       h('td.number', {'data-unit': 'running'}, number(busy.length)),
       h('td.number', {'data-unit': 'finished'}, number(mine.filter(r => time(r.scheduled) > now - span).length)),
       h('td.lane', null, lane(now, span, mine, busy, own.flatMap(j => nextTimes(j, now + span / 2, least)), flags, since)),

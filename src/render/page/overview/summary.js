@@ -5,7 +5,7 @@ import {route} from '../core/routes.js';
 import {heardAt, memory, trouble} from '../core/state.js';
 import {conditionRows, toneOf} from './attention.js';
 
-export const gone = m => m.state === 'unreachable' || m.state === 'failed';
+export const gone = m => !m.stopped && (m.state === 'unreachable' || m.state === 'failed');
 export const present = m => m.state !== 'left';
 /// Returns the description of each broken link once, although both ends may report it.
 export const brokenLinks = members => [...new Set(members.flatMap(m => list(m.broken_links)).map(l => String(l.text)))].sort();
