@@ -19,6 +19,7 @@
 #include "connection/restarts.hpp"
 #include "keeper/child_process.hpp"
 #include "keeper/front.hpp"
+#include "keeper/rules.hpp"
 #include "services/locks/protocol.hpp"
 #include "shell/output.hpp"
 
@@ -87,8 +88,6 @@ namespace {
   throw command_error(e.exit_status() >= own_error ? e.exit_status() : own_error + e.exit_status(), e.what(), e.code());
 }
 
-bool is_termination(int s) { return s == SIGHUP || s == SIGINT || s == SIGQUIT || s == SIGTERM; }
-
 class exec {
  public:
   exec(const common& c, const lock_exec_options& o, signal_queue& s, client& node,
@@ -124,7 +123,7 @@ class exec {
     while (!granted || clocks_call_ || is_suspended) {
       const int s = wait(24h);
       if (s == SIGTSTP || s == SIGCONT) is_suspended = s == SIGTSTP;
-      if (is_termination(s)) {
+      if (may_end(s)) {
         withdraw(granted);
         return s;
       }
@@ -225,7 +224,7 @@ class exec {
       told_to_end_ = true;
       child_->signal(SIGTERM);
     }
-    if (is_termination(s) && (s != SIGHUP || signal_ == 0)) signal_ = s;
+    if (may_end(s) && (s != SIGHUP || signal_ == 0)) signal_ = s;
     if (s == SIGCHLD)
       ended_ = child_->try_wait();
     else if (s != 0)

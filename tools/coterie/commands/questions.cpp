@@ -69,18 +69,13 @@ class answering {
 
  private:
   struct pipe_ends {
-    std::array<int, 2> fd{-1, -1};
+    descriptor reader, writer;
     pipe_ends() {
+      std::array<int, 2> fd{};
       if (::pipe2(fd.data(), O_CLOEXEC) != 0)
         throw command_error(failed, "cannot create a pipe: check the limit on open files");
-    }
-    ~pipe_ends() {
-      close(0);
-      close(1);
-    }
-    pipe_ends(const pipe_ends&) = delete;
-    void close(std::size_t end) {
-      if (fd[end] >= 0) ::close(std::exchange(fd[end], -1));
+      reader.fd = fd[0];
+      writer.fd = fd[1];
     }
   };
 
@@ -111,23 +106,23 @@ class answering {
     try {
       child.emplace(spawn_options{.command = command_,
                                   .environment = {{"COTERIE_CHANNEL", q.channel}, {"COTERIE_SENDER", q.sender}},
-                                  .input = in.fd[0],
-                                  .output = out.fd[1]});
+                                  .input = in.reader.fd,
+                                  .output = out.writer.fd});
     } catch (const command_error& e) {
       return {q.question, true, e.what()};
     }
-    in.close(0);
-    out.close(1);
-    ::fcntl(in.fd[1], F_SETFL, O_NONBLOCK);
-    ::fcntl(out.fd[0], F_SETFL, O_NONBLOCK);
+    in.reader.close();
+    out.writer.close();
+    ::fcntl(in.writer.fd, F_SETFL, O_NONBLOCK);
+    ::fcntl(out.reader.fd, F_SETFL, O_NONBLOCK);
     std::string todo = q.body, said;
     for (;;) {
-      if (!feed(in.fd[1], todo)) in.close(1);
-      const bool open = read(out.fd[0], said);
+      if (!feed(in.writer.fd, todo)) in.writer.close();
+      const bool open = read(out.reader.fd, said);
       if (const auto s = child->try_wait()) {
         if (s->start_error) return {q.question, true, s->start_error->what()};
         if (const auto notice = s->leftover_notice()) complain(*notice);
-        read(out.fd[0], said);
+        read(out.reader.fd, said);
         if (said.size() > longest)
           return {q.question, true,
                   fmt::format("the output of {} exceeds the size limit of a reply", command_.front())};
@@ -137,7 +132,7 @@ class answering {
         return {q.question, false, std::move(said)};
       }
       if (signal_ != 0 || std::chrono::steady_clock::now() >= until || said.size() > longest) child->signal(SIGKILL);
-      wait(in.fd[1], open ? out.fd[0] : -1);
+      wait(in.writer.fd, open ? out.reader.fd : -1);
       hear();
     }
   }

@@ -18,7 +18,6 @@ constexpr std::chrono::milliseconds leftover_interval(10), attentive_interval(25
 constexpr int max_looks_at_leftovers = 100;  // This is about a second, which a pause of the machine does not use up.
 
 bool asks_to_stop(int signal) { return signal == SIGINT || signal == SIGQUIT || signal == SIGTERM; }
-bool may_end(int signal) { return asks_to_stop(signal) || signal == SIGHUP; }
 bool died_of(std::optional<int> status, int signal) {
   return status && WIFSIGNALED(*status) && WTERMSIG(*status) == signal;
 }
@@ -33,6 +32,8 @@ bool shows_interruption(int status) {
 bool switches_user(const process_info& p) { return p.name == "su" || p.name == "runuser" || p.name == "sudo"; }
 
 }  // namespace
+
+bool may_end(int signal) { return asks_to_stop(signal) || signal == SIGHUP; }
 
 keeper_rules::keeper_rules(const setup& s) : setup_(s), sessions_{s.session}, last_terminal_user_(s.command) {}
 

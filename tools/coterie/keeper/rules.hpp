@@ -27,6 +27,9 @@ struct process_info {
 /// for processes that it cannot signal.
 inline constexpr int abandon_unreachable = 0;
 
+/// Returns whether the signal is one of those that ask a command to end.
+bool may_end(int signal);
+
 class keeper_rules {
  public:
   struct setup {

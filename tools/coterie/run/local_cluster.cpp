@@ -122,11 +122,7 @@ local_node& local_cluster::add() {
   return nodes_.emplace_back(local_node{name, port, directory_ / name});
 }
 
-local_cluster::~local_cluster() {
-  end();
-  std::error_code ec;
-  if (opt_.data.empty()) fs::remove_all(directory_, ec);
-}
+local_cluster::~local_cluster() { end(); }
 
 void local_cluster::start() {
   for (auto& n : nodes_) start(n);
