@@ -164,12 +164,14 @@ def lapsed_session(node: ScriptedNode) -> None:
 
     node.driver = Driver(*node.driver.arguments)
     node.cleanup.callback(node.driver.kill)
+    node.level["level"] = 8
     node.on(CLOSE, when(is_lapsed, refuse("no_quorum"), ok()))
     client = node.driver.begin("connect", addresses=[node.address], timeout=600, session_ttl=600).take()
     client.put(key="k", value="", ephemeral=True)
     node.end_session("h1")
     client.begin("put", key="k", value="").outcome()
     first = node.wait(CLOSE)
+    equal(first.json, {"started": [], "lapsed": True})
     client.put(key="k", value="")
     node.wait(CLOSE, lambda request: request.arrived > first.arrived + 5, handle="h1")  # The first attempts have ended by then.
     equal(len(eventually(lambda: client.logged(containing="session 1 has ended"))), 1)

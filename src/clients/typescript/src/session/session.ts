@@ -137,6 +137,7 @@ export class Session {
   #closing: Promise<void> | undefined;
   /** Whether the cluster has confirmed that it no longer executes writes of this session. */
   #isEndConfirmed = false;
+  #hasLapsed = false;
   #onClosed: () => void = ignore;
 
   /** `sentAt` is the lease time of the first attempt to open the session. */
@@ -186,6 +187,7 @@ export class Session {
     const reason = why + this.#explainExpiry();
     process.emitWarning(`session ${this.id} has ended, and any locks, work items and ephemeral ` +
       `keys that it held are lost: ${reason}`, "CoterieSession");
+    this.#hasLapsed = true;
     this.#end(reason, cause);
   }
 
@@ -206,7 +208,8 @@ export class Session {
   }
 
   closeRequest(): Request {
-    const body = toJson({ started: [...this.started] });
+    const lapsed = this.#hasLapsed && this.hasLevel8 ? true : undefined;
+    const body = toJson({ started: [...this.started], lapsed });
     const headers = this.#headers(this.#sequence.header(0));
     return { method: "POST", path: "session/close", body, headers };
   }

@@ -47,6 +47,7 @@ class Session:
         self.stopped_tickets: set[str] = set()
         self.is_active: bool = opened["active"]
         self.is_node_active = True
+        self._has_lapsed = False
         self.has_level_8: bool = opened.get("level", 0) >= 8
         self.is_paused = is_paused
         self.is_restoring = False  # It is being made passive like its predecessor.
@@ -131,6 +132,7 @@ class Session:
         if not self._has_ended:
             log.warning("session %s has ended, and any locks, work items and ephemeral keys that "
                         "it held are lost: %s", self.id, reason)
+            self._has_lapsed = True
             self.end(reason, LAPSE_GRACE)
             self.runtime.spawn(self._keep_closing())
 
@@ -168,8 +170,9 @@ class Session:
                 self.is_close_confirmed |= error.code == "session_ended"
 
     def _close_request(self) -> Request:
+        cause = {"lapsed": True} if self._has_lapsed and self.has_level_8 else {}
         return Request("POST", "session/close", headers={"Coterie-Sequence": self._sequence(0)},
-                       body=encoded({"started": self._started()}), path=Path.ALONE)
+                       body=encoded({"started": self._started(), **cause}), path=Path.ALONE)
 
     async def _try_to_close(self, tries: Tries) -> None:
         node = self.transport.node

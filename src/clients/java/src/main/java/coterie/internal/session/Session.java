@@ -50,6 +50,7 @@ public final class Session {
   private long highestIndex;
   private long level;
   private Failure ended;
+  private boolean hasLapsed;
   private long validUntil;
   private boolean valid = true;
   /** The latest poll has succeeded or, without polls, an active node has granted the lease. */
@@ -174,6 +175,7 @@ public final class Session {
   /** Ends the session for this client, and closes it in the cluster a second later. */
   public void lapse(Problem why) {
     if (ended == null) {
+      hasLapsed = true;
       owner.onLapsed(this);
       end(why);
       transport.threads().execute(() -> Log.warn("session " + id + " has ended, and any locks, work"
@@ -227,7 +229,10 @@ public final class Session {
   }
 
   Request closeRequest() {
-    return sign(new Request("POST", "session/close").json(Map.of("started", List.copyOf(started))))
+    var tickets = List.copyOf(started);
+    Map<String, Object> body = hasLapsed && hasLevel8()
+        ? Map.of("started", tickets, "lapsed", true) : Map.of("started", tickets);
+    return sign(new Request("POST", "session/close").json(body))
         .sequence(window.header(0)).repeatable().in(Lane.DIRECT);
   }
 
