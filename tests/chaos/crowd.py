@@ -190,6 +190,7 @@ def judge(h: hosts, tell: Tell, when: str) -> None:
     check("no call failed but by a time-out", not h.did("failed"), h.did("failed")[:5])
     tell(f"{when}: owners of a lock", len(fences))
     tell(f"{when}: all have forgotten a price, median (ms)", statistics.median(int(ms) for _, ms in h.did("invalidated")))
+    tell(f"{when}: reloads of an unchanged key, per host", len(h.did("cleared")) / len(h.names))
     tell(f"{when}: calls that timed out", len(h.did("late")))
     for name, what in h.did("late")[:3]:
         print(f"       {name} was late with {what}")
@@ -211,6 +212,18 @@ def work(h: hosts, o: argparse.Namespace, tell: Tell) -> None:
     crash(h, some_observers(h, o.crashes), tell, "at work, a crash", lambda n: resume(h, [n]))
     crash(h, [n for n, role in settled_roles(h).items() if role == "leader"], tell, "the leader's crash", lambda n: resume(h, [n]))
     judge(h, tell, "work")
+    if len(h.names) > SMALL:
+        lose_for_good(h, tell)
+
+
+def lose_for_good(h: hosts, tell: Tell) -> None:
+    """Hosts that crash together and stay down should cost every other host one clear of its cache."""
+    before = set(h.did("cleared"))
+    for n in [n for n, role in settled_roles(h).items() if role == "observer"][:WAVE]:
+        h.kill(n)
+    check_eventually("every cache is cleared after a lasting crash", lambda: {n for n, _ in set(h.did("cleared")) - before} >= set(h.running), within=PATIENCE)
+    calm(h, lambda *_: None)
+    tell(f"{WAVE} lasting crashes: reloads, per host", len(set(h.did("cleared")) - before) / len(h.running))
 
 
 def roll(h: hosts, today: str, o: argparse.Namespace, tell: Tell) -> None:

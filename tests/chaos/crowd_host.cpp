@@ -27,6 +27,7 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr std::size_t articles = 8;
+constexpr std::uint64_t unchanging_article = articles;  // Only a clear of the whole cache reloads it.
 constexpr auto read_period = 250ms;
 
 /// What all hosts share, as they would a database: a file of zeros that each has in its memory.
@@ -143,8 +144,7 @@ class host {
   void work(std::size_t lock) {
     if (!prices_) {
       prices_ = node_.caches().get<std::uint64_t, std::uint64_t>(
-          "prices", [this](const std::uint64_t& a) { return database_.stock[a].price.load(); },
-          {.max_entries = 16 * articles});
+          "prices", [this](const std::uint64_t& a) { return load_price(a); }, {.max_entries = 16 * articles});
       follow();
       reader_ = std::jthread([this](const std::stop_token& stop) {
         while (rest(stop, read_period)) attempt("get", [&] { read_prices(); });
@@ -168,7 +168,14 @@ class host {
     });
   }
 
+  std::uint64_t load_price(std::uint64_t article) {
+    if (article != unchanging_article) return database_.stock[article].price;
+    if (has_loaded_.exchange(true)) note("cleared " + std::to_string(wall_now().time_since_epoch().count()));
+    return 0;
+  }
+
   void read_prices() {
+    std::ignore = prices_->get(unchanging_article);
     for (std::size_t a = 0; a < articles; ++a) {
       const std::uint64_t least = database_.stock[a].forgotten, got = *prices_->get(a);
       if (got < least) note("stale " + std::to_string(got) + " instead of " + std::to_string(least));
@@ -217,6 +224,7 @@ class host {
   database& database_;
   const std::filesystem::path seen_file_;
   std::atomic<coterie::ms> hold_{500ms};
+  std::atomic<bool> has_loaded_ = false;
   std::mutex noting_;
   std::ofstream did_, seen_;
   coterie::node node_;
