@@ -249,13 +249,18 @@ void outbox::pump(session_epoch session, replica* r, relay_up& up, node_id paren
   std::vector<shared_bytes> to_parent, to_leader;
   for (auto* i : batch) {
     const bool first = passed && i->unanswered_sends == 0;
-    if (!first && !links_.up(leader)) {
+    const bool is_direct = !first && links_.up(leader);
+    if (!first && !is_direct) {
       links_.keep({leader});
-      resend_at_ = now;
-      continue;
+      // If the leader stays out of reach, the tree is the only way. It renews the session, so a lost release would
+      // block its lock forever.
+      if (i->last_sent + patience_of(*i) + resend_after > now) {
+        resend_at_ = now;
+        continue;
+      }
     }
     auto command = lend(*i);
-    (first ? to_parent : to_leader).push_back(encode_for_leader(command, i->unanswered_sends > 0));
+    (is_direct ? to_leader : to_parent).push_back(encode_for_leader(command, i->unanswered_sends > 0));
     take_back(*i, command);
     i->last_sent = now;
     ++i->unanswered_sends;
