@@ -114,7 +114,8 @@ TEST_CASE("an unchanged clone is refused, and its original neither ends nor lose
   w.run(1s);
   const auto session = w[original].look().session;
   const auto boot = w[original].look().members->self_incarnation().epoch;
-  w.move(clone, nodes::address_of(original));  // Everything that is sent to this address reaches the original.
+  // Everything that is sent to this address reaches the original.
+  w.move(clone, nodes::address_of(original), {nodes::address_of(other)});
   w.restart(clone);
   w.run(10s);
   REQUIRE(!w.end_of(original));

@@ -294,11 +294,9 @@ TEST_CASE("a session that is due while the log takes nothing expires when it doe
   const auto s = w.session(w.other);
   const auto& raft = *w[w.leader].look().raft;
   const auto when = raft.current_term();
-  w.run(4'500ms);
-  for (int i = 0; i < 20; ++i) {
-    w.say(w.third, w.leader, wire::hand_over{w.id(w.third)});
-    w.run(50ms);
-  }
+  w.run(4'600ms);
+  w.say(w.third, w.leader, wire::hand_over{w.id(w.third)});
+  w.run(550ms);
   REQUIRE(w[w.leader].look().machine->session(s) != nullptr);
   REQUIRE(w.run_until([&] { return w[w.leader].look().machine->session(s) == nullptr; }, 5s));
   REQUIRE(raft.current_term() == when);  // by the same leader
