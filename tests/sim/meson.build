@@ -130,6 +130,10 @@ test('sim_reloads', sim, args: ['--clients', '--reloads', '--seeds', '20', '--re
 test('sim_comparisons', sim, args: ['--clients', '--comparisons', '--seeds', '10', '--repeat-every', '10'], suite: 'sim', timeout: 300)
 # A majority serves while the faults of other nodes last.
 test('sim_lasting', sim, args: ['--lasting', '--first', '7', '--seeds', '10', '--repeat-every', '10'], suite: 'sim', timeout: 300)
+# An observer's disk hangs, and an observer cannot reach the leader.
+foreach seed : ['33', '9100109']
+  test('sim_lasting_' + seed, sim, args: ['--lasting', '--seed', seed, '--once'], suite: 'sim', timeout: 300)
+endforeach
 test('long_sim_lasting', sim, args: ['--lasting', '--seeds', '50', '--once'], suite: 'long', timeout: 0)
 # A leader is deposed while it sends a snapshot.
 test('sim_deposed_sender', sim, args: ['--values', '--comparisons', '--seed', '7020031', '--once'], suite: 'sim')

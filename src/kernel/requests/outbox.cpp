@@ -248,12 +248,12 @@ void outbox::pump(session_epoch session, replica* r, relay_up& up, node_id paren
   }
   std::vector<shared_bytes> to_parent, to_leader;
   for (auto* i : batch) {
-    const bool first = passed && i->unanswered_sends == 0;
-    const bool is_direct = !first && links_.up(leader);
-    if (!first && !is_direct) {
+    // Attempts alternate between the tree and the leader. Either way alone renews the session, so a release that used
+    // only the other would block its lock forever.
+    const bool tries_leader = !passed || i->unanswered_sends % 2 == 1;
+    const bool is_direct = tries_leader && links_.up(leader);
+    if (tries_leader && !is_direct) {
       links_.keep({leader});
-      // If the leader stays out of reach, the tree is the only way. It renews the session, so a lost release would
-      // block its lock forever.
       if (i->last_sent + patience_of(*i) + resend_after > now) {
         resend_at_ = now;
         continue;
