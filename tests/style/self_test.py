@@ -151,6 +151,7 @@ PLANTED = [
     ({"include/coterie/a.hpp": HEADER + "\nstd::string f;  // text\n"}, "include/coterie/a.hpp:1: does not compile alone"),
     ({"tools/a.py": "import os\n"}, "tools/a.py:1: flake8: F401 'os' imported but unused"),
     ({"tools/a": "#!/usr/bin/env python3\n\n\ndef a(b):\n    return b\n"}, "tools/a:4: mypy: error: Function is missing a type annotation"),
+    ({"tools/a/util.py": "A = 1\n", "tools/b/util.py": "B = 1\n"}, "tools:1: mypy aborted"),
     ({"README.md": "# A\n\n```cpp\nint f( {\n```\n"}, "README.md:3: does not compile"),
     ({"include/coterie/coterie.hpp": HOSTS, "docs/a.md": "```cpp\nint a = 1;\n```\n\n```cpp\n++a;\n++b;\n```\n"}, "docs/a.md:7: does not compile"),
     ({"README.md": "```cpp\n#ifdef COTERIE_WARN_DEPRECATED\n[[deprecated]]\n#endif\nint f();\nint a = f();\n```\n"}, "README.md:1: does not compile"),
