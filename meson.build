@@ -13,6 +13,9 @@ project('coterie', 'cpp',
 
 fs = import('fs')
 cpp = meson.get_compiler('cpp')
+if cpp.get_id() == 'gcc' and cpp.version().version_compare('<12')
+  error('g++ @0@ is too old: use version 12 or later, such as that of tools/environment.yml'.format(cpp.version()))
+endif
 # The last five have false alarms in std and fmt under g++ 12 with optimisation.
 add_project_arguments('-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wno-maybe-uninitialized', '-Wno-restrict',
   '-Wno-stringop-overflow', '-Wno-stringop-overread', '-Wno-array-bounds', language: 'cpp')

@@ -150,13 +150,15 @@ configure() { # DIRECTORY OPTIONS...
 
 # Shows only the elapsed time. Files take from milliseconds to a minute, so their count says little about the remaining time.
 compile() { # DIRECTORY WHAT TARGETS...
-  local dir=$1 what=$2 start=$SECONDS last=$SECONDS total=0 line
+  local dir=$1 what=$2 start=$SECONDS last=$SECONDS total=0 line jobs was_killed=false
   shift 2
+  jobs=$("$root/tools/jobs") || return
   show "building ($what)" ""
   printf '\n== building %s in %s\n' "$what" "$dir" >>"$log"
-  if NINJA_STATUS='%f/%t ' ninja -C "$dir" -j "$(nproc)" "$@" 2>&1 | while IFS= read -r -t 1 line || (($? > 128)); do
+  if NINJA_STATUS='%f/%t ' ninja -C "$dir" -j "$jobs" "$@" 2>&1 | while IFS= read -r -t 1 line || (($? > 128)); do
     [ -z "$line" ] || printf '%s\n' "$line" >>"$log" # The line is empty after a second without output.
     [[ ! $line =~ ^[0-9]+/([0-9]+)\  ]] || total=${BASH_REMATCH[1]}
+    [[ ! $line =~ Killed|terminated\ with\ signal\ 9 ]] || was_killed=true
     show "building ($what, $total files)" "$(human $((SECONDS - start))) so far"
     if [ ! -t 1 ] && ((SECONDS - last >= 30)); then
       last=$SECONDS
@@ -166,6 +168,10 @@ compile() { # DIRECTORY WHAT TARGETS...
     if ((total > 0)); then what+=", $total files"; else what+=", nothing new"; fi
     done_line "building ($what)" "$start"
   else
-    broken "building ($what)"
+    broken "building ($what)" || [ $was_killed = false ] || cat <<TEXT
+A compiler was killed, probably for lack of memory. Each needs up to 3 GiB, and the limit was $jobs at once.
+Free some memory, or set BUILD_JOBS to a smaller number. The next run continues the build.
+TEXT
+    return 1
   fi
 }

@@ -332,7 +332,7 @@ def as_subproject(folder):
     check("without our tests and command", not re.search(r"subprojects/coterie/(tests|tools(?!/codecs)|docs)/\S+: (?!phony)", built))
     if "--all" not in sys.argv:
         return
-    status, out = run("ninja", "-C", host / "build", seconds=900)
+    status, out = run("ninja", "-j", must(SOURCE / "tools/jobs").strip(), "-C", host / "build", seconds=900)
     check("it is built", status == 0, out[-1500:])
     status, out = run("unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$0" 127.0.0.1:7400 "$1"', host / "build/coterie", folder / "home")
     check("and its main runs a job", (status, out) == (0, "the job ran\n"), out)

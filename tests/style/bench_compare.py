@@ -110,6 +110,7 @@ def versions(folder):
         return
     repository = folder / "repository"
     tool = script(repository / "tools/bench_compare", TOOL.read_text())
+    shutil.copy(TOOL.with_name("jobs"), tool.parent)
     script(folder / "bin/meson", '#!/bin/sh\necho meson "$@" >>"$CALLS"\n')
     script(folder / "bin/ninja", "#!/bin/sh\ninstall -D coterie build/tools/coterie/coterie\n")
     git = ["git", "-C", repository, "-c", "user.name=a", "-c", "user.email=a@example.org"]

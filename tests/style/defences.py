@@ -100,7 +100,8 @@ def is_missed(build: pathlib.Path, d: Defence) -> str:
     before = path.read_text()
     try:
         path.write_text(before.replace(d.code, d.without))
-        made = subprocess.run(["ninja", "-C", str(build), d.target], capture_output=True, text=True, check=False)
+        jobs = subprocess.check_output([ROOT / "tools/jobs"], text=True).strip()
+        made = subprocess.run(["ninja", "-j", jobs, "-C", str(build), d.target], capture_output=True, text=True, check=False)
         if made.returncode != 0:
             return "does not compile without it: " + "".join(line for line in made.stdout.splitlines(True) if "error" in line)[:500]
         return "its test passes without it" if passes(build, d) else ""

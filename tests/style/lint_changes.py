@@ -33,6 +33,7 @@ class Repository:
         for name, text in FILES.items():
             self.write(name, text)
         self.write("tools/lint_changes", TOOL.read_text())
+        (self.path / "tools/jobs").symlink_to(TOOL.with_name("jobs"))
         self.write("build/unit.cpp", "".join(f"#include<{path / name}>\n" for name in FILES if name.endswith(".cpp")))
         self.write("build/compile_commands.json", json.dumps([{"file": "unit.cpp", "command": "c++ -I../src -MD -o unit.o -c unit.cpp"}]))
         self.git("init", "--initial-branch=main")

@@ -6,7 +6,7 @@ test('check', python, args: repository / 'tools/check', suite: 'style', timeout:
 test('defences_are_where_they_were', python, args: [files('defences.py'), '--look'], suite: 'style', timeout: 60)
 test('check_self_test', python, args: [files('self_test.py'), repository], suite: 'style', timeout: 120)
 test('bench_compare', python, args: files('bench_compare.py'), suite: 'style', timeout: 120)
-foreach tool : ['lint_changes', 'report', 'up', 'version']
+foreach tool : ['jobs', 'lint_changes', 'report', 'up', 'version']
   test(tool, python, args: files(tool + '.py'), suite: 'style', timeout: 120)
 endforeach
 
