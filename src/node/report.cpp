@@ -346,11 +346,12 @@ void reporter::log_removal(const machine::member_record& m) {
                     fmt::format("{} id {}", is_replaced ? "old" : "node", m.id.short_str())});
 }
 
-// A restore sets `keys_tracked_since` to the index at which the new cluster's log begins.
+// The restore itself counts as the founder's first boot (new_cluster.cpp).
 void reporter::log_restore() {
+  if (!all_.genesis || ctx_.boot != boot_epoch(2)) return;
+  const auto& genesis = all_.genesis->state();
   const auto& state = all_.replica->machine();
-  if (all_.genesis && is_restored(all_.genesis->state(), state) &&
-      all_.replica->core().applied() == state.globals().keys_tracked_since)
+  if (is_restored(genesis, state) && genesis.committed->lists(ctx_.self))
     ctx_.log(log_level::info,
              fmt::format(
                  "this node is starting a new cluster from restored or recovered data, whose last log entry is from {}",
