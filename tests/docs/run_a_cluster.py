@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Follows docs/how-to/run-a-cluster.md literally, up to "Configure a node", and then misuses the install scripts.
-It continues with the life of that cluster: a key rotation, a renewal, lost disks, and a new start with a mistyped address.
+It continues with the life of that cluster: a key rotation, a renewal, lost disks, a restore, and a new start with a mistyped address.
 
 usage: COTERIE=build/tools/coterie/coterie run_a_cluster.py
 
@@ -37,7 +37,9 @@ STAND_INS = {
     "ssh": f'''machine=$(cat {PLACE}/"$1".pid) || exit 255
         shift
         exec nsenter --target "$machine" --net --mount env -i PATH="$PATH" sh -c "$*"''',
-    "sudo": 'exec "$@"',
+    "sudo": f'''[ "$1" = -u ] || exec "$@"
+        shift
+        exec setpriv --regid {USER_ID} --clear-groups --reuid "$@"''',
     "systemctl": f'''pid=$(cat /run/coterie/pid 2>/dev/null)
         case $1 in enable) exit 0 ;; start) [ ! -e "/proc/${{pid:-0}}/exe" ] || exit 0 ;; restart | stop) ;; *) exit 1 ;; esac
         while [ -n "$pid" ] && kill -9 "$pid" 2>/dev/null && grep -qsv ') Z ' /proc/$pid/task/*/stat; do sleep 0.05; done
@@ -194,6 +196,20 @@ def check_life_after_rotation() -> None:
     check("without a remark about the key", KEY_FILE not in output, output)
 
 
+def check_restore() -> None:
+    """Follows the recipe for packaged nodes, and uses the outage to add the production checklist's settings."""
+    recipe = PAGE.with_name("backup-and-disaster-recovery.md").read_text().partition("### Restore packaged nodes")[2]
+    set_aside, restore = re.findall(r"```sh\n(.*?)```", recipe, re.S)[:2]
+    settings = re.findall(r"```toml\n(.*?)```", PAGE.with_name("production-checklist.md").read_text(), re.S)[0]
+    must_ssh("10.0.0.1", "coterie cluster snapshot /tmp/backup --timeout 1m && coterie kv put greeting later --timeout 1m")
+    for host in MACHINES:
+        same(f"{host} sets its data aside", ssh(host, f"set -e; {set_aside} cat >>/etc/coterie/coterie.toml", settings + 'cluster = "shop"\n'), (0, ""))
+    must_ssh("10.0.0.1", "set -e; " + restore.replace("FILE", "/tmp/backup"))
+    for host in MACHINES:
+        must_ssh(host, "systemctl start coterie && coterie status --ready --wait 1m")
+        same(f"{host} has the restored data", ssh(host, "coterie kv get greeting --timeout 1m"), (0, "hello"))
+
+
 def check_corrected_address() -> None:
     typo, corrected, hosts = PLACE / "typo", PLACE / "corrected", ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
     shell(f"coterie init --dir {typo} 10.0.0.1 10.0.0.2 10.0.0.33; coterie init --dir {corrected} {' '.join(hosts)}")
@@ -244,6 +260,7 @@ def main() -> None:
                 check_result()
                 check_install_script()
                 check_life_after_rotation()
+                check_restore()
                 check_corrected_address()
         finally:  # The machines' file systems end with this process.
             for host in MACHINES:

@@ -8,6 +8,7 @@ import fcntl
 import json
 import os
 import pathlib
+import re
 import subprocess
 import tempfile
 import tomllib
@@ -134,9 +135,35 @@ def ipv6(folder: pathlib.Path) -> None:
     check("so does growing it", "its own only seed" in init(folder, "2001:db8::2").stdout)
 
 
+def edited(folder: pathlib.Path) -> None:
+    def edit(old: str, new: str) -> None:
+        file = folder / "node1/coterie.toml"
+        file.write_text(file.read_text().replace(old, new))
+
+    def only_warns(what: str, reason: str) -> None:
+        before, done = files(folder)["node1/node.pem"], init(folder)
+        warns = re.search(f"node.pem is not valid for .*lb.example.org.*{reason}", done.stdout)
+        check(f"{what} is kept, with a warning", done.returncode == 0 and warns and files(folder)["node1/node.pem"] == before, done)
+
+    init(folder, "192.0.2.1", "192.0.2.2")
+    edit("192.0.2.1", "192.0.2.7")
+    same("a changed address gets a new certificate", changed_by(folder), {"node1/node.pem", "node1/install.sh", "client.env"})
+    check("which is valid for it", verifies(folder, "node1", "-verify_ip", "192.0.2.7"))
+    edit("bind =", """cluster = 'the "shop"'\nbind =""")
+    init(folder, "192.0.2.3")
+    same("an added machine gets the cluster's name", settings(folder, "node3").get("cluster"), 'the "shop"')
+    edit("api-names = [", 'api-names = ["lb.example.org", ')
+    (folder / "ca.key").rename(folder / "offline")
+    only_warns("without the CA's key, a certificate", "ca.key is missing")
+    (folder / "offline").rename(folder / "ca.key")
+    subprocess.run("openssl req -x509 -key node.key -subj /CN=node1 -out node.pem".split(), cwd=folder / "node1", check=True)
+    only_warns("another CA's certificate", "another CA")
+
+
 with tempfile.TemporaryDirectory(prefix="coterie-init-") as place:
     for part in (first_run, later_runs, damaged):
         part(pathlib.Path(place, "Ann's $cluster"))
     for part in (bad_input, ipv6):
         part(pathlib.Path(place, "new"))
+    edited(pathlib.Path(place, "edited"))
 finish()

@@ -42,6 +42,7 @@ scripts = [
   'journals.py',
   'keys.py',
   'kv.py',
+  'life_cycle.py',
   'local_indexes.py',
   'managed_freeze.py',
   'managed_node.py',

@@ -152,6 +152,15 @@ def broken_links(b: browser.browser, at: str) -> None:
     check("the other links are listed on request", eventually(lambda: "UDP from e to d is blocked" in text(b, ".links")))
 
 
+def stopped_member(b: browser.browser, server: mock.mock) -> None:
+    server.document = mock.calm(time.time(), server.start)
+    server.document["members"][3].update(state="unreachable", stopped=True)
+    server.document["members"][4].update(state="unreachable", stopped=False)
+    show(b, f"{server.address}/given/")
+    same("a stopped member is told from an unreachable one", [rows(b, "members")[name][1] for name in "de"], ["stopped", "unreachable"])
+    same("only the latter is red", b.run("[...document.querySelectorAll('#members tr:has(.bad)')].map(r => r.cells[0].innerText.trim())"), ["e"])
+
+
 def silent(b, server):
     """The node of the page itself goes, and comes back."""
     show(b, f"{server.address}/calm/")
@@ -333,6 +342,7 @@ def main():
         attention(b, server.address)
         killed(b, server)
         broken_links(b, server.address)
+        stopped_member(b, server)
         silent(b, server)
         much_and_nothing(b, server.address)
         hostile(b, server.address)
