@@ -218,6 +218,7 @@ void reporter::say(const swim::event& e) {
                                                {"id", e.who.info.id.str()},
                                                {"address", e.who.info.at.str()},
                                                {"evidence", e.evidence}};
+  if (e.kind == swim::event_kind::unreachable && all_.health.has_stopped(e.who.info.id)) fields["stopped"] = "true";
   if (e.accuser) fields["by"] = all_.names.of(e.accuser);
   events_.say("member." + what, fields);
   const bool is_registered = all_.replica && all_.replica->machine().member(e.who.info.id) != nullptr;

@@ -44,6 +44,9 @@ def stop_and_crash(c: cluster) -> None:
     check("JSON tells a stop from a crash", eventually(lambda: [(m["state"], m["stopped"]) for m in c.json("a", "members")] == wanted))
     same("so does the table", [row.split()[3] for row in c.must("a", "members").splitlines()[1:4]], ["alive", "stopped", "failed"])
     check("and so does why", " is stopped" in c.must("a", "why", "b"))
+    events = background(c, "a", "events")
+    check("and so do the events", eventually(lambda: "b has stopped" in events.out() and "c is unreachable" in events.out()))
+    events.end()
     for state in ("unreachable", "stopped"):
         same(f"--state {state} selects the stopped member", [m["name"] for m in c.json("a", "members", "--state", state)], ["b"])
     c.ports["b"] = free_ports(1)[0]

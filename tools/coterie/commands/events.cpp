@@ -25,6 +25,7 @@ constexpr auto event_sentences = std::to_array<event_sentence>({
     {"member.joined", "{node} joined"},
     {"member.suspect", "{node} may be down"},
     {"member.alive", "{node} is reachable again"},
+    {"member.unreachable", "{node} has stopped", "stopped"},
     {"member.unreachable", "{node} is unreachable"},
     {"member.stopping", "{node} is stopping"},
     {"member.left", "{node} left"},

@@ -9,7 +9,7 @@ const tell = {
   'member.joined': e => [name(e.node), ' joined'],
   'member.suspect': e => [name(e.node), ' may be down'],
   'member.alive': e => [name(e.node), ' is reachable again'],
-  'member.unreachable': e => [name(e.node), ' is unreachable'],
+  'member.unreachable': e => [name(e.node), e.stopped ? ' has stopped' : ' is unreachable'],
   'member.stopping': e => [name(e.node), ' is stopping'],
   'member.left': e => [name(e.node), ' left'],
   'member.updated': e => [name(e.node), ' changed its tags or address'],
@@ -55,7 +55,8 @@ const tell = {
 };
 const fields = e => Object.entries(e).filter(([k]) => !['index', 'time', 'kind'].includes(k)).map(([k, v]) => `${k} ${v}`).join(', ');
 const detail = e => e.evidence || e.message || e.error || e.reason || e.differences || e.warning;
-const tone_of = e => (['member.unreachable', 'member.failed'].includes(e.kind) || ['failed', 'lost', 'aborted'].includes(e.outcome) ? 'bad'
+const tone_of = e => (e.stopped ? 'plain'
+  : ['member.unreachable', 'member.failed'].includes(e.kind) || ['failed', 'lost', 'aborted'].includes(e.outcome) ? 'bad'
   : ['member.suspect', 'queue.aside'].includes(e.kind) || (e.kind === 'leader.changed' && !e.leader) ? 'warn' : 'plain');
 
 export function drawEvents(events) {
