@@ -18,6 +18,7 @@ SETTINGS = """
 [runner]
 shell = {command = ["sh", "-c", 'eval "$COTERIE_PARAM_script"']}
 missing = {command = ["/no/such/program"]}
+patient = {command = ["sleep", "0.2"], timeout = "999999d"}
 """
 LEAVES = "sleep 600 & printf done"
 NOTICE = r"coterie: killed the processes that the command left running: \w+ \(PID \d+\)\n"
@@ -67,6 +68,7 @@ def failed_starts(c: cluster) -> None:
 
 
 def signals(c: cluster) -> None:
+    same("a timeout of centuries kills nothing", run_job(c, "patient", "true", "patient")[0], "success")
     same("a killed job shows its signal", run_job(c, "killed", KILLED), ("failed", "exit status 137 (SIGKILL): loading"))
     same("so does its log", job_log(c, "killed"), "loading\ncoterie: the command was killed by SIGKILL\n")
     same("a long line does not displace the signal", run_job(c, "long", "printf %0999d 0; kill $$")[1], "exit status 143 (SIGTERM): ".ljust(255, "0"))
