@@ -20,6 +20,7 @@ def sentences(api: mock_api) -> None:
     kinds = sorted(set(re.findall(r"`(\w+\.\w+)`", "".join(re.findall(r"^\| `[^|]*", (ROOT / "docs/reference/events.md").read_text(), re.M)))))
     events = [{"kind": kind, **{field: field.upper() for field in fields}} for kind in kinds]
     events += [{"kind": "leader.changed", "leader": ""}, {"kind": "node.state", "state": "joining", "before": "active"},
+               {"kind": "member.unreachable", "node": "n", "stopped": "true"},
                {"kind": "job.assigned", "job": "j"}, {"kind": "job.finished", "job": "j", "outcome": "lost"},
                {"kind": "cache.invalidated", "cache": "c", "all": "true"}, {"kind": "cache.invalidated", "cache": "c"}]
     others = [{"kind": "member.failed", "node": "{id}", "evidence": "no probe"}, {"kind": "new.kind", "a": "1", "b": "2"}]
