@@ -201,10 +201,12 @@ void outbox::pump(session_epoch session, replica* r, relay_up& up, node_id paren
     sent_to_ = {};
   }
   const auto now = ctx_.now.steady;
-  if (!quorum_contact(r, now)) return;
   const auto leader = r->leader();
   const bool here = leader == ctx_.self;
   const bool passed = !here && parent && links_.up(parent);
+  // A voter counts only the leader's own messages as contact, but the tree renews its session and brings it work.
+  const bool has_contact = quorum_contact(r, now);
+  if (!has_contact && !(passed && r->core().conf().is_voter(ctx_.self))) return;
   if (std::exchange(known_leader_, leader) != leader) leader_since_ = now;
   // A leader refuses what comes too early, and this node would have to ask again. It hears of the first commit in time,
   // unless it is behind.
@@ -250,7 +252,7 @@ void outbox::pump(session_epoch session, replica* r, relay_up& up, node_id paren
   for (auto* i : batch) {
     // Attempts alternate between the tree and the leader. Either way alone renews the session, so a release that used
     // only the other would block its lock forever.
-    const bool tries_leader = !passed || i->unanswered_sends % 2 == 1;
+    const bool tries_leader = !passed || (has_contact && i->unanswered_sends % 2 == 1);
     const bool is_direct = tries_leader && links_.up(leader);
     if (tries_leader && !is_direct) {
       links_.keep({leader});
