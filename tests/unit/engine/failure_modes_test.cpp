@@ -166,8 +166,10 @@ TEST_CASE("a broken link between the leader and a voter moves the leadership to 
   w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message&) { return is_broken(from, to); };
   w.way = [&](std::size_t from, std::size_t to) { return is_broken(from, to) ? 1h : 0h; };
   w.run(6s);
-  CHECK(!w.active(w.victim));
-  REQUIRE(w.run_until([&] { return w.leader() == w.other; }, 7s));
+  REQUIRE(w.leader() == w.leading);
+  CHECK(w.active(w.victim));  // It renews its session through the relay tree.
+  CHECK(!is<wire::kv_set>(w.ask(w.victim, w.put, 1s)));
+  REQUIRE(w.run_until([&] { return w.leader() == w.other; }, 6s));
   for (std::size_t i = 0; i < w.size(); ++i) CHECK(is<wire::appended>(w.ask(i, w.append)));
   CHECK(!w.run_until([&] { return w.leader() != w.other; }, 60s));
 }
