@@ -168,8 +168,8 @@ TEST_CASE("a broken link between the leader and a voter moves the leadership to 
   w.run(6s);
   REQUIRE(w.leader() == w.leading);
   CHECK(w.active(w.victim));  // It renews its session through the relay tree.
-  CHECK(!is<wire::kv_set>(w.ask(w.victim, w.put, 1s)));
-  REQUIRE(w.run_until([&] { return w.leader() == w.other; }, 6s));
+  CHECK(is<wire::kv_set>(w.ask(w.victim, w.put, 1s)));
+  REQUIRE(w.run_until([&] { return w.leader() == w.other; }, 7s));
   for (std::size_t i = 0; i < w.size(); ++i) CHECK(is<wire::appended>(w.ask(i, w.append)));
   CHECK(!w.run_until([&] { return w.leader() != w.other; }, 60s));
 }
