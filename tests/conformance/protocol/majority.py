@@ -94,7 +94,7 @@ def staying_streams(node: ScriptedNode) -> None:
     client.answer(name="stays", prefix="")
     client.process(name="stays", consumer="c", limit=1)
     client.runner(name="stays")  # Its stream also carries the node's local jobs.
-    client.listen(name="stays", remote=True)
+    remote = client.listen(name="stays", remote=True)
     if node.driver.language == "Python":
         client.watch_events()
     follower.listen(name="stays")
@@ -104,9 +104,14 @@ def staying_streams(node: ScriptedNode) -> None:
     other.wait(LISTEN, name="moves")
     other.wait(STATUS, count=2, needs_quorum=True)
     broadcast(follower, "stays")
+    client.publish(name="stays", message="m")  # From another node, it would reach the client's own subscription.
     client.answer(name="later", prefix="")
     equal(({request.route for request in other.requests}, other.distinct(LISTEN, "name")), ({STATUS, LISTEN}, ["moves"]))
     assert all(request.is_connected for route in routes for request in node.seen(route))
+    client.publish(name="moves", message="m")
+    equal(other.distinct(PUBLISH, "name"), ["moves"])
+    remote.close()
+    eventually(lambda: client.publish(name="stays", message="m") or other.seen(PUBLISH, name="stays"))
 
 
 def wait_in_outage(node: ScriptedNode, operation: str, **arguments: Any) -> tuple[Remote, Inbox]:

@@ -29,9 +29,10 @@ class Channel(NamedService):
     async def publish(self, body: bytes | str) -> None:
         """Sends a message to the channel's current subscribers, with at-most-once delivery."""
         client = self._client
+        stays = self.name in client.transport.majority.staying_channels
         await client.json(Request("POST", "messages", self.name, body=as_bytes(body),
                                   new_query=client.identity, sender=_sender(client),
-                                  follows_majority=True))
+                                  follows_majority=not stays))
 
     def listen(self, *, remote: bool = False) -> Watch[Message | Missed]:
         """Subscribes to the channel and returns a watch that yields its messages.

@@ -113,8 +113,9 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
     const [name, body] = [this.name, this.#encode(message)];
     const newQuery = { client: this.sessions.identity.clientId };
     const request = { method: "POST", path: "messages", name, body, newQuery } as const;
-    await this.transport.send(
-      { ...request, latestQuery: this.#sender, followsMajority: true }, options);
+    const staying = this.transport.majority?.staying ?? [];
+    const followsMajority = [...staying].every(({ channel }) => channel !== name);
+    await this.transport.send({ ...request, latestQuery: this.#sender, followsMajority }, options);
   }
 
   /**
@@ -126,10 +127,13 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
     const newQuery = { client: this.sessions.identity.clientId };
     const query = { remote: options.remote };
     const followsMajority = this.sessions.identity.usesSessions || !options.remote;
+    const subscription = { channel: this.name };
+    if (!followsMajority) this.transport.majority?.staying.add(subscription);
     const last = new Map<string, { boot: string; seq: number }>();
     const eventOf = this.#eventOf.bind(this);
     return Feed.open(this.transport, options, {
       request: () => ({ path: "messages", name: this.name, query, newQuery, followsMajority }),
+      onEnd: () => { this.transport.majority?.staying.delete(subscription); },
       *hear(line: Sent<Message> | Omitted | Cut): Iterable<MessageEvent<Out>> {
         if (line.type === "cut here" || last.size > MOST_SENDERS) last.clear();
         if (line.type === "cut here") yield { type: "gap" };

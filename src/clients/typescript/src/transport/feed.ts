@@ -24,6 +24,8 @@ export interface Source<L extends Line, T> {
   /** Builds the HTTP request that opens the event stream. It is called again on each reconnect. */
   request(): Omit<Request, "method">;
   hear(line: L | Cut): Iterable<T>;
+  /** Is called at least once when the feed has ended. */
+  onEnd?(): void;
 }
 
 /**
@@ -72,6 +74,7 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
     const end = (): void => {
       scope.leave();
       disconnect();
+      source.onEnd?.();
     };
     const connect = async (lasting: boolean): Promise<Opened<L>> => {
       try {

@@ -91,6 +91,8 @@ class Monitor {
 }
 
 export class Majority {
+  /** The subscriptions that exclude their own node. Publishing on their channels stays too. */
+  readonly staying = new Set<{ channel: string }>();
   readonly #addresses: Addresses;
   readonly #monitors = new Map<Endpoint, Monitor>();
   /** A monitor outlives the call that starts it, and must not keep that call's context. */

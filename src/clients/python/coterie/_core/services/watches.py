@@ -91,6 +91,15 @@ class MessageWatch(_Watch[Union[Message, Missed]]):
         self._last: dict[str, tuple[str, int]] = {}  # by sender: its boot and number
         self._was_down = False
 
+    async def _run(self) -> None:
+        if self._request.follows_majority:
+            return await super()._run()
+        self.transport.majority.staying_channels.append(self._request.name)
+        try:
+            await super()._run()
+        finally:
+            self.transport.majority.staying_channels.remove(self._request.name)
+
     def _meaning(self, line: Json) -> list[Message | Missed]:
         # Said when it listens again: what the reader looks up then has all that was missed.
         told: list[Message | Missed] = [Missed()] if self._was_down else []

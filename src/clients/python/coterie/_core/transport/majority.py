@@ -82,6 +82,8 @@ class _Monitor:
 class Majority:
     def __init__(self, failover: Failover) -> None:
         self.is_followed = len(failover.pools) > 1 and not failover.settings.follows_node
+        # The channel of each subscription that excludes its own node. Publishing there stays too.
+        self.staying_channels: list[str | None] = []
         self._failover = failover
         self._monitors: dict[Node, _Monitor] = {}
 

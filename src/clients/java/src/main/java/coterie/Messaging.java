@@ -35,8 +35,11 @@ public final class Messaging {
 
   /** Sends a binary message to the channel's current subscribers. */
   public void publish(String channel, byte[] bytes) {
+    // Without sessions, a listener skips only the messages that go through its own node.
+    boolean stays = !client.options().enabled()
+        && listeners.hasAny(one -> one.channel().equals(channel));
     client.calls().call(new Request("POST", "messages", channel).body(bytes).identified()
-        .sentBy(client.options().qualifiedName()).followingMajority(true));
+        .sentBy(client.options().qualifiedName()).followingMajority(!stays));
   }
 
   /**

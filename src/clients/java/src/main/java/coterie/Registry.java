@@ -2,6 +2,7 @@ package coterie;
 
 import java.util.HashMap;
 import java.util.Map;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 
 /** Subscriptions that their owner ends by a key. */
@@ -25,6 +26,10 @@ final class Registry<K> {
     var added = made;
     added.ended().onSet(() -> replace(key, added, null));
     return added;
+  }
+
+  synchronized boolean hasAny(Predicate<K> matches) {
+    return all.keySet().stream().anyMatch(matches);
   }
 
   void close(K key) {
