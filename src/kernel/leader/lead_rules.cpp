@@ -51,11 +51,12 @@ duration mean_way(const site_map& map, std::size_t number) {
   return members == 0 ? sum : sum / members;
 }
 
-/// Counts the sites that could not follow this voter, although another voter reaches them.
-std::ptrdiff_t sites_cut_off(const site_map& map, const site& voter, bool leads) {
+/// Counts the voters that could not follow this one, although another reaches them. Other members follow through
+/// relays.
+std::ptrdiff_t voters_cut_off(const site_map& map, const site& voter, bool leads) {
   return std::ranges::count_if(map.sites, [&](const site& member) {
     const auto reaches = [&](const site& s) { return s.votes && s.id != member.id && round_trip(s, member); };
-    return member.id != voter.id && !(leads && member.follows) && !reaches(voter) &&
+    return member.votes && member.id != voter.id && !(leads && member.follows) && !reaches(voter) &&
            std::ranges::any_of(map.sites, reaches);
   });
 }
@@ -90,9 +91,9 @@ std::vector<lead_candidate> rank_leaders(const site_map& map, node_id leader, co
     c.in_zone = !zone.empty() && s.zone == zone;
     all.push_back(c);
   }
-  // A member that cannot follow the leader serves nothing, which matters more than a zone or an operator's choice.
+  // A voter that cannot follow the leader is not ready, which matters more than a zone or an operator's choice.
   const auto cut_off = [&](node_id id) {
-    return sites_cut_off(map, *std::ranges::find(map.sites, id, &site::id), id == leader);
+    return voters_cut_off(map, *std::ranges::find(map.sites, id, &site::id), id == leader);
   };
   auto fewest = std::ssize(map.sites);
   for (const auto& c : all)

@@ -72,7 +72,8 @@ TEST_CASE("a voter is unfit if it would cut off a member that another fit voter 
   CHECK(rated(map, a, a).fit);  // Only its pings are lost.
   map.sites[1].follows = map.sites[1].willing = false;
   CHECK(!rated(map, a, a).fit);
-  map.sites[2].willing = false;
+  SECTION("no other voter is fit") { map.sites[2].willing = false; }
+  SECTION("that member is a standby") { map.sites[1].votes = false; }
   CHECK(rated(map, a, a).fit);
 }
 
