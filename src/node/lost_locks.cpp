@@ -25,6 +25,7 @@ std::string describe_hold(std::string_view lock, std::string_view label) {
 }
 
 std::string_view cause_of_end(machine::client_change how, const machine::command_body& command) {
+  if (how == machine::client_change::revoked) return "its session was revoked";
   const auto* close = get_if<machine::close_client>(&command);
   if (how == machine::client_change::expired || (close != nullptr && close->lapsed)) return "its session expired";
   return how == machine::client_change::exited ? "its process exited" : "";
@@ -43,7 +44,7 @@ void lost_locks::on_applied(const applied_command& a) {
   for (const auto& h : a.outcome.happened) {
     if (const auto* x = get_if<machine::session_ended>(&h))
       remember({x->epoch, "the node " + k_.names.of(x->node), cause_of(*x)});
-    if (const auto* x = get_if<machine::client_changed>(&h); x != nullptr && x->has_ended())
+    if (const auto* x = get_if<machine::client_changed>(&h); x != nullptr && x->what >= machine::client_change::revoked)
       remember({x->epoch, describe_instance(x->instance), cause_of_end(x->what, a.body)});
     if (!reports) continue;
     if (const auto* x = get_if<machine::lock_orphaned>(&h))
@@ -65,7 +66,9 @@ void lost_locks::end_turn() {
     report("a caller on this node", {describe_hold(hold.name, hold.label)}, cause_of_end(hold));
 }
 
+// A revoked session expires later, so the first cause counts.
 void lost_locks::remember(ended_session s) {
+  if (std::ranges::count(ended_, s.epoch, &ended_session::epoch) > 0) return;
   if (ended_.size() == max_ended_sessions) ended_.pop_back();
   ended_.push_front(std::move(s));
 }

@@ -134,6 +134,8 @@ test('sim_lasting', sim, args: ['--lasting', '--first', '7', '--seeds', '10', '-
 foreach seed : ['33', '9100109']
   test('sim_lasting_' + seed, sim, args: ['--lasting', '--seed', seed, '--once'], suite: 'sim', timeout: 300)
 endforeach
+# A voter cannot reach the leader.
+test('sim_lasting_queues', sim, args: ['--lasting', '--queues', '--seed', '9300152', '--once'], suite: 'sim', timeout: 300)
 test('long_sim_lasting', sim, args: ['--lasting', '--seeds', '50', '--once'], suite: 'long', timeout: 0)
 # A leader is deposed while it sends a snapshot.
 test('sim_deposed_sender', sim, args: ['--values', '--comparisons', '--seed', '7020031', '--once'], suite: 'sim')

@@ -53,7 +53,10 @@ void lock_calls::release(call_id id, const wire::release_lock& r) {
         id, errc::lock_lost,
         fmt::format("{} is not held on this node with fencing token {}: its lease expired or it was released", r.name,
                     r.fence));
-  if (r.by_operator || r.after_disconnect) abandoned_.push_back({r.name, h->second.label, false, r.by_operator});
+  // A caller that caches its grant may not have been using it.
+  const bool was_evicted = h->second.gone && !h->second.keep && closed_ && ends_holders_;
+  if ((was_evicted || r.by_operator || r.after_disconnect) && !callers_.is_delayed(h->first))
+    abandoned_.push_back({r.name, h->second.label, was_evicted, r.by_operator});
   grants_.on_done(it, r.fence);
   callers_.end(h, wire::done{});
   ctx_.reply(id, wire::done{});

@@ -164,7 +164,9 @@ bool lock_shares::release(call_id id, const wire::release_lock& r) {
   const auto h = held_.find({r.name, r.fence});
   if (h == held_.end()) return false;
   const auto it = shares_.find(h->second);
-  if (r.by_operator || r.after_disconnect) abandoned_.push_back({r.name, it->second.what.label, false, r.by_operator});
+  const bool was_evicted = it->second.gone && closed_ && ends_holders_;
+  if ((was_evicted || r.by_operator || r.after_disconnect) && !delayed_.contains(it->first))
+    abandoned_.push_back({r.name, it->second.what.label, was_evicted, r.by_operator});
   give_back(it->second);
   if (!it->second.gone) ctx_.reply(it->first, wire::done{});
   drop(it);

@@ -48,9 +48,13 @@ void lock_service::enter(work_stage stage) {
     calls.close(refusal_in(stage), stage != draining);
 }
 
-// Only a shutdown closes the session, which would start the delays of locks whose release is not committed.
+// Only a shutdown closes the session, which would start the delays of locks whose release is not committed, and make
+// cached grants look like lost locks.
 pending_work lock_service::pending(work_stage stage) const {
-  return {.leased = !calls.idle(), .unreported = stage == work_stage::stopping && calls.has_pending_releases()};
+  const bool returns_grants =
+      k.outbox.pending() > 0 && k.replica && locks_in(k.replica->machine()).owns(k.session.epoch());
+  return {.leased = !calls.idle(),
+          .unreported = stage == work_stage::stopping && (returns_grants || calls.has_pending_releases())};
 }
 
 void lock_service::announce(const machine::happening& h) {

@@ -47,6 +47,14 @@ TEST_CASE("one node logs and counts a lost lock, with its holder and the cause")
     holder = "a caller on this node";
     cause = "an operator broke it";
   }
+  SECTION("its node stops") {
+    w.call(w.holder, wire::stop_node{});
+    REQUIRE(w.run_until([&] { return w.answers(w.hold).over; }));
+    w.call(w.holder, wire::release_lock{"import", fence});
+    reporter = w.holder;
+    holder = "a caller on this node";
+    cause = "the node is stopping or passive";
+  }
   SECTION("its caller is gone") {
     w.cancel(w.holder, w.hold);
     reporter = w.holder;
@@ -93,6 +101,7 @@ TEST_CASE("a lock that was lost in an outage is logged when the quorum returns")
 TEST_CASE("a released lock is not lost, even if its node stops with the cached grant") {
   locking_nodes w;
   expect<wire::done>(w.ask(w.holder, wire::release_lock{"import", w.acquire()}));
+  w.way = [](std::size_t, std::size_t) { return 1h; };  // Gossip does not announce the stop.
   expect<wire::done>(w.ask(w.holder, wire::stop_node{}));
   w.run(12s);
   CHECK(w.lines("[lock_lost]") == 0);
