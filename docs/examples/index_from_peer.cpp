@@ -109,10 +109,12 @@ class wiki {
     if (state != coterie::index_state::current && state != coterie::index_state::catching_up)
       throw std::runtime_error("this node has no usable index");
     const auto index = snapshot();
-    auto text = std::to_string(index.position) + '\n';
-    for (const auto& page : index.pages) text += page + '\n';
     auto file = "index-" + std::to_string(std::random_device()());
-    coterie::atomic_write(shared_ / file, std::as_bytes(std::span(text)));
+    std::ofstream out(shared_ / file);
+    out.exceptions(std::ios::failbit | std::ios::badbit);
+    out << index.position << '\n';
+    for (const auto& page : index.pages) out << page << '\n';
+    out.close();
     return file;
   }
 

@@ -263,8 +263,8 @@ TEST_CASE("a copy from before the retention or a recovery is refused, and the fe
 
 TEST_CASE("all nodes warn of an index that keeps failing, until it recovers or its feed stops") {
   cluster c(2);
-  const auto warns_of = [&](const std::string& journal) {
-    return std::ranges::any_of(c.nodes[0].health().conditions(), [&](const health_condition& x) {
+  const auto warns_of = [](const node& n, const std::string& journal) {
+    return std::ranges::any_of(n.health().conditions(), [&](const health_condition& x) {
       return x.code() == "index_failing" && x.severity() == health_severity::warning &&
              x.subjects() == std::vector<std::string>{"b"} && x.summary().find(journal) != std::string::npos;
     });
@@ -273,11 +273,11 @@ TEST_CASE("all nodes warn of an index that keeps failing, until it recovers or i
   docs.breaks = users.breaks = 1'000'000;
   const index_feed recovers(c.last().open_journal("docs"), docs.functions(), quick);
   index_feed stops(c.last().open_journal("users"), users.functions(), quick);
-  REQUIRE(eventually([&] { return warns_of("docs") && warns_of("users"); }));
+  REQUIRE(eventually([&] { return warns_of(c.last(), "docs") && warns_of(c.last(), "users"); }));
   docs.breaks = 0;
-  CHECK(eventually([&] { return !warns_of("docs") && warns_of("users"); }));
+  for (const auto& n : c.nodes) CHECK(eventually([&] { return !warns_of(n, "docs") && warns_of(n, "users"); }));
   stops.stop();
-  CHECK(eventually([&] { return !warns_of("users"); }));
+  for (const auto& n : c.nodes) CHECK(eventually([&] { return !warns_of(n, "users"); }));
 }
 
 TEST_CASE("what the host's functions throw is told and tried again, and a feed ends with its node or by itself") {
