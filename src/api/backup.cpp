@@ -11,6 +11,7 @@
 #include "base/internal_error.hpp"
 #include "coterie/backup.hpp"
 #include "kernel/log/recovery.hpp"
+#include "machine/check.hpp"
 #include "node/new_cluster.hpp"
 #include "runtime/clocks.hpp"
 #include "runtime/start.hpp"
@@ -57,6 +58,7 @@ class building {
                   "set both");
     if (o.name.size() > 255 || o.cluster.size() > 255)
       return fail(errc::bad_name, "the name of the node or the cluster has more than 255 bytes: use a shorter one");
+    if (const auto ok = machine::check_name("node", o.name); !ok) return tl::unexpected(ok.error());
     const runtime::signals_blocked deaf;  // the store starts threads
     auto s = store::open(o.local_home);
     if (!s) return tl::unexpected(s.error());
@@ -126,10 +128,11 @@ class building {
 // ---- from a snapshot file: the answers of a node, frame by frame, as they came -------------------------------------
 
 result<wire::snapshot_page> read_page(std::ifstream& in, const std::string& name) {
-  const auto where = static_cast<std::int64_t>(in.tellg());
+  const auto offset = static_cast<std::int64_t>(in.tellg());  // A pipe has none.
+  const auto where = offset < 0 ? "" : fmt::format(" at byte {}", offset);
   const auto bad = [&](const std::string& why) {
     return fail(errc::bad_argument,
-                fmt::format("{} is not a complete snapshot ({} at byte {}): use another copy", name, why, where));
+                fmt::format("{} is not a complete snapshot ({}{}): use another copy", name, why, where));
   };
   std::array<std::byte, wire::header_size> head{};
   if (!in.read(reinterpret_cast<char*>(head.data()), head.size())) return bad("unexpected end of file");
