@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <openssl/bn.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -157,6 +158,29 @@ bool is_valid_for_host(const certificates::text& text, const std::string& host) 
     return found == 1;
   return X509_check_host(all->front().get(), host.data(), host.size(), X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, nullptr) ==
          1;
+}
+
+std::vector<std::string> certified_hosts(const certificates::text& text) {
+  begin_openssl();
+  const auto all = certificates_in(text);
+  if (!all) return {};
+  const std::unique_ptr<GENERAL_NAMES, freed_by<GENERAL_NAMES_free>> names(
+      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(all->front().get(), NID_subject_alt_name, nullptr, nullptr)));
+  std::vector<std::string> hosts;
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    const GENERAL_NAME* name = sk_GENERAL_NAME_value(names.get(), i);
+    if (name->type != GEN_DNS && name->type != GEN_IPADD) continue;
+    const std::span value(name->d.ia5->data, static_cast<std::size_t>(name->d.ia5->length));
+    auto& host = hosts.emplace_back();
+    if (name->type == GEN_DNS)
+      host.assign(value.begin(), value.end());
+    else if (value.size() == 4)
+      host = fmt::format("{}", fmt::join(value, "."));
+    else
+      for (std::size_t k = 0; k + 1 < value.size(); k += 2)
+        host += fmt::format("{}{:x}", k > 0 ? ":" : "", value[k] << 8 | value[k + 1]);
+  }
+  return hosts;
 }
 
 bool is_signed_by(const certificates::text& text, const certificates::text& ca) {

@@ -39,6 +39,9 @@ result<wall_time> certificate_expiry(const certificates::text&);
 /// Returns whether a TLS client would accept the first certificate in the text for this host name or IP address.
 bool is_valid_for_host(const certificates::text&, const std::string& host);
 
+/// Returns the host names and IP addresses that the first certificate in the text lists.
+std::vector<std::string> certified_hosts(const certificates::text&);
+
 /// Returns whether the first certificate in the text was signed by the first one in `ca`.
 bool is_signed_by(const certificates::text&, const certificates::text& ca);
 

@@ -11,6 +11,7 @@ import pathlib
 import re
 import subprocess
 import tempfile
+import time
 import tomllib
 from typing import Any
 
@@ -146,9 +147,15 @@ def edited(folder: pathlib.Path) -> None:
         check(f"{what} is kept, with a warning", done.returncode == 0 and warns and files(folder)["node1/node.pem"] == before, done)
 
     init(folder, "192.0.2.1", "192.0.2.2")
+    edit("api-names = [", 'api-names = ["old.example.org", "2001:db8::1", ')
+    init(folder, "--renew", "--valid-for", "3000d")
+    edit('"old.example.org", "2001:db8::1", ', "")
     edit("192.0.2.1", "192.0.2.7")
     same("a changed address gets a new certificate", changed_by(folder), {"node1/node.pem", "node1/install.sh", "client.env"})
     check("which is valid for it", verifies(folder, "node1", "-verify_ip", "192.0.2.7"))
+    kept = [("-verify_ip", "192.0.2.1"), ("-verify_ip", "2001:db8::1"), ("-verify_hostname", "old.example.org"),
+            ("-attime", str(int(time.time()) + 2900 * 86400))]
+    same("and keeps its names and lifetime", [options for options in kept if not verifies(folder, "node1", *options)], [])
     edit("bind =", """cluster = 'the "shop"'\nbind =""")
     init(folder, "192.0.2.3")
     same("an added machine gets the cluster's name", settings(folder, "node3").get("cluster"), 'the "shop"')

@@ -123,8 +123,9 @@ class cluster_setup {
 
   secure::validity_period valid_for(ms lifetime) const { return {now_ - certificate_backdating, now_ + lifetime}; }
 
-  std::string certificate_for(const planned_machine& m, const secret_text& key) const {
-    const auto valid = valid_for(options_.valid_for);
+  std::string certificate_for(const planned_machine& m, const secret_text& key, wall_time at_least_until = {}) const {
+    auto valid = valid_for(options_.valid_for);
+    valid.ends = std::max(valid.ends, std::min(at_least_until, expiry_of("ca.pem")));
     if (const auto ends = expiry_of("ca.pem"); ends < valid.ends)
       throw command_error(failed, fmt::format("{} expires on {}, before a new certificate would: shorten --valid-for, "
                                               "or remove that file to renew it, and give the new one to all clients",
@@ -135,8 +136,9 @@ class cluster_setup {
         {files_.path_of("ca.pem"), ca.view()}, {files_.path_of("ca.key"), ca_key.view()}));
   }
 
-  /// Reissues a certificate that lacks a host under which clients reach the machine, or else adds a warning.
-  void complete_certificate(const planned_machine& m, const secret_text& key) {
+  /// Reissues a certificate that lacks a host under which clients reach the machine, or else adds a warning. The new
+  /// one is valid wherever and whenever the old one was.
+  void complete_certificate(planned_machine m, const secret_text& key) {
     const auto file = m.name + "/node.pem";
     const auto pem = required(file), ca = required("ca.pem");
     const secure::certificates::text certificate{file, pem.view()};
@@ -144,10 +146,11 @@ class cluster_setup {
     missing.insert(m.at.host);
     std::erase_if(missing, [&](const std::string& host) { return secure::is_valid_for_host(certificate, host); });
     if (missing.empty()) return;
+    for (auto& host : secure::certified_hosts(certificate)) m.api_names.push_back(std::move(host));
     std::string obstacle = "another CA issued it: request a new certificate from that CA";
     try {
       if (secure::is_signed_by(certificate, {"ca.pem", ca.view()}))
-        return files_.update(file, certificate_for(m, key), access::shareable);
+        return files_.update(file, certificate_for(m, key, expiry_of(file)), access::shareable);
     } catch (const command_error& e) {
       obstacle = e.what();
     }
