@@ -51,8 +51,8 @@ void lock_service::enter(work_stage stage) {
 // Only a shutdown closes the session, which would start the delays of locks whose release is not committed, and make
 // cached grants look like lost locks.
 pending_work lock_service::pending(work_stage stage) const {
-  const bool returns_grants =
-      k.outbox.pending() > 0 && k.replica && locks_in(k.replica->machine()).owns(k.session.epoch());
+  const bool returns_grants = k.ctx.end == end_wanted::stop && k.outbox.pending() > 0 && k.replica &&
+                              locks_in(k.replica->machine()).owns(k.session.epoch());
   return {.leased = !calls.idle(),
           .unreported = stage == work_stage::stopping && (returns_grants || calls.has_pending_releases())};
 }
