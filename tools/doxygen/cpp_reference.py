@@ -50,6 +50,8 @@ REWRITES: list[tuple[str, str | Callable[[re.Match[str]], str]]] = [
     (r"^(#include .*|COTERIE_\w+_LEGACY_USE)\n", ""),
     # Remove the overloads that only round a duration or a time, up to the next empty line.
     (r"^ *// ---- Overloads that round .*\n(?:.+\n)+", ""),
+    # Remove the deleted overloads that refuse a braced batch.
+    (r"^(?: *///.*\n)*(?: *template .*\n)?.*\(detail::pass_a_vector.* = delete;\n", ""),
     # Remove attributes, internal base classes, and the template heads that only lower an overload's rank.
     (r"\[\[(?s:.*?)\]\] ?| : public detail::opaque_result|^template <class = void>\n", ""),
     # Replace internal concepts with what they mean to a caller.
