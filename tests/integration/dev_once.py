@@ -41,7 +41,8 @@ def addresses_of(dev):
 
 
 def address_of(pid):
-    arguments = eventually(pathlib.Path(f"/proc/{pid}/cmdline").read_text).split("\0")  # It is empty during exec.
+    # Until exec has finished, the command line is that of `dev`, or empty.
+    arguments = eventually(lambda: pathlib.Path(f"/proc/{pid}/cmdline").read_text().split("\0"), lambda words: "--bind" in words)
     return arguments[arguments.index("--bind") + 1]
 
 
