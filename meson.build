@@ -32,6 +32,11 @@ if get_option('optimization') == 'g'
   add_project_arguments('-DXXH_NO_INLINE_HINTS=1', language: 'cpp')
 endif
 
+# Fused multiply-add rounds differently, so a simulator seed would mean another run than on x86-64, which lacks it by default.
+if host_machine.cpu_family() != 'x86_64'
+  add_project_arguments('-ffp-contract=off', language: 'cpp')
+endif
+
 # Beside what g++ on Debian does by itself: position-independent programs, and no executable stack.
 add_project_arguments('-fstack-protector-strong', language: 'cpp')
 add_project_link_arguments('-Wl,-z,relro', '-Wl,-z,now', language: 'cpp')

@@ -130,8 +130,10 @@ void draw_pattern(rng& r, const settings& s, virtual_time at, std::vector<fault>
       break;
     }
     case 1: {  // two elections within one TTL
-      add(at, fault_kind::crash, whoever_leads, draw_time(r, 1s, 6s), r.chance(0.5) ? power_goes : 0);
-      add(at + draw_time(r, 600ms, 1'600ms), fault_kind::crash, whoever_leads, draw_time(r, 100ms, 2s));
+      const auto how = r.chance(0.5) ? power_goes : 0;
+      add(at, fault_kind::crash, whoever_leads, draw_time(r, 1s, 6s), how);
+      const auto downtime = draw_time(r, 100ms, 2s);
+      add(at + draw_time(r, 600ms, 1'600ms), fault_kind::crash, whoever_leads, downtime);
       break;
     }
     default: {  // a leader that stands still wakes up to another one, cut off
@@ -174,7 +176,8 @@ void draw_leases(rng& r, schedule& s) {
   const auto set_lease = [&](virtual_time at, std::uint64_t ms) {
     s.operations.push_back({at, operation_kind::read_lease, any(), 0, ms});
   };
-  set_lease(draw_time(r, 4s, 8s), 600 + r.below(401));
+  const auto first_lease = 600 + r.below(401);
+  set_lease(draw_time(r, 4s, 8s), first_lease);
   if (r.chance(0.5))
     for (virtual_time t = 10s; t < end; t += draw_time(r, 1s, 10s))
       set_lease(t, r.chance(0.2) ? 0 : r.chance(0.5) ? 1'000 : 50 + r.below(951));

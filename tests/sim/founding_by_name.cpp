@@ -121,7 +121,8 @@ class named_founding {
       const auto shared = draw_answer(i);
       for (const auto j : shared) answer(j, shared);
     } else if (what < 8) {
-      world_.kill_at(i, draw_.chance(0.5) ? crash_point::after_sync : crash_point::after_send, draw_.chance(0.5));
+      const bool loses_power = draw_.chance(0.5);
+      world_.kill_at(i, draw_.chance(0.5) ? crash_point::after_sync : crash_point::after_send, loses_power);
     } else if (what == 8) {
       const auto j = (i + 1 + draw_.below(machines_ - 1)) % machines_;
       world_.cut(i, j);

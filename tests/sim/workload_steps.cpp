@@ -35,7 +35,10 @@ void workload::use_steps(const operation& o) {
   const auto prefix = fmt::format("group {}/", o.name);
   const auto number = ++next_value_;
   const auto how = r.below(20);
-  if (how < 3) return put_ending(o.node, r.between(1ms, r.chance(0.7) ? 300ms : 5s), r.next());
+  if (how < 3) {
+    const auto seed = r.next();
+    return put_ending(o.node, r.between(1ms, r.chance(0.7) ? 300ms : 5s), seed);
+  }
   if (how < 9) return read_group(o.node, prefix, how < 6, {});
   if (how < 14) return write_group(o.node, prefix, step_to(prefix, number), {number});
   if (how < 16) {  // its last change can't be made

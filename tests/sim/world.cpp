@@ -226,7 +226,8 @@ void world::start(std::size_t i) {
   const auto is_other = [i](std::size_t s) { return s != i; };
   const bool others =
       n.told ? n.told->by_name || std::ranges::any_of(n.told->seeds, is_other) : i > 0 || set_.nodes > 1;
-  auto p = engine::recover(image, r.next(), r.next(), left(i), others);
+  const auto id_low = r.next(), id_high = r.next();
+  auto p = engine::recover(image, id_high, id_low, left(i), others);
   if (std::exchange(n.rotten, false)) {
     n.refused = !p;
     if (!p) return trace(i, "can't start: " + p.error().message);

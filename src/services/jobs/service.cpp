@@ -82,7 +82,10 @@ void job_service::on_call(const admitted_call& c, wire::request& r) {
 
 void job_service::add(const admitted_call& c, wire::add_job x) {
   auto& job = x.job;
-  if (job.id.empty()) job.id = fmt::format("job-{:016x}{:016x}", k.ctx.random.next(), k.ctx.random.next());
+  if (job.id.empty()) {
+    const auto low = k.ctx.random.next(), high = k.ctx.random.next();
+    job.id = fmt::format("job-{:016x}{:016x}", high, low);
+  }
   if (x.local) return local.add(c.id, std::move(job));
   const auto respond = [this, id = job.id](const committed_write& w) {
     return added_response(id, w.answer, w.state, k.ctx.zones.get());
