@@ -190,6 +190,7 @@ def judge(h: hosts, tell: Tell, when: str) -> None:
     check("no call failed but by a time-out", not h.did("failed"), h.did("failed")[:5])
     tell(f"{when}: owners of a lock", len(fences))
     tell(f"{when}: all have forgotten a price, median (ms)", statistics.median(int(ms) for _, ms in h.did("invalidated")))
+    # A cache is cleared when a crashed host returns, and at the first invalidation of a writer that has restarted.
     tell(f"{when}: reloads of an unchanged key, per host", len(h.did("cleared")) / len(h.names))
     tell(f"{when}: calls that timed out", len(h.did("late")))
     for name, what in h.did("late")[:3]:

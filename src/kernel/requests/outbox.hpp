@@ -69,8 +69,8 @@ class outbox {
   /// Nobody waits for it any more: it is dropped when it was never sent, and carried on in the background otherwise.
   void abandon(ticket);
 
-  /// Sends what can be sent: the first time through the relay tree when there is a `parent`, later to the leader
-  /// itself. `session`: the present epoch (zero = none).
+  /// Sends the commands that are due. With a `parent`, their attempts alternate between the relay tree and the leader.
+  /// `session` is the current epoch, or zero without a session.
   void pump(session_epoch session, replica*, relay_up&, node_id parent);
   void on_refused(const wire::forward_refused&);
   /// An applied command; true when it was one of ours.
