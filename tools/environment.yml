@@ -1,27 +1,28 @@
 # The compiler and libraries for building coterie on any Linux distribution (docs/how-to/install.md).
+# Major versions are pinned, so that a new release of a library cannot break the build.
 name: coterie
 channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - gxx_linux-64
-  - sysroot_linux-64=2.28 # the oldest glibc that the programs run on
+  - cxx-compiler=1.11 # g++ 14 for this machine's architecture
   - binutils
   - patchelf
-  - meson
+  - meson=1
   - ninja
   - pkg-config
   - cmake # Meson finds some libraries through their CMake files
-  - asio
-  - capnproto
-  - catch2
-  - cli11
-  - cpp-expected
-  - fmt
-  - libboost-headers
-  - nlohmann_json
-  - openssl
-  - prometheus-cpp
-  - rocksdb
-  - tomlplusplus
-  - xxhash
+  - asio=1
+  - capnproto=1
+  - catch2=3
+  - cli11=2
+  - cpp-expected=1
+  - fmt=12
+  - jemalloc=5
+  - libboost-headers=1
+  - nlohmann_json=3
+  - openssl=3
+  - prometheus-cpp=1
+  - rocksdb=11
+  - tomlplusplus=3
+  - xxhash=0.8

@@ -33,8 +33,8 @@ first_options=()
 command_packages=(g++ meson ninja-build pkg-config capnproto)
 # The code of these libraries is compiled into the programs, so the tarball includes their licences.
 header_packages=(libexpected-dev libxxhash-dev libasio-dev libcli11-dev libtomlplusplus-dev nlohmann-json3-dev "$boost_package")
-build_packages=("${command_packages[@]}" "${header_packages[@]}" libcapnp-dev libfmt-dev librocksdb-dev libssl-dev
-  prometheus-cpp-dev libjemalloc-dev tzdata)
+library_packages=("${header_packages[@]}" libcapnp-dev libfmt-dev librocksdb-dev libssl-dev prometheus-cpp-dev libjemalloc-dev)
+build_packages=("${command_packages[@]}" "${library_packages[@]}" tzdata)
 # Without dpkg-dev, Meson installs to lib64, where Debian does not look.
 ! command -v apt-get >/dev/null || build_packages+=(dpkg-dev ccache)
 test_packages=(catch2 python3)
@@ -52,6 +52,8 @@ more_test_packages=("${wheel_packages[@]}" "${npm_packages[@]}" "${jar_packages[
   python3-httpx python3-sentry-sdk sudo supervisor)
 fuzz_packages=(clang libclang-rt-dev)
 tidy_packages=(clang-tidy libclang-dev llvm-dev)
+
+source "$root/tools/toolchain.sh"
 
 human() { # SECONDS
   if (($1 < 100)); then printf '%d s' "$1"; else printf '%d min %d s' $(($1 / 60)) $(($1 % 60)); fi
@@ -98,20 +100,16 @@ missing_packages() { # PACKAGES...: those that are not installed, one a line
   done
 }
 
-# Installs what is missing. Where there is no apt-get it asks only for the commands: meson names each missing library.
+has_apt() { command -v apt-get >/dev/null && command -v dpkg-query >/dev/null; }
+
+# Installs what is missing. Without apt it does nothing, and the step that needs a package reports it.
 need_packages() { # PACKAGES...
-  local missing=() tool
-  if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
-    for tool in g++ meson ninja pkg-config capnp; do command -v "$tool" >/dev/null || missing+=("$tool"); done
-    [ ${#missing[@]} = 0 ] && return
-    printf '%s: please install %s, and the libraries that Debian calls %s\n' "${0##*/}" "${missing[*]}" \
-      "$(printf '%s\n' "${build_packages[@]}" | grep -- '-dev' | paste -sd ' ')"
-    return 1
-  fi
+  local missing=()
+  has_apt || return 0
   missing_packages "$@" | mapfile -t missing
   [ ${#missing[@]} = 0 ] && return
   if [ "$(id -u)" != 0 ] && ! command -v sudo >/dev/null; then
-    printf '%s: not root and no sudo: please run as root: apt-get install %s\n' "${0##*/}" "${missing[*]}"
+    printf '%s: cannot install these packages without root or sudo: %s\n' "${0##*/}" "${missing[*]}"
     return 1
   fi
   local names="${missing[*]:0:2}"
@@ -137,8 +135,8 @@ setup_build() { # DIRECTORY OPTIONS...: new, or again with these options, or fro
   shift
   if [ ! -f "$dir/build.ninja" ]; then
     meson setup "$dir" "$root" "$@"
-  else
-    meson setup --reconfigure "$dir" "$root" "$@" || meson setup --wipe "$dir" "$root" "$@"
+  else # Wiping would also delete the toolchain in build/env.
+    meson setup --reconfigure "$dir" "$root" "$@" || { [ ! -d "$dir/env" ] && meson setup --wipe "$dir" "$root" "$@"; }
   fi
 }
 

@@ -17,7 +17,7 @@ def run(tool, files, jobs=""):
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(f"{text}\n")
             path.chmod(0o755)
-        for name in ("jobs", "up", "lib.sh"):
+        for name in ("jobs", "up", "lib.sh", "toolchain.sh"):
             shutil.copy(ROOT / "tools" / name, f"{top}/tools")
         done = subprocess.run([f"{top}/tools/{tool}", top], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                               env={**os.environ, "BUILD_JOBS": jobs, "PATH": f"{top}/tools:{os.environ['PATH']}"})

@@ -1,25 +1,70 @@
-"""tools/up on a distribution whose apt lacks a package: it names the other route, and lets Meson look for the libraries."""
-import os
+"""The order in which tools/up and tools/test look for a toolchain. `fresh_root minimal` uses the real programs instead of these mocks."""
+import contextlib
 import pathlib
-import re
 import shutil
 import subprocess
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-MOCKS = {"dpkg-query": "exit 1", "sudo": 'exec "$@"', "apt-get": "echo Unable to locate package; exit 100", "meson": "echo Meson has run; exit 1"}
+BASICS = "bash cat cmp cp dirname env grep id ln mkdir mktemp nproc rm sed sort tail uname".split()
+APT = {"dpkg-query": "exit 1", "sudo": 'exec "$@"', "apt-get": 'echo apt >>"$TOP/calls"'}
+FAILING_APT = {**APT, "apt-get": APT["apt-get"] + "; exit 100"}
+MESON = {"meson": 'case $2 in */build) : >"$2/build.ninja";; esac', "ninja": 'echo "${0#"$TOP"/}" >>"$TOP/calls"; exit 1'}
+FAILING_MESON = {"meson": "echo meson.build:1: ERROR: coterie needs rocksdb; exit 1"}
+MANAGER = 'echo "${0##*/}" >>"$TOP/calls"; mkdir -p "$4"; cp -r "$TOP/conda" "$4/bin"'
+SYSTEM, CONDA = "bin/ninja", "build/env/bin/ninja"
 
-with tempfile.TemporaryDirectory() as top:
-    tools = pathlib.Path(top, "tools")
-    tools.mkdir()
-    for name in ("up", "lib.sh"):
-        shutil.copy(ROOT / "tools" / name, tools)
-    for name, script in MOCKS.items():
-        (tools / name).write_text(f"#!/bin/sh\n{script}\n")
-        (tools / name).chmod(0o755)
-    done = subprocess.run([tools / "up"], capture_output=True, text=True, env={**os.environ, "PATH": f"{tools}:{os.environ['PATH']}"})
 
-advice = re.search(r'Unable to locate package.*tools/environment.yml: see "(.*?)" in (\S+).*Meson has run', done.stdout, re.S)
-assert done.returncode == 1 and advice, done
-assert f"\n## {advice[1]}\n" in (ROOT / advice[2]).read_text()
-print("1 passed, 0 failed")
+def install(folder, programs):
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir()
+    for name, script in programs.items():
+        (folder / name).write_text(f"#!/bin/sh\n{script}\n")
+        (folder / name).chmod(0o755)
+
+
+@contextlib.contextmanager
+def clone():
+    """Yields a function that runs a tool on a machine with these programs, and returns the recorded calls and the output."""
+    def run(programs, tool="up"):
+        install(top / "bin", programs)
+        for name in BASICS:
+            (top / "bin" / name).symlink_to(shutil.which(name))
+        (top / "calls").write_text("")
+        done = subprocess.run([top / "tools" / tool], capture_output=True, text=True, env={"PATH": str(top / "bin"), "TOP": str(top)})
+        assert done.returncode == 1, done
+        return list(dict.fromkeys((top / "calls").read_text().split())), done.stdout
+
+    with tempfile.TemporaryDirectory() as folder:
+        top = pathlib.Path(folder)
+        install(top / "conda", MESON)
+        install(top / "tools", {"test_targets": "echo all"})
+        for name in ("up", "test", "jobs", "lib.sh", "toolchain.sh", "environment.yml"):
+            shutil.copy(ROOT / "tools" / name, top / "tools")
+        yield run
+
+
+for tool in ("up", "test"):
+    for programs, expected in [
+        ({**APT, **MESON, "micromamba": MANAGER}, ["apt", SYSTEM]),
+        ({**FAILING_APT, **MESON, "micromamba": MANAGER}, ["apt", SYSTEM]),
+        ({**FAILING_APT, **FAILING_MESON, "conda": MANAGER, "micromamba": MANAGER}, ["apt", "micromamba", CONDA]),
+        ({"mamba": MANAGER}, ["mamba", CONDA]),
+        ({"conda": MANAGER}, ["conda", CONDA]),
+    ]:
+        with clone() as run:
+            calls, output = run(programs, tool)
+            assert calls == expected, (calls, expected, output)
+    with clone() as run:
+        output = run(FAILING_MESON, tool)[1]
+        assert "coterie needs rocksdb" in output and "Install micromamba" in "".join(output.splitlines()[-4:]), output
+
+# A failed download is repeated, and an existing build keeps its toolchain.
+with clone() as run:
+    assert run({"micromamba": MANAGER + "; exit 1"})[0] == ["micromamba"]
+    assert run({"micromamba": MANAGER})[0] == ["micromamba", CONDA]
+    assert run({**APT, **MESON}, "test")[0] == [CONDA]
+with clone() as run:
+    run(MESON)
+    assert run({**MESON, **FAILING_MESON, "micromamba": MANAGER})[0] == [SYSTEM]
+print("16 passed, 0 failed")

@@ -131,7 +131,9 @@ bench_sources = files(
   'bench/serf.cpp',
 )
 # Hosts choose their allocator themselves; the command's is chosen here.
-jemalloc_dep = dependency('jemalloc', required: get_option('jemalloc'), allow_fallback: false)
+# A sanitizer needs its own.
+jemalloc_dep = dependency('jemalloc', required: get_option('jemalloc').disable_auto_if(get_option('b_sanitize') != 'none'),
+  allow_fallback: false)
 if jemalloc_dep.found()
   sources += files('allocator.cpp')
 endif

@@ -1,0 +1,71 @@
+# Chooses the compiler and the libraries of build/: either the system's, or those of tools/environment.yml. lib.sh includes it.
+# shellcheck shell=bash disable=SC2154
+
+oldest_glibc=2.28
+
+# Prints the program that creates environments. If it is a function of the user's shell, only a variable names it.
+environment_manager() {
+  local name
+  for name in micromamba mamba "${MAMBA_EXE-}" conda "${CONDA_EXE-}"; do type -P "$name" && return; done
+}
+
+# The copy of environment.yml shows that the environment is complete and current.
+create_environment() { # PREFIX
+  local manager
+  ! cmp -s "$root/tools/environment.yml" "$1/environment.yml" || return 0
+  manager=$(environment_manager) || {
+    cat <<TEXT
+${0##*/}: the compiler and the libraries can come from conda-forge, but that needs micromamba, mamba or conda.
+Install micromamba, which needs no root, and run tools/${0##*/} again in a new shell:
+    bash <(curl -L https://micro.mamba.pm/install.sh)
+TEXT
+    return 1
+  }
+  rm -rf "$1"
+  # The override selects the compiler's glibc, and keeps out libraries that need a newer one.
+  step "installing conda-forge's toolchain (about 300 MB)" env "CONDA_OVERRIDE_GLIBC=$oldest_glibc" {CONDA,MAMBA}_ALWAYS_YES=true \
+    "$manager" env create --prefix "$1" --file "$root/tools/environment.yml" && cp "$root/tools/environment.yml" "$1"
+}
+
+# Also sets conda-forge's compiler options, which include -O2 and hardening.
+activate_environment() { # PREFIX
+  local script
+  CONDA_PREFIX=$(realpath "$1")
+  export CONDA_PREFIX PATH=$CONDA_PREFIX/bin:$PATH
+  set +u # The scripts read unset variables.
+  # shellcheck disable=SC1090
+  for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do source "$script"; done
+  set -u
+}
+
+system_has_toolchain() { # OPTIONS OF meson setup...
+  local trial=$build/trial status=0
+  rm -rf "$trial"
+  meson setup "$trial" "$root" --wrap-mode=nodownload "$@" >>"$log" 2>&1 || status=$?
+  rm -rf "$trial"
+  [ $status = 0 ] || echo "${0##*/}: the system's toolchain is incomplete: $(grep -oE 'ERROR: .*|meson: .*' "$log" | tail -n 1)"
+  return $status
+}
+
+allow_warnings() {
+  first_options=("${first_options[@]/werror=true/werror=false}")
+  release_options=("${release_options[@]/werror=true/werror=false}")
+}
+
+# An existing build keeps its toolchain. A new one uses the system's if Meson finds everything after apt has had its turn.
+need_toolchain() { # -Dtests=enabled | -Dtests=disabled
+  local env=$build/env packages=("${build_packages[@]}")
+  [ "$1" = -Dtests=disabled ] || packages+=("${test_packages[@]}")
+  if [ ! -f "$env/environment.yml" ]; then
+    need_packages "${packages[@]}" || allow_warnings
+    if [ -f "$build/build.ninja" ] || system_has_toolchain "$1"; then return 0; fi
+    create_environment "$env" || return
+  fi
+  allow_warnings
+  unset CXX PKG_CONFIG_PATH
+  export PATH=$env/bin:$PATH
+  [ -d /usr/share/zoneinfo ] || export TZDIR=${TZDIR-$env/share/zoneinfo}
+  # The libraries need a newer libstdc++ than the compiler's own, and so does an application that links with -Lbuild/src.
+  export LDFLAGS="-L${env@Q}/lib ${LDFLAGS-}"
+  mkdir -p "$build/src" && ln -sf "$env"/lib/lib{stdc++.so{,.6},gcc_s.so.1} "$build/src"
+}
