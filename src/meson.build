@@ -67,6 +67,7 @@ if have_libcoterie
   summary('isolated from the libraries of an application', isolated, bool_yn: true)
   if isolated
     python = find_program('python3')
+    objcopy = find_program('objcopy') # A cross file names that of the target.
     scripts = meson.project_source_root() / 'tools/libraries'
     copy = [python, scripts / 'renamed_copy.py', words, '__cxa_atexit=coter_atexit', originals, '--gflags', 'coter_ignore_flag']
     copies = custom_target('copies',
@@ -87,7 +88,7 @@ if have_libcoterie
         whole += custom_target(library.name() + '_renamed',
           input: library,
           output: 'lib@0@_renamed.a'.format(library.name()),
-          command: [python, scripts / 'renamed_objects.py', '@INPUT@', '@OUTPUT@', words],
+          command: [python, scripts / 'renamed_objects.py', objcopy, '@INPUT@', '@OUTPUT@', words],
           depend_files: scripts / 'renamed_objects.py',
         )
       else

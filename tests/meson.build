@@ -53,7 +53,9 @@ add_test_setup('default', exclude_suites: 'long', is_default: not meson.is_subpr
 
 subdir('linearizability')
 subdir('unit')
-subdir('model')
+if not meson.is_cross_build() # A script runs the models, and knows no emulator.
+  subdir('model')
+endif
 subdir('sim')
 subdir('limits')
 subdir('contract')
@@ -63,6 +65,7 @@ subdir('released')
 subdir('guest')
 subdir('plugin')
 subdir('integration')
+subdir('arm64')
 subdir('containers')
 subdir('clients')
 subdir('conformance')

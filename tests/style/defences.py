@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
-"""Whether each defence of docs/reference/threat-model.md has a test that misses it: takes out one at a time, builds, and wants the test to fail.
+"""Checks that each defence of docs/reference/threat-model.md has a test that fails without it.
 
-    tests/style/defences.py BUILD [PART OF A NAME...]   changes the sources while it runs, and puts them back
-    tests/style/defences.py --look                      only whether each defence is still where this table says
+    tests/style/defences.py [PART OF A NAME...]   removes one defence at a time from a private copy of the sources, and builds that
+    tests/style/defences.py --look                only checks that each defence is still where this table says
 """
 
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
+import tempfile
 from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -88,23 +90,33 @@ def lost() -> list[str]:
 
 def passes(build: pathlib.Path, d: Defence) -> bool:
     if d.test[0].endswith(".py"):
-        command = [sys.executable, str(ROOT / "tests/integration" / d.test[0])]
+        command = [sys.executable, str(ROOT / "tests/integration" / d.test[0]), *d.test[1:]]
     else:
         command = [str(build / d.test[0]), *d.test[1:]]
     return subprocess.run(command, env=os.environ | {"COTERIE": str(build / COMMAND)}, capture_output=True, timeout=900, check=False).returncode == 0
 
 
-def is_missed(build: pathlib.Path, d: Defence) -> str:
-    """What came of taking it out; empty = its test failed, as it should."""
-    path = ROOT / d.file
+def build(copy: pathlib.Path, target: str) -> None:
+    """Uses the options of `tools/test --long`, so that ccache has every unchanged object."""
+    script = """source tools/lib.sh
+        [ -f build/build.ninja ] || configure "$build" "${release_options[@]}" -Dmerged=true -Dtests=enabled
+        compile "$build" "$1" "$1" """
+    subprocess.run(["bash", "-c", script, "defences", target], cwd=copy, capture_output=True, text=True, check=True)
+
+
+def problem_of(copy: pathlib.Path, d: Defence) -> str:
+    """Returns an empty string if the test passes with the defence and fails without it."""
+    path = copy / d.file
     before = path.read_text()
     try:
+        build(copy, d.target)
+        if not passes(copy / "build", d):
+            return "its test fails even with it"
         path.write_text(before.replace(d.code, d.without))
-        jobs = subprocess.check_output([ROOT / "tools/jobs"], text=True).strip()
-        made = subprocess.run(["ninja", "-j", jobs, "-C", str(build), d.target], capture_output=True, text=True, check=False)
-        if made.returncode != 0:
-            return "does not compile without it: " + "".join(line for line in made.stdout.splitlines(True) if "error" in line)[:500]
-        return "its test passes without it" if passes(build, d) else ""
+        build(copy, d.target)
+        return "its test passes without it" if passes(copy / "build", d) else ""
+    except subprocess.CalledProcessError as e:
+        return f"the build failed:\n{e.stdout}{e.stderr}"
     finally:
         path.write_text(before)
 
@@ -115,17 +127,20 @@ def main() -> int:
         return 1
     if sys.argv[1:] == ["--look"]:
         return 0
-    if len(sys.argv) < 2:
+    selected = [d for d in DEFENCES if any(part in d.name for part in sys.argv[1:] or [""])]
+    if not selected:
         print(__doc__)
         return 2
-    build, wanted = pathlib.Path(sys.argv[1]).resolve(), sys.argv[2:]
     failed = 0
-    for d in DEFENCES:
-        if wanted and not any(w in d.name for w in wanted):
-            continue
-        why = is_missed(build, d)
-        failed += why != ""
-        print(("ok     " if not why else "failed ") + d.name + (": " + why if why else ""), flush=True)
+    with tempfile.TemporaryDirectory() as folder:
+        copy = pathlib.Path(folder, "coterie")
+        unwanted = shutil.ignore_patterns("build", "build-*", ".git", "node_modules")
+        shutil.copytree(ROOT, copy, symlinks=True, ignore=unwanted)
+        for d in selected:
+            why = problem_of(copy, d)
+            failed += why != ""
+            print(f"failed {d.name}: {why}" if why else f"ok     {d.name}", flush=True)
+    print(f"{len(selected) - failed} passed, {failed} failed")
     return 1 if failed else 0
 
 

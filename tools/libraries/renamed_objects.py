@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """An archive whose objects name symbols as a copy of a library does that renamed_copy.py made.
 
-usage: renamed_objects.py ARCHIVE COPY OLD=NEW...
+usage: renamed_objects.py OBJCOPY ARCHIVE COPY OLD=NEW...
 """
 
 import pathlib
@@ -15,8 +15,9 @@ def run(*command: str | pathlib.Path, where: pathlib.Path | None = None) -> str:
 
 
 def main() -> None:
-    archive, copy = (pathlib.Path(path).resolve() for path in sys.argv[1:3])
-    words = [pair.split("=") for pair in sys.argv[3:]]
+    objcopy = sys.argv[1]
+    archive, copy = (pathlib.Path(path).resolve() for path in sys.argv[2:4])
+    words = [pair.split("=") for pair in sys.argv[4:]]
     names = {line.split()[0] for line in run("nm", "-P", archive).splitlines() if len(line.split()) > 1}
     with tempfile.TemporaryDirectory() as place:
         folder = pathlib.Path(place)
@@ -32,7 +33,7 @@ def main() -> None:
             run("ar", "x", archive, where=folder)
             objects = [folder / o.name for o in objects]
         for i, o in enumerate(objects):
-            run("objcopy", f"--redefine-syms={folder / 'names'}", o, folder / f"{i}-{o.name}")
+            run(objcopy, f"--redefine-syms={folder / 'names'}", o, folder / f"{i}-{o.name}")
         copy.unlink(missing_ok=True)
         run("ar", "rcsD", copy, *(folder / f"{i}-{o.name}" for i, o in enumerate(objects)))
 
