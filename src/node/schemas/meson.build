@@ -17,6 +17,8 @@ compile_schema = [capnp_program, 'compile', '@INPUT@']
 foreach folder : schema_folders
   compile_schema += ['-I' + meson.current_source_dir() / folder, '--src-prefix=' + meson.current_source_dir() / folder]
 endforeach
+# conda-forge's compiler does not find its own standard schemas.
+compile_schema += '-I' + capnp_dep.get_variable(pkgconfig: 'includedir', default_value: meson.current_source_dir())
 
 # Schemas import one another, so every output depends on all of them.
 generated = []
