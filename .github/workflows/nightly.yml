@@ -18,9 +18,10 @@ jobs:
         include:
           - { name: sanitizers, command: tools/test --sanitize }
           - { name: long, command: tools/test --long --released }
+          - { name: toolchains, command: tools/test --toolchains }
           - { name: default-build, command: tools/test --unmerged }
     uses: ./.github/workflows/run.yml
     with:
       name: ${{ matrix.name }}
       command: ${{ matrix.command }}
-      micromamba: ${{ matrix.name == 'long' }}
+      micromamba: ${{ matrix.name == 'long' || matrix.name == 'toolchains' }}
