@@ -47,7 +47,7 @@ TEST_CASE("the atomic files of the client libraries are verified with SHA-256") 
   put(d.path() / "f", header + "abc");
   CHECK(atomic_read(d.path() / "f") == to_bytes("abc"));
   put(d.path() / "f", header + "abd");
-  CHECK_THROWS_WITH(atomic_read(d.path() / "f"), Catch::Contains("checksum"));
+  CHECK_THROWS_WITH(atomic_read(d.path() / "f"), Catch::Matchers::ContainsSubstring("checksum"));
 }
 
 TEST_CASE("a file that was cut off, changed or written by others is refused") {
