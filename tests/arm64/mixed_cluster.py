@@ -35,7 +35,7 @@ def write(c, node, prefix):
     for number, name in enumerate(NAMES):
         c.must(node, "kv", "put", f"{prefix}/{name}", name)
         c.must(node, "journal", "append", "orders", "created", name)
-        c.must(node, "queue", "add", "mail", name, "--group", name)
+        c.must(node, "queue", "add", "mail", "welcome", name, "--group", name)
         c.must(node, "job", "add", f"{prefix}-{number}", "--runner", "report", "--cron", "0 0 3 * * ?")
 
 

@@ -8,6 +8,8 @@ computing = ['api', 'linearizability', 'local', 'net', 'raft', 'runtime', 'store
 single_threaded = ['calendar', 'raft', 'swim', 'machine', 'wire', 'engine', 'linearizability']
 # The cases with this tag are a test of their own, in the suite of that name.
 tags = {'api': 'timing', 'net': 'timing', 'secure': 'privileged'}
+# The cases with the tag `native` need what qemu lacks: starting their own program again, madvise() flags or SO_RXQ_OVFL.
+excluded = meson.is_cross_build() ? '~[.]~[native]' : '~[.]'
 foreach folder : ['base', 'calendar', 'zones', 'raft', 'swim', 'machine', 'wire', 'engine', 'local', 'threads', 'store', 'secure', 'net',
   'render', 'gateway', 'settings', 'runtime', 'api', 'command', 'linearizability']
   sources = []
@@ -28,7 +30,7 @@ foreach folder : ['base', 'calendar', 'zones', 'raft', 'swim', 'machine', 'wire'
     override_options: folder in computing ? quickly_compiled : hardly_run,
   )
   test('unit_' + folder, cases,
-    args: folder in tags ? '~[.]~[@0@]'.format(tags[folder]) : [],
+    args: excluded + (folder in tags ? '~[@0@]'.format(tags[folder]) : ''),
     suite: ['unit'] + (folder in single_threaded ? ['single_threaded'] : []) + (folder == 'linearizability' ? [] : ['quick']),
     timeout: 300,
   )

@@ -19,7 +19,7 @@ TEST_CASE("child: fail an assertion", "[.failed_assertion]") {
   COTERIE_ASSERT(false);
 }
 
-TEST_CASE("a failed assertion aborts the process") {
+TEST_CASE("a failed assertion aborts the process", "[native]") {
   const int status = child_process("[failed_assertion]", "", -1).wait();
   REQUIRE(WIFEXITED(status));
   CHECK(WEXITSTATUS(status) == aborted_by_assertion);
@@ -40,6 +40,6 @@ TEST_CASE("child: fail a write to the disk", "[.failed_write]") {
   CHECK(code_of([&] { w.n.kv().put("k", "after"); }) == errc::closed);
 }
 
-TEST_CASE("after a failed write to the disk, the application survives and its calls fail with closed") {
+TEST_CASE("after a failed write to the disk, the application survives and its calls fail with closed", "[native]") {
   CHECK(child_process("[failed_write]", "", -1).wait() == 0);
 }

@@ -126,7 +126,7 @@ TEST_CASE("child: unlock the lock of another thread", "[.foreign_unlock]") {
   }).join();
 }
 
-TEST_CASE("unlock() aborts the process if the thread does not own the lock") {
+TEST_CASE("unlock() aborts the process if the thread does not own the lock", "[native]") {
   const temporary_directory home;
   const int status = child_process("[foreign_unlock]", home.path(), -1).wait();
   REQUIRE(WIFEXITED(status));

@@ -405,7 +405,7 @@ TEST_CASE("a datagram to a port without a process comes back as evidence, by ICM
   REQUIRE(turn_until_equal(io, 1, [&] { return other.datagrams.size(); }));
 }
 
-TEST_CASE("what the system drops because nobody reads is told") {
+TEST_CASE("what the system drops because nobody reads is told", "[native]") {
   asio::io_context io;
   endpoint a(io);
   udp::socket s(io, udp::v4());

@@ -88,7 +88,7 @@ TEST_CASE("what is no key file is refused with the reason, and without its text"
   CHECK(refusal(many + one) == "the file has more than 8 keys: remove old ones");
 }
 
-TEST_CASE("keys are in memory that no core file and no child process has") {
+TEST_CASE("keys are in memory that no core file and no child process has", "[native]") {
   const auto keys = ring(one);
   const auto at = reinterpret_cast<std::uintptr_t>(keys->for_streams(0).data());
   std::ifstream maps("/proc/self/smaps");
