@@ -309,6 +309,7 @@ bool core::has_quorum_contact(instant now) const {
 }
 duration core::longest_election_timeout() const { return stretched(options_.election_timeout_max); }
 log_index core::commit() const { return commit_; }
+log_index core::known_commit() const { return std::max(commit_, announced_commit_); }
 log_index core::applied() const { return applied_; }
 log_index core::first_index() const { return log_.first(); }
 log_index core::last_index() const { return log_.last(); }

@@ -211,6 +211,8 @@ class core {
   duration longest_election_timeout() const;  ///< at the present pace
   duration read_patience() const;             ///< so long a follower waits for its leader to confirm a read
   log_index commit() const;
+  /// Also counts what a leader has announced as committed, but has not yet replicated to this node.
+  log_index known_commit() const;
   log_index applied() const;
   log_index first_index() const;  ///< first entry still in memory
   log_index last_index() const;
@@ -393,6 +395,7 @@ class core {
   log_index handed_apply_;  ///< applied_ <= handed_apply_ <= commit_
   /// The entries up to here are known to have been committed in the current term or an earlier one.
   log_index settled_;
+  log_index announced_commit_;
   bool replacing_ = false;  ///< the state, by a received one
   log_index applied_;
 

@@ -193,6 +193,7 @@ bool core::well_formed(log_index prev, term_number prev_term, const std::vector<
 void core::on_append_request(const message& m, const append_request& a) {
   if (!well_formed(a.prev_index, a.prev_term, a.entries, m.term)) return drop("raft_bad_append");
   if (!follow(m.from)) return;
+  announced_commit_ = a.commit;
   // Entries at or below the start of the log are committed here: the leader's are the same (paper 5.4, leader
   // completeness).
   const auto base = log_.base().index;

@@ -114,7 +114,7 @@ struct fetched {
   std::uint64_t id = 0;
   fetch_verdict verdict = fetch_verdict::entries;
   std::vector<raft::entry> entries;
-  log_index commit;                 ///< the parent's commit index; the parent may not have all these entries yet
+  log_index commit;                 ///< the latest commit index that the parent knows; it may lack some entries
   node_id leader;                   ///< zero = it knows none
   term_number term;                 ///< that leader's term
   std::uint32_t depth = 0;          ///< the answering node's depth

@@ -374,7 +374,7 @@ wire::fetched relay::answer_of(std::uint64_t id, wire::fetch_verdict verdict, co
   a.depth = relay_nowhere;
   if (r == nullptr) return a;
   const auto& core = r->core();
-  a.commit = core.commit();
+  a.commit = core.known_commit();
   a.leader = core.leader();
   a.term = core.leader_term();
   a.depth = depth();
