@@ -122,6 +122,8 @@ void links::keep(const std::vector<node_id>& wanted) {
 }
 
 void links::on_up(const stream_up& e) {
+  // This node may have hung up while the event was queued. No stream_down would ever remove the stream again.
+  if (e.dialled && !streams_.contains(e.id)) return;
   auto& s = streams_[e.id];
   s.dialled = e.dialled;
   s.open = true;

@@ -112,3 +112,11 @@ TEST_CASE("messages of hosts wait for the dial that they cause, and no longer") 
     CHECK(n.hello(n.dialled(), n.peer).size() == 2 + 16);
   }
 }
+
+TEST_CASE("events that were queued before a node hung up do not revive the stream") {
+  no_stream n;
+  n.publish(1);
+  n.mine.hang_up(n.dialled());
+  n.hello(n.dialled(), n.peer);
+  CHECK(!n.mine.up(n.peer));
+}
