@@ -57,6 +57,10 @@ TEST_CASE("one node logs and counts a lost lock, with its holder and the cause")
   }
   SECTION("its caller is gone") {
     w.cancel(w.holder, w.hold);
+    REQUIRE(w.run_until([&] { return w.counted(w.holder, "locks.lost") > 0; }));
+    // An operator who ends the lock delay causes no second loss.
+    const auto released = w.ask(w.holder, wire::release_lock{.name = "import", .fence = fence, .by_operator = true});
+    CHECK(is<wire::done>(released) == (request.delay > 0s));
     reporter = w.holder;
     holder = "a caller on this node";
     cause = "it disconnected without a release";
