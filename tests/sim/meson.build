@@ -113,6 +113,8 @@ endforeach
 test('sim_values', sim, args: ['--values', '--seeds', '30', '--repeat-every', '10'], suite: 'sim', timeout: 300)
 # The time of the log goes back between a write with a TTL and its entry.
 test('sim_values_time_goes_back', sim, args: ['--values', '--seed', '249', '--once'], suite: 'sim')
+# The leader corrects its estimate of the time during a read.
+test('sim_values_estimate_goes_back', sim, args: ['--values', '--seed', '9600287', '--once'], suite: 'sim')
 foreach bug : ['late_end', 'half_step', 'forgotten_erase']
   test('sim_finds_' + bug, sim, args: ['--values', '--bug', bug, '--once', '--first', first_seeds.get(bug, '1'), '--seeds', '200'],
     suite: 'sim', timeout: 300)
@@ -136,6 +138,10 @@ foreach seed : ['33', '9100109']
 endforeach
 # A voter cannot reach the leader.
 test('sim_lasting_queues', sim, args: ['--lasting', '--queues', '--seed', '9300152', '--once'], suite: 'sim', timeout: 300)
+# An observer's parent has a hung disk and a new leader, and a link check connects just as it times out.
+foreach seed : ['9500455', '9500822']
+  test('sim_lasting_' + seed, sim, args: ['--lasting', '--values', '--seed', seed, '--once'], suite: 'sim', timeout: 300)
+endforeach
 test('long_sim_lasting', sim, args: ['--lasting', '--seeds', '50', '--once'], suite: 'long', timeout: 0)
 # A leader is deposed while it sends a snapshot.
 test('sim_deposed_sender', sim, args: ['--values', '--comparisons', '--seed', '7020031', '--once'], suite: 'sim')

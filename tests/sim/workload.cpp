@@ -55,6 +55,7 @@ workload::workload(world& w)
     jobs.after_step(i);
     log.after_step(i);
     levels.after_step();
+    std::erase_if(step_watchers_, [](const auto& watcher) { return watcher(); });
     if (judges_time) time.after_step(i);
   };
   w.watch.damaged = [this](std::size_t i, const raft::recovered& before) { heals.damaged(i, before); };

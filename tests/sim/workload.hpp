@@ -231,6 +231,7 @@ class workload {
   std::map<std::uint64_t, share_client> sharers_;
   std::map<linearizability::recorder::id, lock_client> releasing_;
   std::set<engine::call_id> flooding_;
+  std::vector<std::function<bool()>> step_watchers_;  ///< Each is called after every step until it returns true.
   std::uint64_t next_value_ = 0, next_message_ = 0, own_reads_ = 0;
   std::map<std::size_t, engine::call_id> runners_;  ///< the registration of each node's host
   struct job_run {

@@ -1,5 +1,7 @@
 // Clients of the kv store's steps and ends. A group of keys is written by steps and read by lists and pages, so for the
 // history it is one register. Values that end are read again and again around their end.
+#include <memory>
+
 #include <fmt/format.h>
 
 #include "base/random.hpp"
@@ -143,10 +145,21 @@ void workload::read_ending(std::size_t node, const std::string& key, const std::
                                                              : it->second.is_over(world_.node(*leader).lived());
     return v.raft->leader_ready() && is_over ? v.raft->current_term() : term_number();
   };
-  read_value(node, key, [this, node, key, earliest, is_over_in, term = is_over_in()](const auto& seen, std::uint64_t) {
+  // The leader only estimates the voters' clocks. If a correction takes its estimate back before the key's expiry, the
+  // key had not expired when the read began. Clocks may differ by 1 s, so no larger correction is accepted.
+  const auto term = std::make_shared<term_number>(is_over_in());
+  step_watchers_.emplace_back([this, key, term] {
+    if (const auto leader = world_.leader()) {
+      const auto& leading = world_.node(*leader);
+      const auto& keys = kv_in(*leading.look().machine);
+      if (keys.find(key, leading.lived()) != nullptr && keys.find(key, leading.lived() + 1s) == nullptr) *term = {};
+    }
+    return !*term || term.use_count() == 1;  // The read has ended if nothing else shares `term`.
+  });
+  read_value(node, key, [this, node, key, earliest, is_over_in, term](const auto& seen, std::uint64_t) {
     if (seen.is_null() && world_.node(node).look().machine->lived() < earliest())
       world_.watch.violation(key + " is gone before its time");
-    if (!seen.is_null() && term && term == is_over_in()) world_.watch.violation(key + " is seen after its end");
+    if (!seen.is_null() && *term && *term == is_over_in()) world_.watch.violation(key + " is seen after its end");
   });
 }
 
