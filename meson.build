@@ -41,8 +41,8 @@ endif
 add_project_arguments('-fstack-protector-strong', language: 'cpp')
 add_project_link_arguments('-Wl,-z,relro', '-Wl,-z,now', language: 'cpp')
 
-# Before glibc 2.34, threads are in a library of their own.
-add_project_link_arguments('-pthread', language: 'cpp')
+# Before glibc 2.34, threads and dlsym() are in libraries of their own.
+add_project_link_arguments('-pthread', '-ldl', language: 'cpp')
 
 # Merged files are included by their absolute paths, which must not reach the programs or the keys of ccache.
 add_project_arguments('-fmacro-prefix-map=@0@/='.format(meson.project_source_root()), language: 'cpp')

@@ -104,7 +104,6 @@ if have_libcoterie
   endif
   libcoterie = shared_library('coterie', bound_later,
     link_whole: whole,
-    dependencies: cpp.find_library('dl', required: false),
     gnu_symbol_visibility: 'hidden',
     override_options: 'unity=off',
     # It stays in the process when a plugin that embeds it is unloaded: its libraries' threads and exit calls may be there yet.

@@ -11,8 +11,7 @@ if is_variable('coterie_command')
     override_options: quickly_compiled + merged,
   )
   # Nothing of ours is linked: it has to be in a process before everything else.
-  chaos_shim = shared_library('chaos_shim', 'shim.cpp', dependencies: cpp.find_library('dl', required: false),
-    override_options: ['b_sanitize=none'],
+  chaos_shim = shared_library('chaos_shim', 'shim.cpp', override_options: ['b_sanitize=none'],
   )
   failing_new = shared_library('failing_new', 'failing_new.cpp', override_options: ['b_sanitize=none'])
   exceptions_script = files('exceptions.py')

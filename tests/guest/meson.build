@@ -3,7 +3,7 @@
 if have_libcoterie
   plugin = shared_module('guest_plugin', 'plugin.cpp', dependencies: coterie_dep)
   guest_host = executable('guest_host', 'host.cpp',
-    dependencies: [coterie_dep, asio_dep, dependency('threads'), cpp.find_library('dl', required: false)],
+    dependencies: [coterie_dep, asio_dep, dependency('threads')],
     cpp_args: ['-DASIO_DISABLE_EPOLL', '-DISOLATED=@0@'.format(isolated.to_int())],
     override_options: quickly_compiled,
     export_dynamic: true, # its functions come before those of libraries
@@ -34,7 +34,7 @@ if have_libcoterie
   if is_variable('coterie_command')
     test('guest_allocators', files('allocators.py'),
       args: [
-        executable('allocator_host', 'allocator_host.cpp', dependencies: [coterie_dep, cpp.find_library('dl', required: false)],
+        executable('allocator_host', 'allocator_host.cpp', dependencies: [coterie_dep],
           override_options: quickly_compiled),
         isolated ? shared_module('own_openssl', 'own_openssl.cpp') : [],
       ],

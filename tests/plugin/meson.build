@@ -17,7 +17,7 @@ if have_libcoterie
   )
   plugin_host = executable('plugin_host', 'host.cpp',
     include_directories: tests_include,
-    dependencies: [coterie_dep, dependency('threads'), cpp.find_library('dl', required: false)],
+    dependencies: [coterie_dep, dependency('threads')],
     cpp_args: address_sanitizer,
     link_args: address_sanitizer,
     override_options: hardly_run,
