@@ -135,8 +135,11 @@ setup_build() { # DIRECTORY OPTIONS...: new, or again with these options, or fro
   shift
   if [ ! -f "$dir/build.ninja" ]; then
     meson setup "$dir" "$root" "$@"
-  else # Wiping would also delete the toolchain in build/env.
-    meson setup --reconfigure "$dir" "$root" "$@" || { [ ! -d "$dir/env" ] && meson setup --wipe "$dir" "$root" "$@"; }
+  elif ! meson setup --reconfigure "$dir" "$root" "$@"; then
+    # Wiping must not destroy a working build in vain, nor the toolchain inside it.
+    ! has_environment "$dir" && system_has_toolchain "$@" && meson setup --wipe "$dir" "$root" "$@" && return
+    echo "An existing build keeps its toolchain. Install what is missing, or delete ${dir##*/} to choose again."
+    return 1
   fi
 }
 

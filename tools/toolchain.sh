@@ -9,6 +9,8 @@ environment_manager() {
   for name in micromamba mamba "${MAMBA_EXE-}" conda "${CONDA_EXE-}"; do type -P "$name" && return; done
 }
 
+has_environment() { [ -f "$1/env/environment.yml" ]; } # BUILD_DIRECTORY
+
 # The copy of environment.yml shows that the environment is complete and current.
 create_environment() { # PREFIX
   local manager
@@ -56,7 +58,8 @@ allow_warnings() {
 need_toolchain() { # -Dtests=enabled | -Dtests=disabled
   local env=$build/env packages=("${build_packages[@]}")
   [ "$1" = -Dtests=disabled ] || packages+=("${test_packages[@]}")
-  if [ ! -f "$env/environment.yml" ]; then
+  if ! has_environment "$build"; then
+    rm -rf "$env" # An interrupted download may have left a part of it.
     need_packages "${packages[@]}" || allow_warnings
     if [ -f "$build/build.ninja" ] || system_has_toolchain "$1"; then return 0; fi
     create_environment "$env" || return

@@ -67,4 +67,6 @@ with clone() as run:
 with clone() as run:
     run(MESON)
     assert run({**MESON, **FAILING_MESON, "micromamba": MANAGER})[0] == [SYSTEM]
-print("16 passed, 0 failed")
+    calls, output = run({"meson": 'echo "$2" >>"$TOP/calls"; exit 1'}, "test")
+    assert "--reconfigure" in calls and "--wipe" not in calls and "delete build" in output, (calls, output)
+print("17 passed, 0 failed")
