@@ -63,6 +63,23 @@ def moved_broadcasts(node: ScriptedNode, sessions: bool) -> None:
     equal([request.is_connected for request in other.seen(LISTEN)], [True])
 
 
+@rule(SECTION, "Calls stay with the subscriptions that have moved while the other nodes lack a quorum too", slow=True, timing=True)
+def lost_majority(node: ScriptedNode) -> None:
+    other, third = second_node(node), node.another()
+    set_quorum(third, False)
+    client = node.connect(other, third, sessions=False)
+    client.listen(name="c")
+    set_quorum(node, False)
+    subscription = other.wait(LISTEN)
+    set_quorum(other, False)
+    third.wait(STATUS, count=len(third.seen(STATUS)) + 6)
+    broadcast(client, "c")
+    equal((received(node, "c"), received(other, "c"), subscription.is_connected), ([0, 0], [1, 1], True))
+    for failed, successor in ((other, third), (third, node)):
+        failed.on(STATUS, drop)
+        eventually(lambda: (broadcast(client, "later"), all(received(successor, "later")))[1])
+
+
 def end_election_at_search(node: ScriptedNode, other: ScriptedNode) -> None:
     node.on(STATUS, when(lambda request: request.needs_quorum, refuse("no_quorum"), status(False)))
     other.on(STATUS, lambda request: (set_quorum(node, True), status(True)(request)))

@@ -24,6 +24,8 @@ interface Addresses {
 /** Checks one address for as long as it is in use or lacks a quorum. */
 class Monitor {
   substitute: Endpoint | undefined;
+  /** Whether the substitute had a quorum in the latest check. */
+  hasMajority = false;
   isUsed = false;
   streams = 0;
   isChecked = false;
@@ -51,9 +53,13 @@ class Monitor {
   }
 
   async #check(): Promise<void> {
-    const other = await this.#checkNode() ? await this.#findQuorum() : undefined;
+    const lacksQuorum = await this.#checkNode();
+    const majority = lacksQuorum ? await this.#search(true) : undefined;
+    // The subscriptions that have moved do not return.
+    const other = lacksQuorum && this.substitute ? majority ?? await this.#search(false) : majority;
     // An election may have ended during the search.
     this.substitute = other && await this.#checkNode() ? other : undefined;
+    this.hasMajority = Boolean(majority && this.substitute);
     this.isChecked = true;
     this.checked.notify();
   }
@@ -70,16 +76,18 @@ class Monitor {
     return this.#lacksQuorum;
   }
 
-  async #findQuorum(): Promise<Endpoint | undefined> {
+  /** Returns another address that responds, preferably the substitute. */
+  async #search(needsQuorum: boolean): Promise<Endpoint | undefined> {
     const others = this.#addresses.endpoints.filter((one) => one !== this.#endpoint);
-    return (this.substitute && await this.#firstWithQuorum([this.substitute])) ??
-      this.#firstWithQuorum(others);
+    return (this.substitute && await this.#first([this.substitute], needsQuorum)) ??
+      this.#first(others, needsQuorum);
   }
 
-  #firstWithQuorum(endpoints: Endpoint[]): Promise<Endpoint | undefined> {
+  #first(endpoints: Endpoint[], needsQuorum: boolean): Promise<Endpoint | undefined> {
+    const request = needsQuorum ? requiringQuorum(STATUS) : STATUS;
     return Promise.any(endpoints.map(async (endpoint) => {
-      const { quorum } = await this.#probe(endpoint, requiringQuorum(STATUS));
-      if (!quorum) throw new Error("the node has no quorum");
+      const { quorum } = await this.#probe(endpoint, request);
+      if (needsQuorum && !quorum) throw new Error("the node has no quorum");
       return endpoint;
     })).catch(() => undefined);
   }
@@ -118,11 +126,11 @@ export class Majority {
     return monitor.substitute ?? to;
   }
 
-  /** Calls the listener after each check that finds a substitute for the endpoint. */
+  /** Calls the listener after each check that finds the endpoint a substitute with a quorum. */
   onCutOff(endpoint: Endpoint, listener: () => void): Listening {
     const monitor = this.#monitor(endpoint);
     const unsubscribe = monitor.checked.subscribe(() => {
-      if (monitor.substitute) listener();
+      if (monitor.hasMajority) listener();
     });
     ++monitor.streams;
     return {

@@ -26,6 +26,7 @@ class _Monitor:
 
     def __init__(self, failover: Failover, node: Node) -> None:
         self.substitute: Node | None = None
+        self.has_majority = False  # The substitute had a quorum in the latest check.
         self.checks = 0
         self.is_used = True
         self.streams = 0
@@ -39,12 +40,20 @@ class _Monitor:
     async def _run(self) -> None:
         while self.is_used or self.streams or self._lacks_quorum:
             self.is_used = False
-            other = await self._find_quorum() if await self._check_node() else None
-            # An election may have ended during the search.
-            self.substitute = other if other and await self._check_node() else None
+            self.substitute, self.has_majority = await self._check()
             self.checks += 1
             self.bell.ring()
             await self._failover.runtime.pause(CHECK_INTERVAL)
+
+    async def _check(self) -> tuple[Node | None, bool]:
+        """Returns the substitute, if there is one, and whether it has a quorum."""
+        if not await self._check_node():
+            return None, False
+        other = majority = await self._search(_CONFIRMED_STATUS)
+        if not majority and self.substitute:
+            other = await self._search(_STATUS)  # The subscriptions that have moved do not return.
+        # An election may have ended during the search.
+        return (other, bool(majority)) if other and await self._check_node() else (None, False)
 
     async def _check_node(self) -> bool:
         """Returns whether the node has lacked a quorum for longer than an election takes."""
@@ -56,10 +65,11 @@ class _Monitor:
             self._lacks_quorum |= error.code == "no_quorum"
         return self._lacks_quorum
 
-    async def _find_quorum(self) -> Node | None:
-        if self.substitute and await self._with_quorum(self.substitute):
+    async def _search(self, request: Request) -> Node | None:
+        """Returns another address that accepts the request, preferably the substitute."""
+        if self.substitute and await self._accepting(self.substitute, request):
             return self.substitute
-        probes = {self._failover.runtime.spawn(self._with_quorum(node))
+        probes = {self._failover.runtime.spawn(self._accepting(node, request))
                   for node in self._failover.nodes if node != self._node}
         while probes:
             done, probes = await asyncio.wait(probes, return_when=asyncio.FIRST_COMPLETED)
@@ -68,9 +78,9 @@ class _Monitor:
                     return node
         return None
 
-    async def _with_quorum(self, node: Node) -> Node | None:
+    async def _accepting(self, node: Node, request: Request) -> Node | None:
         try:
-            return node if await self._probe(node, _CONFIRMED_STATUS) else None
+            return node if await self._probe(node, request) or not request.needs_quorum else None
         except Error:
             return None
 
@@ -96,12 +106,12 @@ class Majority:
         return monitor.substitute or node
 
     async def until_cut_off(self, node: Node) -> None:
-        """Returns after the next check that finds a substitute for the node."""
+        """Returns after the next check that finds the node a substitute with a quorum."""
         monitor = self._monitor(node)
         monitor.streams += 1
         checks = monitor.checks
         try:
-            await monitor.bell.until(lambda: monitor.checks > checks and monitor.substitute)
+            await monitor.bell.until(lambda: monitor.checks > checks and monitor.has_majority)
         finally:
             monitor.streams -= 1
 

@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 
 /**
@@ -48,7 +49,7 @@ final class Majority {
     then.run();
   }
 
-  /** Runs the listener after each check that finds a substitute for the node, until cancel(). */
+  /** Runs the listener after each check that finds a substitute with a quorum, until cancel(). */
   void onCutOff(Address node, Runnable listener) {
     monitor(node).streams.add(listener);
   }
@@ -86,8 +87,19 @@ final class Majority {
         return;
       }
       isUsed = false;
-      // The node is checked twice, because an election may have ended during the search.
-      checkNode(() -> findQuorum(other -> checkNode(() -> finishCheck(other))));
+      checkNode(() -> search(true, majority -> {
+        if (majority == null && substitute != null) {
+          // The subscriptions that have moved do not return.
+          search(false, other -> confirm(other, false));
+        } else {
+          confirm(majority, majority != null);
+        }
+      }));
+    }
+
+    /** Checks the node again, because an election may have ended during the search. */
+    private void confirm(Address other, boolean hasQuorum) {
+      checkNode(() -> finishCheck(other, hasQuorum));
     }
 
     /** Continues the check if the node has lacked a quorum for longer than an election takes. */
@@ -107,31 +119,42 @@ final class Majority {
         if (lacksQuorum) {
           next.run();
         } else {
-          finishCheck(null);
+          finishCheck(null, false);
         }
       });
     }
 
-    private void findQuorum(Consumer<Address> then) {
+    /** Finds another address that responds, preferably the substitute, or else passes null. */
+    private void search(boolean requiresQuorum, Consumer<Address> then) {
+      var others = transport.nodes().stream().filter(one -> !one.equals(node)).toList();
+      findFirst(substitute == null ? List.of() : List.of(substitute), requiresQuorum, then,
+          () -> findFirst(others, requiresQuorum, then, () -> then.accept(null)));
+    }
+
+    private void findFirst(List<Address> nodes, boolean requiresQuorum, Consumer<Address> onFound,
+        Runnable onNone) {
       step.setIn(STEP_TIME);
-      if (substitute == null) {
-        transport.quorum().find(then);
-        return;
+      if (nodes.isEmpty()) {
+        onNone.run();
       }
-      transport.probe(substitute, Request.get("status").requiringQuorum(true), status -> {
-        if (status != null && status.flag("quorum")) {
-          then.accept(substitute);
-        } else {
-          transport.quorum().find(then);
-        }
-      });
+      var pending = new AtomicInteger(nodes.size());
+      for (var one : nodes) {
+        transport.probe(one, Request.get("status").requiringQuorum(requiresQuorum), status -> {
+          boolean isFound = status != null && (!requiresQuorum || status.flag("quorum"));
+          if (isFound && pending.getAndSet(0) > 0) {
+            onFound.accept(one);
+          } else if (pending.decrementAndGet() == 0) {
+            onNone.run();
+          }
+        });
+      }
     }
 
-    private void finishCheck(Address other) {
+    private void finishCheck(Address other, boolean hasQuorum) {
       transport.loop().timer(this::check).setIn(CHECK_INTERVAL);
-      substitute = node.equals(other) ? null : other;
+      substitute = other;
       endWait();
-      if (substitute != null) {
+      if (hasQuorum) {
         List.copyOf(streams).forEach(Runnable::run);
       }
     }
