@@ -1,5 +1,7 @@
 """Messages and invalidations follow the majority, and campaigns and lapsed sessions outlast an outage."""
 
+import socket
+import time
 from collections.abc import Callable
 from typing import Any
 
@@ -198,3 +200,33 @@ def lapsed_session(node: ScriptedNode) -> None:
     node.wait(CLOSE, lambda request: request.arrived > first.arrived + 5, handle="h1")  # The first attempts have ended by then.
     equal(len(eventually(lambda: client.logged(containing="session 1 has ended"))), 1)
     equal(node.driver.exit(), 0)
+
+
+def unreachable_address(node: ScriptedNode) -> str:
+    """Returns an address that drops connection attempts like a machine that is down, because its backlog is full."""
+    listener = node.cleanup.enter_context(socket.create_server(("127.0.0.1", 0), backlog=0))
+    node.cleanup.enter_context(socket.create_connection(listener.getsockname()))
+    return f"http://127.0.0.1:{listener.getsockname()[1]}"
+
+
+@rule("Close the session", "Background attempts to connect to an unreachable address do not hold up the exit", {"close": CLOSE, "check": STATUS},
+      slow=True, timing=True)
+def exit_while_connecting(node: ScriptedNode, route: str) -> None:
+    node.driver = Driver(*node.driver.arguments)
+    node.cleanup.callback(node.driver.kill)
+    client = node.driver.begin("connect", addresses=[node.address, unreachable_address(node)], timeout=600, session_ttl=600).take()
+    if route == CLOSE:
+        node.on(CLOSE, when(lambda request: request.handle == "h1", refuse("no_quorum"), ok()))
+        client.put(key="k", value="", ephemeral=True)
+        node.end_session("h1")
+        client.begin("put", key="k", value="").outcome()
+        first = node.wait(CLOSE)
+        node.wait(CLOSE, lambda request: request.arrived > first.arrived + 7)
+        time.sleep(1.1)  # The next address follows after a second.
+    else:
+        set_quorum(node, False)
+        client.publish(name="c", message="m")
+        node.wait(STATUS, count=3, needs_quorum=True)
+    began = time.monotonic()
+    equal(node.driver.exit(), 0)
+    assert time.monotonic() - began < 1.4

@@ -480,7 +480,7 @@ export class Session {
     for (let next = transport.first; !this.#isEndConfirmed; next = transport.after(next)) {
       await pause(CLOSE_INTERVAL_MS, transport.closed, { background: true });
       try {
-        await unless("session_ended", transport.probe(next, this.closeRequest()));
+        await unless("session_ended", transport.probe(next, this.closeRequest(), true));
         this.#isEndConfirmed = true;
       } catch (error) {
         if (isFinal(error)) return;

@@ -18,7 +18,7 @@ export const STATUS: JsonRequest = { method: "GET", path: "status", returns: ["n
 interface Addresses {
   readonly endpoints: readonly Endpoint[];
   readonly closed: Signal;
-  probe(endpoint: Endpoint, request: Request): Promise<unknown>;
+  probe(endpoint: Endpoint, request: Request, isIdle: boolean): Promise<unknown>;
 }
 
 /** Checks one address for as long as it is in use or lacks a quorum. */
@@ -35,6 +35,7 @@ class Monitor {
   readonly #addresses: Addresses;
   readonly #endpoint: Endpoint;
   #lacksQuorum = false;
+  #isIdle = false;
 
   constructor(addresses: Addresses, endpoint: Endpoint) {
     this.#addresses = addresses;
@@ -46,7 +47,8 @@ class Monitor {
     await this.firstCheck;
     for (;;) {
       await pause(CHECK_INTERVAL_MS, this.#addresses.closed, { background: true });
-      if (!this.isUsed && this.streams === 0 && !this.#lacksQuorum) return;
+      this.#isIdle = !this.isUsed && this.streams === 0;
+      if (this.#isIdle && !this.#lacksQuorum) return;
       this.isUsed = false;
       await this.#check();
     }
@@ -94,7 +96,7 @@ class Monitor {
 
   #probe(endpoint: Endpoint, request: Request): Promise<Status> {
     this.waitsUntil = now() + STEP_MS;
-    return this.#addresses.probe(endpoint, request) as Promise<Status>;
+    return this.#addresses.probe(endpoint, request, this.#isIdle) as Promise<Status>;
   }
 }
 

@@ -21,6 +21,8 @@ import { SILENCE_MS, type Line, type Stream } from "./stream.js";
 const FIRST_PATIENCE_MS = 2_000;
 /** How often a client that has left its first node checks whether that node is healthy again. */
 const PROBE_INTERVAL_MS = 5_000;
+/** Node.js cannot exit while a socket is connecting, even an unreferenced one. */
+const IDLE_CONNECT_MS = 500;
 /** With these statuses, a call may return instead of throwing. */
 const ORDINARY_REFUSALS = [404, 409, 412];
 
@@ -274,10 +276,14 @@ export class Transport {
     return this.persist(course, (turn) => turn.endpoint.call(request, turn));
   }
 
-  /** Makes one short attempt in the background, whose outcome does not affect other calls. */
-  async probe(endpoint: Endpoint, request: Request): Promise<unknown> {
+  /**
+   * Makes one short attempt in the background, whose outcome does not affect other calls. `isIdle`
+   * says that no call or feed depends on it, so the process may be about to exit.
+   */
+  async probe(endpoint: Endpoint, request: Request, isIdle: boolean): Promise<unknown> {
     const ms = this.#patienceAfter(0);
-    const limits = { leftMs: ms, connectMs: ms, silenceMs: ms };
+    const connectMs = isIdle ? Math.min(ms, IDLE_CONNECT_MS) : ms;
+    const limits = { leftMs: ms, connectMs, silenceMs: ms };
     const attempt = { ...limits, signal: this.closed, background: true, isRetryable: true };
     return (await endpoint.call({ ...request, hasOwnConnection: true }, attempt)).json;
   }
