@@ -1,5 +1,6 @@
 """Messages and invalidations follow the majority, and campaigns and lapsed sessions outlast an outage."""
 
+import itertools
 import socket
 import time
 from collections.abc import Callable
@@ -63,6 +64,22 @@ def moved_broadcasts(node: ScriptedNode, sessions: bool) -> None:
     set_quorum(node, True)
     eventually(lambda: (broadcast(client, "returned"), all(received(node, "returned")))[1])
     equal([request.is_connected for request in other.seen(LISTEN)], [True])
+
+
+@rule(SECTION, "A subscription that has moved drops the messages that it had already received", {"move": True, "failover": False}, timing=True)
+def delayed_messages(node: ScriptedNode, moves: bool) -> None:
+    def messages(*names: str) -> list[dict[str, object]]:
+        return [{"type": "message", "channel": "c", "sender": name[0], "boot": name[1], "seq": int(name[2]), "body": name} for name in names]
+
+    other, later = node.another(), ["b11", "a11", "a12", "a13", "a21"]  # Each name consists of the sender, its boot and a number.
+    node.on(LISTEN, stream(*messages("a11", "a12"), **({} if moves else {"then": drop})))
+    other.on(LISTEN, stream(*messages(*later)))
+    subscription = node.connect(other).listen(name="c")
+    equal(subscription.take(2), ["a11", "a12"])
+    set_quorum(node, not moves)
+    # After a failure, the sender may be a new node of the same name.
+    expected = ["b11", "a13", "a21"] if moves else later
+    equal(list(itertools.islice(filter(None, iter(subscription.take, "")), len(expected))), expected)
 
 
 @rule(SECTION, "Calls stay with the subscriptions that have moved while the other nodes lack a quorum too", slow=True, timing=True)

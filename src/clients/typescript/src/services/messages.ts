@@ -4,7 +4,7 @@ import { inCurrentContext } from "../common/context.js";
 import { CoterieError, messageOf } from "../common/errors.js";
 import { CALL, FEED, rejectUnknown, warnUnknown, WORKER } from "../common/options.js";
 import type { CallOptions, Content, Data, FeedOptions } from "../common/types.js";
-import { later } from "../common/waiting.js";
+import { later, now } from "../common/waiting.js";
 import { contentOf } from "../common/wire.js";
 import { Feed, type Cut } from "../transport/feed.js";
 import type { Sessions } from "../session/sessions.js";
@@ -13,6 +13,11 @@ import { streamConnector, Worker, type WorkContext, type WorkerOptions } from ".
 
 /** A listener remembers the last number of so many senders. */
 const MOST_SENDERS = 10_000;
+/**
+ * After a move, messages that the old node delivered can still reach the new one for this long.
+ * The limit exists because a replacement of that node can reuse its name, boot and numbers.
+ */
+const DUPLICATE_MS = 60_000;
 const ASK =
   { method: "POST", path: "questions", hasOwnConnection: true, returns: ["items"] } as const;
 
@@ -130,15 +135,22 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
     const subscription = { channel: this.name };
     if (!followsMajority) this.transport.majority?.staying.add(subscription);
     const last = new Map<string, { boot: string; seq: number }>();
+    const beforeMove = new Map<string, { boot: string; seq: number; expiry: number }>();
     const eventOf = this.#eventOf.bind(this);
     return Feed.open(this.transport, options, {
       request: () => ({ path: "messages", name: this.name, query, newQuery, followsMajority }),
       onEnd: () => { this.transport.majority?.staying.delete(subscription); },
       *hear(line: Sent<Message> | Omitted | Cut): Iterable<MessageEvent<Out>> {
+        if (line.type === "cut here" && line.isMove) {
+          const expiry = now() + DUPLICATE_MS;
+          for (const [sender, position] of last) beforeMove.set(sender, { ...position, expiry });
+        }
         if (line.type === "cut here" || last.size > MOST_SENDERS) last.clear();
         if (line.type === "cut here") yield { type: "gap" };
         if (line.type !== "message" && line.type !== "omitted") return;
         const { sender, boot, seq } = line;
+        const seen = beforeMove.get(sender);
+        if (seen?.boot === boot && seq <= seen.seq && now() < seen.expiry) return;
         const before = last.get(sender);
         last.set(sender, { boot, seq });
         if (before?.boot === boot && seq > before.seq + 1) yield { type: "gap" };

@@ -15,6 +15,8 @@ import { isFinal, openStream, Pacing, type Opened, type Transport } from "./tran
 /** @internal Stands between the lines of one stream and those of the next. */
 export interface Cut {
   type: "cut here";
+  /** Whether the client closed the stream, to continue at a node with a quorum. */
+  isMove: boolean;
 }
 
 /** @internal */
@@ -122,7 +124,7 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
       start = hasCode(cause, "no_quorum") ? endpoint : undefined;
       disconnect();
       if (!isMoving) transport.avoid(endpoint, cause);
-      yield* source.hear({ type: "cut here" });
+      yield* source.hear({ type: "cut here", isMove: isMoving });
     }
 
     async function* events(): AsyncGenerator<T, void> {

@@ -8,11 +8,13 @@ from ...errors import BadArgument, Indeterminate
 from ...records import Change, Entry, Gap, Invalidated, Invalidation, Leader, Listed, Message
 from ...records import Event, InstanceInfo, Missed, Removed, Reset, Value, Verified
 from ...records import Member, MemberChange, MemberEvent, MemberSnapshot
+from ..common.clock import monotonic
 from ..common.shapes import Json, parse
 from ..compat import requires
 from ..transport.connections import Connection
 from ..transport.http import Request
 from ..transport.nodes import Node
+from ..transport.retries import Tries
 from .client import Client
 from .feed import Ending, Feed, ReplicatedFeed
 
@@ -21,6 +23,9 @@ T = TypeVar("T")
 MOST_WAITING = 32  # items; beyond that the node keeps what a slow reader has not taken
 MOST_IN_REVISION = 1 << 20  # changes
 MOST_SENDERS = 10_000
+# After a move, messages that the old node delivered can still reach the new one for this long.
+# The limit exists because a replacement of that node can reuse its name, boot and numbers.
+DUPLICATE_TIME = 60.0
 
 
 class _Watch(Feed[T]):
@@ -89,6 +94,7 @@ class MessageWatch(_Watch[Union[Message, Missed]]):
     def __init__(self, client: Client, request: Request) -> None:
         super().__init__(client, request)
         self._last: dict[str, tuple[str, int]] = {}  # by sender: its boot and number
+        self._before_move: dict[str, tuple[str, int, float]] = {}  # The same, with an expiry.
         self._was_down = False
 
     async def _run(self) -> None:
@@ -100,11 +106,23 @@ class MessageWatch(_Watch[Union[Message, Missed]]):
         finally:
             self.transport.majority.staying_channels.remove(self._request.name)
 
+    async def _read_at(self, node: Node, tries: Tries) -> Ending:
+        self._last.clear()
+        ending = await super()._read_at(node, tries)
+        if not ending.error:
+            expiry = monotonic() + DUPLICATE_TIME
+            self._before_move |= {sender: (*last, expiry) for sender, last in self._last.items()}
+        return ending
+
+    def _is_duplicate(self, line: Json) -> bool:
+        boot, seq, expiry = self._before_move.get(line["sender"], ("", 0, 0))
+        return monotonic() < expiry and line["boot"] == boot and line["seq"] <= seq
+
     def _meaning(self, line: Json) -> list[Message | Missed]:
         # Said when it listens again: what the reader looks up then has all that was missed.
         told: list[Message | Missed] = [Missed()] if self._was_down else []
         self._was_down = False
-        if line.get("type") in ("message", "omitted"):
+        if line.get("type") in ("message", "omitted") and not self._is_duplicate(line):
             message = parse(Message, line)
             boot, seq = self._last.pop(message.sender, (None, 0))
             if boot is not None and message.seq > (seq if boot == message.boot else 0) + 1:
@@ -118,7 +136,6 @@ class MessageWatch(_Watch[Union[Message, Missed]]):
 
     def _on_down(self) -> None:
         self._was_down = True
-        self._last.clear()
 
 
 class InstanceWatch(_Watch[list[InstanceInfo]], ReplicatedFeed[list[InstanceInfo]]):

@@ -72,6 +72,7 @@ public final class Messaging {
     Objects.requireNonNull(channel, "channel");
     return new Watch<>(client, () -> new Source<>() {
       private final Map<String, Omitted> omitted = new HashMap<>();
+      private final Duplicates duplicates = new Duplicates();
       private boolean hasMoved;
 
       @Override
@@ -83,6 +84,7 @@ public final class Messaging {
       @Override
       public void onMove() {
         hasMoved = true;
+        duplicates.onMove();
       }
 
       @Override
@@ -92,6 +94,9 @@ public final class Messaging {
           hasMoved = false;
           client.transport().loop().reporter().report("messages on channel " + channel
               + " may have been lost", new Problem("gap", "the subscription's node was cut off"));
+        }
+        if (line.has("seq") && !duplicates.add(line)) {
+          return;
         }
         var own = omitted.get(line.text("sender"));
         long count = own != null && own.boot().equals(line.text("boot")) ? own.count() : 0;
