@@ -177,12 +177,18 @@ void links::bind(stream_id id, node_id who, boot_epoch boot) {
 
 bool links::is_older(node_id who, boot_epoch boot, std::uint64_t number) const {
   const auto it = starts_.find(who);
-  return it != starts_.end() && (boot < it->second.boot || (boot == it->second.boot && number != it->second.number));
+  if (it == starts_.end()) return false;
+  const auto& newest = it->second;
+  return boot < newest.boot || (boot == newest.boot && newest.is_confirmed && number != newest.number);
 }
 
 void links::note_start(node_id who, boot_epoch boot, std::uint64_t number) {
   if (!starts_.contains(who) && starts_.size() >= max_starts) starts_.erase(starts_.begin());
-  starts_[who] = {boot, number};
+  if (auto& newest = starts_[who]; newest.boot != boot || newest.number != number) newest = {boot, number};
+}
+
+void links::confirm_start(node_id who) {
+  if (const auto it = starts_.find(who); it != starts_.end()) it->second.is_confirmed = true;
 }
 
 boot_epoch links::boot_of(node_id who) const {

@@ -49,8 +49,10 @@ class links {
   /// Whether this is an older start of that node than the newest that was heard of, or another start of the same boot:
   /// its disk is a copy.
   bool is_older(node_id, boot_epoch, std::uint64_t start) const;
-  /// Records the newest start of a node. Call it only for a hello that was accepted.
+  /// Records the newest start of a node. Call it only for a hello that was accepted. Until that start is confirmed,
+  /// is_older() ignores its number.
   void note_start(node_id, boot_epoch, std::uint64_t start);
+  void confirm_start(node_id);
   /// A hello came: from now on the stream belongs to that node.
   void bind(stream_id, node_id, boot_epoch);
   /// Nothing of that stream is heard any more; it is closed when what was sent on it has had time to arrive.
@@ -97,6 +99,7 @@ class links {
   struct start {
     boot_epoch boot;
     std::uint64_t number = 0;
+    bool is_confirmed = false;
   };
   struct dial_state {
     instant last = instant::min();

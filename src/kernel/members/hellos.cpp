@@ -166,7 +166,8 @@ void hellos::on_hello(stream_id id, const swim::hello& h) {
     ctx_.log(first ? log_level::warn : log_level::debug, text);
     return links_.hang_up(id);
   }
-  if (of_ours && can_vouch_for(id, h)) links_.note_start(h.id, h.epoch, h.start);
+  if (of_ours) links_.note_start(h.id, h.epoch, h.start);
+  if (of_ours && can_vouch_for(id, h)) links_.confirm_start(h.id);
   links_.bind(id, h.id, h.epoch);
   if (h.id == ctx_.self && ctx_.cluster) {
     if (const auto to = links_.dialled(id); to && selves_.size() < swim::max_seeds) selves_.insert(*to);
@@ -277,9 +278,15 @@ bool hellos::take(const swim::stream_ack& a) {
 // may therefore be a clone's, and must not make the original look like one. Voters and standbys meet at each start.
 bool hellos::can_vouch_for(stream_id id, const swim::hello& h) const {
   const auto* seen = members_.find(h.id);
-  if (seen == nullptr || seen->inc.epoch != h.epoch || links_.dialled(id) || !replica_) return true;
+  if (seen == nullptr || seen->inc.epoch != h.epoch || seen->state != swim::member_state::alive) return true;
+  if (links_.dialled(id) || !replica_) return true;
   const auto& conf = replica_->core().conf();
   return conf.contains(h.id) && conf.contains(ctx_.self);
+}
+
+// Once the original may have ended, another start with its boot epoch is an older copy of its data directory.
+void hellos::on_member(const swim::event& e) {
+  if (e.who.state != swim::member_state::alive) links_.confirm_start(e.who.info.id);
 }
 
 // A disk that was copied or put back in time comes with a start that is over, or without what it acknowledged. Its

@@ -52,6 +52,7 @@ class hellos {
   bool hears(node_id from, const wire::peer_message&) const;
   /// Returns false unless this responds to a test of whether the member's earlier start is still running.
   bool take(const swim::stream_ack&);
+  void on_member(const swim::event&);
   void chore();
   /// A stream to that address led back here.
   bool is_self(const address& a) const { return selves_.contains(a); }

@@ -128,3 +128,36 @@ TEST_CASE("an unchanged clone is refused, and its original neither ends nor lose
   for (std::size_t i = 0; i < 4; ++i) CHECK(w[i].look().members->find(w.id(original))->inc.epoch > boot);
   CHECK(w.run_until([&] { return w.active(original); }));
 }
+
+TEST_CASE("a peer that knows a boot epoch only from gossip refuses an older copy, but not a running original") {
+  cloned_nodes w(3);
+  // In a cluster of this size, observers do not connect to each other.
+  while (w.size() < 34) w.add("n" + std::to_string(w.size()));
+  REQUIRE(w.run_until_active());
+  w.run(20s);
+  const auto hello_of = [&](std::size_t i) { return w.heard<swim::hello>(w.connect(i)).value(); };
+  std::vector<std::size_t> observers;
+  for (std::size_t i = 0; i < w.size(); ++i)
+    if (!w[0].look().raft->conf().contains(w.id(i))) observers.push_back(i);
+  const auto original = observers.back(), peer = observers.rbegin()[1];
+  w.restart(peer);
+  REQUIRE(w.run_until_active());
+  const auto is_refused = [&](const swim::hello& h) {
+    const auto stream = w.connect(peer);
+    w.hear(stream, {h.cluster_known, h});
+    return w.heard<wire::join_answer>(stream).has_value();
+  };
+  const auto real = hello_of(original);
+  auto copy = real;
+  ++copy.start;
+
+  REQUIRE(!is_refused(copy));
+  REQUIRE(!is_refused(real));
+  if (GENERATE(true, false))
+    w.kill(original);
+  else
+    REQUIRE(is<wire::done>(w.ask(original, wire::stop_node{})));
+  w.run(3s);
+  CHECK(is_refused(copy));
+  CHECK(!is_refused(real));
+}
