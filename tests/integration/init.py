@@ -156,6 +156,11 @@ def edited(folder: pathlib.Path) -> None:
     kept = [("-verify_ip", "192.0.2.1"), ("-verify_ip", "2001:db8::1"), ("-verify_hostname", "old.example.org"),
             ("-attime", str(int(time.time()) + 2900 * 86400))]
     same("and keeps its names and lifetime", [options for options in kept if not verifies(folder, "node1", *options)], [])
+    init(folder, "--renew", "--valid-for", "1h")
+    edit("192.0.2.7", "192.0.2.8")
+    init(folder)
+    check("a short lifetime stays short", verifies(folder, "node1", "-verify_ip", "192.0.2.8")
+          and not verifies(folder, "node1", "-attime", str(int(time.time()) + 7200)))
     edit("bind =", """cluster = 'the "shop"'\nbind =""")
     init(folder, "192.0.2.3")
     same("an added machine gets the cluster's name", settings(folder, "node3").get("cluster"), 'the "shop"')

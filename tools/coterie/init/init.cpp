@@ -123,9 +123,8 @@ class cluster_setup {
 
   secure::validity_period valid_for(ms lifetime) const { return {now_ - certificate_backdating, now_ + lifetime}; }
 
-  std::string certificate_for(const planned_machine& m, const secret_text& key, wall_time at_least_until = {}) const {
-    auto valid = valid_for(options_.valid_for);
-    valid.ends = std::max(valid.ends, std::min(at_least_until, expiry_of("ca.pem")));
+  std::string certificate_for(const planned_machine& m, const secret_text& key, ms lifetime) const {
+    const auto valid = valid_for(lifetime);
     if (const auto ends = expiry_of("ca.pem"); ends < valid.ends)
       throw command_error(failed, fmt::format("{} expires on {}, before a new certificate would: shorten --valid-for, "
                                               "or remove that file to renew it, and give the new one to all clients",
@@ -137,7 +136,7 @@ class cluster_setup {
   }
 
   /// Reissues a certificate that lacks a host under which clients reach the machine, or else adds a warning. The new
-  /// one is valid wherever and whenever the old one was.
+  /// one keeps the old one's names and expiry.
   void complete_certificate(planned_machine m, const secret_text& key) {
     const auto file = m.name + "/node.pem";
     const auto pem = required(file), ca = required("ca.pem");
@@ -147,10 +146,12 @@ class cluster_setup {
     std::erase_if(missing, [&](const std::string& host) { return secure::is_valid_for_host(certificate, host); });
     if (missing.empty()) return;
     for (auto& host : secure::certified_hosts(certificate)) m.api_names.push_back(std::move(host));
-    std::string obstacle = "another CA issued it: request a new certificate from that CA";
+    const bool is_ours = secure::is_signed_by(certificate, {"ca.pem", ca.view()});
+    const auto lifetime = expiry_of(file) - now_;
+    std::string obstacle =
+        is_ours ? "it has expired: use --renew" : "another CA issued it: request a new certificate from that CA";
     try {
-      if (secure::is_signed_by(certificate, {"ca.pem", ca.view()}))
-        return files_.update(file, certificate_for(m, key, expiry_of(file)), access::shareable);
+      if (is_ours && lifetime > ms(0)) return files_.update(file, certificate_for(m, key, lifetime), access::shareable);
     } catch (const command_error& e) {
       obstacle = e.what();
     }
@@ -169,7 +170,7 @@ class cluster_setup {
     const auto old_key = files_.read(own("node.key"));
     const auto key = old_key ? *old_key : value_or_raise(secure::new_private_key());
     if (options_.renew || m.is_new || !old_key || !files_.read(own("node.pem")))
-      files_.update(own("node.pem"), certificate_for(m, key), access::shareable);
+      files_.update(own("node.pem"), certificate_for(m, key, options_.valid_for), access::shareable);
     if (!old_key) files_.create(own("node.key"), key.view(), access::secret);
     expiry_of(own("node.pem"));  // Refuses a damaged certificate.
     complete_certificate(m, key);
