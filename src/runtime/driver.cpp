@@ -229,7 +229,7 @@ result<void> driver::impl::start() {
   if (opt.engine.advertise.port == 0) opt.engine.advertise.port = bound.port;
   if (opened) log(log_level::info, first_log_line(opt, bound));
   if (!home->warning.empty()) log(log_level::warn, home->warning);  // The next start would not repeat it.
-  if (home->disk && marker.emplace(opt.home, home->state.boot).follows_crash())
+  if (home->disk && marker.emplace(opt.home, home->state.self, home->state.boot).follows_crash())
     log(log_level::warn,
         "this node is starting after a crash: its process was killed, its machine went down, or its data directory was "
         "copied while it ran");

@@ -1,7 +1,6 @@
 #include "runtime/run_marker.hpp"
 
-#include <array>
-#include <cstdlib>
+#include <cstdint>
 #include <string>
 
 #include <fcntl.h>
@@ -13,15 +12,15 @@ namespace {
 constexpr auto marker_name = ".running";
 }  // namespace
 
-// The file holds the boot epoch, because an older version that runs in between does not remove it.
-run_marker::run_marker(const std::filesystem::path& data_directory, boot_epoch boot)
+// The file names its start, because neither an older version that runs in between nor `rm DIRECTORY/*` removes it.
+run_marker::run_marker(const std::filesystem::path& data_directory, node_id self, boot_epoch boot)
     : directory_(::open(data_directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)) {
   const file_descriptor fd(::openat(directory_.get(), marker_name, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
   if (!fd) return;
-  std::array<char, 24> before{};
-  follows_crash_ = ::read(fd.get(), before.data(), before.size() - 1) > 0 &&
-                   std::strtoull(before.data(), nullptr, 10) + 1 == boot.value;
-  const auto text = std::to_string(boot.value) + "\n";
+  const auto line_of = [&](std::uint64_t epoch) { return self.str() + " " + std::to_string(epoch) + "\n"; };
+  std::string before(64, '\0');
+  follows_crash_ = ::read(fd.get(), before.data(), before.size()) > 0 && before.starts_with(line_of(boot.value - 1));
+  const auto text = line_of(boot.value);
   if (::pwrite(fd.get(), text.data(), text.size(), 0) > 0 && ::fsync(fd.get()) == 0) ::fsync(directory_.get());
 }
 

@@ -12,7 +12,7 @@ namespace coterie::runtime {
 /// The caller must have locked the data directory.
 class run_marker {
  public:
-  run_marker(const std::filesystem::path& data_directory, boot_epoch);
+  run_marker(const std::filesystem::path& data_directory, node_id, boot_epoch);
   ~run_marker();
   run_marker(const run_marker&) = delete;
 

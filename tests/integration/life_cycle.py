@@ -85,6 +85,9 @@ def restore(c: cluster) -> None:
     snapshot = subprocess.check_output(c.command("a", "cluster", "snapshot", "-"))
     c.stop("a")
     (c.folder / "a").rename(c.folder / "old")
+    refused = subprocess.run([COTERIE, "cluster", "restore", "-", "--data", c.folder / "a", "--name", LATIN_1, "--bind", c.seeds],
+                             input=snapshot, capture_output=True, timeout=TIMEOUT)
+    check("a restore refuses a name that is not UTF-8", refused.returncode == 1 and b"not printable UTF-8" in refused.stderr, refused)
     for what, data, status in (("truncated", snapshot[:-1], 1), ("complete", snapshot, 0)):
         ours, theirs = socket.socketpair()
         with ours, theirs:
@@ -92,12 +95,18 @@ def restore(c: cluster) -> None:
             theirs.close()
             ours.sendall(data)
         same(f"restoring a {what} snapshot from a descriptor exits with {status}", command.wait(TIMEOUT), status)
+    c.ports["d"] = c.ports["a"]
+    c.start("d", "--bootstrap", "single")
+    c.all_ready("d")
+    c.kill("d")
+    (c.folder / "d/.running").rename(c.folder / "a/.running")  # `rm a/*` would have left such a file.
     check("no earlier start has logged a restore", RESTORE not in log(c, "a"))
     for start in ("first", "second"):
         start_alone(c)
         same("the data is there", c.must("a", "kv", "get", "orders").strip(), "2")
         c.stop("a")
         same(f"the log names the restore once after the {start} start", log(c, "a").count(RESTORE), 1)
+    check("another node's crash is not logged", CRASH not in log(c, "a"))
 
 
 def doctor_beside_a_start(c: cluster) -> None:
@@ -123,11 +132,13 @@ def doctor_beside_a_start(c: cluster) -> None:
 
 def refused_name(c: cluster) -> None:
     words = [COTERIE, "run", "--name", LATIN_1, "--bind", c.seeds, "--bootstrap", "single", "--data"]
-    for what, is_journal, form in (("a file", False, "coterie: "), ("systemd's journal", True, r"<3>\S+ \S+ error ")):
+    for what, is_journal, log_format, form in (("a file", False, "text", "coterie: "), ("systemd's journal", True, "text", r"<3>\S+ \S+ error "),
+                                               ("the journal as plain JSON", True, "json", r"\{.*")):
         with open(c.folder / "refused.log", "w") as errors:
             stat = os.fstat(errors.fileno())
             stream = f"{stat.st_dev}:{stat.st_ino if is_journal else 0}"
-            done = subprocess.run([*words, c.folder / "new"], stderr=errors, env={**os.environ, "JOURNAL_STREAM": stream}, timeout=TIMEOUT)
+            done = subprocess.run([*words, c.folder / "new", "--log-format", log_format], stderr=errors,
+                                  env={**os.environ, "JOURNAL_STREAM": stream}, timeout=TIMEOUT)
         check(f"a first start refuses a name that is not UTF-8, and says so in {what}",
               done.returncode == 1 and re.fullmatch(form + "the node name is not printable UTF-8.*\n", log(c, "refused")), log(c, "refused"))
     with open(c.folder / "later.log", "w") as errors:

@@ -141,8 +141,10 @@ std::string node_log::line_of(bool as_json, const std::string& node, log_level l
 }
 
 void node_log::write(log_level level, const std::string& line) {
-  // The journal removes this prefix, and stores it as the priority (sd-daemon(3)).
-  const auto* priority = !in_journal_ || level < log_level::warn ? "" : level == log_level::warn ? "<4>" : "<3>";
+  // The journal removes this prefix, and stores it as the priority (sd-daemon(3)). A unit can turn that off, and JSON
+  // must stay valid even then.
+  const bool has_prefix = in_journal_ && !json_ && level >= log_level::warn;
+  const auto* priority = !has_prefix ? "" : level == log_level::warn ? "<4>" : "<3>";
   const std::scoped_lock lock(mutex_);
   out_.add(priority + line);
   if (kept_)
