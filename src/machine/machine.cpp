@@ -14,6 +14,11 @@ namespace {
 constexpr wall_time first_stamp{milliseconds(0)};
 constexpr wall_time last_stamp{std::chrono::sys_days{std::chrono::year(9999) / 1 / 1}};
 
+// The time without its leaps stays within the range of stamps.
+void add_leap(global_record& g, milliseconds by) {
+  g.leapt = std::clamp(g.leapt + by, g.last_stamp - last_stamp, g.last_stamp - first_stamp);
+}
+
 // The kind of a limit stays out of the state, which must be equal on all versions.
 answer refusal(const failure& f) { return {f.code, f.first, f.code == errc::limit ? 0 : f.second, f.message}; }
 
@@ -182,8 +187,14 @@ answer machine::raise(turn& t, const raise_level& c) {
 
 void foresee(global_record& g, const command& c) {
   g.last_stamp = std::max(g.last_stamp, std::clamp(c.stamp, first_stamp, last_stamp));
-  if (const auto* x = get_if<set_time>(&c.body)) g.last_stamp = std::clamp(x->now, first_stamp, last_stamp);
-  if (const auto* x = get_if<raise_level>(&c.body)) g.level = std::max(g.level, x->level);
+  if (const auto* x = get_if<set_time>(&c.body)) {
+    g.last_stamp = std::clamp(x->now, first_stamp, last_stamp);
+    add_leap(g, x->leap);
+  }
+  if (const auto* x = get_if<raise_level>(&c.body); x != nullptr && x->level > g.level) {
+    g.level = x->level;
+    add_leap(g, x->leap);
+  }
 }
 
 answer machine::set(turn& t, const set_time& c) {
@@ -195,10 +206,8 @@ answer machine::set(turn& t, const set_time& c) {
   return done();
 }
 
-// What has lived by it is a time as stamps are.
 void machine::leap(milliseconds by) {
-  const auto now = globals_.last_stamp;
-  globals_.leapt = std::clamp(globals_.leapt + by, now - last_stamp, now - first_stamp);
+  add_leap(globals_, by);
   globals_changed_ = true;
 }
 

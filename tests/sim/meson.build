@@ -115,6 +115,8 @@ test('sim_values', sim, args: ['--values', '--seeds', '30', '--repeat-every', '1
 test('sim_values_time_goes_back', sim, args: ['--values', '--seed', '249', '--once'], suite: 'sim')
 # The leader corrects its estimate of the time during a read.
 test('sim_values_estimate_goes_back', sim, args: ['--values', '--seed', '9600287', '--once'], suite: 'sim')
+# A read arrives before the leader has applied its own correction of the time.
+test('sim_values_unapplied_leap', sim, args: ['--values', '--lasting', '--seed', '22000731', '--once'], suite: 'sim')
 foreach bug : ['late_end', 'half_step', 'forgotten_erase']
   test('sim_finds_' + bug, sim, args: ['--values', '--bug', bug, '--once', '--first', first_seeds.get(bug, '1'), '--seeds', '200'],
     suite: 'sim', timeout: 300)

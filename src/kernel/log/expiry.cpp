@@ -36,7 +36,7 @@ void replica::note_ends(std::span<const machine::command> commands, wall_time st
     const auto* owner = machine_.owner_of(c.body);
     const auto ttl = owner != nullptr ? owner->shortest_ttl(c.body) : std::nullopt;
     if (!ttl) continue;
-    const auto end = stamp - machine_.globals().leapt + *ttl;
+    const auto end = stamp - machine_.globals().leapt - time_.unapplied_leaps() + *ttl;
     while (!coming_ends_.empty() && coming_ends_.back().lived >= end) coming_ends_.pop_back();
     coming_ends_.push_back({core_.last_index(), end});
   }

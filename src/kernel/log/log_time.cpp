@@ -36,18 +36,20 @@ void log_time::on_applied(log_index index, const machine::global_record& g, cons
   applied_ = {g.last_stamp, now.boot, corrected};
 }
 
-void log_time::on_proposed(log_index upto, wall_time stamp, const times& now, feature_level raised) {
+void log_time::on_proposed(log_index upto, wall_time stamp, const times& now, feature_level raised, milliseconds leap) {
   const bool tells = corrects();
   if (!tells) untold_ += last().leap_to(stamp, now.boot);
   proposed_ = {upto, stamp == last().stamp ? last() : anchor{stamp, now.boot, tells},
-               tells || raised >= level_with::time_corrections};
+               tells || raised >= level_with::time_corrections, leapt_ + unapplied_leaps() + leap};
 }
 
 void log_time::on_lead(log_index end, const machine::global_record& g, const times& now) {
   const bool tells = g.level >= level_with::time_corrections;
   if (!tells) untold_ += applied_.leap_to(g.last_stamp, now.boot);
-  proposed_ = {end, g.last_stamp == applied_.stamp ? applied_ : anchor{g.last_stamp, now.boot, tells}, tells};
+  proposed_ = {end, g.last_stamp == applied_.stamp ? applied_ : anchor{g.last_stamp, now.boot, tells}, tells, g.leapt};
 }
+
+milliseconds log_time::unapplied_leaps() const { return proposed_ ? proposed_->leapt - leapt_ : milliseconds(0); }
 
 bool log_time::corrects() const { return level_ >= level_with::time_corrections || (proposed_ && proposed_->corrects); }
 

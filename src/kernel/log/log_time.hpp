@@ -20,13 +20,16 @@ class log_time {
   /// An entry is applied, and these are the globals behind it.
   void on_applied(log_index, const machine::global_record&, const times& now);
   /// This leader appended entries up to there, the last one with this stamp. Where they raise the level, they tell what
-  /// `untold` was.
-  void on_proposed(log_index, wall_time stamp, const times& now, feature_level raised = first_level);
+  /// `untold` was. `leap` is the clock jump that they record.
+  void on_proposed(log_index, wall_time stamp, const times& now, feature_level raised = first_level,
+                   std::chrono::milliseconds leap = {});
   /// This node begins to lead a log that ends there. These are the globals behind it, of which some may not be applied
   /// yet: a level raised there, or a time set back, holds for what this leader appends.
   void on_lead(log_index last, const machine::global_record&, const times& now);
   /// This node leads no more: what it appended may be gone.
   void on_follow() { proposed_.reset(); }
+  /// Returns the clock jumps that this leader's log records, but that it has not applied yet.
+  std::chrono::milliseconds unapplied_leaps() const;
 
   struct reading {
     wall_time now;    ///< it may lie before the last stamp
@@ -51,6 +54,7 @@ class log_time {
     log_index upto;
     anchor last;
     bool corrects = false;
+    std::chrono::milliseconds leapt{0};  ///< The state has this value once the entries are applied.
   };
   const anchor& last() const { return proposed_ ? proposed_->last : applied_; }
   std::chrono::milliseconds untold() const;

@@ -110,7 +110,11 @@ result<log_index> replica::append(std::span<machine::command> all, wall_time sta
   proposals_.keep(std::move(entries.decoded), *first_index, core_.current_term());
   note_ends(all, stamp);
   removals_.note(all, core_.last_index(), machine_);
-  time_.on_proposed(core_.last_index(), stamp, ctx_.now, raises != nullptr ? raises->level : first_level);
+  const auto* correction = get_if<machine::set_time>(&all[0].body);
+  if (raises != nullptr)
+    time_.on_proposed(core_.last_index(), stamp, ctx_.now, raises->level, raises->leap);
+  else
+    time_.on_proposed(core_.last_index(), stamp, ctx_.now, first_level, correction != nullptr ? correction->leap : 0ms);
   return core_.last_index();
 }
 

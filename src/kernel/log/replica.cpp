@@ -139,7 +139,7 @@ void replica::begin_to_lead() {
 
 wall_time replica::lived() const {
   const auto r = time_.read(core_.voters_time(), ctx_.now);
-  return r.now - machine_.globals().leapt - r.untold;
+  return r.now - machine_.globals().leapt - r.untold - time_.unapplied_leaps();
 }
 
 machine::outlook replica::hears_nobody() {

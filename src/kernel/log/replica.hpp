@@ -70,7 +70,9 @@ class replica final : public disk_reader {
   void look(const machine::outlook& o) { look_ = o; }
   /// Leader only: what duties go by.
   wall_time time() const { return time_.read(core_.voters_time(), ctx_.now).now; }
-  std::chrono::milliseconds untold_leaps() const { return time_.read(core_.voters_time(), ctx_.now).untold; }
+  std::chrono::milliseconds untold_leaps() const {
+    return time_.read(core_.voters_time(), ctx_.now).untold + time_.unapplied_leaps();
+  }
   /// As pending_removals has it.
   bool hold_back(std::vector<machine::command_body>& duties) {
     return removals_.hold_back(duties, core_.applied(), machine_);

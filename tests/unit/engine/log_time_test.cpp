@@ -225,3 +225,23 @@ TEST_CASE("a new leader goes by the end of its log, before that is applied", "[l
   w.t.on_follow();
   CHECK(w.read(std::nullopt).stamp > right + 24 * hour);
 }
+
+TEST_CASE("a leap counts from when it is proposed until it is applied or lost", "[log time]") {
+  world w;
+  w.t.on_proposed(w.index + 1, w.now.wall + hour, w.now, first_level, hour);
+  w.t.on_proposed(w.index + 2, w.now.wall + hour, w.now);
+  CHECK(w.t.unapplied_leaps() == hour);
+  auto end = w.state;
+  end.last_stamp += hour;
+  end.leapt += hour;
+  SECTION("it is applied before the later entry") {
+    w.t.on_applied(w.index + 1, end, w.now);
+    CHECK(w.t.unapplied_leaps() == 0 * ms);
+  }
+  SECTION("the leader is deposed, and elected again") {
+    w.t.on_follow();
+    CHECK(w.t.unapplied_leaps() == 0 * ms);
+    w.t.on_lead(w.index + 2, end, w.now);
+    CHECK(w.t.unapplied_leaps() == hour);
+  }
+}
