@@ -138,8 +138,10 @@ test('sim_lasting', sim, args: ['--lasting', '--first', '7', '--seeds', '10', '-
 foreach seed : ['33', '9100109']
   test('sim_lasting_' + seed, sim, args: ['--lasting', '--seed', seed, '--once'], suite: 'sim', timeout: 300)
 endforeach
-# A voter cannot reach the leader.
-test('sim_lasting_queues', sim, args: ['--lasting', '--queues', '--seed', '9300152', '--once'], suite: 'sim', timeout: 300)
+# A voter cannot reach the leader, and a node gives up a dial that is still connecting.
+foreach seed : ['9300152', '23020285']
+  test('sim_lasting_' + seed, sim, args: ['--lasting', '--queues', '--seed', seed, '--once'], suite: 'sim', timeout: 300)
+endforeach
 # An observer's parent has a hung disk and a new leader, and a link check connects just as it times out.
 foreach seed : ['9500455', '9500822']
   test('sim_lasting_' + seed, sim, args: ['--lasting', '--values', '--seed', seed, '--once'], suite: 'sim', timeout: 300)

@@ -14,6 +14,7 @@
 #include <set>
 #include <span>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "base/random.hpp"
@@ -252,6 +253,8 @@ class world {
   counters marks_;
   std::map<std::uint64_t, stream> streams_;
   std::map<std::pair<std::size_t, engine::stream_id>, std::uint64_t> ends_;
+  /// These dials will connect unless their node hangs up first. The number in the middle is the node's life.
+  std::set<std::tuple<std::size_t, std::uint32_t, engine::stream_id>> connecting_;
   std::array<std::array<link, max_nodes>, max_nodes> links_{};
   std::array<std::array<std::array<std::uint32_t, max_nodes>, max_nodes>, 8> drawn_{};
   bool zones_were_missing_ = false;

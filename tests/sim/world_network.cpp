@@ -71,8 +71,9 @@ void world::dial(std::size_t from, const engine::dial& d) {
   auto r = draw(lane::dial, from, to);
   const auto when = arrival(from, to, r, 2);
   if (!nodes_[to]->engine) return fail(when, true);
+  connecting_.emplace(from, life, d.id);
   at(when, [this, from, to, life, to_life = nodes_[to]->life, id = d.id, remote = d.to, ambiguous, s = ++next_stream_] {
-    if (nodes_[from]->life != life) return;
+    if (connecting_.erase({from, life, id}) == 0 || nodes_[from]->life != life) return;
     if (nodes_[to]->life != to_life) return deliver(from, engine::stream_down{id, true, "refused"});
     const auto key = key_between(from, to);
     if (!key) return deliver(from, engine::stream_down{id, false, "no key in common"});
@@ -126,6 +127,7 @@ void world::deliver_frame(std::uint64_t id, bool to_b, bytes frame) {
 }
 
 void world::hang_up(std::size_t from, engine::stream_id id) {
+  connecting_.erase({from, nodes_[from]->life, id});
   const auto it = ends_.find({from, id});
   if (it == ends_.end()) return;
   const auto s = it->second;
