@@ -12,10 +12,10 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Random;
 import java.util.concurrent.Callable;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
@@ -25,8 +25,6 @@ final class CacheHitsTest extends Fixture {
 
   /** Each reading advances this clock, which overflows during a test as System.nanoTime() may. */
   private final AtomicLong time = new AtomicLong(Long.MAX_VALUE - 1000);
-  /** This runs once, between a reading of the clock and its use, as another thread could. */
-  private final AtomicReference<Runnable> interleaved = new AtomicReference<>();
   private LruEntries<String> entries;
 
   @Test
@@ -60,7 +58,7 @@ final class CacheHitsTest extends Fixture {
           put(key, "v" + step);
           model.put(key, "v" + step);
         } else {
-          assertEquals(model.get(key), entries.get(key));
+          assertEquals(model.get(key), get(key));
         }
       }
     }
@@ -75,13 +73,13 @@ final class CacheHitsTest extends Fixture {
     var next = new AtomicInteger();
     inParallel(() -> {
       for (int i = next.getAndIncrement(); i < 1000; i = next.getAndIncrement()) {
-        assertEquals("old", entries.get("k" + i));
+        assertEquals("old", get("k" + i));
       }
       return null;
     });
     for (int i = 0; i < 1000; i++) {
       put("new" + i, "new");
-      assertNull(entries.get("k" + (1000 + i)));
+      assertNull(get("k" + (1000 + i)));
     }
   }
 
@@ -90,11 +88,12 @@ final class CacheHitsTest extends Fixture {
     open(new CacheSettings().maxEntries(2));
     put("a", "a");
     put("b", "b");
-    interleaved.set(() -> List.of("b", "a").forEach(entries::get));
-    entries.get("a");
+    long delayed = time.incrementAndGet();
+    List.of("b", "a").forEach(this::get);
+    entries.get("a", delayed);
     put("c", "c");
-    assertNull(entries.get("b"));
-    assertEquals("a", entries.get("a"));
+    assertNull(get("b"));
+    assertEquals("a", get("a"));
   }
 
   @Test
@@ -105,11 +104,11 @@ final class CacheHitsTest extends Fixture {
     put("idle", "v");
     for (int hour = 1; hour < 3; hour++) {
       time.addAndGet(HOUR.toNanos());
-      inParallel(() -> entries.get("used")).forEach(value -> assertEquals("v", value));
+      inParallel(() -> get("used")).forEach(value -> assertEquals("v", value));
     }
-    assertNull(entries.get("idle"));
+    assertNull(get("idle"));
     time.addAndGet(HOUR.toNanos());
-    inParallel(() -> entries.get("used")).forEach(value -> assertNull(value));
+    inParallel(() -> get("used")).forEach(value -> assertNull(value));
   }
 
   @Test
@@ -117,9 +116,15 @@ final class CacheHitsTest extends Fixture {
     open(new CacheSettings().expireAfterWrite(HOUR));
     put("k", "old");
     time.addAndGet(HOUR.toNanos());
-    interleaved.set(() -> put("k", "new"));
-    assertNull(entries.get("k"));
-    assertEquals("new", entries.get("k"));
+    var read = new FutureTask<>(() -> get("k"));
+    var reader = new Thread(read);
+    synchronized (entries) {
+      reader.start();
+      eventually(() -> reader.getState() == Thread.State.BLOCKED);
+      put("k", "new");
+    }
+    assertNull(read.get());
+    assertEquals("new", get("k"));
   }
 
   @Test
@@ -127,7 +132,7 @@ final class CacheHitsTest extends Fixture {
     open(new CacheSettings().refreshAfterWrite(HOUR));
     put("k", "v");
     time.addAndGet(HOUR.toNanos());
-    var claims = inParallel(() -> entries.get("k") != null && entries.claimRefresh("k"));
+    var claims = inParallel(() -> get("k") != null && entries.claimRefresh("k"));
     assertEquals(1, Collections.frequency(claims, true));
   }
 
@@ -169,14 +174,11 @@ final class CacheHitsTest extends Fixture {
 
   private void open(CacheSettings settings) throws ReflectiveOperationException {
     var loop = client(a).transport().loop();
-    entries = new LruEntries<>(loop, settings, new CacheCounters(false), () -> {
-      long now = time.incrementAndGet();
-      var action = interleaved.getAndSet(null);
-      if (action != null) {
-        action.run();
-      }
-      return now;
-    });
+    entries = new LruEntries<>(loop, settings, new CacheCounters(false), time::incrementAndGet);
+  }
+
+  private String get(String key) {
+    return entries.get(key, time.incrementAndGet());
   }
 
   private void put(String key, String value) {

@@ -53,11 +53,11 @@ final class ClockTest {
   @Test
   void pauseBetweenTwoReadingsIsNoSuspend() {
     var pause = new AtomicLong();
-    var clock = new Clock(nanos::get, () -> {
+    var clock = new Clock(() -> {
       long seconds = pause.getAndSet(0);
-      nanos.addAndGet(seconds * SECOND);
-      return wallMillis.getAndAdd(seconds * 1000);
-    }, Optional::empty);
+      wallMillis.addAndGet(seconds * 1000);
+      return nanos.getAndAdd(seconds * SECOND);
+    }, wallMillis::get, Optional::empty);
     pause.set(3);
     assertEquals(3 * SECOND, clock.read());
     assertEquals(3 * SECOND, clock.read());

@@ -31,7 +31,7 @@ final class AttachedEntries<V> implements CacheEntries<V> {
   }
 
   @Override
-  public V get(String key) {
+  public V get(String key, long now) {
     return pending.contains(key) || clearPending ? null : store.get(key);
   }
 

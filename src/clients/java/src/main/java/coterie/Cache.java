@@ -49,11 +49,15 @@ public final class Cache<V> implements AutoCloseable {
 
   private final class Load {
     private final CompletableFuture<Void> done = new CompletableFuture<>();
-    private final long began = System.nanoTime();
+    private final long began;
     private final Thread thread = Thread.currentThread();
     private boolean cacheable;
     private V value;
     private Throwable error;
+
+    Load(long began) {
+      this.began = began;
+    }
   }
 
   /** Without a `store`, the cache keeps its values itself. */
@@ -96,8 +100,9 @@ public final class Cache<V> implements AutoCloseable {
     boolean hasMissed = false;
     while (true) {
       long finishedBefore = finishedLoads;
-      boolean isSure = coherence.isTrusted();
-      var value = isSure ? entries.get(key) : null;
+      long now = System.nanoTime();
+      boolean isSure = coherence.isTrusted(now);
+      var value = isSure ? entries.get(key, now) : null;
       if (value != null) {
         if (!hasMissed) {
           counters.count(CacheCounters.Event.HIT);
@@ -109,7 +114,7 @@ public final class Cache<V> implements AutoCloseable {
         hasMissed = true;
         counters.count(CacheCounters.Event.MISS);
       }
-      var mine = new Load();
+      var mine = new Load(now);
       mine.cacheable = isSure;
       Load other;
       synchronized (loading) {
@@ -239,8 +244,8 @@ public final class Cache<V> implements AutoCloseable {
 
   /** The put takes the place of the key's load, so that a concurrent miss starts no other. */
   private void putLocally(String key, V value) {
-    var load = new Load();
-    load.cacheable = coherence.isTrusted();
+    var load = new Load(System.nanoTime());
+    load.cacheable = coherence.isTrusted(load.began);
     load.value = value;
     synchronized (puts) {
       synchronized (loading) {
@@ -274,11 +279,11 @@ public final class Cache<V> implements AutoCloseable {
   }
 
   private void refresh(String key, V old, Function<String, ? extends V> function) {
-    var load = new Load();
-    load.cacheable = coherence.isTrusted();
+    var load = new Load(System.nanoTime());
+    load.cacheable = coherence.isTrusted(load.began);
     synchronized (puts) {
       // The value may have been replaced since the read that found it due.
-      if (entries.get(key) != old) {
+      if (entries.get(key, load.began) != old) {
         return;
       }
       synchronized (loading) {

@@ -76,13 +76,13 @@ final class CacheCoherence implements CacheLease.Listener, Feed.Reader, Client.P
     return isLocal;
   }
 
-  /** Returns whether the cache may be used now. Any thread may call this. */
-  boolean isTrusted() {
+  /** Returns whether the cache may be used at this System.nanoTime(). Any thread may call this. */
+  boolean isTrusted(long now) {
     if (isLocal) {
       return !closing;
     }
     // After a pause of this process the loop may not have looked yet.
-    return lease.isValid() || verified && System.nanoTime() - heardAt < EventStream.SILENCE;
+    return lease.isValid(now) || verified && now - heardAt < EventStream.SILENCE;
   }
 
   @Override

@@ -5,8 +5,8 @@ import java.util.function.Supplier;
 
 /** The values of a Cache. Implementations are thread-safe. */
 interface CacheEntries<V> {
-  /** Returns the value, or null. */
-  V get(String key);
+  /** Returns the value, or null. `now` is the System.nanoTime() of the access. */
+  V get(String key, long now);
 
   /**
    * Stores a value whose load began at this System.nanoTime(), if it is still current. No

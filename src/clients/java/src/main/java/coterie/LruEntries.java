@@ -53,12 +53,11 @@ final class LruEntries<V> implements CacheEntries<V> {
   }
 
   @Override
-  public V get(String key) {
+  public V get(String key, long now) {
     var entry = kept.get(key);
     if (entry == null) {
       return null;
     }
-    long now = nanoTime.getAsLong();
     if (isExpired(entry, now)) {
       remove(entry);
       return null;

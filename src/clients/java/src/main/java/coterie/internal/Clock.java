@@ -36,15 +36,22 @@ public final class Clock {
     return SYSTEM.read();
   }
 
+  /** Does the same as {@link #now()} for a caller that has just read System.nanoTime(). */
+  public static long now(long nanos) {
+    return SYSTEM.read(nanos);
+  }
+
   long read() {
-    long wall = wallNanos();
-    long nanos = nanoTime.getAsLong();
-    if (Math.abs(wall - nanos - lastWallOffset) > JUMP) {
+    return read(nanoTime.getAsLong());
+  }
+
+  private long read(long nanos) {
+    if (Math.abs(wallNanos() - nanos - lastWallOffset) > JUMP) {
       // If this thread was merely preempted between the two readings, it needs no lock.
       if (Math.abs(wallJump()) > JUMP) {
         measureSuspend();
       }
-      nanos = nanoTime.getAsLong();
+      return nanoTime.getAsLong() + suspended;
     }
     return nanos + suspended;
   }

@@ -62,8 +62,9 @@ public final class CacheLease {
     this.listener = listener;
   }
 
-  public boolean isValid() {
-    return validUntil - Clock.now() > 0;
+  /** The argument is a current reading of System.nanoTime(). */
+  public boolean isValid(long nanos) {
+    return validUntil - Clock.now(nanos) > 0;
   }
 
   String name() {

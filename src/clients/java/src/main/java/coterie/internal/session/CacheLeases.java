@@ -52,7 +52,7 @@ public final class CacheLeases {
 
   /** Stops polling, and tries once to release the lease so that no invalidation waits for it. */
   public void close(CacheLease lease, Runnable then) {
-    boolean wasValid = lease.isValid();
+    boolean wasValid = lease.isValid(System.nanoTime());
     lease.close();
     all.remove(lease);
     var poll = detach(lease);
