@@ -93,13 +93,21 @@ public final class CacheLease {
 
   void close() {
     closed = true;
-    validUntil = Clock.now();
+    expire();
   }
 
   /** Forgets all leases, so that the next one clears the cache. */
   void reset() {
-    validUntil = Clock.now();
+    expire();
     grants.clear();
+  }
+
+  /** Never moves the end forward, which would renew the lease for a reader with an older time. */
+  private void expire() {
+    long now = Clock.now();
+    if (validUntil - now > 0) {
+      validUntil = now;
+    }
   }
 
   void onContact(boolean isSupported) {
