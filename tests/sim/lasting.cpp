@@ -74,6 +74,8 @@ class lasting_phase {
       const bool breaks = votes ? random_.below(voters--) < to_break : random_.chance(0.5);
       if (votes && breaks) --to_break;
       (breaks ? faulty : healthy_).push_back(node);
+      if (votes && !breaks) relay_places_ += plan_.set.fan_out;
+      has_healthy_observer_ |= !breaks && !conf.contains(world_.node(node).look().raft->self());
     }
     return faulty;
   }
@@ -95,8 +97,17 @@ class lasting_phase {
     }
   }
 
-  void break_node(std::size_t node) {
+  /// The relay fan-out is a strict limit, so nodes that reach one peer must leave a place for the healthy observers.
+  std::size_t choose_mode() {
     const auto mode = random_.below(mode_names.size());
+    if (static_cast<failure_mode>(mode) != failure_mode::one_peer || !has_healthy_observer_) return mode;
+    if (relay_places_ == 1) return static_cast<std::size_t>(failure_mode::cut_off);
+    --relay_places_;
+    return mode;
+  }
+
+  void break_node(std::size_t node) {
+    const auto mode = choose_mode();
     faults_.push_back(fmt::format("{} {}", world_.name(node), mode_names[mode]));
     world_.trace(node, fmt::format("{} from now on", mode_names[mode]));
     if (static_cast<failure_mode>(mode) != failure_mode::one_peer) unable_to_lead_.push_back(node);
@@ -272,6 +283,8 @@ class lasting_phase {
   const schedule& plan_;
   rng random_;
   std::vector<std::size_t> healthy_, hung_, unable_to_lead_;
+  std::uint64_t relay_places_ = 0;  ///< The healthy voters can feed this many more nodes.
+  bool has_healthy_observer_ = false;
   std::vector<std::string> faults_;
   bool has_failed_ = false;
 };
