@@ -134,8 +134,9 @@ test('sim_reloads', sim, args: ['--clients', '--reloads', '--seeds', '20', '--re
 test('sim_comparisons', sim, args: ['--clients', '--comparisons', '--seeds', '10', '--repeat-every', '10'], suite: 'sim', timeout: 300)
 # A majority serves while the faults of other nodes last.
 test('sim_lasting', sim, args: ['--lasting', '--first', '7', '--seeds', '10', '--repeat-every', '10'], suite: 'sim', timeout: 300)
-# An observer's disk hangs, an observer cannot reach the leader, a new standby gets an older disk, and relays have few places.
-foreach seed : ['33', '9100109', '24010486', '24010674']
+# An observer's disk hangs, an observer cannot reach the leader, a new standby gets an older disk, relays have few
+# places, and a standby's disk hangs just before a voter is replaced.
+foreach seed : ['33', '9100109', '24010486', '24010674', '25000680']
   test('sim_lasting_' + seed, sim, args: ['--lasting', '--seed', seed, '--once'], suite: 'sim', timeout: 300)
 endforeach
 # A voter cannot reach the leader, and a node gives up a dial that is still connecting.

@@ -59,7 +59,7 @@ duration electorate::silent_for(node_id id) const {
 
 void electorate::on_lead() {
   led_since_ = ctx_.now.steady;
-  kept_up_.clear();
+  replication_.clear();
   tried_.clear();
   readiness_.reset();
   succession_.on_lead();
@@ -130,9 +130,12 @@ std::vector<voter_candidate> electorate::candidates() {
       v.caught_up = offers_vote() || v.is_successor
                         ? may_take_sole_vote(*p, readiness_->round, readiness_->last_entry, *replica_, members_)
                         : keeps_up(*p, core.last_index()) && !is_disk_failing;
-      auto& kept_up = kept_up_.try_emplace(id, now).first->second;
-      if (v.caught_up) kept_up = now;
-      v.behind_for = now - kept_up;
+      auto& last = replication_.try_emplace(id, replication{p->match, now, now}).first->second;
+      if (std::exchange(last.match, p->match) != p->match || p->match == core.last_index()) last.stored = now;
+      // A hung disk is reported only later. A change that needs this standby's vote could never be committed.
+      if (!core.conf().is_voter(id) && now - last.stored > core.longest_election_timeout()) v.caught_up = false;
+      if (v.caught_up) last.kept_up = now;
+      v.behind_for = now - last.kept_up;
       v.reached = links_.reached(id);
     }
     // A node that is hidden or cannot store the log is of no use as a standby.
@@ -142,7 +145,7 @@ std::vector<voter_candidate> electorate::candidates() {
     }
     out.push_back(std::move(v));
   }
-  std::erase_if(kept_up_, [&](const auto& k) { return !core.conf().contains(k.first); });
+  std::erase_if(replication_, [&](const auto& k) { return !core.conf().contains(k.first); });
   return out;
 }
 

@@ -42,6 +42,12 @@ class electorate {
   duration silent_for(node_id) const;
 
  private:
+  struct replication {
+    log_index match;
+    instant stored;   ///< when the member last stored an entry, or lacked none
+    instant kept_up;  ///< when it was last caught up
+  };
+
   /// A member may take the only vote once it has answered this heartbeat round and stored the log up to this entry.
   struct readiness_check {
     std::uint64_t round = 0;
@@ -66,7 +72,7 @@ class electorate {
   const lead_placement& placement_;
   succession& succession_;
   std::map<node_id, instant> living_since_, gone_since_;  // by gossip
-  std::map<node_id, instant> kept_up_;                    // when each voter and standby last kept up
+  std::map<node_id, replication> replication_;            // of each voter and standby
   std::map<node_id, instant> tried_;                      // without an answer at their address, since then
   instant led_since_ = instant::min(), next_spread_ = instant::min(), next_told_ = instant::min();
   instant offers_vote_until_ = instant::min();

@@ -68,3 +68,25 @@ TEST_CASE("a non-voter keeps its vote, with a warning, until a member can take i
   const auto server = w.add("server");
   CHECK(w.run_until([&] { return w.leader() == server; }));
 }
+
+TEST_CASE("a standby whose disk has just hung does not replace a voter that the quorum needs") {
+  auto options = with_voters(3);
+  options.voters.dead_grace = 2s;
+  active_nodes w(4, options);
+  w.run(3s);
+  const auto leader = *w.leader();
+  const auto conf = w[leader].look().raft->conf();
+  REQUIRE(conf.learners.size() == 1);
+  std::vector<std::size_t> followers;
+  for (std::size_t i = 0; i < w.size(); ++i) {
+    if (conf.is_learner(w.id(i))) w.hold_disk(i);
+    if (conf.is_voter(w.id(i)) && i != leader) followers.push_back(i);
+  }
+  w.hold_disk(followers[0]);
+  REQUIRE(writes(w, leader));
+  w.kill(followers[1]);
+  w.run(6s);
+  CHECK(w[leader].look().raft->conf() == conf);
+  w.restart(followers[1]);
+  CHECK(w.run_until([&] { return writes(w, leader); }));
+}
