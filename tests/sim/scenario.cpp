@@ -505,7 +505,7 @@ class scenario {
     // Who led when that was acknowledged may be gone: from level 4 on the others know it, too.
     if (const auto l = world_.leader(); !clone && behind && plan_.seed % 2 == 0 && world_.size() > 2 && l &&
                                         *l != place && work_.log.state().globals().level >= 4) {
-      world_.run_until(world_.now() + 1s);  // They learn of the acknowledgement from the leader's next append.
+      world_.run_until(world_.now() + 300ms);  // They learn of the acknowledgement from the leader's next append.
       back_[*l] = 10s;
       world_.kill(*l, false);
     }

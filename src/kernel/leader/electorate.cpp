@@ -132,8 +132,6 @@ std::vector<voter_candidate> electorate::candidates() {
                         : keeps_up(*p, core.last_index()) && !is_disk_failing;
       auto& last = replication_.try_emplace(id, replication{p->match, now, now}).first->second;
       if (std::exchange(last.match, p->match) != p->match || p->match == core.last_index()) last.stored = now;
-      // A hung disk is reported only later. A change that needs this standby's vote could never be committed.
-      if (!core.conf().is_voter(id) && now - last.stored > core.longest_election_timeout()) v.caught_up = false;
       if (v.caught_up) last.kept_up = now;
       v.behind_for = now - last.kept_up;
       v.reached = links_.reached(id);
@@ -151,6 +149,16 @@ std::vector<voter_candidate> electorate::candidates() {
 
 // ---- the leader ---------------------------------------------------------------------------------------------------
 
+// A hung disk is reported only after a while, and a change that needs it could be neither committed nor withdrawn.
+bool electorate::majority_stores(const std::vector<node_id>& voters) const {
+  const auto recently = ctx_.now.steady - replica_->core().longest_election_timeout();
+  const auto stalled = std::ranges::count_if(voters, [&](node_id id) {
+    const auto member = replication_.find(id);
+    return member != replication_.end() && member->second.stored < recently;
+  });
+  return 2 * static_cast<std::size_t>(stalled) < voters.size();
+}
+
 void electorate::reconcile() {
   auto& core = replica_->core();
   if (!core.conf_committed() || core.conf().joint()) return;
@@ -159,7 +167,7 @@ void electorate::reconcile() {
   renew_readiness_check();
   const auto& rules = ctx_.opt->voters;
   const auto next = choose_voters(core.conf(), ctx_.self, candidates(), now >= next_spread_, rules);
-  if (!next) return;
+  if (!next || (next->voters != core.conf().voters && !majority_stores(next->voters))) return;
   const bool swaps = next->voters.size() == core.conf().voters.size() && next->voters != core.conf().voters;
   if (auto ok = core.propose_configuration(next->voters, next->learners, now); !ok) return;
   if (swaps) next_spread_ = now + rules.dead_grace;

@@ -56,6 +56,7 @@ class electorate {
   };
 
   std::vector<voter_candidate> candidates();
+  bool majority_stores(const std::vector<node_id>& voters) const;
   void renew_readiness_check();
   /// Tries the addresses of those that may get a vote.
   void look_for(const raft::configuration&);

@@ -69,6 +69,22 @@ TEST_CASE("a non-voter keeps its vote, with a warning, until a member can take i
   CHECK(w.run_until([&] { return w.leader() == server; }));
 }
 
+TEST_CASE("a stopping voter does not wait for a stalled standby that the quorum does not need") {
+  active_nodes w(4, with_voters(3));
+  w.run(3s);
+  const auto leader = *w.leader();
+  const auto conf = w[leader].look().raft->conf();
+  std::size_t stopping = 0;
+  for (std::size_t i = 0; i < w.size(); ++i) {
+    if (conf.is_learner(w.id(i))) w.hold_disk(i);
+    if (conf.is_voter(w.id(i)) && i != leader) stopping = i;
+  }
+  REQUIRE(writes(w, leader));
+  w.run(2s);
+  w.call(stopping, wire::stop_node{});
+  CHECK(w.run_until([&] { return !w[leader].look().raft->conf().is_voter(w.id(stopping)); }, 1s));
+}
+
 TEST_CASE("a standby whose disk has just hung does not replace a voter that the quorum needs") {
   auto options = with_voters(3);
   options.voters.dead_grace = 2s;
