@@ -223,7 +223,7 @@ bool node::settle_once() {
   busy |= settle_members();
   busy |= settle_log();
   if (ctx.over) return false;
-  if (replica) tree.settle(*replica);
+  if (replica) tree.settle(*replica, disk_watch.is_hung());
   tend_session();
   clients.pass_on_renewals();
   activity.settle();

@@ -143,8 +143,9 @@ endforeach
 foreach seed : ['9300152', '23020285']
   test('sim_lasting_' + seed, sim, args: ['--lasting', '--queues', '--seed', seed, '--once'], suite: 'sim', timeout: 300)
 endforeach
-# An observer's parent has a hung disk and a new leader, and a link check connects just as it times out.
-foreach seed : ['9500455', '9500822']
+# An observer's parent has a hung disk and a new leader, a link check connects just as it times out, and observers with
+# hung disks request snapshots.
+foreach seed : ['9500455', '9500822', '27010608']
   test('sim_lasting_' + seed, sim, args: ['--lasting', '--values', '--seed', seed, '--once'], suite: 'sim', timeout: 300)
 endforeach
 test('long_sim_lasting', sim, args: ['--lasting', '--seeds', '50', '--once'], suite: 'long', timeout: 0)

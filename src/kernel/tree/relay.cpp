@@ -67,7 +67,7 @@ std::uint32_t relay::depth() const {
   return asking_ ? relay_nowhere : 0;
 }
 
-void relay::settle(replica& r) {
+void relay::settle(replica& r, bool is_disk_hung) {
   if (const bool needs = needs_parent(r); needs != asking_) {
     asking_ = needs;
     asked_.reset();
@@ -84,7 +84,9 @@ void relay::settle(replica& r) {
   if (asked_ && asked_->id == 0 && links_.up(asked_->to)) send_question(r);
   if (asked_ && (now >= asked_->deadline || (asked_->id != 0 && !links_.up(asked_->to))))
     turn_to_next("relay.silent_parents");
-  if (asking_ && !asked_ && now >= next_question_ && may_ask(r)) ask(r);
+  // A snapshot that this node cannot store would occupy a parent's place again and again.
+  const bool is_futile = is_disk_hung && offered_state_at_ == r.core().commit().next();
+  if (asking_ && !asked_ && now >= next_question_ && !is_futile && may_ask(r)) ask(r);
   serve(r);
   if (now >= flush_at_) flush_keepalives(r);
 }
@@ -177,6 +179,7 @@ void relay::on_fetched(node_id from, const wire::fetched& f, replica& r) {
       return;
     case wire::fetch_verdict::snapshot:
       waits_for_state_ = true;
+      offered_state_at_ = r.core().commit().next();
       asked_->deadline = ctx_.now.steady + state_patience;
       return;
     case wire::fetch_verdict::fork:

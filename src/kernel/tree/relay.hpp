@@ -29,7 +29,7 @@ class relay {
   relay(context& c, links& l, const distances& d) : ctx_(c), links_(l), distances_(d) {}
 
   /// Looks at everything that is due on both ends; to be called when the replica has settled.
-  void settle(replica&);
+  void settle(replica&, bool is_disk_hung);
   instant next_wake() const;
 
   // ---- as a child ----
@@ -111,6 +111,7 @@ class relay {
   const distances& distances_;
 
   bool asking_ = false, suspicious_ = false, waits_for_state_ = false;
+  log_index offered_state_at_;  ///< the next entry that this node needed when it was last offered a snapshot
   std::set<node_id> accusers_;  ///< whom the leader feeds and who have another history
   std::vector<relay_parent> list_;
   std::size_t at_ = 0;        ///< in list_

@@ -8,18 +8,18 @@ namespace {
 constexpr duration period = 10s;  // estimated round trips change by and by, and nobody says so
 }
 
-void tree_keeper::settle(replica& r) {
+void tree_keeper::settle(replica& r, bool is_disk_hung) {
   const auto now = ctx_.now.steady;
   const bool again = now >= next_;
   if (again) next_ = now + period;
-  relay_.settle(r);
+  relay_.settle(r, is_disk_hung);
   if (!relay_.asking() || !(std::exchange(changed_, false) || again)) return;
   std::vector<relay_parent> strangers;
   const auto members = living(r, &strangers);
   auto parents = relay_tree(members, ctx_.opt->relay_fan_out).parents(ctx_.self);
   parents.insert(parents.end(), strangers.begin(), strangers.end());
   relay_.set_parents(std::move(parents));
-  relay_.settle(r);
+  relay_.settle(r, is_disk_hung);
 }
 
 relay_tree tree_keeper::tree(const replica& r) const { return {living(r), ctx_.opt->relay_fan_out}; }

@@ -18,7 +18,7 @@ class tree_keeper {
 
   /// Members or the configuration changed.
   void on_change() { changed_ = true; }
-  void settle(replica&);
+  void settle(replica&, bool is_disk_hung);
   relay_tree tree(const replica&) const;
 
  private:

@@ -418,6 +418,33 @@ TEST_CASE("a child whose parent is gone turns to another one, and misses nothing
   REQUIRE(expect<wire::entries>(w.ask(child, wire::peek_journal{"orders"})).list.size() == 5);
 }
 
+TEST_CASE("an observer that needs a snapshot does not ask for it while its disk hangs") {
+  auto o = few_voters(0, 2);
+  o.compact_after_entries = 20;
+  o.keep_entries = 4;
+  o.snapshot_chunk_bytes = 1'000;
+  relay_world w(4, 0, o);
+  const auto observer = w.observers().at(0);
+  w.run(11s);  // Its first parent retains the log for 10 s.
+  w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
+    return from == observer && holds_alternative<wire::fetch>(m);
+  };
+  w.run(5s);
+  w.append(*w.leader(), 60);
+  w.hold_disk(observer);
+  std::size_t requests = 0;
+  w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
+    requests += from == observer && holds_alternative<wire::fetch>(m);
+    return false;
+  };
+  w.run(20s);
+  REQUIRE(std::exchange(requests, 0) > 0);
+  w.run(15s);
+  CHECK(requests == 0);
+  w.release_disk(observer);
+  CHECK(w.run_until([&] { return w.settled(); }));
+}
+
 TEST_CASE("one that was away too long gets the state from its parent") {
   auto o = few_voters(0, 2);
   o.compact_after_entries = 20;
