@@ -9,6 +9,7 @@
 #include "kernel/members/health_report.hpp"
 #include "kernel/members/leader_findings.hpp"
 #include "kernel/members/non_voters.hpp"
+#include "raft/quorum.hpp"
 #include "wire/cluster_requests.hpp"
 
 namespace coterie::engine {
@@ -151,12 +152,12 @@ std::vector<voter_candidate> electorate::candidates() {
 
 // A hung disk is reported only after a while, and a change that needs it could be neither committed nor withdrawn.
 bool electorate::majority_stores(const std::vector<node_id>& voters) const {
-  const auto recently = ctx_.now.steady - replica_->core().longest_election_timeout();
-  const auto stalled = std::ranges::count_if(voters, [&](node_id id) {
+  const auto now = ctx_.now.steady;
+  const auto stored = raft::majority_value(voters, [&](node_id id) {
     const auto member = replication_.find(id);
-    return member != replication_.end() && member->second.stored < recently;
+    return member == replication_.end() ? now : member->second.stored;
   });
-  return 2 * static_cast<std::size_t>(stalled) < voters.size();
+  return now - stored <= replica_->core().longest_election_timeout();
 }
 
 void electorate::reconcile() {
