@@ -170,7 +170,7 @@ compile() { # DIRECTORY WHAT TARGETS...
     done_line "building ($what)" "$start"
   else
     broken "building ($what)" || [ $was_killed = false ] || cat <<TEXT
-A compiler was killed, probably for lack of memory. Each needs up to 3 GiB, and the limit was $jobs at once.
+A compiler was killed, probably for lack of memory. Each needs up to ${COMPILER_GIB-3} GiB, and the limit was $jobs at once.
 Free some memory, or set BUILD_JOBS to a smaller number. The next run continues the build.
 TEXT
     return 1

@@ -9,7 +9,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 GIB = 1 << 30
 
 
-def run(tool, files, jobs=""):
+def run(tool, files, jobs="", **variables):
     """Runs a copy of the tool on a pretended machine with 12 cores and 64 GiB."""
     with tempfile.TemporaryDirectory() as top:
         for name, text in {"tools/nproc": "#!/bin/sh\necho 12", "proc/meminfo": f"MemTotal: {64 << 20} kB", **files}.items():
@@ -20,7 +20,7 @@ def run(tool, files, jobs=""):
         for name in ("jobs", "up", "lib.sh", "toolchain.sh"):
             shutil.copy(ROOT / "tools" / name, f"{top}/tools")
         done = subprocess.run([f"{top}/tools/{tool}", top], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                              env={**os.environ, "BUILD_JOBS": jobs, "PATH": f"{top}/tools:{os.environ['PATH']}"})
+                              env={**os.environ, "BUILD_JOBS": jobs, "PATH": f"{top}/tools:{os.environ['PATH']}", **variables})
         return done.returncode, done.stdout
 
 
@@ -31,6 +31,7 @@ for expected, files in [
     (3, {"proc/self/cgroup": "4:memory:/docker/1", "sys/fs/cgroup/memory/memory.limit_in_bytes": 9 * GIB}),
 ]:
     assert run("jobs", files) == (0, f"{expected}\n"), files
+assert run("jobs", {"proc/meminfo": f"MemTotal: {16 << 20} kB"}, COMPILER_GIB="5") == (0, "3\n")
 assert run("jobs", {}, "20") == (0, "20\n")
 assert run("jobs", {}, "0")[0] == 2
 
@@ -38,4 +39,4 @@ for error, is_explained in [("c++: fatal error: Killed signal terminated program
     status, output = run("up", {"build/build.ninja": "", "tools/dpkg-query": "#!/bin/sh\nprintf installed",
                                 "tools/ninja": f'#!/bin/sh\necho "$@" {error}; exit 1'}, "5")
     assert status == 1 and "-j 5" in output and ("lack of memory" in output) == is_explained, output
-print("8 passed, 0 failed")
+print("9 passed, 0 failed")
