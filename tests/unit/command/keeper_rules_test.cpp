@@ -80,7 +80,7 @@ TEST_CASE("a reload does not make a daemon under su part of the command") {
   keeper_rules rules(usual);
   const std::vector<process_info> tree{shell, {20, leader, leader, session, "su"}, {12, 20, 12, 12}};
   rules.decide({.request = SIGHUP, .descendants = tree});
-  const int status = GENERATE(succeeded, W_EXITCODE(0, SIGHUP), W_EXITCODE(128 + SIGHUP, 0));
+  const int status = GENERATE(as<int>{}, succeeded, W_EXITCODE(0, SIGHUP), W_EXITCODE(128 + SIGHUP, 0));
   CHECK(rules.decide({.status = status, .descendants = tree}).signals ==
         (status == succeeded ? kills_own_group : kills_orphan_too));
 }
