@@ -342,7 +342,14 @@ void a_backlog_comes_whole(cluster& w) {
   auto q = w[0].open_queue(w.name);
   auto items = numbered(2'200, {.message = std::string(4'000, 'm')});
   for (const std::size_t i : {0, 1'100, 2'199}) items[i].message.resize(1U << 20, 'l');
-  const auto ids = q.add(items);
+#ifdef __SANITIZE_THREAD__  // TSan takes longer than an election timeout to copy all items.
+  const std::size_t per_add = 100;
+#else
+  const std::size_t per_add = items.size();
+#endif
+  std::vector<std::uint64_t> ids;
+  while (ids.size() < items.size())
+    for (const auto id : q.add(std::span(items).subspan(ids.size(), per_add))) ids.push_back(id);
   const auto refuse = [](const queue_entry&, const std::stop_token&) { return work_result::refused("no"); };
   const auto worker = w.list.back().open_queue(w.name).work(taken.by(0, refuse), 50);
   std::map<std::uint64_t, taking> by_fence;
