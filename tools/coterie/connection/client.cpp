@@ -209,13 +209,13 @@ void client::cancel(std::uint64_t call) { write(wire::encode_cancel(call), in(ms
 
 bool wait_for(int fd, short what, deadline until) {
   for (;;) {
-    const auto left = std::chrono::ceil<ms>(until - std::max(std::chrono::steady_clock::now(), deadline()));
-    const bool none = until == deadline::min() || left.count() <= 0;
+    const auto now = std::chrono::steady_clock::now();
+    const auto left = std::chrono::ceil<ms>(std::clamp(until, now, now + ms(1'000'000)) - now);
     pollfd p{fd, what, 0};
-    const int n = ::poll(&p, 1, none ? 0 : static_cast<int>(std::min<std::int64_t>(left.count(), 1'000'000)));
+    const int n = ::poll(&p, 1, static_cast<int>(left.count()));
     if (n > 0) return true;
     if (n < 0 && errno != EINTR) return true;  // the read or write says why
-    if (none) return false;
+    if (until <= now) return false;
   }
 }
 
