@@ -167,8 +167,10 @@ CLI::Option* add_duration(CLI::App* app, const std::string& name, std::function<
 
 CLI::Validator not_an_option_of(const CLI::App* app) {
   return {[app](const std::string& s) {
-            return s.starts_with("--") && app->get_option_no_throw(s) != nullptr ? "a value is missing before " + s
-                                                                                 : "";
+            const auto is_named = [&](const CLI::Option* o) { return o->check_name(s); };
+            return s.starts_with("--") && std::ranges::any_of(own_options(*app), is_named)
+                       ? "a value is missing before " + s
+                       : "";
           },
           ""};
 }

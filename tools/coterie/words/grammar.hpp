@@ -12,6 +12,7 @@
 #include <CLI/CLI.hpp>
 
 #include "commands.hpp"
+#include "words/own_options.hpp"
 
 namespace coterie::machine {
 struct queue_item;

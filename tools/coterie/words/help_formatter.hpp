@@ -12,6 +12,8 @@
 #include <fmt/ranges.h>
 #include <CLI/CLI.hpp>
 
+#include "words/own_options.hpp"
+
 namespace coterie::command {
 
 /// Unlike CLI11's formatter, this one hides aliases and wraps long lines. In a command's footer, each indented line is
@@ -40,7 +42,7 @@ class help_formatter : public CLI::FormatterBase {
 
   std::string usage(const CLI::App& app) const {
     std::string line = " [OPTIONS]";
-    for (const auto* o : app.get_options()) {
+    for (const auto* o : own_options(app)) {
       if (!o->get_positional()) continue;
       const auto name = o->get_name() + (o->get_expected_max() > 1 ? "..." : "");
       line += o->get_required() ? " " + name : " [" + name + "]";
@@ -51,7 +53,7 @@ class help_formatter : public CLI::FormatterBase {
 
   std::vector<row> argument_rows(const CLI::App& app) const {
     std::vector<row> all;
-    for (const auto* o : app.get_options())
+    for (const auto* o : own_options(app))
       if (o->get_positional()) all.push_back({"Arguments", o->get_name(), describe(*o)});
     if (runs_program_) all.push_back({"Arguments", "COMMAND", "The program to run, followed by its arguments"});
     return all;
@@ -66,11 +68,12 @@ class help_formatter : public CLI::FormatterBase {
 
   static std::vector<row> option_rows(const CLI::App& app) {
     std::vector<row> all;
-    for (const auto* o : app.get_options()) {
+    for (const auto* o : own_options(app)) {
       if (o->get_positional()) continue;
       auto label = (o == app.get_help_ptr() ? "-h, " : "") + o->get_name();
       if (o->get_items_expected_max() > 0) label += " " + type_of(*o).first;
-      all.push_back({o->get_group(), label, describe(*o)});
+      // Newer versions of CLI11 name their default group in capitals.
+      all.push_back({o->get_group() == "OPTIONS" ? "Options" : o->get_group(), label, describe(*o)});
     }
     return all;
   }

@@ -64,7 +64,7 @@ class node_words : word_group {
       throw command_error(wrong_usage, fmt::format("{} works only on this machine, but --cluster-key connects to a "
                                                    "remote node: to set a node's own key file, use --key FILE",
                                                    command->get_name()));
-    for (const auto* o : command->get_options())
+    for (const auto* o : own_options(*command))
       if (o->count() > 0 && o->get_name().starts_with("--")) run_.given.push_back(o->get_name().substr(2));
     return run_;
   }

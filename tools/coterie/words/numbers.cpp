@@ -59,7 +59,7 @@ CLI::Validator unsigned_number() { return {normalize_number<std::uint64_t>, ""};
 CLI::Validator byte_size() { return {normalize_size, ""}; }
 
 void check_all_numbers(CLI::App& app) {
-  for (auto* option : app.get_options()) {
+  for (auto* option : own_options(app)) {
     const auto described = option->get_type_name();
     const auto type = described.substr(0, described.find(':'));
     if (type == "INT") option->transform(signed_number());

@@ -74,7 +74,7 @@ void add_settings(CLI::App* app, run_options& to) {
       ->type_name("FILE");
   for (const auto& s : settings::table()) {
     with_value(s, to, option_maker{app, s, to});
-    auto* option = app->get_options().back();
+    auto* option = app->get_option(fmt::format("--{}", s.name));
     option->group(std::string(s.heading));
     if (!s.placeholder.empty()) option->type_name(std::string(s.placeholder));
   }

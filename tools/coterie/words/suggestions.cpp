@@ -37,7 +37,7 @@ std::string path_of_command(const CLI::App* command) {
 std::vector<const CLI::Option*> options_at(const CLI::App* command) {
   std::vector<const CLI::Option*> all;
   for (const auto* at = command; at != nullptr; at = at->get_parent())
-    for (const auto* o : at->get_options())
+    for (const auto* o : own_options(*at))
       if (at == command || (o != at->get_help_ptr() && o != at->get_version_ptr())) all.push_back(o);
   return all;
 }
@@ -122,7 +122,7 @@ std::string no_such_command(const parse_position& p) {
 /// Returns the argument that the next word would be, or null.
 const CLI::Option* next_argument(const parse_position& p) {
   auto index = p.arguments;
-  for (const auto* o : p.command->get_options())
+  for (const auto* o : own_options(*p.command))
     if (o->get_positional() && (index-- == 0 || o->get_expected_max() > 1)) return o;
   return nullptr;
 }
