@@ -106,6 +106,11 @@ def check_tarball(folder, packages):
     root = machine(folder / "cli", packages, "mount")
     root.install_tarball()
     root.prints("it runs a node that keeps its data", "bash cli.sh")
+    root.prints("its cache benchmark switches to glibc's allocator",
+                "coterie bench cache --entries 100 --threads 1 --rounds 1 --lasts 1ms >out 2>errors; cat errors; grep -o 'allocator of libc' out",
+                "allocator of libc")
+    check("its help is that of this build, whose CLI11 can be older",
+          (root.home / "moved here/share/man/man1/coterie.1").read_text() == (BUILD / "tools/packaging/coterie.1").read_text())
     root.prints("it needs only the system's glibc",
                 "ldd 'moved here/bin/coterie' | grep '=>' | grep -vE 'moved here|lib(c|m|dl|rt|pthread)[.]so' || true", "")
     bundled = (root.home / "moved here/share/doc/coterie/bundled-packages.txt").read_text()

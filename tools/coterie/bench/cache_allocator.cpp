@@ -14,15 +14,22 @@
 
 namespace coterie::command {
 
-std::string allocator_library() {
+namespace {
+
+std::string library_of(const char* symbol) {
   Dl_info found{};
-  if (::dladdr(::dlsym(RTLD_DEFAULT, "malloc"), &found) == 0) return "an unknown library";
+  if (::dladdr(::dlsym(RTLD_DEFAULT, symbol), &found) == 0) return "an unknown library";
   return std::filesystem::path(found.dli_fname).filename();
 }
 
+}  // namespace
+
+std::string allocator_library() { return library_of("malloc"); }
+
 void allocate_as_hosts_do() {
   if (!allocator_library().starts_with("libjemalloc")) return;
-  const std::string usual = "libc.so.6 libstdc++.so.6";  // malloc, and new
+  // These provide malloc and operator new. The tarball's libstdc++ has a name of its own.
+  const std::string usual = "libc.so.6 " + library_of("__cxa_throw");
   const char* given = std::getenv("LD_PRELOAD");
   const std::string chosen = given != nullptr ? given : "";
   if (chosen.ends_with(usual)) return;
