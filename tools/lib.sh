@@ -156,7 +156,7 @@ compile() { # DIRECTORY WHAT TARGETS...
   jobs=$("$root/tools/jobs") || return
   show "building ($what)" ""
   printf '\n== building %s in %s\n' "$what" "$dir" >>"$log"
-  if NINJA_STATUS='%f/%t ' ninja -C "$dir" -j "$jobs" "$@" 2>&1 | while IFS= read -r -t 1 line || (($? > 128)); do
+  if LANGUAGE=C NINJA_STATUS='%f/%t ' ninja -C "$dir" -j "$jobs" "$@" 2>&1 | while IFS= read -r -t 1 line || (($? > 128)); do
     [ -z "$line" ] || printf '%s\n' "$line" >>"$log" # The line is empty after a second without output.
     [[ ! $line =~ ^[0-9]+/([0-9]+)\  ]] || total=${BASH_REMATCH[1]}
     [[ ! $line =~ Killed|terminated\ with\ signal\ 9 ]] || was_killed=true

@@ -13,7 +13,7 @@ has_environment() { [ -f "$1/env/environment.yml" ]; } # BUILD_DIRECTORY
 
 # The copy of environment.yml shows that the environment is complete and current.
 create_environment() { # PREFIX
-  local manager
+  local manager packages
   ! cmp -s "$root/tools/environment.yml" "$1/environment.yml" || return 0
   manager=$(environment_manager) || {
     cat <<TEXT
@@ -23,15 +23,22 @@ Install micromamba, which needs no root, and run tools/${0##*/} again in a new s
 TEXT
     return 1
   }
+  if [[ $1 == *[[:space:]]* ]]; then
+    echo "${0##*/}: conda-forge's compiler does not work in a path with a space: move or rename '$root'."
+    return 1
+  fi
   rm -rf "$1"
+  # The managers differ in how they read the channels of such a file, but not in these arguments.
+  sed -n '/^dependencies:/,$s/^  - \([^ ]*\).*/\1/p' "$root/tools/environment.yml" | mapfile -t packages
   # The override selects the compiler's glibc, and keeps out libraries that need a newer one.
-  step "installing conda-forge's toolchain (about 300 MB)" env "CONDA_OVERRIDE_GLIBC=$oldest_glibc" {CONDA,MAMBA}_ALWAYS_YES=true \
-    "$manager" env create --prefix "$1" --file "$root/tools/environment.yml" && cp "$root/tools/environment.yml" "$1"
+  step "installing conda-forge's toolchain (about 300 MB)" env "CONDA_OVERRIDE_GLIBC=$oldest_glibc" "$manager" create --yes \
+    --prefix "$1" --override-channels --channel conda-forge "${packages[@]}" && cp "$root/tools/environment.yml" "$1"
 }
 
 # Also sets conda-forge's compiler options, which include -O2 and hardening.
 activate_environment() { # PREFIX
   local script
+  unset PREFIX # conda-forge's pkg-config would search there.
   CONDA_PREFIX=$(realpath "$1")
   export CONDA_PREFIX PATH=$CONDA_PREFIX/bin:$PATH
   set +u # The scripts read unset variables.
@@ -59,13 +66,12 @@ need_toolchain() { # -Dtests=enabled | -Dtests=disabled
   local env=$build/env packages=("${build_packages[@]}")
   [ "$1" = -Dtests=disabled ] || packages+=("${test_packages[@]}")
   if ! has_environment "$build"; then
-    rm -rf "$env" # An interrupted download may have left a part of it.
     need_packages "${packages[@]}" || allow_warnings
     if [ -f "$build/build.ninja" ] || system_has_toolchain "$1"; then return 0; fi
     create_environment "$env" || return
   fi
   allow_warnings
-  unset CXX PKG_CONFIG_PATH
+  unset CXX PKG_CONFIG_PATH PREFIX CONDA_PREFIX # conda-forge's pkg-config would search the last two instead of $env.
   export PATH=$env/bin:$PATH
   [ -d /usr/share/zoneinfo ] || export TZDIR=${TZDIR-$env/share/zoneinfo}
   # The libraries need a newer libstdc++ than the compiler's own, and so does an application that links with -Lbuild/src.

@@ -39,4 +39,7 @@ for error, is_explained in [("c++: fatal error: Killed signal terminated program
     status, output = run("up", {"build/build.ninja": "", "tools/dpkg-query": "#!/bin/sh\nprintf installed",
                                 "tools/ninja": f'#!/bin/sh\necho "$@" {error}; exit 1'}, "5")
     assert status == 1 and "-j 5" in output and ("lack of memory" in output) == is_explained, output
-print("9 passed, 0 failed")
+output = run("up", {"build/build.ninja": "", "tools/dpkg-query": "#!/bin/sh\nprintf installed",
+                    "tools/ninja": '#!/bin/sh\n[ "$LANGUAGE" = de ] && echo Getötet || echo Killed; exit 1'}, LANGUAGE="de")[1]
+assert "lack of memory" in output, output
+print("10 passed, 0 failed")

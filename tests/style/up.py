@@ -9,7 +9,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 BASICS = "bash cat cmp cp dirname env grep id ln mkdir mktemp nproc rm sed sort tail uname".split()
 APT = {"dpkg-query": "exit 1", "sudo": 'exec "$@"', "apt-get": 'echo apt >>"$TOP/calls"'}
 FAILING_APT = {**APT, "apt-get": APT["apt-get"] + "; exit 100"}
-MESON = {"meson": 'case $2 in */build) : >"$2/build.ninja";; esac', "ninja": 'echo "${0#"$TOP"/}" >>"$TOP/calls"; exit 1'}
+MESON = {"meson": 'case $2 in */build) : >"$2/build.ninja";; esac',
+         "ninja": 'echo "${0#"$TOP"/}" $PREFIX $CONDA_PREFIX >>"$TOP/calls"; exit 1'}
 FAILING_MESON = {"meson": "echo meson.build:1: ERROR: coterie needs rocksdb; exit 1"}
 MANAGER = 'echo "${0##*/}" >>"$TOP/calls"; mkdir -p "$4"; cp -r "$TOP/conda" "$4/bin"'
 SYSTEM, CONDA = "bin/ninja", "build/env/bin/ninja"
@@ -24,18 +25,19 @@ def install(folder, programs):
 
 
 @contextlib.contextmanager
-def clone():
+def clone(suffix=""):
     """Yields a function that runs a tool on a machine with these programs, and returns the recorded calls and the output."""
-    def run(programs, tool="up"):
+    def run(programs, tool="up", **variables):
         install(top / "bin", programs)
         for name in BASICS:
             (top / "bin" / name).symlink_to(shutil.which(name))
         (top / "calls").write_text("")
-        done = subprocess.run([top / "tools" / tool], capture_output=True, text=True, env={"PATH": str(top / "bin"), "TOP": str(top)})
+        done = subprocess.run([top / "tools" / tool], capture_output=True, text=True,
+                              env={"PATH": str(top / "bin"), "TOP": str(top), **variables})
         assert done.returncode == 1, done
         return list(dict.fromkeys((top / "calls").read_text().split())), done.stdout
 
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory(suffix) as folder:
         top = pathlib.Path(folder)
         install(top / "conda", MESON)
         install(top / "tools", {"test_targets": "echo all"})
@@ -69,4 +71,16 @@ with clone() as run:
     assert run({**MESON, **FAILING_MESON, "micromamba": MANAGER})[0] == [SYSTEM]
     calls, output = run({"meson": 'echo "$2" >>"$TOP/calls"; exit 1'}, "test")
     assert "--reconfigure" in calls and "--wipe" not in calls and "delete build" in output, (calls, output)
-print("17 passed, 0 failed")
+
+# Another active environment does not reach the build, and a path with a space is refused before the download.
+with clone() as run:
+    assert run({"conda": MANAGER}, PREFIX="/usr/local", CONDA_PREFIX="/opt/conda")[0] == ["conda", CONDA]
+with clone(" copy") as run:
+    calls, output = run({"conda": MANAGER})
+    assert not calls and "a path with a space" in output, (calls, output)
+
+# A build with the system's toolchain leaves the user's own build/env alone.
+with clone() as run:
+    run({**MESON, "ninja": 'mkdir "$TOP/build/env"; exit 1'})
+    assert run({**MESON, "ninja": 'test -d "$TOP/build/env" && echo kept >>"$TOP/calls"; exit 1'})[0] == ["kept"]
+print("20 passed, 0 failed")
