@@ -39,4 +39,9 @@ with workspace() as folder:
     same("it has the build time and the ten slowest tests", re.findall(r"^ +(\d+) s  (\w+)$", report, re.M),
          [("75", "build"), *((str(seconds), f"t{seconds}") for seconds in range(11, 1, -1))])
     same("the remark precedes the last line", report.splitlines()[-2:], ["There is more.", "12 passed, 1 failed"])
+
+    output = f"{'-' * 79}\nit writes\n\na.cpp:3: FAILED:\nexplicitly with message:\n  the disk\n  failed\n\ntest cases: 1 | 1 failed\n"
+    report = subprocess.run([ROOT / "tools/report", "/dev/stdin"], input=json.dumps([{"name": "t", "result": "FAIL", "stdout": output}]),
+                            capture_output=True, text=True).stdout
+    check("it has the text of Catch2's FAIL()", "t: it writes: a.cpp:3: the disk failed\n" in report, report)
 finish()
