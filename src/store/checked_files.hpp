@@ -14,6 +14,7 @@
 #include <vector>
 
 #include <rocksdb/file_system.h>
+#include <rocksdb/version.h>
 
 #include "store/durable_mark.hpp"
 #include "store/failure_latch.hpp"
@@ -45,6 +46,13 @@ class checked_files final : public rocksdb::FileSystemWrapper {
                                     std::unique_ptr<rocksdb::FSWritableFile>*, rocksdb::IODebugContext*) override;
   rocksdb::IOStatus ReopenWritableFile(const std::string&, const rocksdb::FileOptions&,
                                        std::unique_ptr<rocksdb::FSWritableFile>*, rocksdb::IODebugContext*) override;
+#if ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR >= 1105
+  /// Uses ReopenWritableFile() of this class, which the wrapper's version would bypass.
+  rocksdb::IOStatus SyncFile(const std::string& name, const rocksdb::FileOptions& file, const rocksdb::IOOptions& io,
+                             bool use_fsync, rocksdb::IODebugContext* d) override {
+    return FileSystem::SyncFile(name, file, io, use_fsync, d);  // NOLINT(bugprone-parent-virtual-call)
+  }
+#endif
   rocksdb::IOStatus NewDirectory(const std::string&, const rocksdb::IOOptions&, std::unique_ptr<rocksdb::FSDirectory>*,
                                  rocksdb::IODebugContext*) override;
   rocksdb::IOStatus GetChildren(const std::string&, const rocksdb::IOOptions&, std::vector<std::string>*,
