@@ -89,14 +89,14 @@ std::vector<sys_seconds> look_each_minute(const drawn& d, const clock_on_the_wal
 }  // namespace
 
 TEST_CASE("next times are those at which the clock on the wall shows them") {
-  const auto zones = load("/usr/share/zoneinfo");
+  const auto zones = load(system_folder());
   if (zones.rules.empty()) {
     WARN("skipped: there is no tzdata here");
     return;
   }
   std::vector<std::string> names;
   for (const auto& [name, rules] : zones.rules)
-    if (std::filesystem::exists("/usr/share/zoneinfo/" + name)) names.push_back(name);  // the C library knows it, too
+    if (std::filesystem::exists(system_folder() / name)) names.push_back(name);  // the C library knows it, too
   // Since 1973 all clocks are whole minutes from UTC.
   const sys_seconds first = std::chrono::sys_days(std::chrono::year(1973) / 1 / 1);
   const sys_seconds last = std::chrono::sys_days(std::chrono::year(2190) / 1 / 1);

@@ -21,7 +21,7 @@ using std::chrono::sys_seconds;
 result<calendar::zone_rules> read(const std::string& file) { return read_tzif("Test/Zone", as_bytes(file)); }
 
 TEST_CASE("every zone of the system is as the C library has it") {
-  const auto zones = load("/usr/share/zoneinfo");
+  const auto zones = load(system_folder());
   if (zones.rules.empty()) {
     WARN("skipped: there is no tzdata here");
     return;
@@ -32,7 +32,7 @@ TEST_CASE("every zone of the system is as the C library has it") {
              end = std::chrono::sys_days(std::chrono::year(2199) / 12 / 30);
   std::size_t differ = 0;
   for (const auto& [name, rules] : zones.rules) {
-    if (!std::filesystem::exists("/usr/share/zoneinfo/" + name)) continue;  // a former name, which the library lacks
+    if (!std::filesystem::exists(system_folder() / name)) continue;  // a former name, which the library lacks
     const clock_on_the_wall wall(name);
     const auto same = [&](sys_seconds t) {
       if (rules->offset_at(t) == wall.offset(t)) return;
