@@ -33,6 +33,23 @@ def numbers(c):
         check(f"{typed} is not a size", got[0] == 2 and "not a size" in got[2], got)
 
 
+def verbatim_words(c):
+    """CLI11 gives these words a meaning of its own in some versions."""
+    for number, word in enumerate(["[1,2]", "[1]", "[]", "[[]]", "[[11]]", '["a", "b"]', "{}", "%%"]):
+        name = f"verbatim{number}"
+        c.must("a", "kv", "put", name, word)
+        c.must("a", "kv", "txn", "--put", word, word, "--append", name, word, word)
+        c.must("a", "journal", "append", name, word, word)
+        got = [c.must("a", "kv", "get", name), c.must("a", "kv", "get", word),
+               *(entry[field] for entry in c.json("a", "journal", "peek", name) for field in ("type", "message"))]
+        check(f"{word} is stored unchanged", got == [word] * 6, got)
+        c.must("a", "kv", "txn", f"--remove={word}")
+        check(f"{word} names one key", c.run("a", "kv", "get", word)[0] != 0)
+    for typed, seeds in [("[a:1,b:2]", ["a:1", "b:2"]), ("[::1],[::2]", ["[::1]", "[::2]"]), ("[[::1]:1,[::2]:2]", ["[::1]:1", "[::2]:2"])]:
+        got = c.run("a", "config", "--json", "--gossip-only", "--seeds", typed)
+        check(f"--seeds {typed} is a list", got[0] == 0 and {s["name"]: s["value"] for s in json.loads(got[1])}["seeds"] == seeds, got)
+
+
 def imports(c):
     def run(*words, **how):
         done = subprocess.run(c.command("a", *words), capture_output=True, timeout=120, **how)
@@ -108,7 +125,7 @@ def main():
         try:
             c.start("a", "--bootstrap", "single", "--tag", f"note={HOSTILE}")
             check("the node is ready", c.all_ready("a"))
-            for part in [numbers, imports, terminals, restored_tokens]:
+            for part in [numbers, verbatim_words, imports, terminals, restored_tokens]:
                 part(c)
         finally:
             c.end()

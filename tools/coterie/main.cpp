@@ -9,6 +9,7 @@
 #include "keeper/launch.hpp"
 #include "shell/output.hpp"
 #include "shell/process.hpp"
+#include "words/brackets.hpp"
 #include "words/grammar.hpp"
 #include "words/suggestions.hpp"
 
@@ -25,16 +26,6 @@ void spread_values(std::vector<std::string>& words) {
     const auto& next = words[i + 2];
     const bool more = name == "--param" || name == "--tag" ? is_pair(next) : name == "--except" && is_date(next);
     if (more && !next.starts_with('-')) words.insert(words.begin() + static_cast<std::ptrdiff_t>(i + 2), name);
-  }
-}
-
-/// CLI11 would take the outer brackets of `--seeds [::1],[::2]` for those of a list. A trailing comma prevents that.
-void protect_ipv6_seeds(std::vector<std::string>& words) {
-  for (std::size_t i = 1; i < words.size(); ++i) {
-    auto& word = words[i];
-    const auto first = word.substr(0, word.find(']'));
-    const bool is_list = words[i - 1] == "--seeds" || word.starts_with("--seeds=");
-    if (is_list && std::ranges::count(first, '[') == 1 && std::ranges::count(word, '[') > 1) word += ',';
   }
 }
 
@@ -55,8 +46,6 @@ int start(std::vector<std::string> words) {
   const auto says = [&](const char* first, const char* second) {
     return command != dashes && *command == first && std::find(command, dashes, second) != dashes;
   };
-  if (command != dashes && g.app.get_subcommand(*command)->get_option_no_throw("--seeds") != nullptr)
-    protect_ipv6_seeds(words);
   std::vector<std::string> behind;
   if (dashes != words.end() && (says("lock", "exec") || says("journal", "process") || says("queue", "work") ||
                                 says("answer", "answer") || says("lead", "lead"))) {
@@ -67,6 +56,7 @@ int start(std::vector<std::string> words) {
   const bool separated = !behind.empty();
   g.behind = std::move(behind);
   const auto said = words;
+  protect_brackets(g.app, words);
   std::reverse(words.begin(), words.end());  // as CLI11 wants them
   try {
     g.app.parse(words);

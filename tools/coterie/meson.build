@@ -2,6 +2,7 @@
 sources = files(
   'main.cpp',
   'words/bench.cpp',
+  'words/brackets.cpp',
   'words/cluster.cpp',
   'words/grammar.cpp',
   'words/help.cpp',

@@ -157,6 +157,10 @@ void drop_equals_signs(std::vector<std::string>& words) {
 
 }  // namespace
 
+const CLI::App& command_named_by(const CLI::App& all, const std::vector<std::string>& words) {
+  return *position_after(all, words).command;
+}
+
 std::string advice(const CLI::App& all, const std::vector<std::string>& words, bool has_program) {
   const auto p = position_after(all, words);
   const auto path = path_of_command(p.command);
