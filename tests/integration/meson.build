@@ -85,7 +85,7 @@ slow_scripts = ['bench.py', 'faults.py', 'keys.py', 'managed_freeze.py', 'manage
 if scripts.length() > 0 and is_variable('coterie_command')
   foreach script : scripts
     test('integration_' + fs.stem(script), files(script),
-      suite: script in quick_scripts ? ['integration', 'quick'] : 'integration',
+      suite: ['integration', 'program'] + (script in quick_scripts ? ['quick'] : []),
       env: {'COTERIE': coterie_command.full_path()},
       depends: script == 'bench.py' ? [coterie_command, coterie_bench] : coterie_command,
       timeout: 300,
