@@ -45,9 +45,24 @@ def verbatim_words(c):
         check(f"{word} is stored unchanged", got == [word] * 6, got)
         c.must("a", "kv", "txn", f"--remove={word}")
         check(f"{word} names one key", c.run("a", "kv", "get", word)[0] != 0)
-    for typed, seeds in [("[a:1,b:2]", ["a:1", "b:2"]), ("[::1],[::2]", ["[::1]", "[::2]"]), ("[[::1]:1,[::2]:2]", ["[::1]:1", "[::2]:2"])]:
-        got = c.run("a", "config", "--json", "--gossip-only", "--seeds", typed)
-        check(f"--seeds {typed} is a list", got[0] == 0 and {s["name"]: s["value"] for s in json.loads(got[1])}["seeds"] == seeds, got)
+    for typed, name, value in [
+        ("--seeds [a:1,b:2]", "seeds", ["a:1", "b:2"]),
+        ("--seeds=[a:1,b:2] c:3 [d:4]", "seeds", ["a:1", "b:2", "c:3", "d:4"]),
+        ("--seeds [::1],[::2]", "seeds", ["[::1]", "[::2]"]),
+        ("--seeds [[::1]:1,[::2]:2]", "seeds", ["[::1]:1", "[::2]:2"]),
+        ("--seeds [a:1] --name [[xx]]", "name", "[[xx]]"),
+    ]:
+        got = c.run("a", "config", "--json", "--gossip-only", *typed.split())
+        check(f"{typed} sets {value}", got[0] == 0 and {s["name"]: s["value"] for s in json.loads(got[1])}[name] == value, got)
+
+    ids = [c.json("a", "queue", "add", "lists", "t", message)["id"] for message in ["a", "b", "[]", "[[]]"]]
+    check("an element of a list is no option", c.run("a", "queue", "cancel", "lists", "[--all,--yes]")[0] == 2)
+    c.must("a", "queue", "cancel", "lists", "--all", "--search", "[[]]", "--yes")
+    c.must("a", "queue", "cancel", "--", "lists", f"[{ids[0]},{ids[1]}]")
+    got = [json.loads(line)["message"] for line in c.must("a", "queue", "entries", "lists", "--json").splitlines()]
+    check("only the IDs of queue cancel are a list", got == ["[]"], got)
+    got = c.run("a", "kv", "get", "--", "key", "[x]", "[]")
+    check("an error names all unexpected words", got[0] == 2 and sorted(got[2].split(": ")[2].split()) == ["[]", "[x]"], got)
 
 
 def imports(c):

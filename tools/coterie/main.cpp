@@ -55,18 +55,22 @@ int start(std::vector<std::string> words) {
   if (!says("cache", "invalidate")) spread_values(words);  // its --tag is not KEY=VALUE
   const bool separated = !behind.empty();
   g.behind = std::move(behind);
-  const auto said = words;
-  protect_brackets(g.app, words);
-  std::reverse(words.begin(), words.end());  // as CLI11 wants them
+  const auto usage_error = [&](const CLI::ParseError& e) {
+    const auto better = advice(g.app, words, separated);
+    return command_error(wrong_usage, !better.empty()
+                                          ? better
+                                          : fmt::format("{}: see coterie --help, or coterie COMMAND --help", e.what()));
+  };
+  auto guarded = protect_brackets(g.app, words);
+  std::ranges::reverse(guarded);  // CLI11 reads them from the back.
   try {
-    g.app.parse(words);
+    g.app.parse(guarded);
   } catch (const CLI::Success& e) {
     return g.app.exit(e) == 0 ? ok : failed;
+  } catch (const CLI::ExtrasError&) {  // Its message would end at the first guarded word.
+    throw usage_error(CLI::ExtrasError(unexpected_words(g.app)));
   } catch (const CLI::ParseError& e) {
-    const auto better = advice(g.app, said, separated);
-    throw command_error(wrong_usage, !better.empty()
-                                         ? better
-                                         : fmt::format("{}: see coterie --help, or coterie COMMAND --help", e.what()));
+    throw usage_error(e);
   }
   if (!g.chosen) {
     print_text(g.app.help());

@@ -15,6 +15,7 @@ sources = files(
   'words/messages.cpp',
   'words/nodes.cpp',
   'words/numbers.cpp',
+  'words/parse_position.cpp',
   'words/queues.cpp',
   'words/settings.cpp',
   'words/suggestions.cpp',

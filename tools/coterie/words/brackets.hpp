@@ -1,5 +1,5 @@
-// Keeps CLI11 from changing a word in brackets. Depending on its version, it splits `[1,2]` into a list, and reads
-// `[[]]` as an escaped `[]`.
+// Decides what a word in brackets means, which CLI11 does differently in each version. It may split `[1,2]` for any
+// option that can be repeated, and read `[[]]` as an escaped `[]`.
 #pragma once
 
 #include <string>
@@ -9,8 +9,11 @@
 
 namespace coterie::command {
 
-/// Prepares `app` and `words` for parsing, so that options and arguments receive such words unchanged. A command that
-/// takes a list still accepts it in brackets, as in `--seeds [a,b]`, unless they belong to IPv6 addresses.
-void protect_brackets(CLI::App& app, std::vector<std::string>& words);
+/// Prepares `app`, and returns the words for it to parse. An option or argument that takes any number of words also
+/// takes them as a list, as in `--seeds [a,b]`. All others receive a word in brackets unchanged.
+std::vector<std::string> protect_brackets(CLI::App& app, const std::vector<std::string>& words);
+
+/// Returns the words that the parser had no use for.
+std::vector<std::string> unexpected_words(const CLI::App& app);
 
 }  // namespace coterie::command

@@ -5,13 +5,13 @@
 #include <optional>
 #include <span>
 #include <string_view>
-#include <utility>
 
 #include <fmt/format.h>
 
 #include "base/spelling.hpp"
 #include "shell/output.hpp"
 #include "shell/text.hpp"
+#include "words/parse_position.hpp"
 
 namespace coterie::command {
 
@@ -40,47 +40,6 @@ std::vector<const CLI::Option*> options_at(const CLI::App* command) {
     for (const auto* o : own_options(*at))
       if (at == command || (o != at->get_help_ptr() && o != at->get_version_ptr())) all.push_back(o);
   return all;
-}
-
-const CLI::Option* option_named(const CLI::App* command, const std::string& name) {
-  for (const auto* at = command; at != nullptr; at = at->get_parent())
-    if (const auto* o = at->get_option_no_throw(name)) return o;
-  return nullptr;
-}
-
-/// The state of the parser after some words.
-struct parse_position {
-  const CLI::App* command;
-  const CLI::Option* awaits_value = nullptr;
-  std::size_t arguments = 0;
-  std::string unknown_command{}, unknown_option{}, node{};
-};
-
-parse_position position_after(const CLI::App& all, const std::vector<std::string>& words) {
-  parse_position p{&all};
-  for (const auto& word : words) {
-    const auto name = word.substr(0, word.find('='));
-    const auto below = p.command->get_subcommands(nullptr);
-    if (const auto* option = std::exchange(p.awaits_value, nullptr)) {
-      if (option->get_name() == "--node") p.node = word;
-    } else if (word == "--") {
-      break;
-    } else if (word.starts_with('-')) {
-      const auto* o = option_named(p.command, name);
-      if (o == nullptr && word.starts_with("--") && p.unknown_option.empty()) p.unknown_option = name;
-      if (o != nullptr && name == word && o->get_items_expected_max() > 0) p.awaits_value = o;
-      if (word.starts_with("--node=")) p.node = word.substr(name.size() + 1);
-    } else if (below.empty()) {
-      ++p.arguments;
-    } else if (const auto found = std::ranges::find_if(below, [&](const CLI::App* s) { return s->check_name(word); });
-               found != below.end()) {
-      p.command = *found;
-    } else {
-      p.unknown_command = word;
-      break;
-    }
-  }
-  return p;
 }
 
 std::optional<std::string> known_synonym(std::span<const std::string_view> lines, const std::string& word,
@@ -119,14 +78,6 @@ std::string no_such_command(const parse_position& p) {
                      meant ? "did you mean " + *meant + "?" : "see " + path + " --help");
 }
 
-/// Returns the argument that the next word would be, or null.
-const CLI::Option* next_argument(const parse_position& p) {
-  auto index = p.arguments;
-  for (const auto* o : own_options(*p.command))
-    if (o->get_positional() && (index-- == 0 || o->get_expected_max() > 1)) return o;
-  return nullptr;
-}
-
 std::vector<std::string> values_for(const CLI::Option& o, const std::string& node) {
   const auto type = o.get_type_name();
   if (const auto at = type.find(":{"); at != type.npos)
@@ -156,10 +107,6 @@ void drop_equals_signs(std::vector<std::string>& words) {
 }
 
 }  // namespace
-
-const CLI::App& command_named_by(const CLI::App& all, const std::vector<std::string>& words) {
-  return *position_after(all, words).command;
-}
 
 std::string advice(const CLI::App& all, const std::vector<std::string>& words, bool has_program) {
   const auto p = position_after(all, words);
@@ -206,7 +153,7 @@ std::string completions_for(std::vector<std::string> words) {
   if (p.awaits_value == nullptr && begun.starts_with('-')) {
     for (const auto* o : options_at(p.command))
       if (!o->get_positional()) offer(o->get_name(), o->get_description());
-  } else if (const auto* o = p.awaits_value != nullptr ? p.awaits_value : next_argument(p)) {
+  } else if (const auto* o = p.receiver()) {
     for (const auto& value : values_for(*o, p.node)) offer(value, "");
   } else {
     for (const auto* s : p.command->get_subcommands(nullptr))

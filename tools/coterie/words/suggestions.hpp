@@ -8,9 +8,6 @@
 
 namespace coterie::command {
 
-/// Returns the innermost command that the words name, or else `all`.
-const CLI::App& command_named_by(const CLI::App& all, const std::vector<std::string>& words);
-
 /// Returns what is wrong with words that the parser refused, or an empty string if it knows nothing better than the
 /// parser. `has_program` says whether a program follows `--`.
 std::string advice(const CLI::App& all, const std::vector<std::string>& words, bool has_program);
