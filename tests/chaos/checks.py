@@ -3,6 +3,7 @@ Knows the lines that client.cpp writes, nothing of how they came about. Times ar
 
 import bisect
 import collections
+import math
 
 MARGIN = 50_000_000  # between two processes on a busy machine
 
@@ -170,11 +171,24 @@ def ids_not_rising(history):
 
 # ---- jobs -------------------------------------------------------------------------------------------------------------
 
-def started_twice(starts):
-    """One version, one scheduled time, one attempt: one start. The rack's versions differ in their generation; that replacing doubles
-    nothing makes the generation irrelevant."""
+def is_repeated(job, claims, starts, set_back):
+    """Says whether these claims of one scheduled time are too many. The manual allows another one only if the job was replaced, which
+    changes its generation, and the cluster's time was set back in between."""
+    def claimed_by(fence):  # Not every claim starts, but it precedes each start with a later fence.
+        return min((s["at"] for s in starts if s["fence"] >= fence), default=math.inf)
+
+    def is_allowed(first, second):
+        generations = {s["fence"]: s["generation"] for s in starts if s["job"] == job}
+        replaced = len(set(generations.values())) > 1 and generations.get(first, first) != generations.get(second, second)
+        return replaced and any(claimed_by(first) - MARGIN < at < claimed_by(second) for at in set_back)
+
+    fences = sorted(int(x["fence"]) for x in claims)
+    return not all(map(is_allowed, fences, fences[1:]))
+
+
+def started_twice(starts, set_back):
     for key, list_ in sorted(by(starts, "job", "scheduled", "attempt").items()):
-        if len(list_) > 1:
+        if is_repeated(key[0], list_, starts, set_back):
             yield key, list_
     for key, list_ in sorted(by(starts, "job", "fence").items()):
         if len(list_) > 1:
@@ -187,7 +201,7 @@ def attempts_out_of_order(starts):
         yield from ((key, a, b) for a, b in zip(list_, list_[1:]) if a["fence"] >= b["fence"])
 
 
-def unrecorded(starts, runs, until, complete=1000):
+def unrecorded(starts, runs, until, set_back, complete=1000):
     """Started without a claim in the history, which was read at `until`, or recorded as a success without having been started."""
     for (job,), list_ in sorted(by(runs, "job").items()):
         fences = {int(x["fence"]) for x in list_}
@@ -197,7 +211,7 @@ def unrecorded(starts, runs, until, complete=1000):
             yield from ((job, "started, not recorded", f) for f in sorted(before - fences))
         yield from ((job, "a success, never started", x) for x in list_ if x["outcome"] == "success" and int(x["fence"]) not in mine)
         claims = by((x for x in list_ if x["outcome"] not in ("skipped", "unavailable")), "scheduled", "attempt")
-        yield from ((job, "claimed twice", k) for k, v in claims.items() if len(v) > 1)
+        yield from ((job, "claimed twice", k) for k, v in claims.items() if is_repeated(job, v, starts, set_back))
 
 
 # ---- caches -----------------------------------------------------------------------------------------------------------
@@ -243,7 +257,7 @@ def silences(notes, trouble):
 
 # ---- all --------------------------------------------------------------------------------------------------------------
 
-def all_of_them(history, notes, starts, runs, until, writes, versions, quiet, trouble):
+def all_of_them(history, notes, starts, runs, until, writes, versions, quiet, trouble, set_back):
     """(what must hold, where it does not)"""
     entries = order(history, notes)
     yield "holds of a lock never overlap", list(overlapping_holds(notes))
@@ -258,9 +272,9 @@ def all_of_them(history, notes, starts, runs, until, writes, versions, quiet, tr
     yield "no entry is there twice", list(repeated_entries(entries))
     yield "no entry is there that was refused", list(revived_entries(history, entries))
     yield "ids of acknowledged entries rise", list(ids_not_rising(history))
-    yield "each scheduled time and attempt starts at most once", list(started_twice(starts))
+    yield "each scheduled time and attempt starts at most once", list(started_twice(starts, set_back))
     yield "a later attempt has a larger fence", list(attempts_out_of_order(starts))
-    yield "starts and the recorded history agree", list(unrecorded(starts, runs, until))
+    yield "starts and the recorded history agree", list(unrecorded(starts, runs, until, set_back))
     yield "a look-up is never older than its node's own invalidation", list(stale_here(notes))
     yield "nor than one that all nodes had applied", list(stale_elsewhere(notes, quiet))
     yield "all caches have forgotten what was invalidated", list(stale_at_the_end(notes, versions))

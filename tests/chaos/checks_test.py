@@ -84,6 +84,7 @@ def right():
         "versions": {"c": 1},
         "quiet": [[50, 20 * S]],
         "trouble": {"a": [[5, 9]]},
+        "set_back": [],
     }
 
 
@@ -141,6 +142,19 @@ def planted():
     plant("all caches have forgotten what was invalidated", lambda d: d["notes"].pop(15))
     plant("every call ends in time", add("notes", {"what": "silence", "node": "a", "request": 0, "call": 10, "return": 16}))
     plant("every call ends in time", add("notes", {"what": "silence", "node": "b", "request": 0, "call": 1, "return": 6}))
+
+
+def repeated_times():
+    def broken_by(generation, set_back):
+        data = dict(right(), set_back=set_back)
+        data["starts"] += [dict(start("t", "t8", 1, 30), at=2 * S), dict(start("t", "t8", 1, 31, generation), at=4 * S)]
+        data["runs"] += [record("t", "t8", 1, 30), record("t", "t8", 1, 31)]
+        return broken(data)
+
+    both = {"each scheduled time and attempt starts at most once", "starts and the recorded history agree"}
+    check("a replaced job may repeat a time after the clocks were set back", not broken_by("1", [3 * S]))
+    check("an unchanged job may not", broken_by("0", [3 * S]) == both)
+    check("the clocks must be set back between the two starts", broken_by("1", [S, 5 * S]) == both)
 
 
 def drawing():
@@ -207,6 +221,7 @@ def verdicts():
 wrong = [x for x in checks.all_of_them(**right()) if x[1]]
 check("a history that is right passes every check", not wrong, wrong)
 planted()
+repeated_times()
 drawing()
 power_loss()
 verdicts()

@@ -368,17 +368,24 @@ class player:
         def power_goes():
             self.rack.crash(name)
             self.rack.shims[name].set(lying=0)
-            if not self.lose(name):  # all of it happened to reach the disk
-                return self.after(0.1, lambda: self.up(name))
+            written = wal()
+            self.lose(name)
+            must_stop = wal() != written
             self.rack.start(name)
             self.rack.state[name] = "failing"
-            self.after(0.1, lambda: look(self.rack.nodes[name], time.monotonic() + 8))
+            self.after(0.1, lambda: look(self.rack.nodes[name], time.monotonic() + 8, must_stop))
 
-        def look(process, until):
+        def wal():
+            return b"".join(path.read_bytes().rstrip(b"\0") for path in sorted((self.rack.folder / name).glob("db/wal/*")))
+
+        def look(process, until, must_stop):
             if self.rack.nodes[name] is not process or self.rack.state[name] == "down":
                 return
             if process.poll() is None and time.monotonic() < until:
-                return self.after(0.1, lambda: look(process, until))
+                return self.after(0.1, lambda: look(process, until, must_stop))
+            if process.poll() is None and not must_stop:  # The whole WAL reached the disk, and the other files can be replaced.
+                self.rack.state[name] = "up"
+                return
             words = self.rack.last_words(name)
             rejoin = "has lost writes" in words and "--rejoin" in words
             self.report(f"{name} does not go on from a disk that lost synced writes", process.returncode == 1 and (rejoin or "is damaged" in words),
@@ -401,6 +408,8 @@ class player:
     # clocks
 
     def do_jump(self, names, fault):
+        if len(names) > len(self.rack.names) // 2 and abs(fault["seconds"]) > 1:
+            self.rack.set_back.append(time.monotonic_ns() + (fault["for"] * 1e9 if fault["seconds"] > 0 else 0))
         for n in names:
             self.rack.shims[n].set_clock(fault["seconds"])
             self.after(fault["for"], lambda n=n: self.rack.shims[n].set_clock(0))

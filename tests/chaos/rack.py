@@ -48,6 +48,7 @@ class loaded(default_cluster):
         self.clients = {}
         self.member_count = len(names)
         self.trouble = {n: [] for n in names}  # when a node or its client could not be expected to answer
+        self.set_back = []  # The times at which the faults set the cluster's time back.
         self.guard = guard(self.folder / "guard.sock")
         for n in names:
             (self.folder / f"{n}.toml").write_text(
@@ -351,7 +352,7 @@ def judge(r, runs, until, quiet):
     history = sorted(read_lines(r.folder, "*.history.jsonl"), key=lambda o: o["call"])
     notes = list(read_lines(r.folder, "*.notes.jsonl"))
     starts = list(read_lines(r.folder, "starts.jsonl"))
-    for what, wrong in checks.all_of_them(history, notes, starts, runs, until, r.guard.writes, r.guard.versions, quiet, r.trouble):
+    for what, wrong in checks.all_of_them(history, notes, starts, runs, until, r.guard.writes, r.guard.versions, quiet, r.trouble, r.set_back):
         check_none(what, wrong)
     models = {"lock": ("acquire", "release", "lost"), "journal": ("append", "read")}
     for model, operations in models.items():
