@@ -15,7 +15,7 @@ constexpr pid_t session = 5, caller = 6, keeper = 10, leader = 11;
 constexpr int succeeded = W_EXITCODE(0, 0), terminated = W_EXITCODE(0, SIGTERM);
 const keeper_rules::setup usual{keeper, leader, session, caller};
 const process_info shell{leader, keeper, leader, session, "sh"}, orphan{12, keeper, 12, session, "timeout"};
-const deliveries kills_own_group{{-leader, SIGKILL}}, kills_orphan_too{{-12, SIGKILL}, {-leader, SIGKILL}};
+const deliveries kills_own_group{{-leader, SIGKILL}}, kills_orphan_too{{-leader, SIGKILL}, {-12, SIGKILL}};
 
 TEST_CASE("a keeper does not wait without leftovers") {
   keeper_rules rules(usual);
@@ -65,6 +65,13 @@ TEST_CASE("a wrapper's program can finish even if SIGTERM reaches the wrapper be
   CHECK(look(SIGTERM).signals == deliveries{{-leader, SIGTERM}, {-leader, SIGCONT}, {-12, SIGTERM}, {-12, SIGCONT}});
   for (int i = 0; i < 1'000; ++i) REQUIRE(look({}).signals.empty());
   CHECK(look(SIGKILL).signals == kills_orphan_too);
+}
+
+TEST_CASE("a keeper kills parents before their children, whatever their IDs") {
+  const std::vector<process_info> tree{
+      shell, {30, leader, 30, session, "timeout"}, {31, 30, 30, session, "sh"}, {8, 31, 8, session, "timeout"}};
+  CHECK(keeper_rules(usual).decide({.request = SIGKILL, .descendants = tree}).signals ==
+        deliveries{{-leader, SIGKILL}, {-30, SIGKILL}, {-8, SIGKILL}});
 }
 
 TEST_CASE("a keeper waits for a command of another user until that is abandoned") {

@@ -50,9 +50,13 @@ keeper_rules::decision keeper_rules::decide(const observation& seen) {
   d.is_finished = has_ended(seen, all);
   if (is_killing_ || d.is_finished) {
     // A signal for a group also reaches the processes that the observation has missed.
-    std::set<pid_t> targets{-setup_.command};
-    for (const auto& p : all) targets.insert(p.group == setup_.caller_group || p.group <= 1 ? p.pid : -p.group);
-    for (const pid_t target : targets) d.signals.push_back({target, SIGKILL});
+    // Parents come first, or a script could see its child die, and go on to its next step or exit by itself.
+    std::set<pid_t> killed;
+    const auto kill_once = [&](pid_t target) {
+      if (killed.insert(target).second) d.signals.push_back({target, SIGKILL});
+    };
+    kill_once(-setup_.command);
+    for (const auto& p : all) kill_once(p.group == setup_.caller_group || p.group <= 1 ? p.pid : -p.group);
     for (const auto& p : all)
       if (seen.status && !was_killing && p.can_signal && !p.is_dying) d.leftovers.push_back(p);
   } else {
