@@ -79,8 +79,9 @@ const char* use_openssl() {
 extern "C" const char* use_own_libraries() {
   std::string flag;
   if (!gflags::GetCommandLineOption("greeting", &flag) || flag != "hello") return "gflags has lost the flag";
-  for (const int compression : {rocksdb_snappy_compression, rocksdb_zlib_compression, rocksdb_bz2_compression,
-                                rocksdb_lz4_compression, rocksdb_zstd_compression})
+  // conda-forge builds RocksDB without bzip2.
+  for (const int compression :
+       {rocksdb_snappy_compression, rocksdb_zlib_compression, rocksdb_lz4_compression, rocksdb_zstd_compression})
     if (const char* problem = use_rocksdb(compression)) return problem;
   for (const auto use : {use_capnp, use_prometheus, use_openssl})
     if (const char* problem = use()) return problem;
