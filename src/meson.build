@@ -38,6 +38,8 @@ foreach layer : layers
   # sources is now those of the last layer, api
 endforeach
 
+aligned_alloc_source = files('aligned_alloc.cpp')
+
 # What hosts link: every layer, with nothing visible but what the public headers mark.
 have_libcoterie = sources.length() > 0
 if have_libcoterie
@@ -102,7 +104,7 @@ if have_libcoterie
       depend_files: scripts / 'bound_later.py',
     )
   endif
-  libcoterie = shared_library('coterie', bound_later,
+  libcoterie = shared_library('coterie', bound_later, aligned_alloc_source,
     link_whole: whole,
     gnu_symbol_visibility: 'hidden',
     override_options: 'unity=off',

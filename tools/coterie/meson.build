@@ -137,7 +137,7 @@ bench_sources = files(
 jemalloc_dep = dependency('jemalloc', required: get_option('jemalloc').disable_auto_if(get_option('b_sanitize') != 'none'),
   allow_fallback: false)
 if jemalloc_dep.found()
-  sources += files('allocator.cpp')
+  sources += files('allocator.cpp') + aligned_alloc_source
 endif
 if sources.length() > 0 and have_libcoterie
   # The programs contain the layers instead of using libcoterie, so they start wherever they are installed.
