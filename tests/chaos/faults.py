@@ -266,10 +266,9 @@ class player:
 
     def lose(self, name):
         if self.rack.shims[name].get("lying"):
-            return 0  # that is another fault's matter
+            return  # that is another fault's matter
         lost = self.rack.shims[name].lose_unsynced(self.rack.folder / name, self.random)
         self.counts["bytes lost"] = self.counts.get("bytes lost", 0) + lost
-        return lost
 
     def do_power(self, names, fault):
         for n in names:
