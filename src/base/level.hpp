@@ -11,7 +11,7 @@ namespace coterie {
 /// Also the protocol version that nodes tell each other (docs/internals/protocol.md, Versions).
 using feature_level = std::uint16_t;
 
-inline constexpr feature_level first_level = 1, newest_level = 8;
+inline constexpr feature_level first_level = 1, newest_level = 9;
 
 /// The first level that has each feature. Code compares with these names, never with a number.
 namespace level_with {
@@ -151,6 +151,11 @@ inline constexpr feature_level drained_runs = 8;
 inline constexpr feature_level expiring_stops = 8;
 /// A client can say that it closes its session because it has lost its lease.
 inline constexpr feature_level lapsed_closes = 8;
+
+/// Data directories have stored format 12.
+inline constexpr feature_level format_12 = 9;
+/// A new token replaces an expired one that has its name, or that is in its way at the limit.
+inline constexpr feature_level replaced_tokens = 9;
 }  // namespace level_with
 
 }  // namespace coterie
