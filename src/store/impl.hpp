@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -22,6 +23,7 @@
 #include "store/erased_rows.hpp"
 #include "store/incoming.hpp"
 #include "store/log_rows.hpp"
+#include "store/range_deletions.hpp"
 #include "store/rocks.hpp"
 #include "store/spare_descriptors.hpp"
 #include "store/store.hpp"
@@ -126,10 +128,10 @@ struct store::impl {
   result<std::optional<std::string>> own_text(const std::string& key, rocksdb::ReadTier = rocksdb::kReadAllTier);
   result<std::optional<std::uint64_t>> own_value(const std::string& key, rocksdb::ReadTier = rocksdb::kReadAllTier);
 
-  /// Adds a batch to the next write. `derived`: the cut of a log is noted in the tables, since the log may lose those
-  /// rows only when the tables are as durable as the state that replaces them.
-  void add(const disk::batch&, std::uint64_t of_generation, bool derived = false);
-  void add(const disk::op&, const region&);
+  /// Adds all batches of the next write. `derived`: the cut of a log is noted in the tables, since the log may lose
+  /// those rows only when the tables are as durable as the state that replaces them.
+  void add(std::span<const disk::batch* const>, std::uint64_t of_generation, bool derived = false);
+  void add(const disk::op&, const region&, const range_parts&);
   /// Writes what `pending` has collected to the log; the tables get it by settle().
   result<void> commit(bool sync);
   /// The same, and the tables at once.
@@ -171,7 +173,7 @@ struct store::impl {
   std::uint64_t repeat_at;               ///< the log's size at which old rows are written again
   std::optional<log_rows::need>
       repeated;           ///< old rows were written again from this record on; the tables are not flushed yet
-  bool flushing = false;  ///< the tables were told to, because of the log's size
+  bool flushing = false;  ///< a flush that begin_flush() started has not completed yet
   bool logged = false;    ///< `pending` is in the log, and not yet in the tables
   bool unsynced = false;  ///< something is in the log that may still be lost
   std::optional<durable_mark> mark;         ///< the newest record that had been synced
@@ -186,6 +188,7 @@ struct store::impl {
   std::map<std::uint64_t, view> views;
   erased_ranges erased;  ///< ranges erased from the present state
   erased_rows erased_singly;
+  unflushed_deletions unflushed_ranges;
   rocksdb::WriteBatch pending;  ///< empty between calls; kept for its memory
   std::uint64_t syncs = 0;
 };

@@ -14,6 +14,7 @@ sources = files(
   'manifest_end.cpp',
   'opening.cpp',
   'page_sums.cpp',
+  'range_deletions.cpp',
   'rocks.cpp',
   'spare_descriptors.cpp',
   'store.cpp',

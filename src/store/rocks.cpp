@@ -12,6 +12,7 @@
 
 #include "store/background_threads.hpp"
 #include "store/giving_way.hpp"
+#include "store/range_deletions.hpp"
 #include "store/rocksdb_log.hpp"
 
 namespace coterie {
@@ -91,6 +92,7 @@ std::vector<rocksdb::ColumnFamilyDescriptor> families_of(const store::options& o
     f.max_write_buffer_number = 3;  // one slow flush holds up no write
     f.target_file_size_base = 16 << 20;
     f.max_bytes_for_level_base = 64 << 20;
+    f.table_properties_collector_factories = {compact_range_deletions(o.max_table_ranges)};
     if (name == "state") {
       // Most of it is journals, which only grow at their end. If their entries shared tables with records that change
       // all the time, each merge would write them again, and writes would cost more the longer a node runs. So a table
@@ -102,7 +104,7 @@ std::vector<rocksdb::ColumnFamilyDescriptor> families_of(const store::options& o
       f.level0_stop_writes_trigger = 64;
       f.sst_partitioner_factory = rocksdb::NewSstPartitionerFixedPrefixFactory(state_class);
       f.memtable_insert_with_hint_prefix_extractor = hints;
-      f.table_properties_collector_factories = {giving_way()};
+      f.table_properties_collector_factories.push_back(giving_way());
     }
     f.compression = name == "state" || name == "local" ? compression() : rocksdb::kNoCompression;
     r.emplace_back(name, f);

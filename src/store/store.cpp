@@ -10,24 +10,27 @@ namespace coterie {
 
 // ---- writing -------------------------------------------------------------------------------------------------------
 
-void store::impl::add(const disk::batch& b, std::uint64_t of, bool derived) {
+void store::impl::add(std::span<const disk::batch* const> batches, std::uint64_t of, bool derived) {
+  const auto parts = disjoint_deletions(batches);
   std::optional<region> where;
-  for (auto last = disk::space::log; const auto& op : b) {
-    if (op.in == disk::space::log && derived) {
-      COTERIE_ASSERT(op.what == disk::op::kind::erase_range);
-      pending.Put(database.families[rocks::own], std::string(cut_key).append(log_of(as_text(op.key))),
-                  log_cut{log->next() - 1, to_text(op.end)}.encode());
-    } else if (op.in == disk::space::log) {
-      rows.add(op);
-    } else {
-      if (op.in != last) where.emplace(op.in, of);
-      last = op.in;
-      add(op, *where);
+  auto last = disk::space::log;
+  for (const auto* b : batches)
+    for (const auto& op : *b) {
+      if (op.in == disk::space::log && derived) {
+        COTERIE_ASSERT(op.what == disk::op::kind::erase_range);
+        pending.Put(database.families[rocks::own], std::string(cut_key).append(log_of(as_text(op.key))),
+                    log_cut{log->next() - 1, to_text(op.end)}.encode());
+      } else if (op.in == disk::space::log) {
+        rows.add(op);
+      } else {
+        if (op.in != last) where.emplace(op.in, of);
+        last = op.in;
+        add(op, *where, parts);
+      }
     }
-  }
 }
 
-void store::impl::add(const disk::op& op, const region& in) {
+void store::impl::add(const disk::op& op, const region& in, const range_parts& parts) {
   auto* family = database[op.in];
   const rocksdb::Slice key[] = {in.prefix, slice(op.key)};
   switch (op.what) {
@@ -43,13 +46,13 @@ void store::impl::add(const disk::op& op, const region& in) {
       pending.Delete(family, rocksdb::SliceParts(key, 2));
       if (op.in == disk::space::state && op.frees > 0) erased_singly.add(in.prefix + to_text(op.key), op.frees);
       break;
-    case disk::op::kind::erase_range: {
-      if (!op.end.empty() && op.end <= op.key) break;
-      const rocksdb::Slice end[] = {op.end.empty() ? in.end : in.prefix, slice(op.end)};
-      pending.DeleteRange(family, rocksdb::SliceParts(key, 2), rocksdb::SliceParts(end, 2));
-      if (op.in == disk::space::state) erased.add(in.prefix + to_text(op.key), end[0].ToString() + to_text(op.end));
+    case disk::op::kind::erase_range:
+      for (const auto& part : parts.at(&op)) {
+        auto from = in.prefix + to_text(part.from), to = part.to.empty() ? in.end : in.prefix + to_text(part.to);
+        pending.DeleteRange(family, from, to);
+        if (op.in == disk::space::state) erased.add(std::move(from), std::move(to));
+      }
       break;
-    }
   }
 }
 
@@ -98,6 +101,8 @@ result<void> store::impl::settle() {
     const auto flushed = flush_tables(true);
     return flushed ? drop_log() : flushed;
   }
+  // RocksDB itself makes the writer wait if these flushes fall behind.
+  if (unflushed_ranges.cost() >= o.max_unflushed_ranges * o.max_unflushed_ranges) return begin_flush();
   return log->size() < flush_at || flushing ? result<void>() : begin_flush();
 }
 
@@ -109,6 +114,7 @@ result<void> store::impl::begin_flush() {
 
 result<void> store::impl::fill_tables(std::uint64_t position) {
   pending.Put(database.families[rocks::own], position_key, encode(position));
+  unflushed_ranges.add(pending);
   writer.write(pending);
   if (pending.Data().capacity() > keep_batch) pending = rocksdb::WriteBatch();
   return ready();
@@ -136,6 +142,7 @@ result<void> store::impl::flush_tables(bool wait) {
   rocksdb::FlushOptions f;
   f.wait = wait;
   f.allow_write_stall = true;
+  unflushed_ranges = {};
   erased.flushed();
   erased_singly.flushed();
   return checked(database.db->Flush(f, {database.families.begin(), database.families.end()}));
@@ -236,14 +243,14 @@ result<void> store::write(std::span<const disk::batch* const> batches, bool sync
     if (auto r = impl_->give_up_state(); !r) return r;
     impl_->forget_lost_state();
   }
-  for (const auto* b : batches) impl_->add(*b, impl_->generation);
+  impl_->add(batches, impl_->generation);
   return impl_->commit(sync);
 }
 
 result<void> store::write_derived(std::span<const disk::batch* const> batches) {
   if (batches.empty()) return impl_->settled();
   if (auto r = impl_->ready(); !r) return r;
-  for (const auto* b : batches) impl_->add(*b, impl_->generation, true);
+  impl_->add(batches, impl_->generation, true);
   return impl_->settle();
 }
 
@@ -447,7 +454,8 @@ result<void> store::install_commit(const disk::batch& what) {
   impl_->pending.Put(impl_->database.families[rocks::own], generation_key, encode(next));
   impl_->forget_lost_state();
   impl_->forget_gap();
-  impl_->add(what, next);
+  const disk::batch* one[] = {&what};
+  impl_->add(one, next);
   if (auto r = impl_->commit_through(true); !r) return r;
   impl_->generation = next;
   tables.reset();

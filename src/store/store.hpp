@@ -36,6 +36,9 @@ class store {
     std::uint64_t max_log = 64 << 20;      ///< the write-ahead log's limit; reaching it flushes what the log covers
     std::size_t log_segment = 16 << 20;    ///< the size of each write-ahead log file, and of one spare
     std::uint64_t much_erased = 64 << 20;  ///< so much is worth to be given back; a sixteenth when space is scarce
+    /// The store flushes after this many writes with one range deletion each, and sooner if they have several.
+    std::uint64_t max_unflushed_ranges = 250;
+    std::size_t max_table_ranges = 4'000;  ///< A table with more range deletions is compacted.
     int max_open_files = 256;
     std::size_t max_views = 128;  ///< open_view fails with errc::limit above it
   };

@@ -3,7 +3,7 @@
 contracts = {
   # The real store and the simulated disk. In store_bytes one byte of a home turns over: COTERIE_BYTES says how often,
   # COTERIE_SEED where.
-  'disks': {'uses': [world_dep, store_dep], 'cases': ['store', 'store_bytes', 'store_crash', 'store_descriptors'],
+  'disks': {'uses': [world_dep, store_dep, rocksdb_dep], 'cases': ['store', 'store_bytes', 'store_crash', 'store_descriptors', 'store_ranges'],
     'apart': ['store_failure'], 'tag': 'privileged'},
   # The same promises on clusters of 1, 3 and 5 nodes.
   'engines': {

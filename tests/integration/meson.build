@@ -96,6 +96,10 @@ if scripts.length() > 0 and is_variable('coterie_command')
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300, priority: 1)
   test('long_upgrade', files('upgrade.py'), args: 'older', suite: 'long',
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 1200)
+  test('integration_job_output', files('job_output.py'), args: '4000', suite: 'integration',
+    env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300, priority: 1)
+  test('long_job_output', files('job_output.py'), args: '30000', suite: 'long',
+    env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 1200)
   test('integration_older_caches', files('older_caches.py'), suite: 'integration',
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300)
   foreach script : ['churn.py', 'route_memory.py']
