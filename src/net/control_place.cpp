@@ -21,6 +21,19 @@ namespace fs = std::filesystem;
 
 std::size_t max_socket_path() { return sizeof(sockaddr_un::sun_path) - 1; }
 
+fs::path real_directory(const fs::path& given) {
+  std::error_code ec;
+  const auto whole = fs::absolute(given, ec).lexically_normal();
+  const auto real = fs::weakly_canonical(whole, ec);
+  if (real.empty()) return given;
+  return whole.has_filename() ? real : real / "";
+}
+
+bool is_short_enough(const fs::path& directory, std::string_view socket) {
+  constexpr std::size_t room_for_hidden_name = 8;  // A socket is bound under another name first.
+  return (directory / socket).native().size() + room_for_hidden_name <= max_socket_path();
+}
+
 namespace {
 constexpr const char* folder = "coterie";
 

@@ -4,6 +4,7 @@
 
 #include <filesystem>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/result.hpp"
@@ -12,6 +13,12 @@ namespace coterie::net {
 
 /// Longest path that a Unix socket can be bound to or reached by.
 std::size_t max_socket_path();
+
+/// Returns the absolute path of a data directory, without symbolic links or `..`, as the store resolves it. A node
+/// uses only this path once it has started, because a deploy may change or delete any other. It need not exist.
+std::filesystem::path real_directory(const std::filesystem::path&);
+/// Returns true if this path of a data directory is short enough for the node's sockets.
+bool is_short_enough(const std::filesystem::path& directory, std::string_view socket = "control.sock");
 
 /// This process's nodes use `coterie` in $XDG_RUNTIME_DIR or in $RUNTIME_DIRECTORY, which systemd sets, the first that
 /// takes it; else /tmp/coterie-UID. It need not exist. $RUNTIME_DIRECTORY itself when it is called so and private.

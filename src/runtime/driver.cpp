@@ -250,7 +250,8 @@ result<void> driver::impl::start() {
   node.emplace(opt.engine, std::move(home->state), read_clocks(), random_word());
   if (auto ok = replay_log(); !ok) return ok;
   network->start();
-  names = control_names::open({opt.home, net::control_directory(), opt.engine.name});
+  names = control_names::open(
+      {.home = opt.home, .directory = net::control_directory(), .node = opt.engine.name, .alias = opt.home_alias});
   if (auto ok = serve_control(proof.keys); !ok) return ok;
   if (auto ok = serve_api(); !ok) return ok;
   if (home->disk)
@@ -343,7 +344,8 @@ result<void> driver::impl::serve_control(const std::shared_ptr<const secure::key
 
 result<void> driver::impl::serve_api() {
   // What keeps this socket from being made was said of the control socket.
-  api_names = control_names::open({opt.home, net::control_directory(), opt.engine.name, "api.sock", ".api"});
+  api_names =
+      control_names::open({opt.home, net::control_directory(), opt.engine.name, "api.sock", ".api", opt.home_alias});
   auto started = api_server::start(
       {[this](wire::request&& what, inbox::on_answer answer, std::optional<std::chrono::milliseconds> timeout) {
          const auto added = enqueue(std::move(what), std::move(answer), {.timeout = timeout});

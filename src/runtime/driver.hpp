@@ -26,6 +26,7 @@ struct driver_options {
   engine::options engine;                  ///< name, cluster, advertise, seeds, tags, ttl, ...
   address bind;                            ///< port 0 = any free one
   std::filesystem::path home;              ///< empty only with engine.gossip_only
+  std::filesystem::path home_alias;        ///< The path of `home` as it was given, with its symbolic links.
   bool insecure = false;                   ///< allows a bind address that is not loopback, without keys
   bool no_busy_wait = false;               ///< the loop sleeps whenever it has nothing to do
   std::filesystem::path key_file;          ///< without this and key_data, nothing is encrypted

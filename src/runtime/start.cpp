@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include <sys/random.h>
 #include <unistd.h>
@@ -11,6 +12,7 @@
 #include "base/assert.hpp"
 #include "base/big_endian.hpp"
 #include "machine/check.hpp"
+#include "net/control_place.hpp"
 #include "net/endpoint.hpp"
 #include "net/host_names.hpp"
 #include "runtime/credentials.hpp"
@@ -150,10 +152,17 @@ void make_absolute(driver_options& o) {
   }
 }
 
+/// The other paths keep their links, through which keys and certificates are replaced.
+void resolve_data_directory(driver_options& o) {
+  o.home_alias = std::exchange(o.home, net::real_directory(o.home));
+  o.engine.data_directory = o.home.string();
+}
+
 }  // namespace
 
 result<void> check(driver_options& o) {
   make_absolute(o);
+  resolve_data_directory(o);
   if (o.home.empty() && !o.engine.gossip_only)
     return fail(errc::bad_argument,
                 "a node needs a data directory: set one with --data, or run the node with --gossip-only");

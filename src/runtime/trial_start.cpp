@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 #include <asio/io_context.hpp>
 
+#include "net/control_place.hpp"
 #include "net/listening.hpp"
 #include "net/transport.hpp"
 #include "runtime/doors/control_names.hpp"
@@ -106,7 +107,7 @@ result<void> try_listeners(const driver_options& o, const address& monitoring) {
   for (const auto& [path, option] : {std::pair(o.read_socket, "--read-socket"), {o.api.group_socket, "--api-socket"}}) {
     std::error_code ec;
     // A start would create the data directory first.
-    if (path.empty() || (path.parent_path() / "" == o.home / "" && !exists(o.home, ec))) continue;
+    if (path.empty() || (net::real_directory(path.parent_path()) / "" == o.home / "" && !exists(o.home, ec))) continue;
     const auto fd = listen_for_group(path, option);
     if (!fd) return tl::unexpected(fd.error());
     held.emplace_back(*fd);

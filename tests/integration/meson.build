@@ -21,6 +21,7 @@ scripts = [
   'containers.py',
   'crontab.py',
   'dashboard_command.py',
+  'data_links.py',
   'deep_tree.py',
   'dev_once.py',
   'elections.py',

@@ -71,7 +71,6 @@ result<runtime::driver_options> driver_options_of(const settings::values& o) {
   d.engine.start_passive = o.start_passive;
   d.engine.plugins = {o.plugins.begin(), o.plugins.end()};
   d.engine.refuse_on_plugin_mismatch = o.refuse_on_plugin_mismatch;
-  d.home = o.local_home;
   d.rejoin = d.engine.rejoin = o.rejoin;
   d.insecure = o.insecure;
   d.no_busy_wait = o.no_busy_wait;
@@ -94,7 +93,7 @@ result<runtime::driver_options> driver_options_of(const settings::values& o) {
   if (!id) return tl::unexpected(id.error());
   d.engine.gives_up = *id;
   std::error_code ec;
-  if (!o.local_home.empty()) d.engine.data_directory = absolute(o.local_home, ec).string();
+  if (!o.local_home.empty()) d.home = absolute(o.local_home, ec);
   if (ec) return fail(errc::bad_argument, fmt::format("{}: {}", o.local_home.string(), ec.message()));
   if (!o.shared_home.empty()) d.engine.shared_home = absolute(o.shared_home, ec).string();
   if (ec) return fail(errc::bad_argument, fmt::format("{}: {}", o.shared_home.string(), ec.message()));

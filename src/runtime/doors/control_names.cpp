@@ -124,11 +124,13 @@ void control_names::listen() {
   socket_.clear();
   link_.clear();
   warning_.reset();
-  // Room for the hidden name that it is bound under.
-  const auto in_home = where_.home / where_.file;
-  const bool fits = !where_.home.empty() && !is_displaced_ && in_home.native().size() + 8 <= net::max_socket_path();
+  std::error_code ec;
+  const bool needs_alias = !net::is_short_enough(where_.home, where_.file);
+  const auto& home = needs_alias && fs::equivalent(where_.alias, where_.home, ec) ? where_.alias : where_.home;
+  const bool fits = !home.empty() && !is_displaced_ && net::is_short_enough(home, where_.file);
   result<int> fd = -1;
-  if (fits) fd = listen_on_file(socket_ = in_home, for_its_user);
+  if (fits) socket_ = where_.home / where_.file;
+  if (fits) fd = listen_on_file(home / where_.file, for_its_user);
   // Some volumes of containers, vfat and CIFS hold no sockets.
   const bool elsewhere = directory && (!fits || !fd);
   if (elsewhere) fd = listen_on_file(socket_ = free_name(where_), for_its_user);

@@ -7,6 +7,7 @@
 #include <cstring>
 #include <system_error>
 
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -16,6 +17,7 @@
 
 #include "connection/remote.hpp"
 #include "net/control_place.hpp"
+#include "shell/process.hpp"
 
 namespace coterie::command {
 
@@ -141,7 +143,11 @@ int connect_to(const fs::path& socket) {
   // A node whose data directory has a long path listens elsewhere, and leaves a link there.
   std::error_code no_link;
   if (text.size() > net::max_socket_path()) text = fs::read_symlink(socket, no_link);
-  if (no_link || text.size() > net::max_socket_path()) {
+  // If the node was given a shorter path, the socket itself is there.
+  const descriptor directory(
+      no_link == std::errc::invalid_argument ? ::open(socket.parent_path().c_str(), O_PATH | O_CLOEXEC) : -1);
+  if (directory.fd >= 0) text = fmt::format("/proc/self/fd/{}/{}", directory.fd, socket.filename().string());
+  if (text.empty() || text.size() > net::max_socket_path()) {
     errno = no_link == std::errc::no_such_file_or_directory ? ENOENT : ENAMETOOLONG;
     return -1;
   }

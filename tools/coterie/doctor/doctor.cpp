@@ -101,6 +101,7 @@ void anchor_paths(looked_at& l) {
   std::error_code ec;
   const auto directory = std::filesystem::read_symlink(fmt::format("/proc/{}/cwd", l.pid), ec);
   if (!l.noted || ec) return;
+  l.options.local_home = l.home;  // The recorded path may lead through a link that no longer exists.
   for (const auto& s : settings::table())
     if (const auto* member = std::get_if<std::filesystem::path settings::values::*>(&s.where))
       if (auto& path = l.options.**member; !path.empty()) path = directory / path;

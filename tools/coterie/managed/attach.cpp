@@ -20,6 +20,7 @@
 #include "managed/updater.hpp"
 #include "managed/versions.hpp"
 #include "managed/watchdog.hpp"
+#include "net/control_place.hpp"
 #include "run/run_notes.hpp"
 #include "run/settings.hpp"
 #include "secure/keyring.hpp"
@@ -357,6 +358,8 @@ node_request prepare_request() {
     throw command_error(e.exit_status(), fmt::format("{} (as {}, who owns {})", e.what(), owner, data.string()),
                         e.code());
   }
+  // The application connects to this path, so a link that shortens it has to stay in it.
+  if (const auto real = net::real_directory(data); net::is_short_enough(real)) request.settings.local_home = real;
   return request;
 }
 

@@ -18,6 +18,7 @@
 #include "managed/launcher.hpp"
 #include "managed/log_relay.hpp"
 #include "managed/node_rules.hpp"
+#include "net/control_place.hpp"
 #include "run/run_notes.hpp"
 #include "shell/new_file.hpp"
 #include "wire/cluster_requests.hpp"
@@ -30,7 +31,7 @@ void write_to_launcher(std::string_view text) { std::ignore = write_fully(STDOUT
 
 class attached_applications final : public node_owner {
  public:
-  explicit attached_applications(const node_request& r) : request_(r) {
+  attached_applications(const node_request& r, std::filesystem::path data) : request_(r), data_(std::move(data)) {
     const char* id = std::getenv(request_id_variable);
     std::istringstream(id != nullptr ? id : "") >> id_.fingerprint >> id_.order;
     ::unsetenv(request_id_variable);
@@ -117,7 +118,7 @@ class attached_applications final : public node_owner {
 
   template <class Request>
   bool ask(Request r) const try {
-    client(settings().local_home / "control.sock").ask(std::move(r), announcement_timeout);
+    client(data_ / "control.sock").ask(std::move(r), announcement_timeout);
     return true;
   } catch (const command_error&) {
     return false;
@@ -131,7 +132,7 @@ class attached_applications final : public node_owner {
   }
 
   const node_request& request_;
-  const std::filesystem::path directory_ = run_notes{request_.settings.local_home}.directory();
+  const std::filesystem::path data_, directory_ = run_notes{data_}.directory();
   const lock_file own_{node_lock_descriptor}, users_{directory_ / users_lock_name},
       old_reader_{directory_ / old_reader_lock_name};
   const claims claims_{directory_};
@@ -155,8 +156,11 @@ int run_managed(const common& c, const std::string& data) try {
   for (const auto* name : {"NOTIFY_SOCKET", "WATCHDOG_USEC"}) ::unsetenv(name);
   auto request = node_request::read(node_request::sender::launcher);
   request.use_directory(data);
-  attached_applications applications(request);
+  const auto real = net::real_directory(data);
+  attached_applications applications(request, real);
   do {
+    // This process outlives the release that launched it, and with it any link in the requested path.
+    if (net::real_directory(request.settings.local_home) != real) request.settings.local_home = real;
     // An application may adopt this process, and gunicorn halts if a child exits with certain other statuses.
     if (run(c, request.given, &applications) != ok) return failed;
   } while (applications.must_resume());
