@@ -1,6 +1,7 @@
 #include "node/own_conditions.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -39,7 +40,10 @@ wire::conditions own_conditions::list() const {
   if (const auto& last = k_.members.last_forgery(); !last.empty())
     all.push_back(wire::make_condition("forged_gossip", last + ": the message was dropped",
                                        "check whether the cluster key has leaked"));
-  std::ranges::stable_sort(all, {}, [](const wire::condition& c) { return wire::rank_of_condition(c.code); });
+  // Gossip has only the first condition of each code, which must be the most severe one.
+  std::ranges::stable_sort(all, {}, [](const wire::condition& c) {
+    return std::pair(wire::rank_of_condition(c.code), c.level != wire::severity::critical);
+  });
   return all;
 }
 

@@ -62,8 +62,10 @@ std::string why_kept(const secure::certified& present, const secure::certified& 
 wire::conditions warnings_of(const std::vector<secure::validity>& all, wall_time now) {
   wire::conditions out;
   for (const auto& v : all)
-    if (const auto p = problem_of(v, now))
+    if (const auto p = problem_of(v, now)) {
       out.push_back(wire::make_condition("certificate_expiry", p->what, p->remedy));
+      if (p->refused) out.back().level = wire::severity::critical;
+    }
   return out;
 }
 

@@ -23,7 +23,7 @@ const char* renewal_of(certificate_role role) {
     case certificate_role::other_ca:
       return "replace any certificates that it issued, and then remove it from that file";
   }
-  return "replace it with a new certificate";
+  return "replace it with a new certificate, e.g. from coterie init --renew";
 }
 
 bool is_of_api(certificate_role role) { return role == certificate_role::api || role == certificate_role::api_chain; }

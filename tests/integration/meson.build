@@ -27,6 +27,7 @@ scripts = [
   'elections.py',
   'environment.py',
   'event_sentences.py',
+  'expired_certificate.py',
   'failover.py',
   'faults.py',
   'growing.py',

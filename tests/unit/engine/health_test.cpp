@@ -188,6 +188,23 @@ TEST_CASE("a condition whose text does not fit into gossip still has its code an
   CHECK(w.condition(1, "certificate_expiry").value().remedy == "renew it");
 }
 
+TEST_CASE("an expired certificate is critical on every node, and impairs no voter") {
+  health_world w(3);
+  auto expired = wire::make_condition("certificate_expiry", "api.pem expired", "renew it");
+  expired.level = wire::severity::critical;
+  w.tell(w.lead, engine::local_conditions{{wire::make_condition("certificate_expiry", "ca.pem expires", ""), expired}});
+  w.run(1min);
+  CHECK(w.leader() == w.lead);
+  for (std::size_t i = 0; i < 3; ++i) {
+    const auto status = w.status(i);
+    CHECK(status.conditions.at(0).level == wire::severity::critical);
+    CHECK_THAT(status.conditions.at(0).summary, ContainsSubstring("api.pem expired"));
+    CHECK(status.ready);
+    CHECK(status.may_fail == 1u);
+    CHECK(w.replaceable(i).is);
+  }
+}
+
 TEST_CASE("gossiped conditions are bounded, and any bytes decode safely") {
   wire::conditions all;
   for (const auto& kind : wire::condition_kinds)
