@@ -97,6 +97,20 @@ groups:
         annotations:
           summary: "Cluster {{ $labels.cluster }} will lose its quorum if one more voter fails"
           description: "Start or replace the missing nodes. `coterie status --replaceable` lists them."
+      # This follows the notice token_expiry, but ignores tokens that live for a week or less, to the nearest hour.
+      - alert: CoterieTokenExpiry
+        expr: |
+          group by (cluster, token) (
+            (
+              coterie_token_expiry_timestamp_seconds - time() < clamp_max(coterie_token_lifetime_seconds / 3, 30 * 86400)
+              and round(coterie_token_lifetime_seconds, 3600) > 7 * 86400
+            ) * on (instance) group_left (cluster) coterie_node_info
+          )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The API token {{ $labels.token }} of cluster {{ $labels.cluster }} expires soon or has expired"
+          description: "Give its applications a new token, and then remove the old one. `coterie token list` shows the expiry."
       - alert: CoterieLeaderChanges
         expr: round(sum by (cluster) (increase(coterie_raft_elections_won_total[10m]) * on (instance) group_left (cluster) coterie_node_info)) > 3
         labels: {severity: warning}

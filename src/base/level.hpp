@@ -154,8 +154,8 @@ inline constexpr feature_level lapsed_closes = 8;
 
 /// Data directories have stored format 12.
 inline constexpr feature_level format_12 = 9;
-/// A new token replaces an expired one that has its name, or that is in its way at the limit.
-inline constexpr feature_level replaced_tokens = 9;
+/// Tokens record when they were added, and an expired one makes room for a new one.
+inline constexpr feature_level token_lifetimes = 9;
 }  // namespace level_with
 
 }  // namespace coterie

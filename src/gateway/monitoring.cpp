@@ -57,11 +57,9 @@ void reply_overview(exchange& x, const wire::status_info& s, bool as_metrics) {
   query_loop(x, wire::get_members{}, [&x, s, as_metrics](const wire::member_list& m) {
     query_loop(x, wire::get_services{}, [&x, s, m, as_metrics](const wire::services_info& all) {
       if (!as_metrics) return reply_indented(x, render::cluster(s, m, all));
-      const auto reply = [&x, s, m, queues = all.queues, clients = all.clients,
-                          measured = all.measured](const wire::job_successes& successes) {
-        x.reply(render::metrics_type, render::metrics(s, m, queues, successes.jobs, clients, measured.get()), "");
-      };
-      query_loop(x, wire::get_successes{}, reply);
+      query_loop(x, wire::get_successes{}, [&x, s, m, all](const wire::job_successes& successes) {
+        x.reply(render::metrics_type, render::metrics(s, m, all, successes.jobs), "");
+      });
     });
   });
 }

@@ -16,6 +16,7 @@
 #include "node/quotas.hpp"
 #include "services/jobs/job_conditions.hpp"
 #include "services/queues/queue_conditions.hpp"
+#include "services/tokens/token_expiry.hpp"
 
 namespace coterie::engine {
 
@@ -100,9 +101,10 @@ wire::conditions cluster_health::conditions() const {
   if (k_.replica) {
     if (const auto& found = k_.zones.warning()) all.push_back(*found);
     applications_.add_condition(k_.ctx.now.steady, all);
-    add_quota_conditions(k_.replica->machine(), all);
+    add_quota_conditions(k_.replica->machine(), k_.ctx.now.wall, all);
     add_queue_conditions(*k_.replica, all);
     add_job_conditions(k_.replica->machine(), k_.ctx.now.wall, all);
+    add_token_conditions(k_.replica->machine(), k_.ctx.now.wall, all);
   }
   return all;
 }

@@ -7,6 +7,7 @@
 #include "kernel/log/recovery.hpp"
 #include "services/clients/clients.hpp"
 #include "services/journals/id_ranges.hpp"
+#include "services/tokens/tokens.hpp"
 #include "wire/codec.hpp"
 
 namespace coterie::engine {
@@ -83,6 +84,8 @@ disk::batch first_node(const new_cluster& c, const machine::machine& state) {
     s.active = false;
     keep(s);
   }
+  for (auto [id, token] : tokens_in(state).all())
+    if (start_lifetime(token, c.now)) keep(token);
   keep(machine::member_record{
       .id = c.self, .name = c.name, .at = c.at, .view_joined = globals.view, .level = globals.level});
   return b;

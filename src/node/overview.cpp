@@ -14,6 +14,7 @@
 #include "services/locks/locks.hpp"
 #include "services/queues/queue_rows.hpp"
 #include "services/queues/queues.hpp"
+#include "services/tokens/token_expiry.hpp"
 
 namespace coterie::engine {
 
@@ -57,6 +58,7 @@ void overview::get(call_id id, const std::optional<replica>& r) {
     for (const auto& [name, q] : queues_in(r->machine()).all()) out.queues.push_back(described(q, *r));
     out.clients = clients_in(r->machine()).all().size();
     out.oldest_clients = page_of_clients({.max = max_shown}, r->machine(), all_.names).clients;
+    out.tokens = token_expiries(r->machine(), ctx_.now.wall);
   }
   out.measured = std::make_shared<wire::latencies>(latencies_of(ctx_, r));
   add_caches(out);

@@ -15,6 +15,7 @@
 #include "services/locks/protocol.hpp"
 #include "services/messages/protocol.hpp"
 #include "services/queues/protocol.hpp"
+#include "services/tokens/protocol.hpp"
 #include "wire/cluster_requests.hpp"
 #include "wire/latencies.hpp"
 #include "wire/peer_message.hpp"
@@ -52,6 +53,7 @@ struct services_info {
   std::vector<queue_info> queues{};            ///< all of them, without what runs here
   std::uint64_t clients = 0;
   std::vector<client_info> oldest_clients{};
+  std::vector<token_expiry> tokens{};
   /// The engine and then its driver fill this in for /metrics. It is never encoded, so it is null in other processes.
   std::shared_ptr<latencies> measured{};
 

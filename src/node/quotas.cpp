@@ -16,7 +16,7 @@
 
 namespace coterie::engine {
 
-void add_quota_conditions(const machine::machine& m, wire::conditions& all) {
+void add_quota_conditions(const machine::machine& m, wall_time now, wire::conditions& all) {
   const auto check = [&](std::string_view who, std::uint64_t used, std::uint64_t limit, std::string_view unit,
                          std::string_view remedy) {
     if (used * 5 <= limit * 4) return;
@@ -43,7 +43,7 @@ void add_quota_conditions(const machine::machine& m, wire::conditions& all) {
   check(cluster, queues_in(m).all().size(), max.queues, "queues", "remove unused queues");
   check(cluster, jobs_in(m).quota_used(level), max.jobs, "jobs", "remove unused jobs");
   check(cluster, locks_in(m).all().size(), max.locks, "held locks", "release locks that are no longer needed");
-  check(cluster, tokens_in(m).all().size(), max.tokens, "API tokens", "remove unused tokens");
+  check(cluster, tokens_in(m).quota_used(level, now), max.tokens, "API tokens", "remove unused tokens");
   const auto& clients = clients_in(m);
   check(cluster, clients.all().size(), max.clients, "client sessions", "close unused clients");
   check("an API token", clients.most_sessions_of_a_token(), max.clients_per_token, "client sessions",

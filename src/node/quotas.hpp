@@ -8,6 +8,6 @@
 namespace coterie::engine {
 
 /// Adds a condition, with the limit and the remedy, for each quota of which more than 80% is used.
-void add_quota_conditions(const machine::machine&, wire::conditions&);
+void add_quota_conditions(const machine::machine&, wall_time now, wire::conditions&);
 
 }  // namespace coterie::engine

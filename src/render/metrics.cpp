@@ -24,6 +24,7 @@ using prometheus::ClientMetric;
 using prometheus::MetricFamily;
 using prometheus::MetricType;
 using labels = std::vector<ClientMetric::Label>;
+using seconds = std::chrono::duration<double>;
 
 class families {
  public:
@@ -174,13 +175,20 @@ void add_condition_subjects(families& f, const wire::conditions& all) {
 
 // Prometheus has a label `job` of its own.
 void add_job(families& f, const wire::job_success& j) {
-  using seconds = std::chrono::duration<double>;
   const labels l{{"job_id", j.id}};
   f.gauge("job_last_success_timestamp_seconds", "Unix time of the job's last successful run, or 0 if none succeeded",
           seconds(j.last.time_since_epoch()).count(), l);
   f.gauge("job_last_success_age_seconds",
           "Time since the job's last successful run, or since its creation if none succeeded", seconds(j.age).count(),
           l);
+}
+
+void add_token(families& f, const wire::token_expiry& t) {
+  const labels l{{"token", t.id}};
+  f.gauge("token_expiry_timestamp_seconds", "Unix time at which the API token expires or expired",
+          seconds(t.ends.time_since_epoch()).count(), l);
+  if (t.added != wall_time())
+    f.gauge("token_lifetime_seconds", "Time for which the API token was issued", seconds(t.ends - t.added).count(), l);
 }
 
 // Among the counters of the status, though they fall as well.
@@ -195,9 +203,8 @@ constexpr auto gauges_among_counters = std::to_array<std::string_view>(
 
 }  // namespace
 
-std::string metrics(const wire::status_info& s, const wire::member_list& all,
-                    const std::vector<wire::queue_info>& queues, const std::vector<wire::job_success>& jobs,
-                    std::uint64_t client_sessions, const wire::latencies* measured_latencies) {
+std::string metrics(const wire::status_info& s, const wire::member_list& all, const wire::services_info& services,
+                    const std::vector<wire::job_success>& jobs) {
   families f;
   f.gauge("node_info", "Always 1; the labels identify the node, its cluster and its version", 1,
           {{"node", s.node}, {"cluster", s.cluster}, {"version", s.version}});
@@ -236,7 +243,7 @@ std::string metrics(const wire::status_info& s, const wire::member_list& all,
     f.gauge("members", "Members in each state, as this node sees them", n, {{"state", state}});
   f.gauge("passive_members", "Members that take no work until they are activated", number(s.passive.size()));
   f.gauge("client_sessions", "Client sessions in the whole cluster; coterie instances lists them",
-          number(client_sessions));
+          number(services.clients));
   // A dead node and its successor have one name.
   std::map<std::string, const wire::member_info*> measured;
   for (const auto& m : all.members) {
@@ -251,12 +258,13 @@ std::string metrics(const wire::status_info& s, const wire::member_list& all,
   f.gauge("budget_limit_bytes", "The memory budget for requests, responses and watches", present(budget_limit));
   f.gauge("budget_used_bytes", "The part of the memory budget that is reserved or in use", present(budget_used));
   f.gauge("budget_waiting", "Requests that are waiting for the memory budget", present(budget_waiting));
-  for (const auto& q : queues) add_queue(f, q);
+  for (const auto& q : services.queues) add_queue(f, q);
   // A restarted node first shows an older state, and Prometheus would take a lower total for a counter reset.
   if (s.has_recovered)
-    for (const auto& q : queues) add_queue_totals(f, q);
-  if (measured_latencies != nullptr) add_latencies(f, *measured_latencies);
+    for (const auto& q : services.queues) add_queue_totals(f, q);
+  if (services.measured) add_latencies(f, *services.measured);
   for (const auto& j : jobs) add_job(f, j);
+  for (const auto& t : services.tokens) add_token(f, t);
   for (const auto& c : known_counters) f.counter(c.name, c.help, 0);
   for (const auto& [name, n] : s.counters)
     if (std::ranges::count(gauges_among_counters, std::string_view(name)) == 0)

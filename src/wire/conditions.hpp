@@ -21,7 +21,7 @@ constexpr std::string_view to_string(severity s) {
 struct condition_kind {
   std::string_view code;
   severity level;
-  std::string_view subject_type;  ///< "cluster", "node", "application", "queue" or "job"
+  std::string_view subject_type;  ///< "cluster", "node", "application", "queue", "job" or "token"
   bool impairs_voter = false;     ///< A voter with this condition does not count towards the fault tolerance.
 };
 
@@ -76,6 +76,8 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"node_outdated", severity::warning, "node"},
     {"bootstrap_setting", severity::warning, "node"},
     {"key_missing", severity::warning, "node"},
+    // This becomes critical once the certificate is refused. It keeps its code, because older nodes assume that an
+    // unknown critical condition impairs a voter.
     {"certificate_expiry", severity::warning, "node"},
     {"credentials_not_loaded", severity::warning, "node"},
     {"credentials_optional", severity::warning, "node"},
@@ -92,6 +94,7 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"queue_without_workers", severity::notice, "queue"},
     {"queue_paused", severity::notice, "queue"},
     {"job_without_runner", severity::notice, "job"},
+    {"token_expiry", severity::notice, "token"},
 });
 
 /// Returns the position of a code in condition_kinds, or the size of that table for a code of a newer version.

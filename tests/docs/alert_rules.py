@@ -53,6 +53,12 @@ def about(code: str, *subjects: str, alert: str = "") -> list[str]:
     return [f"{alert} cluster=shop code={code} subject_type={subject_type}" + (f" subject={subject}" if subject else "") for subject in subjects]
 
 
+def token(name: str, *, lifetime_days: float, days_left: float) -> dict[str, object]:
+    """The scenarios begin at the Unix time 0."""
+    return {f'coterie_token_expiry_timestamp_seconds{{token="{name}"}}': round(days_left * 86400),
+            f'coterie_token_lifetime_seconds{{token="{name}"}}': round(lifetime_days * 86400)}
+
+
 ISOLATED = "CoterieNodeIsolated warning cluster=shop instance=c node=c"
 FLAPPING = "CoterieNodeFlapping warning instance=a job=coterie"
 RECURRING = "CoterieRecurringCondition warning"
@@ -94,6 +100,14 @@ SCENARIOS = [
     Scenario("a node crashes between scrapes", [FLAPPING], {"a": {"coterie_node_starts": [2, 3] + [4] * MINUTES}}),
     Scenario("a node is down three times", [FLAPPING], {"a": {"up": [0, 1] * 3 + [1] * MINUTES}}),
     Scenario("every node restarts twice", [], {node: {"coterie_node_starts": [2] + [3] * MINUTES, "up": [0, 1] * 2 + [1] * MINUTES} for node in "abc"}),
+    Scenario("long-lived tokens are in their last third, or have expired",
+             [f"CoterieTokenExpiry warning cluster=shop token={name}" for name in ("eight", "year", "over")],
+             {node: token("eight", lifetime_days=8, days_left=2) | token("year", lifetime_days=365, days_left=29)
+              | token("over", lifetime_days=90, days_left=-1) for node in "abc"}),
+    Scenario("long-lived tokens have time left", [],
+             {"a": token("eight", lifetime_days=8, days_left=3) | token("year", lifetime_days=365, days_left=31)}),
+    Scenario("short-lived tokens expire", [],
+             {"a": token("week", lifetime_days=7.001, days_left=1) | token("hour", lifetime_days=1 / 24, days_left=0)}),
     Scenario("one election", [], {"a": {"coterie_raft_elections_won_total": [1] * 4 + [2] * MINUTES}}),
     Scenario("three elections, and a missed scrape", [], {node: {"coterie_raft_elections_won_total": ["_"] + [1] * 3 + [2] * MINUTES} for node in "abc"}),
     Scenario("many elections", ["CoterieLeaderChanges warning cluster=shop"],

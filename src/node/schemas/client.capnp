@@ -63,6 +63,7 @@ using import "/queues.capnp".TellProgress;
 using import "/queues.capnp".WaitEntry;
 using import "/queues.capnp".WorkQueue;
 using import "/tokens.capnp".Token;
+using import "/tokens.capnp".TokenExpiry;
 using import "/transactions.capnp".KvStep;
 using import "/transactions.capnp".KvStepped;
 
@@ -594,6 +595,7 @@ struct Services {
   events @11 :List(Event);
   clients @13 :UInt64;
   oldestClients @14 :List(ClientInfo);
+  tokens @15 :List(TokenExpiry);
 }
 
 struct ComponentSet {

@@ -1,5 +1,6 @@
 sources += files(
   'check.cpp',
   'service.cpp',
+  'token_expiry.cpp',
   'tokens.cpp',
 )

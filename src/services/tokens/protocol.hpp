@@ -15,6 +15,12 @@ struct token_list {
   static constexpr std::size_t payload_size() { return 0; }
 };
 
+/// The part of a token that the metrics show. The members are those of machine::token_record.
+struct token_expiry {
+  std::string id;
+  wall_time added{}, ends{};
+};
+
 using token_responses = type_list<token_list>;
 template <listed_in<token_responses> T>
 struct response_list<T> : token_responses {};

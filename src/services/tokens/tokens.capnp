@@ -12,4 +12,11 @@ struct Token {
   role @2 :UInt8 $C.member("may") $C.last("operate");
   names @3 :List(Text) $C.name;
   ends @4 :Int64;
+  added @5 :Int64 $C.since("token_lifetimes");
+}
+
+struct TokenExpiry {
+  id @0 :Text;
+  added @1 :Int64;
+  ends @2 :Int64;
 }

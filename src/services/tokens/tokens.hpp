@@ -19,6 +19,8 @@ class token_table final : public service_state {
 
   using map = std::map<std::string, token_record, std::less<>>;
   const map& all() const { return tokens_; }
+  /// Returns the number of tokens that count towards the limit.
+  std::size_t quota_used(feature_level, wall_time now) const;
 
   answer execute(turn&, command_body&) override;
   void load(const machine&, const record&) override;
@@ -29,10 +31,15 @@ class token_table final : public service_state {
   void release(turn&, session_epoch, bool) override {}
   bool owns(session_epoch) const override { return false; }
   void recall_work(turn&, const session_end&) override {}
+  void on_level_raised(turn&) override;
+  void on_time_set_back(turn&, wall_time now) override;
 
  private:
   answer add(turn&, const token_add&);
   answer remove(turn&, const token_remove&);
+  map::iterator expired_in_way_of(const turn&, const token_record&);
+  void drop(turn&, map::iterator);
+  void start_lifetimes(const turn&, wall_time now);
 
   map tokens_;
   dirty_keys<std::string> changed_;

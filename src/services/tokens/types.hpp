@@ -20,6 +20,7 @@ struct token_record {
   role may = role::read;
   std::vector<std::string> names{};  ///< it reaches only what begins with one of these; empty = everything
   wall_time ends{};                  ///< zero = never
+  wall_time added{};                 ///< When `ends` was set. Only the state sets this, from level 9 on.
 
   static constexpr std::string_view key_classes = "o";
   bytes storage_key() const { return name_key('o', id); }
@@ -34,10 +35,13 @@ std::uint64_t credential_of(const token_record&);
 /// Returns true if `after` lacks a role or a prefix that `before` has.
 bool narrows(const token_record& before, const token_record& after);
 inline bool has_expired(const token_record& t, wall_time now) { return t.ends != wall_time() && now >= t.ends; }
+/// Counts the token's lifetime from `now` if its start is unknown or in the future. Returns true if it has changed.
+bool start_lifetime(token_record&, wall_time now);
 
 // ---- commands, from level 4 on -------------------------------------------------------------------------------------
 
 /// The same hash again changes what the token may do. Another one under a known id is refused with errc::exists.
+/// From level 9 on, an expired token is removed if it has the same id, or if the limit is reached.
 struct token_add {
   token_record token;
   static constexpr command_traits traits() {

@@ -55,6 +55,7 @@ sources = files(
   'session_test.cpp',
   'snapshot_test.cpp',
   'stretch_test.cpp',
+  'tokens_test.cpp',
   'transfer_test.cpp',
   'unreadable_test.cpp',
   'views_test.cpp',

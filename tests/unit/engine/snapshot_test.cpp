@@ -9,6 +9,7 @@
 #include "services/queues/protocol.hpp"
 #include "services/queues/queues.hpp"
 #include "services/snapshots/protocol.hpp"
+#include "services/tokens/protocol.hpp"
 #include "services/transactions/protocol.hpp"
 #include "unit/engine/client_session.hpp"
 #include "unit/engine/expect.hpp"
@@ -99,6 +100,17 @@ engine::options small_pages() {
 }
 
 }  // namespace
+
+TEST_CASE("a restored token without a lifetime counts it from the restore") {
+  engine::options older;
+  older.level = level_with::token_lifetimes - 1;
+  snapshot_world w(1, older);
+  expect<wire::done>(w.ask(0, wire::add_token{{"shop", std::string(64, 'a'), {}, {}, w.now().wall + 1h}}));
+  wire::snapshot_page head;
+  const auto items = w.read_all(0, false, head);
+  next_cluster restored(items, head, w.now().wall);
+  CHECK(expect<wire::token_list>(restored.ask(0, wire::list_tokens{})).tokens.at(0).added == w.now().wall);
+}
 
 TEST_CASE("a snapshot is one state, whatever is written while it is read") {
   snapshot_world w(3, small_pages());

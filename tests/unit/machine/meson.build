@@ -15,6 +15,7 @@ sources = files(
   'resends_test.cpp',
   'sessions_test.cpp',
   'time_test.cpp',
+  'tokens_test.cpp',
   'kv_test.cpp',
   'kv_steps_test.cpp',
   'zones_test.cpp',

@@ -98,7 +98,10 @@ TEST_CASE("every metric has a help text that no other metric shares") {
   s.has_recovered = true;
   wire::member_list all;
   all.members.emplace_back().rtt_ms = 1;
-  const auto text = render::metrics(s, all, std::vector<wire::queue_info>(1), std::vector<wire::job_success>(1));
+  wire::services_info services;
+  services.queues.emplace_back();
+  services.tokens.push_back({"shop", wall_time(std::chrono::seconds(1)), wall_time(std::chrono::seconds(2))});
+  const auto text = render::metrics(s, all, services, std::vector<wire::job_success>(1));
   CHECK_THAT(text, ContainsSubstring("# HELP coterie_raft_elections_won_total Raft elections that this node won\n"));
   CHECK_THAT(text, ContainsSubstring("# HELP coterie_probes_total Alias of coterie_gossip_probes_total\n"));
 
@@ -157,10 +160,12 @@ TEST_CASE("each queue has its metrics, in seconds, and its totals as counters") 
   const wire::queue_info q{
       .name = "mail", .due = 1, .behind = 2, .later = 4, .oldest = std::chrono::milliseconds(1'500), .totals = {9, 2}};
   wire::status_info s;
-  CHECK_THAT(render::metrics(s, {}, {q}),
+  wire::services_info services;
+  services.queues = {q, {.name = "a\""}};
+  CHECK_THAT(render::metrics(s, {}, services),
              ContainsSubstring("coterie_queue_length") && !ContainsSubstring("coterie_queue_done_total"));
   s.has_recovered = true;
-  const auto text = render::metrics(s, {}, {q, {.name = "a\""}});
+  const auto text = render::metrics(s, {}, services);
   CHECK_THAT(text,
              ContainsSubstring("coterie_queue_length{queue=\"mail\"} 7\ncoterie_queue_length{queue=\"a\\\"\"} 0\n"));
   CHECK_THAT(text, ContainsSubstring("coterie_queue_oldest_seconds{queue=\"mail\"} 1.5\n"));
