@@ -32,8 +32,10 @@ TEST_CASE("tokens: a new token takes the name of an expired one, whose sessions 
   token_world w(level_with::token_lifetimes);
   const auto old = w.token("a", 1h);
   REQUIRE(w.add(old) == errc{});
-  const auto opened =
-      w.ask(w.admin, open_client{.credential = {1, credential_of(old)}, .instance = {"shop", "web"}, .node = node(1)});
+  const auto opened = w.ask(
+      w.admin,
+      open_client{
+          .credential = {1, credential_of(old)}, .instance = {"shop", "web"}, .job_concurrency = 1, .node = node(1)});
   REQUIRE(opened.ok());
   w.pass(1h - 1ms);
   CHECK(w.add(w.token("a", 1h, 'b')) == errc::exists);
