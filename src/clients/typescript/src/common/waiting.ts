@@ -125,6 +125,32 @@ export function watchdog(
   return stop;
 }
 
+interface Observer<T> {
+  onValue(value: T): void;
+  onError(error: unknown): void;
+}
+
+const observers = new WeakMap<Promise<unknown>, List<Observer<unknown>>>();
+
+/**
+ * Like `promise.then`, but the observer can be removed. Use it if the promise may outlast the
+ * caller, because a pending promise keeps each `then` callback and its asynchronous context.
+ */
+export function observe<T>(promise: Promise<T>, observer: Observer<T>): Listening {
+  return (observers.get(promise) ?? beginObserving(promise)).push(observer);
+}
+
+function beginObserving(promise: Promise<unknown>): List<Observer<unknown>> {
+  const list = new List<Observer<unknown>>();
+  const notify = (method: keyof Observer<unknown>) => (outcome: unknown): void => {
+    observers.delete(promise);
+    for (let observer; (observer = list.shift()); ) observer[method](outcome);
+  };
+  observers.set(promise, list);
+  promise.then(notify("onValue"), notify("onError"));
+  return list;
+}
+
 /** The promise's outcome, unless the signal or `Silence` comes first. The promise goes on. */
 export function within<T>(
   promise: Promise<T>,
@@ -133,9 +159,20 @@ export function within<T>(
   priority?: Priority,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    const stop = watchdog(ms, signal, reject, priority);
-    promise.then(stop, stop);
-    promise.then(resolve, reject);
+    const observing = observe(promise, {
+      onValue(value) {
+        stop();
+        resolve(value);
+      },
+      onError(error: Error) {
+        stop();
+        reject(error);
+      },
+    });
+    const stop = watchdog(ms, signal, (error) => {
+      observing.remove();
+      reject(error);
+    }, priority);
   });
 }
 

@@ -1,7 +1,7 @@
 // Receives the invalidations of a client's caches, and knows until when each may be used.
 import { leaseTime } from "../common/clock.js";
 import { CoterieError, hasCode, ignore, messageOf } from "../common/errors.js";
-import { onAbort, pause, Scope, type Priority, type Signal } from "../common/waiting.js";
+import { observe, onAbort, pause, Scope, type Priority, type Signal } from "../common/waiting.js";
 import { toJson, type Request } from "../common/wire.js";
 import { CacheFallbacks, type CacheSource } from "../compat/caches.js";
 import { FailureStreak } from "../transport/background-errors.js";
@@ -211,7 +211,7 @@ export class CacheTrusts {
     shared.caches.add(evict);
     let onClosed = ignore;
     const closed = new Promise<void>((resolve) => (onClosed = resolve));
-    void shared.done.then(onClosed);
+    const observing = observe(shared.done, { onValue: onClosed, onError: onClosed });
     return {
       ready: shared.ready,
       done: closed,
@@ -220,7 +220,10 @@ export class CacheTrusts {
         shared.caches.delete(evict);
         evict();
         if (shared.caches.size === 0) shared.scope.abort();
-        else onClosed();
+        else {
+          observing.remove();
+          onClosed();
+        }
         return closed;
       },
     };

@@ -3,7 +3,7 @@ import { jsonCodec, type Codec } from "../common/codec.js";
 import { CoterieError, hasCode, ignore } from "../common/errors.js";
 import { checkName } from "../common/names.js";
 import { CALL, checkInteger, rejectUnknown } from "../common/options.js";
-import { Silence, within } from "../common/waiting.js";
+import { observe, Silence, within } from "../common/waiting.js";
 import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
 import { ATTEMPT_MS } from "../session/startup.js";
@@ -109,16 +109,18 @@ export class LoadingCache<K, V> implements AsyncDisposable {
     checkInteger("schemaVersion", options.schemaVersion, 0, 2 ** 32 - 1);
     checkInteger("maxStalenessMs", options.maxStalenessMs, 500);
     const cache = new LoadingCache(sessions, trusts, name, loader, options);
-    const { ready } = cache.#trust;
+    const { ready, done } = cache.#trust;
     const { isLazy, errors, closed } = sessions.transport;
     if (!isLazy) await ready;
     else {
       await within(ready, ATTEMPT_MS).catch((error: unknown) => {
         if (!(error instanceof Silence)) throw error;
         // The cache is bypassed until a node responds.
-        ready.catch((later: unknown) => {
+        const onError = (later: unknown): void => {
           if (!closed.aborted && !hasCode(later, "closed")) errors.report(later);
-        });
+        };
+        const observing = observe(ready, { onValue: ignore, onError });
+        void done.then(() => { observing.remove(); });
       });
     }
     return cache;

@@ -3,7 +3,7 @@ import { CoterieError, hasCode, messageOf, Postpone, Reject, Retry } from "../co
 import { failureOf, isPassiveRefusal, type Failure } from "../common/failure.js";
 import { turnToStart } from "../common/handlers.js";
 import type { Data } from "../common/types.js";
-import { onAbort, pause, Scope, type Condition, type Signal } from "../common/waiting.js";
+import { Condition, onAbort, pause, Scope, type Signal } from "../common/waiting.js";
 import { hexOf, type Request } from "../common/wire.js";
 import type { Report, WorkSource } from "../common/work-loop.js";
 import { resultBody } from "../compat/requests.js";
@@ -113,6 +113,7 @@ export class Shift<W> {
   readonly #pieces = new Map<string, Piece>();
   /** Handlers, and results on their way. None rejects. */
   readonly #busy = new Set<Promise<void>>();
+  readonly #lessBusy = new Condition();
   /** Aborts when results can't be given any more. */
   readonly #broken = new Scope();
   #ticket: string | undefined;
@@ -210,12 +211,15 @@ export class Shift<W> {
         break;
       case "work":
         this.#track(this.#work(line));
-        while (this.#busy.size >= (this.#trade.most ?? Infinity)) await Promise.race(this.#busy);
+        await this.#lessBusy.until(() => this.#busy.size < (this.#trade.most ?? Infinity));
     }
   }
 
   #track(task: Promise<void>): void {
-    const tracked = task.finally(() => this.#busy.delete(tracked));
+    const tracked = task.finally(() => {
+      this.#busy.delete(tracked);
+      this.#lessBusy.notify();
+    });
     this.#busy.add(tracked);
   }
 
