@@ -165,8 +165,8 @@ class Sessions:
             self._is_opening = False
             self._bell.ring()
         self._pending = None
-        if self.latest and not self.latest.is_close_confirmed:
-            self._lapsed.append(self.latest)
+        self._lapsed = deque((one for one in (*self._lapsed, self.latest)
+                              if one and not one.is_close_confirmed), MAX_LAPSED)
         session = self.latest = Session(transport, opened, sent, is_paused=is_paused,
                                         process=self.process, on_change=self._notify,
                                         has_stopped_handlers=lambda: self.has_stopped_handlers)

@@ -138,7 +138,9 @@ class Tries:
                 raise self._error or error
             failover.avoid(node)
             return await asyncio.sleep(0)
-        earlier, self._error = self._error, error
+        # Only a deadline needs the error later. Without one, this object can last as long as the
+        # client, and the error's traceback would keep its predecessors and their sessions alive.
+        earlier, self._error = self._error, error if self.end < math.inf else None
         if (earlier and earlier.code == "no_quorum" and not is_committed(earlier)
                 and self.left() < 0):
             error = earlier  # It explains more than an attempt that the deadline has cut short.
