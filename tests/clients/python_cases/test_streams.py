@@ -3,12 +3,13 @@
 import gc
 import socket
 import time
+import traceback
 
 from pytest import raises
 
 import coterie
 from coterie._core.common import validity
-from mock_node import VALID
+from mock_node import VALID, MockNode
 from support import PATIENCE, beside, take
 from waiting import eventually
 
@@ -165,3 +166,13 @@ def test_a_full_worker_resumes_after_its_dropped_item_was_collected(node):
     gc.collect()
     assert worker.take(0) is None
     node.next(route)
+
+
+def test_a_failed_watch_does_not_keep_the_frames_of_earlier_calls(node: MockNode) -> None:
+    setting = node.cluster.config("k", "", coterie.Codec(str.encode, bytes.decode))
+    reading = beside(setting.get)
+    node.next("GET values").respond(403)
+    raises(coterie.NotAllowed, reading.result, PATIENCE)
+    depths = {len(traceback.extract_tb(raises(coterie.NotAllowed, setting.get).tb))
+              for _ in range(10)}
+    assert len(depths) == 1

@@ -6,6 +6,7 @@ import asyncio
 import math
 from collections import deque
 from dataclasses import replace
+from types import TracebackType
 from typing import Any, Awaitable, Generic, NamedTuple, TypeVar
 
 from ...errors import BadArgument, Closed, Error, Exists, Indeterminate, NotAllowed, NotFound
@@ -52,6 +53,7 @@ class Feed(Generic[T]):
         self._has_begun = False
         self._is_closed = False
         self._failure: Exception | None = None
+        self._traceback: TracebackType | None = None
 
     # ---- for kinds of streams
 
@@ -92,7 +94,7 @@ class Feed(Generic[T]):
             self._abort()
             raise
         if not self._has_begun:
-            raise self._failure or Closed("the watch or worker was closed before it connected")
+            raise self._end_error("the watch or worker was closed before it connected")
 
     async def take(self, timeout: float | None) -> T | None:
         """None when the time is over. Raises Closed at the end."""
@@ -104,7 +106,7 @@ class Feed(Generic[T]):
                                       timeout):
             return None
         if self._is_closed or not self._items:
-            raise self._failure or Closed("the watch or worker is closed")
+            raise self._end_error("the watch or worker is closed")
         self._bell.ring()
         return self._items.popleft()
 
@@ -131,13 +133,17 @@ class Feed(Generic[T]):
     def _is_over(self) -> bool:
         return self._is_closed or self._failure is not None
 
+    def _end_error(self, if_closed: str) -> Exception:
+        """Returns the error to raise, without the frames that earlier callers have added to it."""
+        return self._failure.with_traceback(self._traceback) if self._failure else Closed(if_closed)
+
     # ---- the stream
 
     async def _run(self) -> None:
         try:
             await self._keep_reading()
         except Exception as error:
-            self._failure = error
+            self._failure, self._traceback = error, error.__traceback__
         finally:
             self._is_closed = self._is_closed or not self._failure
             self._bell.ring()

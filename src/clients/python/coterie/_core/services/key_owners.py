@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 
-from ...errors import Closed, Unavailable
+from ...errors import Unavailable
 from ..common.shapes import Json, as_bytes, checked_name
 from ..transport.connections import Connection
 from ..transport.http import Request
@@ -47,7 +47,7 @@ class KeyOwners:
                                       self._client.transport.timeout):
             raise Unavailable("no node listed this instance within the timeout")
         if feed._is_over():
-            raise feed._failure or Closed("the client is closed")
+            raise feed._end_error("the client is closed")
 
     def owner_of(self, key: str | bytes) -> str | None:
         names, suffix = self._feed and self._feed.names, b"\0" + as_bytes(checked_name(key))

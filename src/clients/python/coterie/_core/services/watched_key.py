@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...errors import Closed, Unavailable
+from ...errors import Unavailable
 from ...records import Listed, Removed, Reset, Value
 from ..common.shapes import Json
 from ..transport.connections import Connection
@@ -33,7 +33,7 @@ class WatchedKey(ValueWatch):
                                       self.transport.timeout):
             raise Unavailable(f"no node returned key {self._request.name} within the timeout")
         if self._is_over():
-            raise self._failure or Closed(f"setting {self._request.name} is closed")
+            raise self._end_error(f"setting {self._request.name} is closed")
 
     def on_own_write(self, data: bytes, revision: int) -> None:
         if revision > max(self._position, self._own_revision):
