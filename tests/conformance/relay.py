@@ -24,6 +24,7 @@ class Relay:
         self.fault, self.losing = "", b""
         self.changed = threading.Condition()
         self.connections: list[threading.Thread] = []
+        self.clients: list[socket.socket] = []
         self.listener = socket.socket(socket.AF_UNIX)
         self.listener.bind(self.address)
         self.listener.listen(1024)
@@ -33,6 +34,12 @@ class Relay:
         with self.changed:
             self.fault, self.losing = fault, losing
             self.changed.notify_all()
+
+    def disconnect(self) -> None:
+        """Closes all current connections, including the idle ones."""
+        while self.clients:
+            with contextlib.suppress(OSError):
+                self.clients.pop(0).shutdown(socket.SHUT_RDWR)
 
     def is_idle(self) -> bool:
         return not any(connection.is_alive() for connection in self.connections)
@@ -45,6 +52,7 @@ class Relay:
 
     def forward_requests(self, client: socket.socket) -> None:
         is_lost = threading.Event()
+        self.clients.append(client)
         with contextlib.suppress(OSError), client, socket.socket(socket.AF_UNIX) as node:
             node.connect(self.node)
             threading.Thread(target=self.forward_responses, args=(node, client, is_lost), daemon=True).start()

@@ -36,6 +36,7 @@ import coterie.WriteOptions;
 import coterie.internal.Json;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
+import java.lang.management.ManagementFactory;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -63,9 +64,12 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.logging.Logger;
 import java.util.logging.SimpleFormatter;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
+import javax.management.JMException;
+import javax.management.ObjectName;
 
 /** The conformance driver for the Java client. ../README.md describes its protocol. */
 public final class Driver {
@@ -212,6 +216,7 @@ public final class Driver {
           .set("linger", Duration.ofSeconds(1)).set("wait-for-stop", false)
           .client(startOptions()).start());
       case "logged" -> LOGGED.stream().filter(line -> line.contains(r.text("containing"))).toList();
+      case "count_objects" -> countObjects();
       case "node" -> c.status().node();
       case "members" -> c.members().stream().map(Member::name).toList();
 
@@ -394,6 +399,7 @@ public final class Driver {
       }
       case "together" -> r.objects("calls", Driver::new)
           .forEach(call -> CALLS.put(call.r.number("id"), call.begin()));
+      case "forget" -> OBJECTS.remove(r.number("target"));
       case "abort" -> CALLS.get(r.number("call")).cancel(true);
       case "await_ending" -> ((Hold) target).ending().await();
       case "await_lost" -> ((Hold) target).lost().await();
@@ -489,6 +495,20 @@ public final class Driver {
     delivery("complete").ifPresent(work -> transaction.complete(work, r.text("result")));
     var outcome = transaction.commitWithIds();
     return Map.of("enqueued", outcome.enqueued(), "appended", outcome.appended());
+  }
+
+  /**
+   * The class histogram follows a full garbage collection. Strings and arrays of primitives are
+   * omitted, because the JIT compiler and the garbage collector create them too.
+   */
+  private static Object countObjects() throws JMException {
+    LOGGED.clear();
+    var histogram = (String) ManagementFactory.getPlatformMBeanServer().invoke(
+        new ObjectName("com.sun.management:type=DiagnosticCommand"), "gcClassHistogram",
+        new Object[] {null}, new String[] {String[].class.getName()});
+    return Pattern.compile("\\d+: +(\\d+) +\\d+ +(\\S+)").matcher(histogram).results()
+        .filter(row -> !row.group(2).matches("java.lang.String|\\[."))
+        .map(row -> List.of(row.group(2), Long.valueOf(row.group(1)))).toList();
   }
 
   private Hold lock() throws InterruptedException {

@@ -1,5 +1,6 @@
 // The conformance driver for the TypeScript client. ../README.md describes its protocol.
 import { once } from "node:events";
+import { Session } from "node:inspector";
 import { createInterface } from "node:readline";
 
 import {
@@ -222,6 +223,36 @@ function runBound(c, r) {
   }, graceOf(c));
 }
 
+/** Strings and numbers are not objects, so each collection's elements count too. */
+function countByType() {
+  const counts = new Map();
+  const add = (type, count) => counts.set(type, (counts.get(type) ?? 0) + count);
+  for (const object of this) {
+    const type = Object.getPrototypeOf(object).constructor?.name ?? "";
+    add(type, 1);
+    if (["Array", "Map", "Set"].includes(type)) add("elements", object.size ?? object.length);
+  }
+  return [...counts];
+}
+
+/** The inspector collects garbage before it lists the objects. It replies synchronously. */
+function countObjects() {
+  logged.length = 0;
+  const inspector = new Session();
+  const post = (method, parameters) => {
+    let reply;
+    inspector.post(`Runtime.${method}`, parameters, (_, result) => (reply = result));
+    return reply;
+  };
+  inspector.connect();
+  const prototypeObjectId = post("evaluate", { expression: "Object.prototype" }).result.objectId;
+  const { objectId } = post("queryObjects", { prototypeObjectId }).objects;
+  const functionDeclaration = String(countByType);
+  const { result } = post("callFunctionOn", { objectId, functionDeclaration, returnByValue: true });
+  inspector.disconnect();
+  return result.value;
+}
+
 const OPERATIONS = {
   connect: openClient,
   start: async (_, r) => keep(r, await start({
@@ -236,6 +267,8 @@ const OPERATIONS = {
     ? closable.close?.() ?? closable.return?.().then(() => null)
     : closable.close({ drainMs: ms(r.drain) })),
   logged: (_, r) => logged.filter((line) => line.includes(r.containing)),
+  forget: (_, r) => void objects.delete(r.target),
+  count_objects: countObjects,
   together(_, r) {
     for (const call of r.calls) {
       calls.set(call.id, new AbortController());

@@ -1,9 +1,12 @@
 """The conformance driver for the Python client. ../README.md describes its protocol."""
 
 import asyncio
+import collections
 import contextlib
 import dataclasses
 import datetime
+import functools
+import gc
 import inspect
 import itertools
 import json
@@ -83,9 +86,23 @@ def consume(r, stream, handle):
         with reporting_errors(stream=r.id):
             yield from stream
 
+    if r.id in async_ids:
+        return consume_async(r, stream, handle)
     stream.__enter__()
     for _ in range(r.concurrency or 1):
         spawn(loop)
+    return keep(r, stream)
+
+
+async def consume_async(r: Request, stream: coterie.aio.Watch, handle: Callable[..., object]) -> dict:
+    async def loop() -> None:
+        with reporting_errors(stream=r.id):
+            async for item in stream:
+                if inspect.isawaitable(result := handle(item)):
+                    await result
+
+    await stream
+    objects["loops", r.id] = [asyncio.create_task(loop()) for _ in range(r.concurrency or 1)]
     return keep(r, stream)
 
 
@@ -121,23 +138,16 @@ def work(r, worker, describe):
              "partial": lambda: item.done_upto(end.last), "postpone": lambda: item.postpone(end.delay, end.reason), "throw": lambda: throw(end),
              "requeue": item.requeue}[end.outcome]()
 
-    return work_async(r, worker, describe) if r.id in async_ids else consume(r, worker, handle)
+    async def handle_async(item: coterie.aio.Work) -> None:
+        """Ignores its cancellation, and succeeds when it is finished."""
+        async with item:
+            finished: Future[Request] = Future()
+            spawn(lambda: finished.set_result(announce(r.id, describe(item))))
+            while not finished.done():
+                with contextlib.suppress(asyncio.CancelledError):
+                    await asyncio.shield(asyncio.wrap_future(finished))
 
-
-async def work_async(r: Request, worker: coterie.aio.Worker, describe: Callable[..., dict]) -> dict:
-    """Starts handlers that ignore their cancellation, and succeed when they are finished."""
-    async def loop() -> None:
-        async for item in worker:
-            async with item:
-                finished: Future[Request] = Future()
-                spawn(lambda: finished.set_result(announce(r.id, describe(item))))
-                while not finished.done():
-                    with contextlib.suppress(asyncio.CancelledError):
-                        await asyncio.shield(asyncio.wrap_future(finished))
-
-    await worker
-    objects["loops", r.id] = [asyncio.create_task(loop()) for _ in range(r.concurrency or 1)]
-    return keep(r, worker)
+    return consume(r, worker, handle_async if r.id in async_ids else handle)
 
 
 def describe_change(change):
@@ -249,10 +259,13 @@ def open_cache(c, r):
             announce(r.id, {})
         return f"{key}:{number}"
 
+    async def load_async(key: str) -> str:
+        return load(key)
+
     loads = itertools.count(1)
     settings = pick(r, "max_entries", "local", "refresh_after_write", "synchronous", "flushable", "statistics")
     codec = coterie.Codec(str.encode, decode_copy, r.schema) if r.by_copy else None
-    return keep(r, c.loading_cache(r.name, load, tags=lambda key, _: [f"tag-{key}"], by_copy=codec, **settings))
+    return keep(r, c.loading_cache(r.name, load_async if r.id in async_ids else load, tags=lambda key, _: [f"tag-{key}"], by_copy=codec, **settings))
 
 
 class Index:
@@ -294,11 +307,38 @@ def burst(c, r):
     return [(read.result(), write.result())[1].result for write, read in calls]
 
 
+def forget(_: object, r: Request) -> None:
+    del objects[r.target]
+    objects.pop(("loops", r.target), None)
+
+
+def count_objects() -> dict[str, int]:
+    """Follows references too, because the garbage collector lists only the objects that can form a cycle."""
+    for cache in gc.get_objects():
+        if type(cache) is functools._lru_cache_wrapper and cache.cache_info().maxsize:
+            cache.cache_clear()  # A bounded cache may still be filling.
+    gc.collect()
+    pending = gc.get_objects()
+    counts: collections.Counter[str] = collections.Counter()
+    seen = {id(Log.lines), id(async_ids), id(pending), id(counts)}
+    for timer in pending:
+        if type(timer) is asyncio.TimerHandle and timer.cancelled():  # An event loop discards these in batches.
+            seen.update(map(id, [timer, *gc.get_referents(timer)]))
+    while pending:
+        if id(found := pending.pop()) not in seen:
+            seen.add(id(found))
+            counts[type(found).__name__] += 1
+            pending += gc.get_referents(found)
+    return counts
+
+
 OPERATIONS = {
     "connect": lambda _, r: keep(r, connect(r, coterie)),
     "start": start,
     "close": lambda closable, r: closable.close(**pick(r, "drain")),
     "logged": lambda _, r: [line for line in Log.lines if r.containing in line],
+    "forget": forget,
+    "count_objects": lambda _, r: list(count_objects().items()),
     "node": lambda c, r: c.status().node,
     "members": lambda c, r: [member.name for member in c.members()],
     "watch_members": lambda c, r: forward(r, c.watch_members(), lambda _: "members"),
@@ -443,7 +483,7 @@ async def call_async(target, r):
     if r.op == "node":
         return (await target.status()).node
     if r.op == "lock":
-        return keep_hold(r, await target.lock(r.name))
+        return keep_hold(r, await target.lock(r.name, wait=r.wait))
     if r.op == "campaign":
         return keep_hold(r, await target.campaign(r.name, label=r.label, wait=r.wait))
     result = OPERATIONS[r.op](target, r)
