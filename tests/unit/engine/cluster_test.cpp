@@ -215,10 +215,10 @@ TEST_CASE("without a log a hello is judged by the cluster's name and the protoco
   REQUIRE(w.at(bad).closed);
   REQUIRE(w.logged(0, "belongs to cluster 'another', but this node belongs to 'default'") == 1);
   h.cluster = "default";
-  h.protocol_min = h.protocol_max = 9;
+  h.protocol_min = h.protocol_max = 99;
   w.hear(newer, {{}, h});
   REQUIRE(w.at(newer).closed);
-  REQUIRE(w.logged(0, "speaks protocol 9 to 9, but this node supports only versions 1 to " +
+  REQUIRE(w.logged(0, "speaks protocol 99 to 99, but this node supports only versions 1 to " +
                           std::to_string(newest_level) + ": upgrade one of them") == 1);
   REQUIRE(w.counted(0, "hello.refused") == 2);
   // One with a log, and so with a seed list, is no member here.

@@ -198,9 +198,9 @@ TEST_CASE("genesis: hellos that are refused", "[genesis]") {
   node n(1);
   hello h = n.from(2);
   SECTION("protocol") {
-    h.protocol_min = h.protocol_max = 9;
+    h.protocol_min = h.protocol_max = 99;
     CHECK(n.g.on_hello(h, at(2), n.now).error().message ==
-          fmt::format("speaks protocol 9 to 9, but this node supports only versions 1 to {}: upgrade one of them",
+          fmt::format("speaks protocol 99 to 99, but this node supports only versions 1 to {}: upgrade one of them",
                       newest_level));
   }
   SECTION("digest and list do not belong together") {
