@@ -110,7 +110,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The API token {{ $labels.token }} of cluster {{ $labels.cluster }} expires soon or has expired"
-          description: "Give its applications a new token, and then remove the old one. `coterie token list` shows the expiry."
+          description: "Give its applications a token with a new name, and then remove this one. `coterie token list` shows the expiry."
       - alert: CoterieLeaderChanges
         expr: round(sum by (cluster) (increase(coterie_raft_elections_won_total[10m]) * on (instance) group_left (cluster) coterie_node_info)) > 3
         labels: {severity: warning}

@@ -30,7 +30,7 @@ class [[gnu::visibility("default")]] health_condition : public detail::opaque_re
   /// Returns the stable code, such as "disk_full". Later versions may add codes.
   std::string code() const;
   health_severity severity() const;
-  /// Returns "cluster", "node", "application", "queue" or "job". Later versions may add types.
+  /// Returns "cluster", "node", "application", "queue", "job" or "token". Later versions may add types.
   std::string subject_type() const;
   /// Returns the names of the first 50 affected nodes, applications, queues or jobs.
   std::vector<std::string> subjects() const;

@@ -136,7 +136,7 @@ void add_conditions(families& f, const wire::conditions& all) {
   for (const auto& kind : wire::condition_kinds) counts[{kind.code, kind.level}] = 0;
   for (const auto& c : all) counts[{c.code, c.level}] += std::max<std::uint64_t>(c.count, 1);
   for (const auto& [kind, count] : counts)
-    f.gauge("conditions", "Nodes, queues or jobs of the whole cluster that have this health condition", number(count),
+    f.gauge("conditions", "Subjects in the whole cluster that have this health condition", number(count),
             {{"code", std::string(kind.first)}, {"severity", std::string(to_string(kind.second))}});
 }
 

@@ -42,11 +42,10 @@ void add_token_conditions(const machine::machine& m, wall_time now, wire::condit
         dated.push_back(fmt::format("{} ({})", t.id, utc_minute(t.ends)));
       }
     if (ids.empty()) continue;
-    all.push_back(wire::make_condition(
-        "token_expiry",
-        fmt::format("the API token{} {} {}", ids.size() == 1 ? "" : "s", wire::some_names(dated),
-                    has_expired ? "expired" : "will expire"),
-        "give the applications a new token from coterie token add, and then remove the old one", ids));
+    all.push_back(wire::make_condition("token_expiry",
+                                       fmt::format("the API token{} {} {}", ids.size() == 1 ? "" : "s",
+                                                   wire::some_names(dated), has_expired ? "expired" : "will expire"),
+                                       "give the applications a token with a new name, and then remove this one", ids));
   }
 }
 

@@ -852,8 +852,8 @@ class HealthCondition:
     """A problem of the cluster, or of some of its nodes, applications, queues or jobs.
 
     Match on the stable `code`, because `summary` and `remedy` are texts for people. `subject_type`
-    is "cluster", "node", "application", "queue" or "job". `subjects` has the first 50 of `count`
-    names.
+    is "cluster", "node", "application", "queue", "job" or "token". `subjects` has the first 50 of
+    `count` names.
     """
 
     code: str

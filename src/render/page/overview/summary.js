@@ -50,7 +50,7 @@ export function drawTop(d, members, events) {
     put('more', meaning);
   }
   const subject = route.kind ? route.name || route.kind : $('verdict').textContent;
-  document.body.classList.toggle('healthy', conditions.every(c => ['application', 'queue', 'job'].includes(c.subject_type)) && !trouble);
+  document.body.classList.toggle('healthy', conditions.every(c => ['application', 'queue', 'job', 'token'].includes(c.subject_type)) && !trouble);
   document.title = `${trouble ? '✕ ' : tone === 'good' ? '' : '● '}${subject} – ${d.cluster ?? 'coterie'}`;
   const colour = trouble ? '%23888' : {good: '%2323875a', warn: '%23e0a146', bad: '%23c0262f', busy: '%232a6bd0'}[tone];
   const icon = `data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'><circle cx='8' cy='8' r='7' fill='${colour}'/></svg>`;

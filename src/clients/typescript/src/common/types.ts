@@ -68,9 +68,9 @@ export interface HealthCondition {
   /** The stable code, such as "disk_full". Later versions may add codes. */
   code: string;
   severity: "notice" | "warning" | "critical";
-  /** One of "cluster", "node", "application", "queue" and "job". */
+  /** One of "cluster", "node", "application", "queue", "job" and "token". */
   subjectType: string;
-  /** The names of the first 50 affected nodes, applications, queues or jobs. */
+  /** The names of the first 50 affected subjects. */
   subjects: string[];
   /** The number of all subjects. */
   count: number;

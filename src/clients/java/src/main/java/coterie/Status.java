@@ -24,8 +24,8 @@ public record Status(String cluster, String node, String state, boolean ready, b
   /**
    * A problem of the cluster, or of some of its nodes, queues or jobs. Match on the stable
    * {@code code}, because {@code summary} and {@code remedy} are texts for people.
-   * {@code subjectType} is "cluster", "node", "application", "queue" or "job". {@code subjects} has
-   * the first 50 of {@code count} names.
+   * {@code subjectType} is "cluster", "node", "application", "queue", "job" or "token".
+   * {@code subjects} has the first 50 of {@code count} names.
    */
   public record HealthCondition(String code, Severity severity, String subjectType,
       List<String> subjects, long count, String summary, String remedy) { }
