@@ -226,7 +226,8 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   const std::string& name() const noexcept;
   /// Returns the HOST:PORT on which the node listens for peers, with the actual port if port 0 was requested.
   std::string address() const;
-  /// Returns the absolute path of the node's data directory, without symbolic links, or an empty path if it has none.
+  /// Returns the absolute path of the node's data directory, or an empty path if it has none. Once a symbolic link in
+  /// the configured path has been deleted or changed, it returns the real path.
   std::filesystem::path data_directory() const { return local_home(); }
   /// Returns a subdirectory of the data directory, creating it if necessary. Fails with errc::not_found if the node has
   /// no data directory, with errc::unavailable if the subdirectory cannot be created, and with errc::closed if the node

@@ -238,7 +238,7 @@ void node::set_tags(const std::map<std::string, std::string>& set, const std::ve
 std::string node::owner_of(std::string_view key) const { return impl_->core->owners.owner_of(key); }
 const std::string& node::name() const noexcept { return impl_->core->name; }
 std::string node::address() const { return impl_->core->bound; }
-std::filesystem::path node::local_home() const { return impl_->core->home; }
+std::filesystem::path node::local_home() const { return impl_->core->data_directory(); }
 std::filesystem::path node::data_directory(local_folder f) const { return or_throw(impl_->core->folder(f)); }
 std::filesystem::path node::data_directory(local_folder f, std::error_code& ec) const {
   return or_code(impl_->core->folder(f), ec);

@@ -23,7 +23,7 @@ std::size_t max_socket_path() { return sizeof(sockaddr_un::sun_path) - 1; }
 
 fs::path real_directory(const fs::path& given) {
   std::error_code ec;
-  const auto whole = fs::absolute(given, ec).lexically_normal();
+  const auto whole = fs::absolute(given, ec);
   const auto real = fs::weakly_canonical(whole, ec);
   if (real.empty()) return given;
   return whole.has_filename() ? real : real / "";

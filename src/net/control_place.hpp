@@ -14,8 +14,8 @@ namespace coterie::net {
 /// Longest path that a Unix socket can be bound to or reached by.
 std::size_t max_socket_path();
 
-/// Returns the absolute path of a data directory, without symbolic links or `..`, as the store resolves it. A node
-/// uses only this path once it has started, because a deploy may change or delete any other. It need not exist.
+/// Returns the absolute path of a data directory, without symbolic links or `..`. A node finds its files by this path
+/// once it has started, because a deploy may change or delete any other. The directory need not exist.
 std::filesystem::path real_directory(const std::filesystem::path&);
 /// Returns true if this path of a data directory is short enough for the node's sockets.
 bool is_short_enough(const std::filesystem::path& directory, std::string_view socket = "control.sock");

@@ -237,7 +237,7 @@ result<opened_home> open_home(const driver_options& o) {
     return home;
   }
   engine::packed_records packed;
-  auto loaded = load_store(o.home, &packed);
+  auto loaded = load_store(o.home_alias, &packed);
   if (!loaded) return tl::unexpected(loaded.error());
   home.disk = std::move(loaded->disk);
   const auto& image = loaded->image;
@@ -272,7 +272,7 @@ result<opened_home> open_home(const driver_options& o) {
   if (p && p->leaves) {
     home.disk.reset();
     if (auto done = set_aside(o.home, *p->leaves); !done) return tl::unexpected(done.error());
-    auto empty = load_store(o.home);
+    auto empty = load_store(o.home_alias);
     if (!empty) return tl::unexpected(empty.error());
     home.disk = std::move(empty->disk);
   }

@@ -70,7 +70,7 @@ result<void> try_copy_of_data(driver_options o) {
     return fail(errc::bad_argument, fmt::format("{} cannot be written ({}): give the node's user access to it",
                                                 parent.string(), std::generic_category().message(errno)));
   const leftovers temporary{{copy}};
-  o.home = copy;
+  o.home = o.home_alias = copy;
   for (const auto* name : store_files)
     if (auto done = mirror(home / name, o.home / name); !done) return done;
   const auto opened = open_home(o);

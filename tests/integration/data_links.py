@@ -97,5 +97,22 @@ def short_link(folder: pathlib.Path) -> None:
     second.close()
 
 
+def long_link(folder: pathlib.Path) -> None:
+    """Clients can follow a link in place of a socket, but cannot connect to a socket by a path that is too long."""
+    data = release(folder / ("l" * 120), 1, "../shared") / "var/node"
+    application = Application(single(data))
+    application.ready()
+    check("a long link keeps links to the sockets in the data directory", (data / "api.sock").is_symlink())
+    application.close()
+
+
+def parent_of_link(folder: pathlib.Path) -> None:
+    data = release(folder, 1) / "var/../node"
+    application = Application(single(data))
+    application.ready()
+    check("a path with .. after a link leads to the node", told(data, "status").get("ready"))
+    application.close()
+
+
 if __name__ == "__main__":
-    run_parts(absolute_path, relative_path, foreground, short_link)
+    run_parts(absolute_path, relative_path, foreground, short_link, long_link, parent_of_link)

@@ -59,12 +59,18 @@ result<std::shared_ptr<node_core>> node_core::start(const settings::values& o, b
   return c;
 }
 
+std::filesystem::path node_core::data_directory() const {
+  std::error_code unknown;
+  return equivalent(home_alias, home, unknown) ? home_alias : home;
+}
+
 void node_core::begin(std::unique_ptr<runtime::driver> driver) {
   const auto& o = driver->options();
   name = o.engine.name;
   cluster = o.engine.cluster;
   bound = driver->bound().str();
   home = o.home;
+  home_alias = o.home_alias;
   shared_home = o.engine.shared_home;
   session_ttl = o.engine.session_ttl;
   messages = o.engine.messages;
@@ -110,7 +116,7 @@ result<void> node_core::serve_pages(const std::string& at) {
 result<std::filesystem::path> node_core::folder(local_folder f) {
   if (life.over()) return tl::unexpected(node_closed(calls.here()));
   if (home.empty()) return fail(errc::not_found, host->worded("the node has no data directory: set one with --data"));
-  auto path = home / (f == local_folder::logs ? "logs" : f == local_folder::tmp ? "tmp" : "caches");
+  auto path = data_directory() / (f == local_folder::logs ? "logs" : f == local_folder::tmp ? "tmp" : "caches");
   std::error_code ec;
   if (std::filesystem::create_directories(path, ec))
     std::filesystem::permissions(path, std::filesystem::perms::owner_all, ec);

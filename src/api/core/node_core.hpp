@@ -44,7 +44,9 @@ class node_core : public std::enable_shared_from_this<node_core> {
 
   // What the start has settled.
   std::string name, bound, cluster, http_address;
-  std::filesystem::path home, shared_home;  // absolute, or empty
+  std::filesystem::path home, home_alias, shared_home;  // absolute, or empty
+  /// Returns the data directory by the path that the application gave, or by its real path once that leads elsewhere.
+  std::filesystem::path data_directory() const;
   engine::message_rules messages;
   std::size_t max_cached = 0;  // bytes of a key, and of a value that travels
   duration session_ttl{};

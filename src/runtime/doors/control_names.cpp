@@ -125,8 +125,7 @@ void control_names::listen() {
   link_.clear();
   warning_.reset();
   std::error_code ec;
-  const bool needs_alias = !net::is_short_enough(where_.home, where_.file);
-  const auto& home = needs_alias && fs::equivalent(where_.alias, where_.home, ec) ? where_.alias : where_.home;
+  const auto& home = fs::equivalent(where_.alias, where_.home, ec) ? where_.alias : where_.home;
   const bool fits = !home.empty() && !is_displaced_ && net::is_short_enough(home, where_.file);
   result<int> fd = -1;
   if (fits) socket_ = where_.home / where_.file;

@@ -29,7 +29,7 @@ class control_names {
     std::string node;
     const char* file = "control.sock";  ///< in the home
     const char* ending = ".sock";       ///< in the directory
-    std::filesystem::path alias{};      ///< Another path of `home`, which is used if only it is short enough.
+    std::filesystem::path alias{};      ///< The path by which clients know `home`, for as long as it leads there.
   };
   /// Listens, mode 0600 from its first moment. What a crash left under these names is replaced, dead sockets in the
   /// directory are removed. The socket is in the home; in the directory when there is no home, or one whose path is too

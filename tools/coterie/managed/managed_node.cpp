@@ -157,10 +157,12 @@ int run_managed(const common& c, const std::string& data) try {
   auto request = node_request::read(node_request::sender::launcher);
   request.use_directory(data);
   const auto real = net::real_directory(data);
+  // The store takes `..` to cancel the name before it, even if that is a link.
+  const auto stored = net::real_directory(absolute(request.settings.local_home).lexically_normal());
   attached_applications applications(request, real);
   do {
     // This process outlives the release that launched it, and with it any link in the requested path.
-    if (net::real_directory(request.settings.local_home) != real) request.settings.local_home = real;
+    if (net::real_directory(request.settings.local_home) != real) request.settings.local_home = stored;
     // An application may adopt this process, and gunicorn halts if a child exits with certain other statuses.
     if (run(c, request.given, &applications) != ok) return failed;
   } while (applications.must_resume());

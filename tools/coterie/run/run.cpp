@@ -124,7 +124,7 @@ class foreground {
         signals_({SIGINT, SIGTERM, SIGHUP}),
         over_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
         node_(start_node(opt_, log)) {
-    if (!node_.local_home().empty()) log_.keep(run_notes{node_.local_home()}.directory());
+    if (!node_.local_home().empty()) log_.keep(run_notes{net::real_directory(node_.local_home())}.directory());
     introduce();
     if (const auto period = owner != nullptr ? 1s : watchdog_period())
       watchdog_ = std::jthread([=, this](const auto& s) { say_alive(*period, s); });
