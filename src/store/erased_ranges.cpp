@@ -9,7 +9,6 @@
 namespace coterie {
 
 namespace {
-constexpr std::size_t most_ranges = 1'000;
 constexpr std::uint64_t small = 1u << 20;
 constexpr int most_tries = 60;  // an open view may need what is there
 }  // namespace
@@ -24,7 +23,7 @@ std::uint64_t size_in_tables(const std::string& from, const std::string& to, roc
 }
 
 void erased_ranges::add(std::string from, std::string to) {
-  if (fresh_.size() < most_ranges) add(fresh_, std::move(from), {std::move(to)});
+  if (fresh_.size() < most_ranges_) add(fresh_, std::move(from), {std::move(to)});
 }
 
 /// Journals lose their beginning again and again: one range grows.
@@ -45,11 +44,11 @@ void erased_ranges::add(ranges& all, std::string from, range r) {
 
 void erased_ranges::flushed() {
   for (auto& [from, r] : std::exchange(fresh_, {}))
-    if (old_.size() < most_ranges) add(old_, from, std::move(r));
+    if (old_.size() < most_ranges_) add(old_, from, std::move(r));
 }
 
-std::uint64_t erased_ranges::size(ranges& all, rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family) {
-  const bool many = all.size() > most_ranges / 2;
+std::uint64_t erased_ranges::size(ranges& all, rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family) const {
+  const bool many = all.size() > most_ranges_ / 2;
   std::uint64_t sum = 0;
   for (auto it = all.begin(); it != all.end();) {
     const auto n = size_in_tables(it->first, it->second.to, db, family);

@@ -2,6 +2,7 @@
 // for which it has no reason where little is written. Knows keys as bytes. Private to src/store.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -18,6 +19,9 @@ std::uint64_t size_in_tables(const std::string& from, const std::string& to, roc
 
 class erased_ranges {
  public:
+  /// It tracks at most this many ranges in the memtables, and as many in the tables.
+  explicit erased_ranges(std::size_t most_ranges) : most_ranges_(most_ranges) {}
+
   void add(std::string from, std::string to);
   /// What was erased so far is on its way into tables: only there it can be merged with what it erases.
   void flushed();
@@ -34,8 +38,9 @@ class erased_ranges {
   using ranges = std::map<std::string, range>;  // by their beginnings; apart from each other
   static void add(ranges&, std::string from, range);
   /// Returns the size of all ranges together. Drops the small ones when there are many.
-  static std::uint64_t size(ranges&, rocksdb::DB&, rocksdb::ColumnFamilyHandle*);
+  std::uint64_t size(ranges&, rocksdb::DB&, rocksdb::ColumnFamilyHandle*) const;
 
+  const std::size_t most_ranges_;
   ranges fresh_, old_;
 };
 

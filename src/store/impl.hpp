@@ -78,12 +78,15 @@ struct store::impl {
       : directory(std::move(d)),
         o(opts),
         latch(std::make_shared<failure_latch>(directory.path().string())),
+        rows(no_rows()),
         flush_at(opts.max_log),
-        repeat_at(longest_log * opts.max_log) {}
+        repeat_at(longest_log * opts.max_log),
+        erased(opts.max_table_ranges / 4) {}
 
   const spare_descriptors spares{};        ///< before anything is opened
   std::optional<descriptor_wait> waiting;  ///< outlives the database and its threads
 
+  log_rows no_rows() const { return log_rows(o.max_log / 64); }
   std::filesystem::path damage_file() const { return directory.path() / "damaged"; }
   std::filesystem::path incoming() const { return directory.path() / "db" / "incoming"; }
 

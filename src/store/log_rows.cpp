@@ -78,11 +78,11 @@ void log_rows::note(disk::op::kind what, std::string_view key, std::string_view 
 void log_rows::written(std::uint64_t record) {
   count(record, text_.size());
   text_.resize(prefix);
-  if (text_.capacity() > stretch) text_ = std::string(prefix, '\0');
+  if (text_.capacity() > stretch_) text_ = std::string(prefix, '\0');
 }
 
 void log_rows::count(std::uint64_t record, std::size_t size) {
-  if (parts_.empty() || parts_.back().size >= stretch) parts_.push_back({record, record, 0, {}});
+  if (parts_.empty() || parts_.back().size >= stretch_) parts_.push_back({record, record, 0, {}});
   auto& p = parts_.back();
   p.last = record;
   p.size += size;

@@ -29,6 +29,9 @@ struct log_cut {
 
 class log_rows {
  public:
+  /// Records with about `stretch` bytes of rows are tracked as one part, which is needed as long as any of its rows is.
+  explicit log_rows(std::size_t stretch) : stretch_(stretch) {}
+
   // ---- writing: the operations of one record ----
   void add(const disk::op&);
   bool empty() const { return text_.size() == prefix; }
@@ -65,8 +68,7 @@ class log_rows {
   void repeated(const need&);
 
  private:
-  static constexpr std::size_t prefix = 4;          // the length of the rows
-  static constexpr std::size_t stretch = 1u << 20;  // bytes of rows that are looked at as one
+  static constexpr std::size_t prefix = 4;  // the length of the rows
   /// Neighbouring records, and the highest key that they have of each log.
   struct part {
     std::uint64_t first = 0, last = 0;
@@ -76,6 +78,7 @@ class log_rows {
   void note(disk::op::kind, std::string_view key, std::string_view end);
   void count(std::uint64_t record, std::size_t size);
 
+  std::size_t stretch_;
   std::string text_ = std::string(prefix, '\0');
   std::map<std::string, std::string, std::less<>> highest_;  // each log's highest key in the record being built
   std::deque<part> parts_;

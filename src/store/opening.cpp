@@ -140,7 +140,7 @@ result<void> store::impl::open_log() {
   bool cut_off = false;
   // What was erased in what is lost could come back with older rows.
   const auto drop_rows = [&, this] {
-    rows = {};
+    rows = no_rows();
     there.merge(before_gap);  // the newer of two stays
     before_gap = std::exchange(there, {});
   };

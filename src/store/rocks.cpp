@@ -60,7 +60,7 @@ rocksdb::DBOptions db_options(const std::string& directory, const store::options
   r.max_open_files = o.max_open_files;
   r.max_file_opening_threads = 1;
   r.max_background_jobs = 2;
-  r.max_manifest_file_size = 4 << 20;
+  r.max_manifest_file_size = o.max_log / 16;  // A start reads all of it, as it does the log.
   r.bytes_per_sync = 1 << 20;  // of tables in the background: no burst of dirty pages before the log's next sync
   // one writer: nothing to spin for
   r.enable_write_thread_adaptive_yield = false;
