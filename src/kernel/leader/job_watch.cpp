@@ -1,5 +1,7 @@
 #include "kernel/leader/job_watch.hpp"
 
+#include <bit>
+
 namespace coterie::engine {
 
 void job_watch::on_lead() {
@@ -12,6 +14,9 @@ void job_watch::on_lead() {
 
 void job_watch::on_withdrawn(const std::string& runner) {
   constexpr std::size_t max_withdrawn = 1'000;
+  // A session can withdraw thousands of runners at once, so the search for expired ones is made only at some sizes.
+  if (std::has_single_bit(withdrawn_.size()))
+    std::erase_if(withdrawn_, [&](const auto& w) { return w.second <= ctx_.now.steady; });
   if (withdrawn_.size() >= max_withdrawn) {
     // One grace period for all runners covers those that are forgotten here.
     withdrawn_.clear();
