@@ -58,6 +58,7 @@ if not meson.is_cross_build() # A script runs the models, and knows no emulator.
 endif
 subdir('sim')
 subdir('limits')
+subdir('cycles')
 subdir('contract')
 subdir('contract_java')
 subdir('asio')
