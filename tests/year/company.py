@@ -1,7 +1,6 @@
 """A small company's processes, and what they do in a day. Nobody cleans up, and no retention is shortened."""
 
 import contextlib
-import itertools
 import os
 import pathlib
 import shutil
@@ -70,9 +69,9 @@ class Application:
 
     def __init__(self, driver: Driver, client: Remote) -> None:
         self.driver, self.client, self.name = driver, client, driver.language.lower()
-        run_outcomes = itertools.cycle(["throw", "done"])
+        self.day = 0
         self.worker = Service(client.work(name=self.name, concurrency=1), outcome_of_order)
-        self.runner = Service(client.runner(name=self.name), lambda _: next(run_outcomes))
+        self.runner = Service(client.runner(name=self.name), lambda _: "throw" if self.day % 2 else "done")
         self.consumer = self.consume(client)
         self.cache = client.cache(name="pages", max_entries=10)
         self.release = contextlib.ExitStack()
@@ -83,6 +82,7 @@ class Application:
         return Service(client.process(name=self.name, consumer="index", limit=100), lambda _: "done")
 
     def take_orders(self, day: int) -> None:
+        self.day = day
         for kind in ("plain", "slow", "broken" if day % CYCLE == 1 else "gift"):
             order = f"{self.name}.{day}.{kind}"
             hold = self.client.lock(name=order)
@@ -252,7 +252,7 @@ class Company(cluster):
 
     def unfinished_work(self) -> list[str]:
         now = self.clocks.now().isoformat()
-        due = [job["id"] for job in self.get("jobs")["items"] if job["waiting"] or (job["next"] and job["next"] < now)]
+        due = [job["id"] for job in self.get("jobs")["items"] if job["waiting"] or (job["next"] < now if job["next"] else not job["last_outcome"])]
         running = [job for job in RUNS_PER_DAY if not all(run["outcome"] for run in self.get(f"runs/{job}", limit=20)["items"])]
         return due + running + [queue["name"] for queue in self.get("queues")["items"] if queue["length"] or queue["taken"]]
 
