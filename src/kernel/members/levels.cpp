@@ -32,7 +32,11 @@ feature_level levels::supported() const {
 std::vector<level_sighting> levels::sightings() const {
   std::vector<level_sighting> all;
   for (const auto& [id, m] : replica_->machine().members()) {
-    if (m.removed) continue;
+    if (m.removed) {
+      // A member that leaves still applies the log, and may still vote. An entry of a higher level would stop it.
+      if (members_.lives(id) || replica_->core().conf().contains(id)) all.push_back({&m, std::nullopt, {}});
+      continue;
+    }
     const auto* seen = members_.find(id);
     const auto* key = members_.demands_proofs() ? members_.key_of(id) : nullptr;
     all.push_back({&m, std::nullopt, key != nullptr ? *key : public_key{}});

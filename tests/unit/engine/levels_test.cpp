@@ -99,6 +99,19 @@ TEST_CASE("levels: who never returns is removed, and the others go on") {
   REQUIRE(w.run_until([&] { return level_at(w, 0) == 2 && level_at(w, 1) == 2; }));
 }
 
+TEST_CASE("levels: the level rises only after the last older member has completed its leave") {
+  const auto size = GENERATE(2u, 3u, 4u);
+  const auto older = GENERATE_COPY(0u, size - 1);
+  active_nodes w(size, of_level(newest_level - 1));
+  for (std::size_t i = 0; i < size; ++i)
+    if (i != older) w.exchange(i, newest_level);
+  REQUIRE(w.run_until_active());
+  expect<wire::done>(w.ask(older, wire::leave_cluster{}, 60s));
+  const auto other = size - 1 - older;
+  REQUIRE(w.run_until([&] { return level_at(w, other) == newest_level && w.active(other); }));
+  CHECK(w.logged(older, "newer version") == 0);
+}
+
 TEST_CASE("levels: a version that is too old is told so, and takes no part") {
   active_nodes w(3);
   REQUIRE(w.run_until([&] { return all_have(w, newest_level); }));
