@@ -16,8 +16,8 @@
 #include <fmt/format.h>
 
 #include "connection/remote.hpp"
+#include "connection/tcp.hpp"
 #include "net/control_place.hpp"
-#include "shell/process.hpp"
 
 namespace coterie::command {
 
@@ -144,7 +144,7 @@ int connect_to(const fs::path& socket) {
   std::error_code no_link;
   if (text.size() > net::max_socket_path()) text = fs::read_symlink(socket, no_link);
   // If the node was given a shorter path, the socket itself is there.
-  const descriptor directory(
+  const owned_socket directory(
       no_link == std::errc::invalid_argument ? ::open(socket.parent_path().c_str(), O_PATH | O_CLOEXEC) : -1);
   if (directory.fd >= 0) text = fmt::format("/proc/self/fd/{}/{}", directory.fd, socket.filename().string());
   if (text.empty() || text.size() > net::max_socket_path()) {
