@@ -156,6 +156,12 @@ inline constexpr feature_level lapsed_closes = 8;
 inline constexpr feature_level format_12 = 9;
 /// Tokens record when they were added, and an expired one makes room for a new one.
 inline constexpr feature_level token_lifetimes = 9;
+/// Gossip forgets departed members that no registry has.
+inline constexpr feature_level expiring_members = 9;
+/// The registry forgets reaped members first, and then the oldest removal.
+inline constexpr feature_level ordered_removals = 9;
+/// An operator can drop the cursors of named instances that no longer run.
+inline constexpr feature_level pruned_instances = 9;
 }  // namespace level_with
 
 }  // namespace coterie

@@ -48,6 +48,7 @@ void add_fields(digest_builder& d, const member_record& r) {
   d.add('m', r.id, r.name, r.at.host, r.at.port, r.view_joined, r.removed, r.left, r.stopped, r.failed);
   if (is_set(r.key)) d.add(as_text(r.key));
   if (r.away != wall_time() || r.forgotten) d.add('a', r.away, r.forgotten);
+  if (r.view_removed != 0) d.add('r', r.view_removed);
 }
 
 void add_fields(digest_builder& d, const session_record& r) {

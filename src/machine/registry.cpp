@@ -2,6 +2,7 @@
 #include "machine/registry.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -129,9 +130,10 @@ answer registry::remove(turn& t, const remove_member& c, std::uint64_t& view) {
   known->away = {};
   known->stopped = known->failed = false;
   ++view;
+  if (t.level >= level_with::ordered_removals) known->view_removed = view;
   changed_members_.mark(c.id);
   t.happened.emplace_back(member_changed{*known, c.by_itself ? member_change::left : member_change::removed, view});
-  forget_oldest_removed(t.max.members);
+  forget_oldest_removed(t);
   return done(view);
 }
 
@@ -182,14 +184,20 @@ void registry::note_away(const turn& t, member_record& m) {
     m.away = t.lived;
 }
 
-void registry::forget_oldest_removed(std::size_t keep) {
-  std::vector<std::pair<std::uint64_t, node_id>> removed;
+// A reaped member may join again anyway, whereas one that was removed must stay out.
+void registry::forget_oldest_removed(const turn& t) {
+  std::vector<std::tuple<bool, std::uint64_t, std::uint64_t, node_id>> removed;
   for (const auto& [id, m] : members_)
-    if (m.removed) removed.emplace_back(m.view_joined, id);
-  if (removed.size() <= keep) return;
-  const auto oldest = std::min_element(removed.begin(), removed.end());
-  members_.erase(oldest->second);
-  changed_members_.mark(oldest->second);
+    if (m.removed)
+      removed.emplace_back(t.level < level_with::ordered_removals || !m.forgotten, m.view_removed, m.view_joined, id);
+  if (removed.size() <= t.max.members) return;
+  const auto oldest = std::get<node_id>(std::ranges::min(removed));
+  members_.erase(oldest);
+  changed_members_.mark(oldest);
+}
+
+std::size_t registry::member_count() const {
+  return std::ranges::count_if(members_, [](const auto& m) { return !m.second.removed; });
 }
 
 // ---- sessions ------------------------------------------------------------------------------------------------------

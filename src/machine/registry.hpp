@@ -40,6 +40,8 @@ class registry {
   const std::map<session_epoch, session_record>& sessions() const { return sessions_; }
   /// sessions() has only those of nodes. All other functions take both kinds.
   const std::map<session_epoch, session_record>& client_sessions() const { return client_sessions_; }
+  /// Does not count removed members.
+  std::size_t member_count() const;
   const member_record* member(node_id) const;
   const session_record* session(session_epoch) const;
   /// For bookkeeping of requests; marks the record as changed.
@@ -91,7 +93,7 @@ class registry {
  private:
   void mark_stopped(const turn&, node_id, bool stopped);
   static void note_away(const turn&, member_record&);
-  void forget_oldest_removed(std::size_t keep);
+  void forget_oldest_removed(const turn&);
 
   std::map<node_id, member_record> members_;
   std::map<session_epoch, session_record> sessions_, client_sessions_;

@@ -207,6 +207,7 @@ struct member_record {
   public_key key{};                   ///< that it signs with, bound to its id for good; not set = none yet
   wall_time away{};        ///< since when it stopped or failed, by turn::lived, and from level 4 on; zero = it did not
   bool forgotten = false;  ///< as of remove_member
+  std::uint64_t view_removed = 0;  ///< It is zero for a removal below level 9.
 
   static constexpr std::string_view key_classes = "m";
   bytes storage_key() const {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 #include "base/big_endian.hpp"
 #include "kernel/log/recovery.hpp"
@@ -72,7 +73,7 @@ disk::batch first_node(const new_cluster& c, const machine::machine& state) {
   keep(globals);
   if (auto format = format_of(globals.level)) b.push_back(std::move(*format));
   for (auto [id, m] : state.members()) {
-    m.removed = true;
+    if (!std::exchange(m.removed, true)) m.view_removed = globals.view;
     keep(m);
   }
   // A client must not continue with holds and sequence numbers that the restored state does not know.

@@ -58,6 +58,7 @@ void put(MemberRecord::Builder b, const machine::member_record& v) {
   if (is_set(v.key)) b.setKey(proof(v.key));
   b.setAway(put_time(v.away));
   b.setForgotten(v.forgotten);
+  b.setViewRemoved(v.view_removed);
 }
 
 machine::member_record get(MemberRecord::Reader r) {
@@ -73,6 +74,7 @@ machine::member_record get(MemberRecord::Reader r) {
   get_proof(r.getKey(), v.key);
   v.away = get_time(r.getAway());
   v.forgotten = r.getForgotten();
+  v.view_removed = r.getViewRemoved();
   return v;
 }
 

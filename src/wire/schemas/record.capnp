@@ -49,6 +49,7 @@ struct MemberRecord {  # m, member id: also a removed one, for ids never return
   key @11 :Data;      # that it signs with, bound to its id for good; empty = none yet
   away @12 :Int64;    # since when it stopped or failed; 0 = it did not
   forgotten @13 :Bool;
+  viewRemoved @14 :UInt64;
 }
 
 # A request that was executed and not yet acknowledged, with its answer; seq strictly rises.

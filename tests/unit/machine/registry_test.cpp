@@ -115,6 +115,28 @@ TEST_CASE("members are limited, and so are removed ones, oldest first") {
   CHECK(w.m.member(node(8)) != nullptr);
 }
 
+TEST_CASE("from level 9 on, reaped members are forgotten first, and then the oldest removal") {
+  const bool is_ordered = GENERATE(false, true);
+  world w({.members = 3});
+  w.duty(raise_level{static_cast<feature_level>(level_with::ordered_removals - (is_ordered ? 0 : 1))});
+  const auto replace = [&](std::uint64_t old, std::uint64_t fresh, bool is_reaped) {
+    REQUIRE(w.duty(remove_member{node(old), false, is_reaped}).ok());
+    REQUIRE(w.duty(add_member{node(fresh), fmt::format("n{}", fresh), {"h", 4}}).ok());
+  };
+  const auto removed = [&] {
+    std::string all;
+    for (const auto& m : w.disk.all<member_record>()) all += m.removed ? m.name : "";
+    return all;
+  };
+  replace(3, 4, false);
+  replace(4, 5, true);
+  replace(5, 6, false);
+  replace(1, 7, false);
+  CHECK(removed() == (is_ordered ? "n1n3n5" : "n3n4n5"));
+  replace(2, 8, false);
+  CHECK(removed() == (is_ordered ? "n1n2n5" : "n3n4n5"));
+}
+
 TEST_CASE("levels: what members support is noted, and a raised level is never lowered") {
   world w;
   const auto view = w.m.globals().view;
