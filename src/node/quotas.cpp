@@ -1,6 +1,5 @@
 #include "node/quotas.hpp"
 
-#include <algorithm>
 #include <cstdint>
 #include <string_view>
 
@@ -49,9 +48,8 @@ void add_quota_conditions(const machine::machine& m, wall_time now, wire::condit
   check("an API token", clients.most_sessions_of_a_token(), max.clients_per_token, "client sessions",
         "close unused clients, or spread the clients over several tokens");
   check(cluster, clients.instances_in_use(m.lived(), max), max.instances, "named instances",
-        "reuse instance names, and activate passive instances that no longer exist");
-  const auto members = std::ranges::count_if(m.members(), [](const auto& entry) { return !entry.second.removed; });
-  check(cluster, static_cast<std::uint64_t>(members), max.members, "members", "remove members that no longer exist");
+        "run coterie instance prune, reuse instance names, and activate passive instances that no longer exist");
+  check(cluster, m.who().member_count(), max.members, "members", "remove members that no longer exist");
   check(cluster, m.sessions().size(), max.sessions, "node sessions", "find the nodes that restart repeatedly");
 }
 

@@ -339,6 +339,7 @@ int instance_list(const common&, const std::string& application);
 int instance_watch(const common&, const std::string& application);
 /// `path` has the form APPLICATION/INSTANCE.
 int instance_set_passive(const common&, const std::string& path, bool passive);
+int instance_prune(const common&, const std::string& application, ms unused_for);
 int instance_revoke(const common&, std::uint64_t session);
 
 // ---- token.cpp

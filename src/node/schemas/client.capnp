@@ -13,6 +13,7 @@ using import "/clients.capnp".CloseClient;
 using import "/clients.capnp".InstanceId;
 using import "/clients.capnp".OpenClient;
 using import "/clients.capnp".PassivateInstance;
+using import "/clients.capnp".PruneInstances;
 using import "/clients.capnp".UpdateClient;
 using import "/clients.capnp".UseCursor;
 using import "/common.capnp".Address;
@@ -425,6 +426,7 @@ struct Request $C.variant("wire") {
     setDelivery @222 :QueueSetDelivery $C.member("change");
     startComparison @226 :Void;
     getComparison @227 :Void;
+    pruneInstances @232 :PruneInstances $C.member("selection");
   }
 }
 
@@ -833,6 +835,7 @@ struct Response $C.variant("wire") {
     jobSuccesses @120 :List(JobSuccess) $C.member("jobs");  # getSuccesses
     tokens @122 :List(Token) $C.type("token_list") $C.member("tokens");  # listTokens, followTokens
     clientCommitted @124 :UInt64 $C.member("index");
+    instancesPruned @156 :UInt64 $C.member("count");
     clientGone @125 :Void;
     clientOpened @126 :ClientOpened;
     clientLock @127 :ClientLock;

@@ -6,6 +6,7 @@ using C = import "/codec.capnp";
 using import "/clients.capnp".CloseClient;
 using import "/clients.capnp".OpenClient;
 using import "/clients.capnp".PassivateInstance;
+using import "/clients.capnp".PruneInstances;
 using import "/clients.capnp".UpdateClient;
 using import "/clients.capnp".UseCursor;
 using import "/common.capnp".ClientHeader;
@@ -230,6 +231,7 @@ struct Command $C.variant("machine") {
     queueConfirmStop @116 :QueueConfirmStop;
     queueSetDelivery @117 :QueueSetDelivery;
     journalOwnRange @118 :UInt64 $C.member("start");
+    pruneInstances @122 :PruneInstances $C.since("pruned_instances");
   }
 }
 

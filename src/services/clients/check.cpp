@@ -36,6 +36,10 @@ struct client_checker {
   result<void> operator()(const update_client&) const { return {}; }
   result<void> operator()(const revoke_client&) const { return {}; }
   result<void> operator()(const passivate_instance& c) const { return check_instance(c.instance); }
+  result<void> operator()(const prune_instances& c) const {
+    if (c.unused_for < milliseconds(0)) return fail(errc::bad_argument, "the time without use must not be negative");
+    return c.application.empty() ? result<void>() : check_name("application", c.application);
+  }
   result<void> operator()(const use_cursor& c) const {
     if (const auto r = check_journal(c.journal); !r) return r;
     return c.consumer.empty() ? result<void>() : check_journal(c.consumer, "consumer");

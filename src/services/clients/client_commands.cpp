@@ -160,6 +160,23 @@ answer client_table::apply(turn& t, const passivate_instance& c) {
   return result;
 }
 
+answer client_table::apply(turn& t, const prune_instances& c) {
+  const auto is_unused = [&](const instance_cursor& cursor) { return t.lived - cursor.used >= c.unused_for; };
+  std::uint64_t count = 0;
+  for (auto it = instances_.begin(); it != instances_.end();) {
+    auto& [id, instance] = *it;
+    const bool is_pruned = (c.application.empty() || id.application == c.application) && !instance.cursors.empty() &&
+                           std::ranges::all_of(instance.cursors, is_unused) && sessions_of(id).empty();
+    if (is_pruned) {
+      ++count;
+      instance.cursors.clear();
+      changed_instances_.mark(id);
+    }
+    it = is_pruned && !instance.passive ? instances_.erase(it) : std::next(it);
+  }
+  return done(count);
+}
+
 answer client_table::apply(turn& t, const revoke_client& c) {
   if (find(c.epoch) == nullptr)
     return refuse(errc::not_found, fmt::format("there is no client session {}: see coterie instances", c.epoch.value));

@@ -181,3 +181,8 @@ struct ClientInfo {
   entries @12 :UInt64;
   runs @13 :UInt64;
 }
+
+struct PruneInstances {
+  application @0 :Text $C.name $C.since("pruned_instances");
+  unusedFor @1 :Int64 $C.since("pruned_instances");
+}

@@ -21,9 +21,10 @@ bool has_lapsed(const instance_cursor& c, wall_time lived, const limits& max) {
 }
 
 answer too_many_instances(const limits& max) {
-  return refuse(errc::limit, fmt::format("{} named instances are passive or have journal cursors, which is the limit: "
-                                         "reuse instance names, or wait until unused cursors expire",
-                                         max.instances));
+  return refuse(errc::limit,
+                fmt::format("{} named instances are passive or have journal cursors, which is the limit: "
+                            "run coterie instance prune, reuse instance names, or wait until unused cursors expire",
+                            max.instances));
 }
 
 }  // namespace

@@ -76,6 +76,7 @@ class client_table final : public service_state, public client_authority {
   answer apply(turn&, const revoke_client&);
   answer apply(turn&, const passivate_instance&);
   answer apply(turn&, const use_cursor&);
+  answer apply(turn&, const prune_instances&);
   void end_client(turn&, session_epoch, client_change, const std::vector<std::uint64_t>* started);
   void revoke(turn&, const std::vector<session_epoch>&);
   void refresh_activity(turn&, std::vector<session_epoch>);

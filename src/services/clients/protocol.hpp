@@ -104,8 +104,12 @@ struct client_list {
   std::size_t payload_size() const { return clients.size() * described_item; }
 };
 
+struct instances_pruned {
+  std::uint64_t count = 0;
+};
+
 using client_responses =
-    type_list<client_opened, client_lock, client_state, cursor_position, client_list, instance_state>;
+    type_list<client_opened, client_lock, client_state, cursor_position, client_list, instance_state, instances_pruned>;
 template <listed_in<client_responses> T>
 struct response_list<T> : client_responses {};
 
@@ -308,10 +312,21 @@ struct revoke_session {
   }
 };
 
-using client_requests = type_list<client_open, client_renew, client_poll, client_close, client_update, client_acquire,
-                                  client_release, client_work, client_results, client_runner, client_finish,
-                                  client_use_cursor, client_get_cursor, list_clients, watch_clients, set_instance_state,
-                                  revoke_session, get_instance_cursor, client_exited, get_instance_state>;
+struct prune_instances {
+  machine::prune_instances selection;
+
+  using response_type = instances_pruned;
+  static constexpr operation traits() {
+    return {access_mode::write, prerequisite::log, level_with::pruned_instances, admitted::normally,
+            "it is an operator's remedy for a full table"};
+  }
+};
+
+using client_requests =
+    type_list<client_open, client_renew, client_poll, client_close, client_update, client_acquire, client_release,
+              client_work, client_results, client_runner, client_finish, client_use_cursor, client_get_cursor,
+              list_clients, watch_clients, set_instance_state, revoke_session, get_instance_cursor, client_exited,
+              get_instance_state, prune_instances>;
 template <listed_in<client_requests> T>
 struct request_list<T> : client_requests {};
 

@@ -85,8 +85,18 @@ struct use_cursor {
   }
 };
 
+/// Drops the cursors of the named instances that have no session, and have not used any cursor for some time. The
+/// answer's value is the number of those instances.
+struct prune_instances {
+  std::string application;  ///< If it is empty, all applications are pruned.
+  milliseconds unused_for{};
+  static constexpr command_traits traits() {
+    return {level_with::pruned_instances, sender::any_node, effect::changes_data, resubmit::if_asked, own_entry};
+  }
+};
+
 using client_commands =
-    type_list<open_client, close_client, update_client, revoke_client, passivate_instance, use_cursor>;
+    type_list<open_client, close_client, update_client, revoke_client, passivate_instance, use_cursor, prune_instances>;
 template <listed_in<client_commands> T>
 struct command_list<T> : client_commands {};
 result<void> check(client_commands, const command_body&, const limits&);

@@ -238,6 +238,31 @@ TEST_CASE("clients: a cursor has one holder, outlives it, and expires only while
   CHECK(!clients_in(w.m).position({"shop", "web"}, "j", ""));
 }
 
+TEST_CASE("clients: pruning makes room, and keeps the cursors of running or recent instances") {
+  limits max;
+  max.instances = 3;
+  client_world w(max);
+  w.duty(raise_level{level_with::pruned_instances});
+  const auto take = [&](const std::string& name, bool closes) {
+    auto c = w.connect(w.opening_of(name));
+    const auto code = w.next(c, use_cursor{.journal = "j", .consumer = "", .release = true}).code;
+    if (closes) w.close(c);
+    return code;
+  };
+  REQUIRE(take("gone", true) == errc{});
+  REQUIRE(take("running", false) == errc{});
+  w.pass(1h);
+  REQUIRE(take("recent", true) == errc{});
+  CHECK(take("new", true) == errc::limit);
+  CHECK(w.ask(w.proxy, prune_instances{"bank", 0h}).value == 0);
+  CHECK(w.ask(w.proxy, prune_instances{"", 1h}).value == 1);
+  w.restart();
+  CHECK(!clients_in(w.m).position({"shop", "gone"}, "j", ""));
+  CHECK(take("new", true) == errc{});
+  CHECK(w.ask(w.proxy, prune_instances{"shop", 0h}).value == 2);
+  CHECK(clients_in(w.m).position({"shop", "running"}, "j", ""));
+}
+
 TEST_CASE("clients: a new cursor starts at the oldest retained entry") {
   client_world w;
   const auto expired = w.ask(w.proxy, journal_append{"j", "", {{"t", "m"}}}).value;

@@ -97,6 +97,17 @@ int instance_set_passive(const common& c, const std::string& path, bool passive)
   return ok;
 }
 
+int instance_prune(const common& c, const std::string& application, ms unused_for) {
+  auto node = c.connect_since(level_with::pruned_instances,
+                              "this node's version cannot prune instances: upgrade all nodes to 1.3.0 or later");
+  const auto count = node.ask(wire::prune_instances{{application, unused_for}}, c.patience()).count;
+  if (c.as_json)
+    print({{"pruned", count}});
+  else
+    print_text(fmt::format("the journal cursors of {} instance{} were removed\n", count, count == 1 ? "" : "s"));
+  return ok;
+}
+
 int instance_revoke(const common& c, std::uint64_t session) {
   connect_for_instances(c).ask(wire::revoke_session{session_epoch(session)}, c.patience());
   if (c.as_json)
