@@ -60,9 +60,12 @@ enum class planted_bug : std::uint8_t {
   requeuing_drain,       ///< engine: a drain requeues the entry of a client's handler that is still running
   dropped_notice,        ///< machine: a failure notice is discarded if its target is full
   underrated_drift,      ///< engine: leases allow for a clock drift of 0.9% instead of 1%
+  crowded_values,        ///< swim: departed members keep their values when living ones need the room
+  minority_forgets,      ///< engine: a node forgets unreachable members although it hears no majority
+  trusted_farewell,      ///< engine: no cache is cleared for a departed member whose last values are missing
 };
 
-inline constexpr std::array<std::string_view, 50> planted_bug_names{"none",
+inline constexpr std::array<std::string_view, 53> planted_bug_names{"none",
                                                                     "double_vote",
                                                                     "commit_old_term",
                                                                     "early_ack",
@@ -111,6 +114,9 @@ inline constexpr std::array<std::string_view, 50> planted_bug_names{"none",
                                                                     "unchecked_founders",
                                                                     "requeuing_drain",
                                                                     "dropped_notice",
-                                                                    "underrated_drift"};
+                                                                    "underrated_drift",
+                                                                    "crowded_values",
+                                                                    "minority_forgets",
+                                                                    "trusted_farewell"};
 
 }  // namespace coterie

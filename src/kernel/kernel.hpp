@@ -23,6 +23,7 @@
 #include "kernel/log/replica.hpp"
 #include "kernel/members/clones.hpp"
 #include "kernel/members/crossing.hpp"
+#include "kernel/members/departures.hpp"
 #include "kernel/members/health_watch.hpp"
 #include "kernel/members/hellos.hpp"
 #include "kernel/members/levels.hpp"
@@ -97,12 +98,14 @@ struct kernel {
   tree_keeper tree{ctx, members, relay};
   coterie::engine::reads reads{ctx, replica, relay, relay_up};
   quorum_watch quorum{ctx, replica, reads};
-  coterie::engine::forwards forwards{ctx, links, replica, relay, relay_up, outbox};
+  coterie::engine::forwards forwards{
+      ctx, links, replica, relay, relay_up, outbox, [this](node_id id) { leadership.admit_leave(id); }};
   election_pace pace{ctx};
 
   // Who belongs, and who leads.
   coterie::engine::names names{ctx, members, replica};
   coterie::engine::levels levels{ctx, disk, members, replica, initial.level_held};
+  coterie::engine::departures departures{ctx, links, members, replica};
   event_feed events{ctx};
   lead_placement placement{ctx, {links, members, distances, disk, replica, names}};
   coterie::engine::succession succession{ctx, members, replica};
@@ -125,8 +128,8 @@ struct kernel {
 };
 COTERIE_COMPONENTS(kernel, opt, initial, ctx, links, members, genesis, distances, disk, disk_watch, crossing,
                    other_clusters, replica, healer, outbox, relay, relay_up, tree, reads, quorum, forwards, pace, names,
-                   levels, events, placement, succession, electorate, leadership, clones, hellos, joining, session,
-                   handovers, link_checks, gate, member_waits, zones, health, submissions, early)
+                   levels, departures, events, placement, succession, electorate, leadership, clones, hellos, joining,
+                   session, handovers, link_checks, gate, member_waits, zones, health, submissions, early)
 
 /// Returns the command with the header of the caller's client session, if it has one.
 inline machine::command_body for_caller(const admitted_call& c, machine::command_body body) {

@@ -35,6 +35,7 @@ sources = files(
   'log/transfer.cpp',
   'members/clones.cpp',
   'members/crossing.cpp',
+  'members/departures.cpp',
   'members/health_report.cpp',
   'members/health_watch.cpp',
   'members/hellos.cpp',

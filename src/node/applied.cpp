@@ -91,10 +91,7 @@ void node::on_kernel_happening(const machine::happening& h) {
                  if (x.what == machine::member_change::failed) ctx.stats.add("view.failed");
                  if (x.what == machine::member_change::back) ctx.stats.add("view.back");
                  if (x.member.removed) {
-                   links.forget(x.member.id);
-                   // Nobody looks for it any more; that it left it says itself.
-                   const auto* seen = members.find(x.member.id);
-                   if (seen && seen->state == swim::member_state::unreachable) members.forget(x.member.id);
+                   departures.on_removed(x.member.id);
                  } else if (x.member.id != ctx.self) {
                    links.learn(x.member.id, x.member.at);
                  }

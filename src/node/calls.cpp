@@ -10,8 +10,8 @@
 namespace coterie::engine {
 
 result<void> node::admit(const wire::request& r, const wire::operation& rule) const {
-  const bool needs_formed = rule.needs >= wire::prerequisite::formed_cluster;
-  if (opt.gossip_only && rule.needs != wire::prerequisite::none)
+  const bool needs_formed = rule.needs >= wire::prerequisite::formed_cluster && !opt.gossip_only;
+  if (opt.gossip_only && rule.needs != wire::prerequisite::none && !holds_alternative<wire::remove_node>(r))
     return fail(errc::unavailable,
                 "this node runs with --gossip-only: it supports membership and messaging, but no service that "
                 "needs the replicated log");
@@ -146,15 +146,21 @@ result<void> node::set_tags(const wire::set_tags& change) {
 void node::remove(call_id id, const std::string& name, duration timeout) {
   const auto who = names.find(name);
   if (!who) return ctx.reply(id, who.error());
-  if (*who == ctx.self) return ctx.refuse(id, errc::bad_argument, "a node cannot remove itself: use coterie leave");
-  const auto* m = replica->machine().member(*who);
-  if (!m) return ctx.refuse(id, errc::not_found, fmt::format("{} is not a member: see coterie members", name));
-  if (const auto* seen = members.find(*who); seen && swim::is_living(seen->state))
+  const auto* entered = replica ? replica->machine().member(*who) : nullptr;
+  const auto* seen = members.find(*who);
+  constexpr std::size_t shown_digits = 4;
+  if (name.size() < shown_digits && name != (seen != nullptr ? seen->info.name : entered->name))
     return ctx.refuse(
-        id, errc::bad_argument,
-        fmt::format("{} is {}: run coterie leave on it, or stop it first, because a running member cannot be removed",
-                    name, to_string(seen->state)));
-  submissions.submit(id, machine::remove_member{*who, false}, respond_done(), timeout);
+        id, errc::not_found,
+        fmt::format("no member is called {}: give its name, or at least {} digits of its id", name, shown_digits));
+  if (*who == ctx.self) return ctx.refuse(id, errc::bad_argument, "a node cannot remove itself: use coterie leave");
+  if (seen != nullptr && (swim::is_living(seen->state) || (!entered && seen->state == swim::member_state::stopping)))
+    return ctx.refuse(id, errc::bad_argument,
+                      fmt::format("{} is {}: {}stop it first, because a running member cannot be removed", name,
+                                  to_string(seen->state), entered != nullptr ? "run coterie leave on it, or " : ""));
+  if (entered != nullptr) return submissions.submit(id, machine::remove_member{*who, false}, respond_done(), timeout);
+  members.expire(*who);
+  ctx.reply(id, wire::done{});
 }
 
 }  // namespace coterie::engine

@@ -23,6 +23,7 @@ namespace coterie::engine {
 namespace {
 constexpr duration settling_time = 5s;  // An election, or a starting node's first contacts, take less.
 constexpr duration restart_time = 20s;
+constexpr duration transient_warning_time = 10min;
 constexpr std::size_t max_texts_per_code = 5;
 
 using name_list = std::vector<std::string>;
@@ -79,7 +80,9 @@ bool cluster_health::has_reached_seed() const {
 
 bool cluster_health::has_stopped(node_id id) const {
   const auto* known = k_.replica ? k_.replica->machine().member(id) : nullptr;
-  return stopped_.contains(id) || (known != nullptr && known->stopped);
+  const auto* seen = k_.members.find(id);
+  return stopped_.contains(id) || (seen != nullptr && k_.members.has_stopped(*seen)) ||
+         (known != nullptr && known->stopped);
 }
 
 bool cluster_health::has_quorum() const {
@@ -293,11 +296,18 @@ void cluster_health::add_sole_voter(wire::conditions& all) const {
             "if all nodes stop, start the last voter first");
 }
 
+/// Returns true for a transient member without a vote that the cluster has recorded as failed for a long time.
+bool cluster_health::is_dispensable(node_id id) const {
+  const auto* m = k_.replica ? k_.replica->machine().member(id) : nullptr;
+  return m != nullptr && m->away != wall_time() && k_.replica->lived() - m->away >= transient_warning_time &&
+         has_flag(id, wire::transient_tag, k_.members) && !k_.replica->core().conf().is_voter(id);
+}
+
 // A member without a vote that was stopped on purpose is no problem.
 void cluster_health::add_missing_members(wire::conditions& all) const {
-  name_list missing, stopped, restarting;
+  name_list missing, transient, stopped, restarting;
   const auto add = [&](node_id id, const std::string& name) {
-    if (!has_stopped(id)) return missing.push_back(name);
+    if (!has_stopped(id)) return (is_dispensable(id) ? transient : missing).push_back(name);
     if (!k_.replica || !k_.replica->core().conf().is_voter(id)) return;
     const auto announced = stopped_.find(id);
     const auto since = announced != stopped_.end() ? announced->second : started_;
@@ -316,9 +326,12 @@ void cluster_health::add_missing_members(wire::conditions& all) const {
       if (m.state == swim::member_state::unreachable && !k_.members.find_name(m.info.name)) add(m.info.id, m.info.name);
   }
   // A removal needs a quorum. Without one, the members that seem to be missing may be the healthy ones.
-  add_for(std::move(missing), all, "member_unreachable", "{} cannot be reached",
-          fmt::format("check the process, the machine and the network{}",
-                      has_quorum() ? "; use coterie remove for a member that is gone for good" : ""));
+  add_for(
+      std::move(missing), all, "member_unreachable", "{} cannot be reached",
+      fmt::format("check the process, the machine and the network{}",
+                  has_quorum() || k_.opt.gossip_only ? "; use coterie remove for a member that is gone for good" : ""));
+  add_for(std::move(transient), all, "transient_unreachable", "{} cannot be reached, but is transient and has no vote",
+          "it will be reaped unless it returns");
   constexpr std::string_view still_votes =
       "the voters still include {}, which stopped, so the cluster tolerates fewer failures";
   add_for(std::move(stopped), all, "voter_stopped", still_votes, "restart or replace it");

@@ -41,6 +41,7 @@ class cluster_health {
   bool has_met_members() const;
   bool has_reached_seed() const;
   quorum_risks risks(const wire::conditions&) const;
+  bool is_dispensable(node_id) const;
   std::map<node_id, observation> laggards() const;
   std::vector<std::string> replaced_voters() const;
 

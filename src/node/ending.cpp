@@ -28,20 +28,16 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
     if (!all_.joining.is_member())
       return ctx_.refuse(id, errc::unavailable,
                          "the node is not a member yet, so it cannot leave the cluster: stop it instead");
-    std::size_t others = 0;
-    for (const auto& [m, x] : all_.replica->machine().members()) others += m != ctx_.self && !x.removed;
-    if (others == 0)
-      return ctx_.refuse(id, errc::unavailable, "the last member cannot leave its cluster: stop the node instead");
-    const auto may_vote = [this](const auto& m) {
-      return m.first != ctx_.self && !m.second.removed && !is_non_voter(m.first, all_.members);
-    };
-    if (!is_non_voter(ctx_.self, all_.members) && std::ranges::none_of(all_.replica->machine().members(), may_vote))
-      return ctx_.refuse(
-          id, errc::unavailable,
-          "this node cannot leave, because all other members are non-voters: add a member that may vote first");
+    if (auto why = reason_to_stay(); !why.empty()) return ctx_.refuse(id, errc::unavailable, std::move(why));
     if (!outbox::quorum_contact(&*all_.replica, ctx_.now.steady))
       return ctx_.refuse(id, errc::no_quorum,
                          "leaving the cluster requires contact with a majority of the voters: stop the node instead");
+    const auto stays = [this](const auto& m) {
+      return may_stay_for(ctx_.self, m.second, all_.members) && all_.members.lives(m.first);
+    };
+    if (std::ranges::none_of(all_.replica->machine().members(), stays))
+      return ctx_.refuse(id, errc::unavailable,
+                         "this node cannot leave while all other members that may vote are down: start one of them");
   }
   ctx_.end = how;
   now_ = state{.call = id, .deadline = ctx_.now.steady + std::max(timeout, min_timeout)};
@@ -52,6 +48,14 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
   all_.services.enter(work_stage::stopping);
   all_.member_waits.begin_stop();
   all_.handovers.begin_stop();
+}
+
+std::string ending::reason_to_stay() const {
+  const auto& replicated = all_.replica->machine();
+  if (replicated.who().member_count() <= 1) return "the last member cannot leave its cluster: stop the node instead";
+  const auto stays = [this](const auto& m) { return may_stay_for(ctx_.self, m.second, all_.members); };
+  if (std::ranges::any_of(replicated.members(), stays)) return {};
+  return "this node cannot leave, because all other members are non-voters: add a member that may vote first";
 }
 
 // Both waits get half of the time. At a stop, work gets at least half of the call timeout, as far as that leaves time
@@ -152,11 +156,17 @@ bool ending::settle() {
     return false;
   }
   if (leaving && !all_.joining.is_removed()) {
+    // The others have left first, so no leader will admit this node's request.
+    if (auto why = reason_to_stay(); !why.empty()) {
+      ctx_.refuse(e.call, errc::unavailable, std::move(why));
+      keep_running();
+      return false;
+    }
     // A leader hands over first, so that its own removal is somebody else's work.
     if (!late && all_.handovers.hand_over()) return false;
     if (!held && !late && now >= e.next_removal) {
       e.next_removal = now + removal_period;
-      all_.leadership.submit(machine::remove_member{ctx_.self, true});
+      all_.leadership.request_leave();
     }
     if (late) give_up_leaving();
     return false;
@@ -186,8 +196,8 @@ bool ending::settle() {
   if (leaving)
     all_.members.say_left(ctx_.now);
   else if (!e.is_reversible)
-    ctx_.halt(node_end::stopped, "stopped");
-  return leaving;
+    all_.members.say_farewell(ctx_.now);
+  return !e.is_reversible;
 }
 
 // If all voters have only announced their stops, as during a reload of all machines, the leader stays.

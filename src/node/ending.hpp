@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "kernel/context.hpp"
@@ -41,7 +42,7 @@ class ending {
   /// A node that keeps serving only hands over its leadership, or the only vote.
   void announce(call_id, duration timeout, bool keeps_serving);
   void resume(call_id);
-  /// True when this node has left: what members_ says of it is to be sent, then it is written down.
+  /// Returns true once this node has left or stopped. The caller must then send its last gossip, and end it.
   bool settle();
   /// No other session is wanted.
   bool gives_up_session() const { return now_ && (now_->session_abandoned || all_.joining.is_removed()); }
@@ -69,6 +70,8 @@ class ending {
   bool busy_announcement_waits();
   void answer_busy_announcement();
   void complete_announced_stop(call_id, duration timeout);
+  /// Returns why the registry does not let this node leave, or an empty string.
+  std::string reason_to_stay() const;
   void give_up_leaving();
   void keep_running();
   /// Returns true while this node leads and may yet hand that over.

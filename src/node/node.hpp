@@ -39,7 +39,8 @@ struct node_parts {
       base.ctx,
       {base.members, base.replica, base.session, base.outbox, base.leadership, base.electorate, base.joining,
        base.handovers, base.member_waits, services, activity}};
-  coterie::engine::own_conditions own_conditions{base, plugins, activity, services.journals.sharing};
+  coterie::engine::own_conditions own_conditions{base, plugins, activity, services.journals.sharing,
+                                                 services.messages.bus};
   state_scan scan{base.ctx};
   coterie::engine::comparisons comparisons{base, scan};
   coterie::engine::cluster_health cluster_health{base, own_conditions, plugins, activities, comparisons};

@@ -10,6 +10,7 @@ namespace coterie::engine {
 namespace {
 constexpr std::size_t tolerated_seconds_unable = 5;  // An election is shorter.
 constexpr auto slow_sync_time = 250ms;
+constexpr duration drop_memory = 1min;  // Peers offer a dropped value again sooner.
 constexpr unsigned probes_for_blocked_udp = 8;
 }  // namespace
 
@@ -28,6 +29,7 @@ wire::conditions own_conditions::list() const {
   auto all = k_.ctx.local_conditions;
   add_storage(all);
   add_connectivity(all);
+  add_gossip(all);
   add_settings(all);
   k_.other_clusters.add_conditions(all);
   cursors_.add_conditions(all);
@@ -63,7 +65,12 @@ void own_conditions::add_storage(wire::conditions& all) const {
 }
 
 void own_conditions::add_connectivity(wire::conditions& all) const {
-  if (k_.replica && !k_.ctx.is_data_deleted && !can_commit() && was_unable_.count() > tolerated_seconds_unable)
+  const bool is_blocked =
+      k_.replica && !k_.ctx.is_data_deleted && !can_commit() && was_unable_.count() > tolerated_seconds_unable;
+  if (const auto obstacle = k_.joining.obstacle(); is_blocked && !obstacle.empty())
+    all.push_back(wire::make_condition("forming", "the node is waiting to join: " + obstacle,
+                                       "it joins by itself once that has changed"));
+  else if (is_blocked)
     all.push_back(wire::make_condition(
         "cannot_commit", "writes and locks are blocked, because the node has no working connection to the leader",
         "check that TCP to the voters passes, including large packets, and see the node's log"));
@@ -76,6 +83,17 @@ void own_conditions::add_connectivity(wire::conditions& all) const {
     all.push_back(wire::make_condition("leader_latency",
                                        "latency to the leader is high, so the session may expire and lose its locks",
                                        fmt::format("start the node with --session-ttl {}s or more", ttl->count())));
+}
+
+void own_conditions::add_gossip(wire::conditions& all) const {
+  if (k_.members.last_drop() > k_.ctx.now.steady - drop_memory)
+    all.push_back(wire::make_condition(
+        "gossip_full", "gossip has no room for all living members and their values, so caches and reports may fail",
+        "run fewer nodes, or restart those that have invalidated the most cache names"));
+  if (k_.opt.gossip_only && bus_.has_unverified() && !k_.members.hears_majority())
+    all.push_back(wire::make_condition(
+        "caches_unverified", "caches keep nothing, because at least half of the members cannot be reached",
+        "start or reconnect those members, or use coterie remove for those that are gone for good"));
 }
 
 void own_conditions::add_settings(wire::conditions& all) const {

@@ -8,14 +8,15 @@
 #include "kernel/members/plugins.hpp"
 #include "node/activity.hpp"
 #include "services/journals/shared_cursors.hpp"
+#include "services/messages/bus.hpp"
 #include "wire/conditions.hpp"
 
 namespace coterie::engine {
 
 class own_conditions {
  public:
-  own_conditions(kernel& k, const plugins& p, const activity& a, const shared_cursors& c)
-      : k_(k), plugins_(p), activity_(a), cursors_(c) {}
+  own_conditions(kernel& k, const plugins& p, const activity& a, const shared_cursors& c, const bus& b)
+      : k_(k), plugins_(p), activity_(a), cursors_(c), bus_(b) {}
 
   void chore();
   /// Returns the current conditions without their subject, the most important one first.
@@ -25,12 +26,14 @@ class own_conditions {
   bool can_commit() const;
   void add_storage(wire::conditions&) const;
   void add_connectivity(wire::conditions&) const;
+  void add_gossip(wire::conditions&) const;
   void add_settings(wire::conditions&) const;
 
   kernel& k_;
   const plugins& plugins_;
   const activity& activity_;
   const shared_cursors& cursors_;
+  const bus& bus_;
   instant next_ = instant::min();
   std::bitset<10> was_unable_;  // One bit for each recent second in which the node could not commit.
 };

@@ -287,6 +287,7 @@ bool node::settle_members() {
     report.say(e);
     activities.look(e.who.info.id);
   }
+  if (const auto missed = departures.take_missed(out)) messages.bus.clear_all(*missed);
   for (const auto id : out.forgotten)
     each_part(*this, [&]<class Part>(Part& part) {
       constexpr bool has = requires { part.on_forgotten(id); };
@@ -326,13 +327,15 @@ void node::dial_members() {
     if (s != opt.advertise && !hellos.is_self(s) && (alone || !links.up(s)) && (any || !answers(s))) links.dial(s, 1s);
   if (genesis && !replica && !healer) return;
   std::vector<node_id> wanted;
-  const bool mesh = known.size() <= mesh_size && !opt.gossip_only;
+  const auto is_in_mesh = [&](const swim::member& m) {
+    return !opt.gossip_only && (is_gone(m.state) ? known.size() : members.present_count()) <= mesh_size;
+  };
   // Without a mesh a node still dials unreachable seeds: by them the halves of a partition find each other again.
   const auto lost_seed = [&](const swim::member& m) {
     return m.state == swim::member_state::unreachable && ctx.seeds.contains(m.info.at);
   };
   for (const auto& m : known)
-    if (m.state != swim::member_state::left && (mesh || lost_seed(m))) wanted.push_back(m.info.id);
+    if (m.state != swim::member_state::left && (is_in_mesh(m) || lost_seed(m))) wanted.push_back(m.info.id);
   if (replica) {
     const auto& conf = replica->core().conf();
     const bool all = conf.is_voter(ctx.self) || replica->leader() == ctx.self;

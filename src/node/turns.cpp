@@ -239,7 +239,10 @@ bool node::settle_once() {
   outbox.deliver_answers();
   if (ending.settle()) {
     settle_members();
-    disk.write({mark_ended(end_of_identity::left)}, true, end_saved{end_of_identity::left});
+    if (ctx.end == end_wanted::leave)
+      disk.write({mark_ended(end_of_identity::left)}, true, end_saved{end_of_identity::left});
+    else
+      ctx.halt(node_end::stopped, "stopped");
   }
   busy |= settle_log();
   return busy;

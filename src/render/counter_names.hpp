@@ -45,6 +45,8 @@ inline constexpr std::array known_counters = std::to_array<counter_info>({
     {"frame.other_scope", "Peer frames ignored because their sender has not been admitted to this cluster"},
     {"frame.undecodable", "Malformed peer frames, each of which closed its connection"},
     {"frame.unknown", "Peer frames ignored because this version does not know their type"},
+    {"gossip.expired", "Unreachable members that were forgotten because they are in no registry"},
+    {"gossip.summarized", "Unreachable members whose gossiped metadata was dropped to make room"},
     {"heal.done", "Times this node replaced its damaged state with a snapshot from another node"},
     {"hello.not_certified", "Peer handshakes rejected because the certificate was not issued for that peer"},
     {"hello.other_cluster", "Peer handshakes with a node that belongs to another cluster of the same name"},

@@ -138,7 +138,8 @@ constexpr setting rows[] = {
      "", "A node that is alone in its old cluster can move without the ID. In a file, write `rejoin = \"ID\"`."},
     {"gossip-only", "node_options::gossip_only", &values::gossip_only, any, "0.1.0", membership_heading, "",
      "Run without Raft or a data directory; the node then provides only membership, caches and pub/sub", "",
-     "Such a node has no locks, jobs, queues, journals or key-value store."},
+     "Such a node has no locks, jobs, queues, journals or key-value store. It joins any gossip-only node that has the "
+     "same cluster name and key."},
     {"non-voter", "start_options::non_voter", &values::non_voter, any, "0.4.0", membership_heading, "",
      "Prevent this node from becoming a Raft voter or leader; use this for short-lived nodes", "",
      "Stopping such nodes cannot cost the cluster its quorum."},

@@ -45,6 +45,13 @@ void dissemination::drop(node_id id, bool user_data_too) {
   }
 }
 
+void dissemination::drop_user_data(node_id id) {
+  for (auto it = entries_.lower_bound({id, {}, false, {}}); it != entries_.end() && it->first.id == id;) {
+    const auto at = it++;
+    if (at->first.is_user) erase(at);
+  }
+}
+
 void dissemination::insert(key k, entry e) {
   if (const auto old = entries_.find(k); old != entries_.end()) erase(old);
   auto& q = queues_[static_cast<std::size_t>(e.in)];

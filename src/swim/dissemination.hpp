@@ -38,6 +38,7 @@ class dissemination {
   void put(const user_datum&);
   /// Drops what is told about a member, and its user data too if asked for.
   void drop(node_id, bool user_data_too);
+  void drop_user_data(node_id);
 
   bool empty() const { return entries_.empty(); }
   std::size_t size() const { return entries_.size(); }

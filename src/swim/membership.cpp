@@ -225,7 +225,8 @@ void membership::sweep(const times& now) {
       if (now.steady - r.changed > options_.forget_left_after) old.push_back(id);
     }
   }
-  for (const auto id : old) roster_.erase(id);
+  for (const auto id : old) erase_member(id);
+  mark_long_gone(now);
   std::erase_if(forgotten_, [&](const auto& f) { return now.steady - f.second.since > options_.forget_left_after; });
   strangers_.clear();
   std::erase_if(rivals_, [&](const auto& v) { return now.steady - v.second.last > rival_memory; });
@@ -351,7 +352,7 @@ result<void> membership::set_user(std::string key, shared_bytes value, const tim
   }
   const auto* old = user_.find(self_, key);
   const user_datum u{self_, epoch_, std::move(key), old ? old->version + 1 : 1, std::move(value)};
-  if (user_.put(u) == user_table::outcome::full) {
+  if (store(*roster_.find(self_), u) == user_table::outcome::full) {
     return fail(errc::limit,
                 fmt::format("the limit of {} gossip values is reached (max_user_data)", options_.max_user_data));
   }
@@ -396,18 +397,24 @@ void membership::declare(member_state s, const times& now) {
 }
 
 void membership::forget(node_id id) {
-  take_out(id, false);
+  take_out(id, tombstone::removed);
   settle(last_);
 }
 
-void membership::take_out(node_id id, bool replaced) {
+void membership::take_out(node_id id, tombstone::reason why) {
   const record* r = roster_.find(id);
   if (!r || id == self_) return;
   if (forgotten_.size() >= max_forgotten) {
     forgotten_.erase(std::min_element(forgotten_.begin(), forgotten_.end(),
                                       [](const auto& a, const auto& b) { return a.second.since < b.second.since; }));
   }
-  forgotten_[id] = {r->m.inc, last_.steady, replaced};
+  forgotten_[id] = {r->m.inc, last_.steady, why, weight_of(*r)};
+  erase_member(id);
+}
+
+void membership::erase_member(node_id id) {
+  if (const record& r = *roster_.find(id); r.m.state != member_state::left && !is_complete(r))
+    out_.incomplete.push_back(id);
   for (const auto c : {chore::probe, chore::round, chore::suspicion, chore::retry}) timers_.cancel({c, id});
   queue_.drop(id, true);
   user_.erase(id);

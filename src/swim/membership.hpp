@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -50,12 +51,13 @@ struct options {
   duration push_pull_period = 10s;
   duration retry_max = 10s;           ///< unreachable members are probed, with back-off from 1 s up to this, for ever
   duration forget_left_after = 24h;   ///< statements of left nodes are kept so that stale ones can't resurrect them
+  duration long_gone_after = 10min;   ///< After this time, an unreachable member is probed with a lower priority.
   std::size_t max_members = 16'384;   ///< full: who left or is unreachable makes room, else newcomers are dropped
   std::size_t max_queued = 8'192;     ///< statements and data waiting to be piggybacked
   std::size_t max_relays = 1'024;     ///< probes made at a time on behalf of others
   std::size_t max_tag_bytes = 512;    ///< all tags of a node together
   std::size_t max_user_bytes = 400;   ///< one user datum
-  std::size_t max_user_data = 8'192;  ///< data kept in all
+  std::size_t max_user_data = 8'192;  ///< The values of unreachable members make room when there are this many.
   duration pause_threshold = 1s;      ///< a wake this late means the process stood still: it accuses nobody for a while
 };
 
@@ -102,7 +104,8 @@ struct output {
   std::vector<action> actions;
   std::vector<event> events;
   std::vector<user_datum> user;     ///< newly learnt or newer user data of other nodes
-  std::vector<node_id> forgotten;   ///< removed or replaced: what they had still to say is not told any more
+  std::vector<node_id> forgotten;   ///< whose record was erased
+  std::vector<node_id> incomplete;  ///< departed members that may have had values which this node will never learn
   std::vector<node_id> changed;     ///< whose record was added, changed or erased, with or without an event
   std::vector<node_id> unanswered;  ///< who did not answer the first ping of a probe in time, whatever came of it
   std::vector<echo> echoes;
@@ -152,8 +155,14 @@ class membership {
   void say_left(const times& now);      ///< gives its place up
   /// Reverses say_stopping(). The higher incarnation overrides whatever other members have concluded meanwhile.
   void say_alive(const times& now);
+  /// Ends a stop: sends the last values, with a note by which each member can tell whether it has all of them.
+  void say_farewell(const times& now);
   /// Forget a removed node.
   void forget(node_id);
+  /// Forgets an unreachable member until it proves to be alive, and asks all other members to do the same.
+  void expire(node_id);
+  /// Decides whether this node follows such a request.
+  std::function<bool(node_id)> may_expire;
 
   // ---- whose word counts (docs/how-to/tls-and-authentication.md) ----
   /// What this node says of itself to whoever meets it.
@@ -180,6 +189,15 @@ class membership {
   bool lives(node_id) const;                                 ///< it is known, and alive or suspect
   std::optional<node_id> find_name(std::string_view) const;  ///< among those not left or unreachable
   std::size_t alive_count() const;                           ///< alive or suspect, self included
+  /// Returns the number of members that have not left and are not unreachable, including this node.
+  std::size_t present_count() const { return roster_.ring_size(); }
+  /// Returns true if the member has announced a stop, to this node or to another one, and has not returned.
+  bool has_stopped(const member&) const;
+  /// Returns true if most of the members that have neither left nor stopped are alive.
+  bool hears_majority() const;
+  std::vector<node_id> unreachable_since(instant latest) const;
+  /// Returns when a living member or one of its values was last dropped for lack of room.
+  instant last_drop() const { return last_drop_; }
   std::uint64_t view_digest() const;
   /// True when everybody alive has last told the same digest as ours.
   bool views_agree() const;
@@ -213,11 +231,14 @@ class membership {
     instant first, last;
     bool logged = false;
   };
-  // A member that was taken out. It stays out up to this incarnation; if it was replaced, only until it is alive.
+  // A member that was taken out. It stays out up to this incarnation. If it was replaced, it returns once any member
+  // says that it is alive, and if it has expired, once it says so itself.
   struct tombstone {
+    enum reason : std::uint8_t { removed, replaced, expired };
     incarnation inc;
     instant since;
-    bool replaced = false;
+    reason why = removed;
+    std::uint64_t weight = 0;  // of its values
   };
   // Where a statement comes from.
   struct heard {
@@ -273,7 +294,8 @@ class membership {
   bool hear_of_self(const statement&);
   void hear_of_unknown(const statement&, const heard&, const times&);
   void forget_place_of(const member_info& newcomer);
-  void take_out(node_id, bool replaced);
+  void take_out(node_id, tombstone::reason);
+  void erase_member(node_id);
   void warn_of_copy(record&, const statement&);
   void hear_same_incarnation(record&, const statement&, const heard&, const times&);
   void hear_user(const user_datum&, bool quiet);
@@ -289,6 +311,19 @@ class membership {
   void condemn(record&, const times&);
   void raise_own(std::uint64_t above);
   std::string blame(const record&, const times&) const;
+
+  // membership_departures.cpp: what is kept of departed members
+  bool is_complete(const record&) const;
+  std::uint64_t weight_of(const record&) const;
+  bool keep_note(const user_datum&, bool quiet = false);
+  void update_notes(record&, member_state before, bool newer);
+  void hear_note(const user_datum&, bool quiet);
+  void summarize(const record&, std::uint64_t heard_weight, bool quiet);
+  bool make_room();
+  user_table::outcome store(const record& origin, const user_datum&);
+  void hear_expiry(node_id, incarnation, std::uint64_t weight);
+  void correct_departed(const push_pull&);
+  void mark_long_gone(const times&);
 
   // membership_proofs.cpp: whose word counts
   void sign_own(record&);
@@ -358,6 +393,9 @@ class membership {
   instant next_gossip_, next_push_pull_, next_exchange_;
   lateness lateness_;
   instant doubt_again_ = instant::min();  // the next sign of poor health that counts
+  instant last_drop_ = instant::min();
+  std::size_t long_gone_ = 0;   // as of the last sweep
+  bool may_summarize_ = false;  // It is false only if no unreachable member has values.
   unsigned stream_only_probes_ = 0;
   bool was_small_ = true, has_news_ = false;
   instant catch_up_at_ = never;  // the next early push-pull of a newcomer

@@ -123,22 +123,27 @@ void membership::raise_own(std::uint64_t above) {
 
 void membership::hear_of_unknown(const statement& s, const heard& h, const times& now) {
   const auto f = forgotten_.find(s.info.id);
-  const bool stays_out =
-      f != forgotten_.end() && (s.state != member_state::alive || (s.inc <= f->second.inc && !f->second.replaced));
-  if (stays_out) {
+  const bool is_out = f != forgotten_.end() && (s.state != member_state::alive ||
+                                                (s.inc <= f->second.inc && f->second.why != tombstone::replaced));
+  const bool proves_life =
+      is_out && f->second.why == tombstone::expired && s.state == member_state::alive && h.from == s.info.id;
+  if (is_out && !proves_life) {
     counters_.add("forgotten");
     // The removed node lived on unheard, and has only now learnt that it is out. All members should know.
     if (s.state == member_state::left && s.inc > f->second.inc) {
       f->second.inc = s.inc;
       out_.forgotten.push_back(s.info.id);
+      out_.incomplete.push_back(s.info.id);
       queue_.put(brief(s), lane::urgent);
     }
     return;
   }
   if (!is_gone(s.state) && !name_is_free(s, h, now)) return;
-  if (roster_.size() >= options_.max_members && (is_gone(s.state) || !roster_.evict_one())) {
-    counters_.add("members_full");
-    return;
+  if (roster_.size() >= options_.max_members) {
+    const auto departed = is_gone(s.state) ? node_id() : roster_.longest_gone();
+    if (!departed && !is_gone(s.state)) last_drop_ = now.steady;
+    if (!departed) return counters_.add("members_full");
+    erase_member(departed);
   }
   if (f != forgotten_.end()) forgotten_.erase(f);
   if (!is_gone(s.state)) forget_place_of(s.info);
@@ -150,6 +155,8 @@ void membership::hear_of_unknown(const statement& s, const heard& h, const times
   if (const auto met = strangers_.extract(s.info.id)) r.m.view_digest = met.mapped();
   const auto teller = s.info.id == h.from ? "itself" : name_of(h.from);
   turn(r, s, now, fmt::format("reported by {}", teller), h.quiet);
+  // Its refutation has a higher incarnation, which the other members that have forgotten it accept from anybody.
+  if (proves_life) turn(r, accusation(r, member_state::suspect), now, "it had been forgotten", true);
 }
 
 /// Takes out unreachable members with the newcomer's name and address: their process was replaced by one with another
@@ -163,7 +170,7 @@ void membership::forget_place_of(const member_info& newcomer) {
       replaced.push_back(id);
   for (const auto id : replaced) {
     counters_.add("replaced");
-    take_out(id, true);
+    take_out(id, tombstone::replaced);
   }
 }
 
@@ -307,6 +314,7 @@ void membership::enter(record& r, member_state before, bool newer, node_id accus
     r.retry = options_.period;
     timers_.arm({chore::retry, id}, now.steady + rng_.between(r.retry / 2, r.retry));
   }
+  update_notes(r, before, newer);
   if (s == member_state::left) {
     user_.erase(id);
     queue_.drop(id, true);
@@ -406,13 +414,14 @@ std::string membership::blame(const record& r, const times& now) const {
 
 void membership::hear_user(const user_datum& u, bool quiet) {
   if (u.origin == self_) return;
+  if (is_note(u.key)) return hear_note(u, quiet);
   const record* origin = roster_.find(u.origin);
   if (u.key.size() + u.value.size() > options_.max_user_bytes || !origin || origin->m.state == member_state::left ||
       u.epoch < origin->m.inc.epoch || (demands_ && u.epoch > origin->m.inc.epoch)) {
     counters_.add("user_dropped");
     return;
   }
-  switch (user_.put(u)) {
+  switch (store(*origin, u)) {
     case user_table::outcome::newer:
       out_.user.push_back(u);
       if (!quiet) queue_.put(u);

@@ -101,7 +101,7 @@ void membership::repair(std::size_t budget, datagram& d) {
   for (std::size_t steps = 0; steps < std::min(all.size(), max_repair_steps); ++steps, ++it) {
     if (it == all.end()) it = all.begin();
     record& r = it->second;
-    if (r.second_hand) continue;
+    if (r.second_hand || r.is_long_gone) continue;
     const bool told = std::any_of(d.statements.begin(), d.statements.end(),
                                   [&](const statement& s) { return s.info.id == r.m.info.id; });
     if (told) continue;
@@ -333,6 +333,7 @@ void membership::on_push_pull(const push_pull& p, const times& now) {
   for (const auto& u : p.user) hear_user(u, quiet);
   if (record* r = roster_.find(p.from)) r->exchange_digest = p.view_digest;
   answer_push_pull(p);
+  correct_departed(p);
   settle(now);
 }
 

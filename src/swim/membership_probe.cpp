@@ -278,7 +278,9 @@ void membership::retry_due(record& r, const times& now) {
   out_.actions.push_back(send_stream_ping{r.m.info.id, r.m.info.at, {next_probe_, r.m.info.id}});
   next_probe_ += probe_round::ids;
   r.retry = std::min(2 * r.retry, options_.retry_max);
-  const auto crowd = static_cast<int>(1 + roster_.unreachable() / 64);  // spreads the pings when many are unreachable
+  // The pings are spread when many are unreachable.
+  const auto recent = roster_.unreachable() - std::min(roster_.unreachable(), long_gone_);
+  const auto crowd = static_cast<int>(1 + (r.is_long_gone ? roster_.unreachable() : recent) / 64);
   timers_.arm({chore::retry, r.m.info.id}, now.steady + rng_.between(r.retry * 3 / 4, r.retry) * crowd);
 }
 

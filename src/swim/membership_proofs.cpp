@@ -90,7 +90,7 @@ bool membership::learn_word(record& r, statement& s, const heard& h) {
 bool membership::is_news(const record* r, const statement& s) const {
   if (r == nullptr) {
     const auto f = forgotten_.find(s.info.id);
-    return f == forgotten_.end() || f->second.replaced || s.inc > f->second.inc;
+    return f == forgotten_.end() || f->second.why != tombstone::removed || s.inc > f->second.inc;
   }
   if (s.inc != r->m.inc) return s.inc > r->m.inc;
   if (s.state == member_state::unreachable && r->verdict) return false;
@@ -147,7 +147,8 @@ void membership::bind(node_id id, const public_key& key) {
   if (proofs_.size() > 2 * options_.max_members) proofs_.trim([&](node_id n) { return !roster_.find(n); });
   proofs_.bind(id, key);
   const record* r = roster_.find(id);
-  if (r != nullptr && is_set(r->by.key) && r->by.key != key) take_out(id, true);  // another one has spoken for it
+  if (r != nullptr && is_set(r->by.key) && r->by.key != key)
+    take_out(id, tombstone::replaced);  // another one has spoken for it
 }
 
 }  // namespace coterie::swim

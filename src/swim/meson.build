@@ -6,6 +6,7 @@ sources = files(
   'genesis_record.cpp',
   'genesis_status.cpp',
   'membership.cpp',
+  'membership_departures.cpp',
   'membership_evidence.cpp',
   'membership_exchange.cpp',
   'membership_probe.cpp',

@@ -87,16 +87,14 @@ void roster::erase(node_id id) {
   records_.erase(it);
 }
 
-bool roster::evict_one() {
-  if (gone_ == 0) return false;
+node_id roster::longest_gone() const {
+  if (gone_ == 0) return {};
   const record* worst = nullptr;
   for (const auto& [id, r] : records_) {
     if (!r.counted_gone || id == self_) continue;
     if (!worst || r.m.state > worst->m.state || (r.m.state == worst->m.state && r.changed < worst->changed)) worst = &r;
   }
-  if (!worst) return false;
-  erase(worst->m.info.id);
-  return true;
+  return worst != nullptr ? worst->m.info.id : node_id();
 }
 
 std::optional<node_id> roster::holder(std::string_view name) const {

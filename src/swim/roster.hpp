@@ -55,6 +55,7 @@ struct record {
   failed_probes failed;
   rtt_estimate rtt;
   duration retry{};             ///< present distance of probes while unreachable
+  bool is_long_gone = false;    ///< unreachable, and unlikely to answer soon
   bool linked = false;          ///< a stream came up, and the member was alive since
   bool refused = false;         ///< crash evidence since the last sign of life
   bool stream_warned = false;   ///< "UDP is lost, TCP is not" was said
@@ -102,8 +103,8 @@ class roster {
   /// To be called after id, name, incarnation or state of a record changed.
   void changed(record&);
   void erase(node_id);
-  /// Erases the member that left, or else became unreachable, longest ago; false when there is none.
-  bool evict_one();
+  /// Returns the member that left, or else became unreachable, longest ago, or zero if there is none.
+  node_id longest_gone() const;
   /// Returns the ids that were passed to changed() or erase() since the last call. An id may appear more than once.
   std::vector<node_id> take_changed() { return std::exchange(changed_, {}); }
 

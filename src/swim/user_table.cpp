@@ -14,7 +14,10 @@ user_table::outcome user_table::put(const user_datum& u) {
   const std::pair k{u.origin, u.key};
   const auto it = data_.find(k);
   if (it == data_.end()) {
-    if (data_.size() >= max_) return outcome::full;
+    if (is_note(u.key))
+      ++notes_;
+    else if (data_.size() - notes_ >= max_)
+      return outcome::full;
     data_.emplace(k, u);
   } else {
     if (std::pair(u.epoch, u.version) <= std::pair(it->second.epoch, it->second.version)) return outcome::old;
@@ -30,17 +33,44 @@ const user_datum* user_table::find(node_id origin, const std::string& key) const
   return it == data_.end() ? nullptr : &it->second;
 }
 
-void user_table::erase(node_id origin) { erase_before(origin, boot_epoch(~0ull)); }
-
-void user_table::erase_before(node_id origin, boot_epoch start) {
+template <class Predicate>
+void user_table::erase_if(node_id origin, Predicate goes) {
   for (auto it = data_.lower_bound({origin, {}}); it != data_.end() && it->first.first == origin;) {
-    if (it->second.epoch >= start) {
+    if (!goes(it->second)) {
       ++it;
       continue;
     }
     digest_ -= digest_of(it->second);
+    if (is_note(it->second.key)) --notes_;
     it = data_.erase(it);
   }
+}
+
+void user_table::erase(node_id origin) { erase_before(origin, boot_epoch(~0ull)); }
+
+void user_table::erase(node_id origin, const std::string& key) {
+  erase_if(origin, [&](const user_datum& u) { return u.key == key; });
+}
+
+void user_table::erase_values(node_id origin) {
+  erase_if(origin, [](const user_datum& u) { return !is_note(u.key); });
+}
+
+void user_table::erase_before(node_id origin, boot_epoch start) {
+  erase_if(origin, [&](const user_datum& u) { return u.epoch < start; });
+}
+
+bool user_table::has_values(node_id origin) const {
+  for (auto it = data_.lower_bound({origin, {}}); it != data_.end() && it->first.first == origin; ++it)
+    if (!is_note(it->second.key)) return true;
+  return false;
+}
+
+std::uint64_t user_table::weight(node_id origin, boot_epoch epoch) const {
+  std::uint64_t sum = 0;
+  for (auto it = data_.lower_bound({origin, {}}); it != data_.end() && it->first.first == origin; ++it)
+    if (it->second.epoch == epoch && !is_note(it->second.key)) sum += it->second.version;
+  return sum;
 }
 
 std::vector<user_datum> user_table::of(node_id origin) const {

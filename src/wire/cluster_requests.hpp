@@ -339,7 +339,8 @@ struct leave_cluster {
   }
 };
 
-/// Removes a member that is gone, given by name or id prefix. Its identity can never return.
+/// Removes a member that is gone, given by its name or at least four digits of its id. Its identity can never return.
+/// A member that is known only to gossip, as on gossip-only nodes, is forgotten until it proves to be alive.
 struct remove_node {
   std::string node;
 

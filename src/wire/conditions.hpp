@@ -54,6 +54,8 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"cannot_commit", severity::warning, "node", true},
     {"replication_lag", severity::warning, "node", true},
     {"leader_latency", severity::warning, "node"},
+    {"gossip_full", severity::warning, "node"},
+    {"caches_unverified", severity::warning, "node"},
     {"non_voter_votes", severity::warning, "node"},
     {"clock_skew", severity::warning, "node"},
     {"time_zones_differ", severity::warning, "cluster"},
@@ -88,6 +90,7 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
 
     {"awaiting_leader", severity::notice, "node"},
     {"member_suspect", severity::notice, "node"},
+    {"transient_unreachable", severity::notice, "node"},
     {"voter_restarting", severity::notice, "node"},
     {"sole_voter", severity::notice, "node"},
     {"drain_waiting", severity::notice, "queue"},

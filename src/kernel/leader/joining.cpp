@@ -95,6 +95,9 @@ wire::join_answer joining::judge(const wire::join_request& r) {
     leadership_.propose({machine::remove_member{id, false}, newcomer(r, replica_->machine().globals().level)});
     return {accepted, ""};
   }
+  if (const auto& state = replica_->machine(); !state.member(r.id) && state.who().member_count() >= state.max().members)
+    return {later, fmt::format("the cluster has {} members, which is the limit, so coterie remove must make room",
+                               state.max().members)};
   leadership_.propose({newcomer(r, replica_->machine().globals().level)});
   return {accepted, ""};
 }
@@ -130,6 +133,7 @@ std::optional<wire::join_answer> joining::wait_for_name(const wire::join_request
 void joining::on_answer(const wire::join_answer& a) {
   switch (a.verdict) {
     case wire::join_verdict::accepted:
+      if (!is_member()) told_to_wait_.clear();
       return;
     case wire::join_verdict::later:
       // A member asks too when it has no leader, in case it was removed.

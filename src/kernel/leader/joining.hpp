@@ -26,6 +26,8 @@ class joining {
   bool is_removed() const;
   /// No configuration that is in force counts on this node's vote or memory any more.
   bool is_out() const;
+  /// Returns why the leader has not admitted this node yet, or an empty string.
+  std::string obstacle() const { return is_member() ? std::string() : told_to_wait_; }
   /// Asks to be entered, if that is missing.
   void chore();
   void on_request(node_id from, const wire::join_request&);

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "kernel/members/leader_findings.hpp"
+#include "kernel/members/non_voters.hpp"
 #include "wire/codec.hpp"
 
 namespace coterie::engine {
@@ -47,6 +48,8 @@ bool leadership::on_role() {
     cut_.start_over();
     led_ = c.current_term();
     last_duty_ = {};
+    inherited_ = c.last_index();
+    leaves_.clear();
     next_ = ctx_.now.steady;
     electorate_.on_lead();
     rounds_.clear();
@@ -83,6 +86,23 @@ bool leadership::propose(std::vector<machine::command_body> bodies) {
   const auto last = replica_->propose(commands);
   if (last) last_duty_ = *last;
   return last.has_value();
+}
+
+void leadership::request_leave() {
+  if (replica_->leader() == ctx_.self) return admit_leave(ctx_.self);
+  submit(machine::remove_member{ctx_.self, true});
+}
+
+// The entries of earlier leaders may remove members too, so they must have been applied.
+void leadership::admit_leave(node_id id) {
+  if (!replica_->leading() || !leads_ || replica_->core().applied() < inherited_) return;
+  std::erase_if(leaves_, [this](const auto& leave) { return leave.second <= replica_->core().applied(); });
+  const auto stays = [&](const auto& m) {
+    return may_stay_for(id, m.second, members_) && !leaves_.contains(m.first) &&
+           (m.first == ctx_.self ? ctx_.end != end_wanted::stop : members_.lives(m.first));
+  };
+  if (leaves_.contains(id) || std::ranges::none_of(replica_->machine().members(), stays)) return;
+  if (propose({machine::remove_member{id, true}})) leaves_[id] = last_duty_;
 }
 
 // ---- duties --------------------------------------------------------------------------------------------------------

@@ -38,6 +38,10 @@ class leadership {
   void submit(machine::command_body);
   /// Leader only. False: the log takes nothing now, while leadership is handed over or too much waits for its commit.
   bool propose(std::vector<machine::command_body>);
+  /// Asks the leader to remove this node. The request must be repeated until the removal is applied.
+  void request_leave();
+  /// As the leader, removes a member at its own request, but only if a living member can take its place.
+  void admit_leave(node_id);
   /// The next feature level is proposed and not applied yet: who joined now might not support it.
   bool raises_level() const { return raised_ > replica_->core().applied(); }
 
@@ -49,6 +53,7 @@ class leadership {
 
   // ---- what is seen of members ----
   void on_member(const swim::event&);
+  void on_forgotten(node_id id) { job_watch_.on_gone(id); }
   /// Its process refuses connections.
   void on_refused(node_id);
   /// The log's entries of sessions are applied.
@@ -89,9 +94,11 @@ class leadership {
   clock_report clocks_;
   std::string told_clocks_;
   std::map<std::uint64_t, std::vector<session_keeper::waiting>> rounds_;  // renewals that wait for a quorum
-  log_index last_duty_;                                                   // the last one proposed: wait for it
-  log_index raised_;                                                      // that of the last level
-  term_number led_, followed_;  // the last one in which this node, or another, led
+  std::map<node_id, log_index> leaves_;  // the removals that this leader has admitted but not applied
+  log_index inherited_;                  // the end of the log when this node became the leader
+  log_index last_duty_;                  // the last one proposed: wait for it
+  log_index raised_;                     // that of the last level
+  term_number led_, followed_;           // the last one in which this node, or another, led
   node_id leader_;
   bool leads_ = false, duties_due_ = false, behind_ = false;
   instant next_ = instant::min(), next_clocks_ = instant::min();

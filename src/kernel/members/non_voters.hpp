@@ -2,6 +2,7 @@
 // member is alive, and older versions forward it. The rules that follow from it are in leader/voters.hpp.
 #pragma once
 
+#include "machine/types.hpp"
 #include "swim/membership.hpp"
 #include "wire/cluster_requests.hpp"
 
@@ -18,5 +19,10 @@ inline bool has_flag(node_id id, const char* name, const swim::membership& membe
 }
 
 inline bool is_non_voter(node_id id, const swim::membership& members) { return has_flag(id, non_voter_tag, members); }
+
+/// Returns true if `other` is a member that could keep the cluster going after `leaver` has left.
+inline bool may_stay_for(node_id leaver, const machine::member_record& other, const swim::membership& members) {
+  return other.id != leaver && !other.removed && (is_non_voter(leaver, members) || !is_non_voter(other.id, members));
+}
 
 }  // namespace coterie::engine

@@ -26,6 +26,8 @@ void forwards::on_forward(node_id from, const wire::forward& f) {
     const auto traits = traits_of(c->body);
     if (traits.from == machine::sender::leader_only) {
       ctx_.stats.add("forward.expire_refused");
+    } else if (const auto* removal = get_if<machine::remove_member>(&c->body); removal && removal->by_itself) {
+      on_leave_(removal->id);
     } else if (ctx_.low_disk && traits.grows_data()) {
       refused.code = errc::limit;
       refused.requests.emplace_back(c->session, c->seq);

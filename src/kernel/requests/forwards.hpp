@@ -2,7 +2,9 @@
 // they were refused.
 #pragma once
 
+#include <functional>
 #include <optional>
+#include <utility>
 
 #include "kernel/context.hpp"
 #include "kernel/links.hpp"
@@ -15,8 +17,10 @@ namespace coterie::engine {
 
 class forwards {
  public:
-  forwards(context& c, links& l, std::optional<replica>& r, const relay& p, relay_up& u, outbox& o)
-      : ctx_(c), links_(l), replica_(r), relay_(p), up_(u), outbox_(o) {}
+  /// A member's request to leave is passed to `on_leave` instead of being appended.
+  forwards(context& c, links& l, std::optional<replica>& r, const relay& p, relay_up& u, outbox& o,
+           std::function<void(node_id)> on_leave)
+      : ctx_(c), links_(l), replica_(r), relay_(p), up_(u), outbox_(o), on_leave_(std::move(on_leave)) {}
 
   void on_forward(node_id from, const wire::forward&);
   void on_refused(const wire::forward_refused&);
@@ -28,6 +32,7 @@ class forwards {
   const relay& relay_;
   relay_up& up_;
   outbox& outbox_;
+  std::function<void(node_id)> on_leave_;
 };
 
 }  // namespace coterie::engine

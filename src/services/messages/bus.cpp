@@ -314,12 +314,18 @@ void bus::on_member(const swim::event& e) {
   if (e.kind != swim::event_kind::unreachable && e.kind != swim::event_kind::left) return;
   // Its last words may have been said while there was no way here, and nobody keeps them.
   if (e.kind == swim::event_kind::left && !links_.up(who)) forget_all(who, boot);
+  give_up_on(who);
+  if (!grantors_.departed().contains(who)) stop_waiting_for(who);
+  if (e.kind != swim::event_kind::left) return;
+  lives_.erase(who);
+  grantors_.forget(who);
+}
+
+void bus::give_up_on(node_id who) {
   for (auto b = behind_.lower_bound({who, {}}); b != behind_.end() && b->first == who;) {
     const auto key = *b++;
     give_up(who, key.second, progress_.at(key));
   }
-  if (!grantors_.departed().contains(who)) stop_waiting_for(who);
-  if (e.kind == swim::event_kind::left) lives_.erase(who);
 }
 
 // A crashed member may have changed data without sending the invalidation. Clearing loads the application's database,
@@ -328,7 +334,7 @@ void bus::clear_after_crashes() {
   const auto is_due = [this](const auto& member) { return member.second.clear_at <= ctx_.now.steady; };
   const auto crashed = std::ranges::find_if(lives_, is_due);
   if (crashed == lives_.end()) return;
-  for (const auto& [name, c] : caches_) forget(crashed->first, name);
+  clear_all(crashed->first);
   for (auto& [id, known] : lives_) known.clear_at = never;
 }
 
@@ -370,8 +376,12 @@ void bus::on_forgotten(node_id who) {
   grantors_.forget(who);
   older_.forget(who);
   lives_.erase(who);
+  give_up_on(who);
   drop_progress(who);
-  for (const auto& [name, c] : caches_) forget(who, name);
+}
+
+void bus::clear_all(node_id origin) {
+  for (const auto& [name, c] : caches_) forget(origin, name);
 }
 
 void bus::drop_progress(node_id who) {

@@ -69,8 +69,10 @@ class bus {
   /// What gossip has to say of a member: one that is gone can't be asked any more, and the next life of one that died
   /// may not know what the last one had still to say.
   void on_member(const swim::event&);
-  /// Nobody tells any more what it said last.
   void on_forgotten(node_id);
+  /// Clears every cache, because this node may have missed invalidations of that member.
+  void clear_all(node_id origin);
+  bool has_unverified() const { return !trust_.unverified().empty(); }
 
   // messages
   void publish(call_id, const wire::publish&);
@@ -156,6 +158,7 @@ class bus {
   void give_up(node_id origin, const std::string& stream, progress&);
   void forget_all(node_id origin, boot_epoch);  ///< every cache; what it says in that life is heard from the beginning
   void forget(node_id origin, const std::string& stream);  ///< clears its caches, and counts the repair
+  void give_up_on(node_id origin);
   void clear_after_crashes();
   void fall_behind(const origin_key&, progress&);
   void tell(const std::vector<cache_trust::verdict>&);

@@ -40,11 +40,8 @@ instant cache_trust::last_contact() {
   const auto now = ctx_.now.steady;
   if (replica_) {
     contact_ = heard();
-  } else if (ctx_.opt->gossip_only) {
-    std::size_t heard = 0, silent = 0;
-    for (const auto& m : members_.everybody())
-      if (m.state != swim::member_state::left) ++(m.state == swim::member_state::alive ? heard : silent);
-    if (heard > silent) contact_ = now;
+  } else if (ctx_.opt->gossip_only && members_.hears_majority()) {
+    contact_ = now;
   }
   return contact_;
 }

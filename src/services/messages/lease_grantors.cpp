@@ -48,6 +48,7 @@ bool lease_grantors::update(node_id who, bool is_live) {
 void lease_grantors::forget(node_id who) {
   update(who, false);
   grantors_.erase(who);
+  confirmed_.erase(who);
 }
 
 std::vector<node_id> lease_grantors::take_expired() {

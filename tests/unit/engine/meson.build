@@ -11,6 +11,7 @@ sources = files(
   'clones_test.cpp',
   'cluster_test.cpp',
   'comparisons_test.cpp',
+  'departures_test.cpp',
   'disk_watch_test.cpp',
   'plugins_test.cpp',
   'end_test.cpp',

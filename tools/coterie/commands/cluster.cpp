@@ -64,12 +64,15 @@ int rtt(const common& c, std::vector<std::string> nodes) {
 }
 
 int remove_member(const common& c, const std::string& node) {
-  c.connect().ask(wire::remove_node{node}, c.patience());
+  auto connection = c.connect();
+  const auto who = connection.ask(wire::explain_member{node}, c.patience()).who;
+  connection.ask(wire::remove_node{node}, c.patience());
+  const bool has_log = who.role != wire::member_role::none;
   if (c.as_json)
-    print(json{{"node", node}, {"state", "removed"}});
+    print(json{{"node", node}, {"state", "removed"}, {"name", who.name}, {"id", who.id.str()}});
   else
-    print_text(
-        fmt::format("{} was removed from the cluster; it can return only with a new identity (run --rejoin)\n", node));
+    print_text(fmt::format("{} was removed from the cluster (id {}){}\n", visible(who.name), who.id.short_str(),
+                           has_log ? "; it can return only with a new identity (run --rejoin)" : ""));
   return ok;
 }
 

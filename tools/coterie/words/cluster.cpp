@@ -100,7 +100,7 @@ class cluster_words : word_group {
         ->expected(1, 2)
         ->required();
     add(&app, "remove", "Remove a dead member from the cluster permanently", [this] { return remove_member(c, name_); })
-        ->add_option("NODE", name_, "The member's name, or a prefix of its ID")
+        ->add_option("NODE", name_, "The member's name, or at least the first four digits of its ID")
         ->required();
     add(&app, "leave", "Make this node leave the cluster permanently", [this] { return leave(c); });
     add(&app, "activate", "Let a drained (passive) node accept work again; this undoes 'coterie passivate'",

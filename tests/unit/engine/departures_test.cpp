@@ -1,0 +1,240 @@
+// What members leave behind when they stop, crash or leave, with and without a log.
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "catch.hpp"
+#include "services/messages/protocol.hpp"
+#include "unit/engine/expect.hpp"
+
+namespace {
+
+using namespace coterie;
+using namespace coterie::test;
+using Catch::Matchers::ContainsSubstring;
+
+constexpr duration forgetting_time = 1min;
+
+engine::options forgetting_soon(bool gossip_only) {
+  engine::options o;
+  o.gossip_only = gossip_only;
+  o.forget_unregistered_after = forgetting_time;
+  return o;
+}
+
+struct departure_world : nodes {
+  departure_world(std::size_t n, const engine::options& o) : nodes(n, o) {
+    REQUIRE((o.gossip_only || run_until_active()));
+    REQUIRE(run_until([&] { return gossip(0).alive_count() == n && gossip(0).views_agree(); }));
+  }
+
+  const swim::membership& gossip(std::size_t i) const { return *(*this)[i].look().members; }
+  bool knows(std::size_t i, node_id who) const { return gossip(i).find(who) != nullptr; }
+  std::size_t join(const std::string& name) {
+    const auto i = add(name);
+    run(3s);
+    return i;
+  }
+  void stop(std::size_t i) {
+    call(i, wire::stop_node{});
+    REQUIRE(run_until([&] { return end_of(i).has_value(); }));
+    run(3s);
+  }
+  engine::call_id cache(std::size_t i) { return call(i, wire::register_cache{.cache = "c", .max_staleness = 2s}); }
+  engine::call_id patient_cache(std::size_t i) { return call(i, wire::register_cache{"c"}); }
+  std::size_t clears(engine::call_id id) {
+    return std::ranges::count_if(answers(id).list, [](const wire::response& r) {
+      return holds_alternative<wire::invalidation_out>(r) && !get<wire::invalidation_out>(r).key;
+    });
+  }
+  bool is_verified(std::size_t i) {
+    return !expect<wire::cache_list>(ask(i, wire::list_caches{})).caches.at(0).unverified;
+  }
+  /// Returns the message of the condition, or an empty string.
+  std::string condition(std::size_t i, wire::condition_code code) {
+    for (const auto& c : expect<wire::status_info>(ask(i, wire::get_status{})).conditions)
+      if (c.is(code)) return message_of(c);
+    return {};
+  }
+};
+
+}  // namespace
+
+// ---- without a log -------------------------------------------------------------------------------------------------
+
+TEST_CASE("announced stops do not count against a gossip-only majority, even for a newcomer") {
+  departure_world w(2, forgetting_soon(true));
+  const auto cache = w.cache(0);
+  for (const auto* name : {"p", "q", "r", "s"}) w.stop(w.join(name));
+  const auto newcomer = w.join("t");
+  w.cache(newcomer);
+  w.run(5s);
+  CHECK(w.gossip(newcomer).everybody().size() == 7);
+  for (const auto i : {std::size_t{0}, newcomer}) {
+    CHECK(w.is_verified(i));
+    CHECK(w.condition(i, "member_unreachable").empty());
+  }
+  w.run(forgetting_time);
+  CHECK(w.gossip(0).everybody().size() == 3);
+  CHECK(w.gossip(newcomer).everybody().size() == 3);
+  CHECK(w.clears(cache) == 0);
+}
+
+TEST_CASE("only a gossip-only majority forgets, and the sides of a long partition find each other") {
+  departure_world w(3, forgetting_soon(true));
+  const auto lost = w.join("d");
+  const auto id = w.id(lost);
+  w.cache(0);
+  w.cache(lost);
+  w.cut(lost);
+  w.run(forgetting_time - 1s);
+  CHECK(w.knows(0, id));
+  w.run(5 * forgetting_time);
+  CHECK(!w.knows(0, id));
+  CHECK(w.is_verified(0));
+  CHECK(!w.is_verified(lost));
+  CHECK(w.gossip(lost).everybody().size() == 4);
+  CHECK_THAT(w.condition(lost, "caches_unverified"), ContainsSubstring("coterie remove"));
+  w.cut(lost, false);
+  w.run(15s);
+  for (std::size_t i = 0; i < w.size(); ++i) CHECK(w.gossip(i).alive_count() == 4);
+  CHECK(w.is_verified(lost));
+  CHECK(w.condition(lost, "caches_unverified").empty());
+}
+
+TEST_CASE("a removal makes all gossip-only nodes forget a member, and no peer brings it back") {
+  departure_world w(4, forgetting_soon(true));
+  const auto id = w.id(3);
+  CHECK(refusal(w.ask(0, wire::remove_node{"d"})) == errc::bad_argument);
+  w.kill(3);
+  w.run(10s);
+  w.cut(2);
+  expect<wire::done>(w.ask(0, wire::remove_node{"d"}));
+  w.run(10s);
+  CHECK(!w.knows(1, id));
+  CHECK(w.knows(2, id));
+  w.cut(2, false);
+  CHECK(!w.run_until([&] { return w.knows(0, id) || w.knows(1, id); }, 25s));
+  CHECK(!w.knows(2, id));
+}
+
+TEST_CASE("gossip-only nodes forget nobody while an older version runs") {
+  departure_world w(3, forgetting_soon(true));
+  w.exchange(1, level_with::expiring_members - 1);
+  const auto id = w.id(2);
+  w.kill(2);
+  w.run(2 * forgetting_time);
+  CHECK(w.knows(0, id));
+  w.exchange(1, level_with::expiring_members);
+  CHECK(w.run_until([&] { return !w.knows(0, id); }, 2 * forgetting_time));
+}
+
+// ---- gossip's values -----------------------------------------------------------------------------------------------
+
+TEST_CASE("departed members make room in gossip, and a lack of room is reported") {
+  auto o = forgetting_soon(true);
+  o.swim.max_user_data = 16;
+  departure_world w(2, o);
+  const auto cache = w.patient_cache(0);
+  const auto invalidate = [&](std::size_t i) {
+    for (const auto* name : {"c", "d", "e"}) expect<wire::done>(w.ask(i, wire::invalidate_cache{name, "k"}));
+    w.run(1s);
+    return w.gossip(0).datum(w.id(i), "cache/c") != nullptr;
+  };
+  for (int n = 0; n < 8; ++n) {
+    const auto i = w.join("p" + std::to_string(n));
+    REQUIRE(invalidate(i));
+    w.stop(i);
+  }
+  CHECK(w.gossip(0).stats().get("gossip.summarized") > 0);
+  CHECK(w.clears(cache) == 0);
+  CHECK(w.condition(0, "gossip_full").empty());
+  for (int n = 0; n < 9; ++n) invalidate(w.join("q" + std::to_string(n)));
+  CHECK(!w.condition(0, "gossip_full").empty());
+}
+
+TEST_CASE("removing a stopped member clears only the caches that may lack its last invalidations") {
+  departure_world w(3, forgetting_soon(false));
+  const auto pod = w.join("pod");
+  const auto near = w.patient_cache(0), far = w.patient_cache(1);
+  const bool has_missed = GENERATE(false, true);
+  if (has_missed) w.cut(1);
+  expect<wire::done>(w.ask(pod, wire::invalidate_cache{"c", "k"}));
+  w.stop(pod);
+  expect<wire::done>(w.ask(0, wire::remove_node{"pod"}));
+  w.run(3s);
+  if (has_missed) w.cut(1, false);
+  w.run(10s);
+  CHECK(!w.knows(0, w.id(pod)));
+  CHECK(w.clears(near) == 0);
+  CHECK((w.clears(far) > 0) == has_missed);
+}
+
+// ---- with a log ----------------------------------------------------------------------------------------------------
+
+TEST_CASE("a newcomer is told of the limit of members, and is forgotten if it crashes before it is admitted") {
+  auto o = forgetting_soon(false);
+  o.limits.members = 3;
+  departure_world w(3, o);
+  const auto first = w.join("d"), second = w.join("e");
+  w.run(10s);
+  CHECK_THAT(w.condition(first, "forming"), ContainsSubstring("3 members, which is the limit"));
+  CHECK(w.condition(first, "cannot_commit").empty());
+  w.kill(second);
+  CHECK(w.run_until([&] { return !w.knows(0, w.id(second)); }, 2 * forgetting_time));
+  w.stop(2);
+  expect<wire::done>(w.ask(0, wire::remove_node{"c"}));
+  CHECK(w.run_until([&] { return w.active(first); }));
+}
+
+TEST_CASE("an unreachable transient member without a vote becomes a notice, and keeps its membership") {
+  departure_world w(3, {});
+  const auto pod = w.join("pod"), other = w.join("other");
+  expect<wire::done>(w.ask(other, wire::set_tags{{{wire::non_voter_tag, "true"}}, {}}));
+  expect<wire::done>(w.ask(pod, wire::set_tags{{{wire::non_voter_tag, "true"}, {wire::transient_tag, "true"}}, {}}));
+  w.run(3s);
+  w.cut(pod);
+  w.cut(other);
+  w.run(590s);
+  CHECK_THAT(w.condition(0, "member_unreachable"), ContainsSubstring("other, pod cannot"));
+  w.run(30s);
+  CHECK_THAT(w.condition(0, "member_unreachable"), ContainsSubstring("other cannot"));
+  CHECK_THAT(w.condition(0, "transient_unreachable"), ContainsSubstring("pod cannot"));
+  w.cut(pod, false);
+  CHECK(w.run_until([&] { return w.active(pod); }));
+}
+
+TEST_CASE("one member stays and works when all leave at once") {
+  const auto size = GENERATE(2u, 3u, 5u);
+  departure_world w(size, {});
+  std::vector<engine::call_id> calls;
+  for (std::size_t i = 0; i < size; ++i) {
+    calls.emplace_back(1'000 + i);
+    w.tell(i, engine::call{calls.back(), wire::leave_cluster{}, 30s});
+  }
+  w.run(35s);
+  std::vector<std::size_t> stayed;
+  for (std::size_t i = 0; i < size; ++i)
+    if (!w.end_of(i)) stayed.push_back(i);
+  REQUIRE(stayed.size() == 1);
+  CHECK_THAT(reason(w.answers(calls[stayed[0]]).list.at(0)), ContainsSubstring("the last member cannot leave"));
+  CHECK(w.active(stayed[0]));
+  CHECK(w.leader() == stayed[0]);
+}
+
+TEST_CASE("the only voter cannot leave while the other member is down") {
+  departure_world w(2, {});
+  const auto voter = *w.leader();
+  w.kill(1 - voter);
+  w.run(10s);
+  CHECK_THAT(reason(w.ask(voter, wire::leave_cluster{})), ContainsSubstring("members that may vote are down"));
+  CHECK(w.active(voter));
+}
+
+TEST_CASE("a removal needs a name, or four digits of an id") {
+  departure_world w(3, {});
+  const auto id = w.id(w.join("pod")).str();
+  w.stop(3);
+  CHECK_THAT(reason(w.ask(0, wire::remove_node{id.substr(0, 3)})), ContainsSubstring("at least 4 digits"));
+  expect<wire::done>(w.ask(0, wire::remove_node{id.substr(0, 4)}));
+}
