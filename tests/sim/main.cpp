@@ -29,7 +29,7 @@ struct arguments {
   std::string schedule, seed_file, marks_file;
   bool shrink = false, print = false, progress = false, list_marks = false, matrix = false, founding = false,
        queues = false, values = false, clients = false, reloads = false, pairs = false, drift = false,
-       comparisons = false, lasting = false;
+       comparisons = false, fleet = false, lasting = false;
 
   /// In the matrix four of each cell.
   std::uint64_t count() const { return seeds.value_or(matrix ? 4 * matrix_cells : 200); }
@@ -41,12 +41,14 @@ struct arguments {
     return reloads ? with_reloads(std::move(s)) : s;
   }
   sim::schedule draw_kind(std::uint64_t seed) const {
+    if (fleet) return generate_fleet(seed);
     if (clients) return generate_clients(seed);
     if (queues) return generate_queues(seed);
     if (values) return generate_values(seed);
     return matrix ? generate_matrix(seed) : founding ? generate_founding(seed) : generate(seed);
   }
   std::string_view kind() const {
+    if (fleet) return "--fleet ";
     if (clients) return "--clients ";
     return matrix ? "--matrix " : founding ? "--founding " : queues ? "--queues " : values ? "--values " : "";
   }
@@ -57,6 +59,7 @@ int usage() {
              "usage: sim [OPTIONS]\n"
              "  --matrix           the crash matrix: seeds are of its cells, in turn; ends with its table\n"
              "  --founding         only foundings: careless ones, and from one DNS name\n"
+             "  --fleet            only fleets, whose members keep being replaced while they use caches\n"
              "  --queues           the same faults, with clients of queues; seeds above 1000 add queue controls\n"
              "                     and a pipeline of transactions, also with --clients\n"
              "  --values           the same faults, with steps of the kv store and values that end\n"
@@ -112,6 +115,8 @@ std::optional<arguments> parse(int argc, char** argv) {
       a.matrix = true;
     } else if (o == "--founding") {
       a.founding = true;
+    } else if (o == "--fleet") {
+      a.fleet = true;
     } else if (o == "--queues") {
       a.queues = true;
     } else if (o == "--values") {

@@ -7,6 +7,7 @@ world_sources = files(
   'dispatch_checker.cpp',
   'draw.cpp',
   'entry_model.cpp',
+  'fleet.cpp',
   'founding.cpp',
   'founding_by_name.cpp',
   'job_checker.cpp',
@@ -82,6 +83,8 @@ foreach name, run : {
   'sim': ['20', '200', ['--seed-file', files('seeds.txt'), '--marks', files('marks.txt'), '--repeat-every', '5']],
   # Machines are founded carelessly, or from one DNS name.
   'sim_founding': ['25', '100', ['--founding', '--once']],
+  # Members keep being replaced, with and without a log.
+  'sim_fleet': ['20', '1000', ['--fleet', '--repeat-every', '10']],
   # Few queue entries fit in memory.
   'sim_queues': ['20', '40', ['--queues', '--repeat-every', '10']],
   # Nodes crash at every point of a durability boundary in every role. The matrix has 90 cells.
@@ -106,6 +109,9 @@ foreach mode, seeds : {'clients': '5000', 'drift': '1000', 'queues': '1000'}
 endforeach
 test('sim_finds_unchecked_founders', sim, args: ['--founding', '--bug', 'unchecked_founders', '--once', '--seeds', '100'],
   suite: 'sim', timeout: 300)
+foreach bug : ['crowded_values', 'minority_forgets', 'trusted_farewell']
+  test('sim_finds_' + bug, sim, args: ['--fleet', '--bug', bug, '--once', '--seeds', '200'], suite: 'sim', timeout: 300)
+endforeach
 foreach bug : ['open_group', 'eager_worker']
   test('sim_finds_' + bug, sim, args: ['--queues', '--bug', bug, '--once', '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach

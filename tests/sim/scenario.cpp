@@ -262,6 +262,8 @@ class scenario {
       case fault_kind::founding:
         ++out_.marks["world.founded"];
         return judge(found_carelessly(f.x, options_.bug, options_.trace), "founded carelessly: ");
+      case fault_kind::fleet:
+        return judge(run_fleet(f.x, options_.bug, options_.trace), "fleet: ");
       case fault_kind::by_name:
         return judge(found_by_name(f.x, options_.bug, options_.trace), "founded by name: ");
       case fault_kind::restore:

@@ -103,6 +103,8 @@ enum class fault_kind : std::uint8_t {
   by_name,   ///< machines form a cluster from one DNS name, as `x` draws
   // managed nodes
   reload,  ///< The nodes in `x` announce a stop. Later they resume, are killed or stop, for `other` = 0, 1 or 2.
+  // a further world of its own
+  fleet,  ///< Members keep being replaced, as `x` draws.
 };
 inline constexpr std::uint64_t outage_how = 512, wall_set_zero = 10'000'000'000;
 inline constexpr std::size_t key_versions = 4;
@@ -190,6 +192,8 @@ struct schedule {
 schedule generate(std::uint64_t seed);
 /// A careless founding, and nothing else.
 schedule generate_founding(std::uint64_t seed);
+/// A fleet whose members are replaced, and nothing else.
+schedule generate_fleet(std::uint64_t seed);
 /// The faults of generate(), and clients of queues in place of most others. Seeds above 1,000 take turns in adding
 /// queue controls, the pipeline, both and neither.
 schedule generate_queues(std::uint64_t seed);

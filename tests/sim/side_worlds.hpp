@@ -25,6 +25,10 @@ side_world found_carelessly(std::uint64_t seed, planted_bug, bool trace);
 /// They must form one cluster, find each other again at new addresses, and admit a node through the name.
 side_world found_by_name(std::uint64_t seed, planted_bug, bool trace);
 
+/// Members keep being replaced, by stops and crashes and through partitions, with or without a log. Their caches must
+/// stay fresh and in use, and the departed members must leave nothing behind.
+side_world run_fleet(std::uint64_t seed, planted_bug, bool trace);
+
 /// What clients of a cluster were given, and keep.
 struct client_memory {
   struct entry {

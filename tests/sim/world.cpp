@@ -286,6 +286,7 @@ void world::start(std::size_t i) {
   o.raft.max_append_entries = set_.max_append_entries;
   o.raft.max_append_bytes = set_.max_append_bytes;
   o.raft.max_inflight_appends = set_.max_inflight;
+  if (configure) configure(i, o);
   n.paused = 0;
   n.disk_busy = n.look_due = n.read_fails = n.is_probed = false;
   n.dies.reset();

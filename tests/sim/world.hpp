@@ -158,6 +158,7 @@ class world {
   void calm();  ///< everything above is over, and the links are quick
 
   watcher watch;
+  std::function<void(std::size_t node, engine::options&)> configure;  ///< It has the last word at each start.
   std::uint64_t action_hash() const { return hash_; }
   std::uint64_t steps() const { return steps_; }
   const counters& marks() const { return marks_; }  ///< what only the world can see
