@@ -1,5 +1,6 @@
 // What genesis is waiting for, as one sentence for people. Decides nothing.
 #include <algorithm>
+#include <set>
 
 #include <fmt/ranges.h>
 
@@ -78,13 +79,27 @@ std::string genesis::silent_seeds() const {
 
 /// Explains why the expected founders have not formed a cluster.
 std::string genesis::counting_situation() const {
+  // Each list may omit its own node, so only their union is worth copying, and only if it can name all founders.
+  std::set<std::string> listed;
+  for (const address& a : list_) listed.insert(a.str());
+  for (const slot& s : slots_) {
+    if (!s.answer) continue;
+    for (const address& a : s.answer->seeds) listed.insert(a.str());
+  }
   std::map<node_id, std::string> nodes;
   for (const slot& s : slots_) {
     if (s.answer && !is_configured_alike(*s.answer)) {
+      const auto example =
+          listed.size() < opt_.expect ? "" : fmt::format(", such as --seeds {}", fmt::join(listed, ","));
+      const auto fix = s.answer->digest == digest_
+                           ? fmt::format("start it with version 0.5.0 or later and --bootstrap-expect {}", opt_.expect)
+                           : fmt::format(
+                                 "its seed list differs, so start all founding nodes with --bootstrap-expect {} and "
+                                 "one list that includes each of them{}",
+                                 opt_.expect, example);
       return fmt::format(
-          "{} at {} cannot be a founding node: start it with version 0.5.0 or later, --seeds {} and --bootstrap-expect "
-          "{}, or keep it out of the seeds until the cluster has formed",
-          s.answer->name, s.at.str(), show(list_), opt_.expect);
+          "{} at {} cannot be a founding node: {}, or keep it out of the seeds until the cluster has formed",
+          s.answer->name, s.at.str(), fix);
     }
     if (s.answers()) nodes.try_emplace(occupant(s), s.own ? opt_.name : s.answer->name);
   }
@@ -102,7 +117,12 @@ std::string genesis::counting_situation() const {
   if (auto text = twins(); !text.empty()) return text;
   if (auto text = silent_seeds(); !text.empty())
     return fmt::format("{}; {}; start a node at each address, or correct the DNS records", seen, text);
-  if (nodes.size() < opt_.expect) return seen + "; start the other nodes, and add their addresses to DNS";
+  if (nodes.size() < opt_.expect) {
+    return fmt::format("{}; {} to --seeds on every node, or to the DNS records of a seed", seen,
+                       nodes.contains(self_)
+                           ? "start the other nodes, and add their addresses"
+                           : fmt::format("if this node is a founder, add its address {}", opt_.advertise.str()));
+  }
   if (!nodes.contains(self_)) return seen + "; this node is not one of them, and waits for them to form a cluster";
   if (auto text = dead_record(); !text.empty()) return text;
   return seen + "; waiting until each of them reports the same nodes: if this lasts, run coterie status on the others";
@@ -163,8 +183,8 @@ std::string genesis::conflict() const {
           "seed {} has --bootstrap-expect {}, but this node does not: set it on all founding nodes or none", s.at.str(),
           s.answer->expect);
     }
-    return fmt::format("seed lists differ: here [{}], at {} [{}]: make them equal", show(list_), s.at.str(),
-                       show(s.answer->seeds));
+    return fmt::format("seed lists differ: here [{}], at {} [{}]: make them equal, and include every founding node",
+                       show(list_), s.at.str(), show(s.answer->seeds));
   }
   return {};
 }

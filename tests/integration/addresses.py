@@ -144,6 +144,8 @@ def own_names(folder: pathlib.Path) -> None:
               eventually(lambda: status(c, "b"), lambda found: found and "loopback_address" not in str(found["conditions"])))
         found = doctor("doctor", "--data", str(folder / "c"), "--seeds", "all.test", "--bootstrap-expect", "2")["seed list"]
         same("with bootstrap-expect, each address of a name is a seed", found["value"], "2 seeds, and this node is one of them")
+        found = doctor("doctor", "--data", str(folder / "c"), "--seeds", "127.0.0.2,127.0.0.3", "--bootstrap-expect", "3")["seed list"]
+        check("doctor advises a founder to list itself", "also this one, in --seeds" in found["remedy"], found)
     finally:
         c.end()
         subprocess.run(["umount", "/etc/hosts"], check=True)

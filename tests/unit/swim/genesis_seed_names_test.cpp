@@ -141,6 +141,34 @@ TEST_CASE("an expected founder abstains unless it sees exactly the expected node
   CHECK(n.abstains());
 }
 
+TEST_CASE("an expected founder whose seed list omits itself is advised to list every founder") {
+  auto o = counting_node::options();
+  o.seeds = {at(2), at(3)};
+  o.advertise = at(1);
+  node n(1, o);
+  n.g.on_addresses(o.seeds, n.now);
+  const auto greet = [&](int i, const std::vector<address>& seeds) {
+    auto h = n.from(i);
+    h.seeds = seeds;
+    h.digest = genesis::digest_of(seeds);
+    REQUIRE(n.g.on_hello(h, at(i), n.now));
+  };
+  SECTION("each node lists only the others") {
+    greet(2, {at(1), at(3)});
+    CHECK_THAT(n.g.situation(),
+               Catch::Matchers::ContainsSubstring("--seeds 10.0.0.1:7400,10.0.0.2:7400,10.0.0.3:7400,"));
+  }
+  SECTION("the lists together are still incomplete") {
+    greet(2, {at(3)});
+    CHECK_THAT(n.g.situation(), Catch::Matchers::ContainsSubstring("one list that includes each of them, or"));
+  }
+  SECTION("all nodes have this list") {
+    for (const int i : {2, 3}) greet(i, o.seeds);
+    CHECK_THAT(n.g.situation(),
+               Catch::Matchers::ContainsSubstring("add its address 10.0.0.1:7400 to --seeds on every node"));
+  }
+}
+
 TEST_CASE("an expected founder promises only a ballot of the nodes that it sees") {
   counting_node n;
   n.see({1, 2, 4});

@@ -175,7 +175,7 @@ TEST_CASE("genesis: not eligible", "[genesis]") {
     CHECK(n.g.on_hello(h, at(3), n.now));
     CHECK(n.g.situation() ==
           "seed lists differ: here [10.0.0.1:7400, 10.0.0.2:7400, 10.0.0.3:7400], at 10.0.0.3:7400 "
-          "[10.0.0.1:7400, 10.0.0.3:7400]: make them equal");
+          "[10.0.0.1:7400, 10.0.0.3:7400]: make them equal, and include every founding node");
   }
   SECTION("a seed belongs to another cluster") {
     hello h = n.from(3);

@@ -195,9 +195,9 @@ finding seed(const neighbourhood& n, const seed_answer& a) {
         fmt::format("is {}, but packets of {} bytes to it vanish while small ones arrive (an MTU black hole)", h.name,
                     a.datagrams.lost_packet_bytes),
         "lower the MTU of the network interfaces to that of the path, or let ICMP \"fragmentation needed\" pass");
-  if (o.bootstrap_expect == 0 && !h.cluster_known && !h.seeds.empty() && h.seeds != n.seeds)
+  if (!h.cluster_known && !h.seeds.empty() && h.seeds != n.seeds)
     return says(verdict::warning, fmt::format("is {}, with another list of seeds", h.name),
-                "give all founding nodes the same --seeds");
+                "give all founding nodes the same --seeds, which must include each of them");
   return says(verdict::ok, fmt::format("is {}, version {}, {} ms away", h.name, h.version, a.took.count()), "");
 }
 
@@ -226,7 +226,7 @@ finding list_of_seeds(const neighbourhood& n, const std::vector<seed_answer>& al
   }
   if (const auto expected = n.node.options.bootstrap_expect; clusters.empty() && expected != 0 && all.size() < expected)
     return {check, verdict::warning, fmt::format("{}, but --bootstrap-expect is {}", count, expected),
-            "a cluster is founded only when the seeds lead to that many nodes: check the DNS records"};
+            "include every founding node, also this one, in --seeds or in the DNS records of a seed"};
   if (std::any_of(all.begin(), all.end(), [&](const auto& a) { return n.is_self(a); }))
     return {check, verdict::ok, count + ", and this node is one of them", ""};
   if (!clusters.empty()) return {check, verdict::ok, count + ": this node joins their cluster", ""};
