@@ -191,7 +191,7 @@ void datagram_port::send(const asio::ip::udp::endpoint& to, byte_view data) {
     const auto n = ::sendto(socket_.native_handle(), data.data(), data.size(), MSG_DONTWAIT | MSG_NOSIGNAL, to.data(),
                             static_cast<socklen_t>(to.size()));
     if (n >= 0) return;
-    if (errno != ECONNREFUSED && errno != EHOSTUNREACH && errno != EINTR) break;
+    if (errno == EAGAIN || errno == ENOBUFS) break;
   }
   stats_.add(errno == EAGAIN || errno == ENOBUFS ? "udp.send_full" : "udp.send_failed");
 }

@@ -1,5 +1,7 @@
 sources = files(
   'byte_stream.cpp',
+  'connect_now.cpp',
+  'connection_race.cpp',
   'control_place.cpp',
   'datagram_port.cpp',
   'endpoint.cpp',
@@ -8,7 +10,9 @@ sources = files(
   'listening.cpp',
   'lookups.cpp',
   'loopback.cpp',
+  'named_destinations.cpp',
   'resolver.cpp',
+  'routes.cpp',
   'sealed_port.cpp',
   'strangers.cpp',
   'transport.cpp',

@@ -33,6 +33,9 @@ std::error_code open_socket(Socket& s, const typename Socket::protocol_type& p) 
   return ec;
 }
 
+/// The connections between nodes leave this many descriptors to the store.
+inline constexpr std::size_t descriptors_kept = 24;
+
 /// Fewer than so many can still be opened: the store needs them.
 inline bool few_descriptors_left(int newest, std::size_t kept) {
   rlimit limit{};

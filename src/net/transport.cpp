@@ -22,12 +22,15 @@
 #include <asio/steady_timer.hpp>
 
 #include "base/name_refresh.hpp"
+#include "net/connection_race.hpp"
 #include "net/datagram_port.hpp"
 #include "net/endpoint.hpp"
 #include "net/frame_stream.hpp"
 #include "net/host_names.hpp"
 #include "net/listening.hpp"
+#include "net/named_destinations.hpp"
 #include "net/resolver.hpp"
+#include "net/routes.hpp"
 #include "net/sealed_port.hpp"
 #include "net/sockets.hpp"
 #include "net/strangers.hpp"
@@ -44,10 +47,8 @@ constexpr auto sweep_period = seed_poll_period;
 constexpr auto drain_timeout = std::chrono::seconds(2);
 constexpr auto accept_pause = std::chrono::milliseconds(100);  // when descriptors have run out
 constexpr std::size_t max_draining = 256;
-constexpr std::size_t descriptors_kept = 24;  // by who is accepted, for the store
 // The kernel holds at most so many unsent bytes of a connection: nothing can overtake what waits there.
 constexpr int max_unsent = 256 << 10;
-constexpr std::size_t max_aliases = 4'096;
 
 /// No delays, and a peer that does not acknowledge is noticed even when nothing is read.
 void tune(tcp::socket& s, std::chrono::milliseconds stall) {
@@ -89,6 +90,7 @@ const char* counter_of(stream_end::cause why) {
   return "net.error";
 }
 
+constexpr const char* no_answer = "no answer in time";
 constexpr const char* out_of_use = "its key or CA is no longer trusted";
 
 std::shared_ptr<const secure::tls_setup> setup_of(std::shared_ptr<const secure::keyring> keys, secure::certified by) {
@@ -99,21 +101,27 @@ std::shared_ptr<const secure::tls_setup> setup_of(std::shared_ptr<const secure::
 struct transport::impl : std::enable_shared_from_this<transport::impl> {
   using clock = std::chrono::steady_clock;
 
-  /// A dial under way: the name, then its addresses one after the other, and the handshake, all within one time-out.
+  /// A dial in progress: the lookup of the name, a race of the routes, and the handshake. If the handshake fails, the
+  /// remaining routes race again.
   struct attempt {
-    attempt(asio::io_context& io, std::uint64_t number, address where)
-        : id(number), to(std::move(where)), socket(io), timer(io) {}
+    attempt(asio::io_context& io, std::uint64_t number, address where) : id(number), to(std::move(where)), timer(io) {}
+    void cancel() {
+      over = true;
+      timer.cancel();
+      if (race) race->cancel();
+      if (stream) stream->abort();
+    }
     std::uint64_t id;
     address to;
-    tcp::socket socket;
-    asio::steady_timer timer;
+    asio::steady_timer timer;  ///< It limits the lookup, and then each handshake.
+    std::shared_ptr<connection_race> race;
     std::shared_ptr<frame_stream> stream;  ///< while keys are shown
-    std::vector<asio::ip::address> hosts;
-    std::size_t next = 0;
-    bool plainly = false;  ///< the present address has not understood the handshake
-    bool refused = true;   ///< so far every address did
+    std::vector<std::string> hosts;
+    route taken;                ///< The route of `stream`.
+    std::vector<route> others;  ///< The routes to try if the handshake fails.
+    bool plainly = false;       ///< The peer at `taken` has not understood the handshake.
+    bool has_connected = false;
     bool over = false;
-    std::string reason = "the name does not resolve";
   };
   struct open_stream {
     std::shared_ptr<frame_stream> stream;
@@ -149,10 +157,12 @@ struct transport::impl : std::enable_shared_from_this<transport::impl> {
     close(id);
     fail_later(id, "an exception");
   }
-  void try_next(const std::shared_ptr<attempt>&);
-  void connected(const std::shared_ptr<attempt>&, std::error_code);
+  void on_resolved(const std::shared_ptr<attempt>&, const resolver::addresses&);
+  void start_race(const std::shared_ptr<attempt>&, std::vector<route>);
+  void connected(const std::shared_ptr<attempt>&, connection_race::winner);
   void dialled(const std::shared_ptr<attempt>&);
   void handshake_failed(const std::shared_ptr<attempt>&, const stream_end&);
+  void try_others(const std::shared_ptr<attempt>&, const std::string& reason);
   void give_up(const std::shared_ptr<attempt>&, const std::string& reason, bool refused);
   void fail_later(std::uint64_t id, const char* reason);
   std::shared_ptr<frame_stream> make_stream(std::uint64_t id, tcp::socket, bool dials, bool encrypted);
@@ -164,6 +174,7 @@ struct transport::impl : std::enable_shared_from_this<transport::impl> {
   void remove(std::unordered_map<std::uint64_t, open_stream>::iterator);
   void resolve_seeds();
   void send_datagram(const address&, byte_view);
+  void on_datagram(const udp::endpoint& from, byte_view);
   void on_unreachable(const udp::endpoint&);
   void note_stranger(const std::string& host, std::string what);
   void use(std::shared_ptr<const secure::keyring>, secure::certified);
@@ -189,7 +200,8 @@ struct transport::impl : std::enable_shared_from_this<transport::impl> {
   std::unordered_map<std::uint64_t, std::shared_ptr<attempt>> dials_;
   std::deque<std::pair<clock::time_point, std::uint64_t>> silent_;                    // by age
   std::deque<std::pair<clock::time_point, std::shared_ptr<frame_stream>>> draining_;  // by deadline
-  std::map<udp::endpoint, address> aliases_;          // names that datagrams were sent to
+  route_memory routes_;
+  named_destinations named_;
   std::map<address, std::vector<address>> expanded_;  // what seed_resolved last reported
   std::size_t silent_count_ = 0;
   std::uint64_t last_accepted_ = 0;
@@ -220,7 +232,7 @@ result<void> transport::impl::bind() {
   udp_ = std::make_shared<datagram_port>(
       io_, datagram_port::handlers{[weak](const udp::endpoint& from, byte_view data) {
                                      if (const auto self = weak.lock(); self && !self->stopped_)
-                                       self->group_->contain([&] { self->datagrams_.came(from, data); });
+                                       self->group_->contain([&] { self->on_datagram(from, data); });
                                    },
                                    [weak](const udp::endpoint& to) {
                                      if (const auto self = weak.lock(); self && !self->stopped_)
@@ -385,18 +397,14 @@ void transport::impl::dial(std::uint64_t id, const address& to) {
   dials_[id] = a;
   a->timer.expires_after(opt_.dial_timeout);
   a->timer.async_wait([self = shared_from_this(), a](const std::error_code& ec) {
-    if (!ec && !a->over) self->give_up(a, "no answer in time", false);
+    if (!ec && !a->over && !a->race) self->give_up(a, no_answer, false);
   });
   // Posted, so that no handler is called from in here, whatever the resolver and the socket know at once.
   asio::post(io_, [self = shared_from_this(), a] {
     if (a->over || self->stopped_) return;
     const auto connect = [self, a](const resolver::addresses& found) {
       if (a->over || self->stopped_) return;
-      self->contain_dial(a->id, [&] {
-        for (const auto& host : found)
-          if (const auto usable = usable_from(self->bound_host_, host)) a->hosts.push_back(*usable);
-        self->try_next(a);
-      });
+      self->contain_dial(a->id, [&] { self->on_resolved(a, found); });
     };
     // A known address is refreshed in the background, so that a slow name server does not look like a broken link.
     const auto known = self->resolver_->known(a->to.host);
@@ -404,36 +412,53 @@ void transport::impl::dial(std::uint64_t id, const address& to) {
   });
 }
 
-void transport::impl::try_next(const std::shared_ptr<attempt>& a) {
-  if (a->next == a->hosts.size()) return give_up(a, a->reason, a->refused && !a->hosts.empty());
-  std::error_code ec;
-  a->socket.close(ec);
-  const tcp::endpoint to(a->hosts[a->next++], a->to.port);
-  if (ec = open_socket(a->socket, to.protocol()); ec) return give_up(a, ec.message(), false);
-  a->socket.async_connect(to, [self = shared_from_this(), a](const std::error_code& e) {
-    if (!a->over && !self->stopped_) self->contain_dial(a->id, [&] { self->connected(a, e); });
-  });
+void transport::impl::on_resolved(const std::shared_ptr<attempt>& a, const resolver::addresses& found) {
+  a->hosts = texts_of(found);
+  auto routes = routes_.prefer_proven(routes_to(a->hosts, a->to.port, bound_host_.to_string()));
+  if (routes.empty()) return give_up(a, found.empty() ? "the name does not resolve" : other_family, false);
+  start_race(a, std::move(routes));
 }
 
-void transport::impl::connected(const std::shared_ptr<attempt>& a, std::error_code ec) {
-  std::error_code ignored;
-  // On loopback a dial to a free port can meet itself (simultaneous open): nobody is there.
-  const bool itself = !ec && a->socket.local_endpoint(ignored) == a->socket.remote_endpoint(ignored);
-  if (!ec && !itself) ec = watch_anew(a->socket);
-  if (ec || itself) {
-    const bool refused = itself || ec == asio::error::connection_refused || ec == asio::error::connection_reset;
-    a->refused = a->refused && refused;
-    a->reason = itself ? "connection refused" : ec.message();
-    a->plainly = false;
-    return try_next(a);
-  }
+void transport::impl::start_race(const std::shared_ptr<attempt>& a, std::vector<route> routes) {
+  // A race calls its handlers only while its dial is in dials_, because whatever ends a dial cancels the race.
+  const auto id = a->id;
+  const auto won = [this, id](connection_race::winner w) { connected(std::shared_ptr(dials_.at(id)), std::move(w)); };
+  const auto lost = [this, id, routes](std::error_code error, bool refused) {
+    const auto failed = dials_.at(id);
+    if (error == asio::error::connection_refused)
+      for (const auto& r : routes) routes_.forget(r.to);
+    give_up(failed, error == asio::error::timed_out ? no_answer : error.message(), refused && !failed->has_connected);
+  };
+  const auto run = [this, id](const std::function<void()>& step) { shared_from_this()->contain_dial(id, step); };
+  a->race = std::make_shared<connection_race>(io_, std::move(routes), opt_.dial_timeout,
+                                              connection_race::handlers{won, lost, run});
+  a->race->start();
+}
+
+void transport::impl::connected(const std::shared_ptr<attempt>& a, connection_race::winner w) {
+  a->plainly = a->plainly && w.taken.to == a->taken.to;
+  a->has_connected = true;
+  a->taken = std::move(w.taken);
+  a->others = std::move(w.others);
+  if (const auto ec = watch_anew(w.socket)) return try_others(a, ec.message());
   const bool encrypted = tls_ && !a->plainly;
-  a->stream = make_stream(a->id, std::move(a->socket), true, encrypted);
-  if (!encrypted) dialled(a);
+  a->stream = make_stream(a->id, std::move(w.socket), true, encrypted);
+  if (encrypted) {
+    a->timer.expires_at(w.deadline);
+    a->timer.async_wait([self = shared_from_this(), a, stream = a->stream](const std::error_code& ec) {
+      if (ec || a->over || a->stream != stream) return;
+      stream->abort();
+      a->stream.reset();
+      self->contain_dial(a->id, [&] { self->try_others(a, no_answer); });
+    });
+  } else {
+    dialled(a);
+  }
   a->stream->start();
 }
 
 void transport::impl::dialled(const std::shared_ptr<attempt>& a) {
+  routes_.remember(a->taken);
   streams_[a->id] = {.stream = a->stream, .to = a->to};  // If this throws, the dial is still open and can fail.
   a->over = true;
   a->timer.cancel();
@@ -443,30 +468,31 @@ void transport::impl::dialled(const std::shared_ptr<attempt>& a) {
                  .encrypted = a->stream->encrypted(),
                  .names = a->stream->names(),
                  .channel = a->stream->channel(),
-                 .ambiguous = ambiguous_addresses(a->to.host, texts_of(a->hosts), bound_.host)});
+                 .ambiguous = ambiguous_addresses(a->to.host, a->hosts, bound_.host)});
 }
 
 /// Who ends a handshake without a word may know of no encryption, or has just died.
 void transport::impl::handshake_failed(const std::shared_ptr<attempt>& a, const stream_end& end) {
   a->stream.reset();
-  a->refused = false;
-  a->reason = end.reason;
   if (end.why != stream_end::cause::not_trusted && opt_.plain_too) {
     a->plainly = true;
-    --a->next;
+    a->others.insert(a->others.begin(), a->taken);
   } else if (end.why == stream_end::cause::not_trusted || end.why == stream_end::cause::unencrypted) {
     stats_.add(counter_of(end.why));
     note_stranger(a->to.str(), "failed the handshake: " + end.reason);
+    // The same peer would refuse a connection from another source too, and report a second stranger.
+    std::erase_if(a->others, [&](const route& r) { return r.to == a->taken.to; });
   }
-  try_next(a);
+  contain_dial(a->id, [&] { try_others(a, end.reason); });
+}
+
+void transport::impl::try_others(const std::shared_ptr<attempt>& a, const std::string& reason) {
+  if (a->others.empty()) return give_up(a, reason, false);
+  start_race(a, std::exchange(a->others, {}));
 }
 
 void transport::impl::give_up(const std::shared_ptr<attempt>& a, const std::string& reason, bool refused) {
-  a->over = true;
-  a->timer.cancel();
-  std::error_code ec;
-  a->socket.close(ec);
-  if (a->stream) a->stream->abort();
+  a->cancel();
   dials_.erase(a->id);
   stats_.add(refused ? "net.dial_refused" : "net.dial_failed");
   on_.down(a->id, refused, reason);
@@ -490,17 +516,17 @@ void transport::impl::send_datagram(const address& to, byte_view data) {
   if (stopped_) return;
   const auto plain = numeric(to.host);
   const auto found = plain ? resolver::addresses{*plain} : resolver_->known(to.host);
-  for (const auto& host : found) {
-    const auto usable = usable_from(bound_host_, host);
-    if (!usable) continue;
-    const udp::endpoint e(*usable, to.port);
-    if (!plain) {
-      if (aliases_.size() >= max_aliases) aliases_.clear();
-      aliases_[e] = to;
-    }
-    return datagrams_.send(e, data);
-  }
-  stats_.add(found.empty() ? "net.unresolved" : "net.other_family");
+  std::vector<udp::endpoint> all;
+  for (const auto& host : found)
+    if (const auto usable = usable_from(bound_host_, host)) all.emplace_back(*usable, to.port);
+  if (all.empty()) return stats_.add(found.empty() ? "net.unresolved" : "net.other_family");
+  if (!plain) all = named_.choose(to, std::move(all), clock::now());
+  for (const auto& e : all) datagrams_.send(e, data);
+}
+
+void transport::impl::on_datagram(const udp::endpoint& from, byte_view data) {
+  named_.on_datagram(from);
+  datagrams_.came(from, data);
 }
 
 void transport::impl::note_stranger(const std::string& host, std::string what) {
@@ -522,8 +548,7 @@ void transport::impl::use(std::shared_ptr<const secure::keyring> keys, secure::c
 }
 
 void transport::impl::on_unreachable(const udp::endpoint& to) {
-  const auto it = aliases_.find(to);
-  on_.unreachable(it != aliases_.end() ? it->second : to_address(to));
+  if (const auto destination = named_.on_refused(to)) on_.unreachable(*destination);
 }
 
 // ---- the end ------------------------------------------------------------------------------------------------------
@@ -540,12 +565,7 @@ void transport::impl::drain(const std::shared_ptr<frame_stream>& s) {
 
 void transport::impl::close(std::uint64_t id) {
   if (const auto d = dials_.find(id); d != dials_.end()) {
-    const auto a = d->second;
-    a->over = true;
-    a->timer.cancel();
-    std::error_code ec;
-    a->socket.close(ec);
-    if (a->stream) a->stream->abort();
+    d->second->cancel();
     dials_.erase(d);
     return;
   }
@@ -594,12 +614,7 @@ void transport::impl::stop(bool politely) {
   resolver_->stop();
   sweep_timer_.cancel();
   accept_timer_.cancel();
-  for (auto& [id, a] : dials_) {
-    a->over = true;
-    a->timer.cancel();
-    a->socket.close(ec);
-    if (a->stream) a->stream->abort();
-  }
+  for (auto& [id, a] : dials_) a->cancel();
   dials_.clear();
   for (auto& [id, s] : streams_) {
     if (politely) {

@@ -30,7 +30,7 @@ struct transport_options {
   std::size_t max_streams = 4'096;     ///< accepted and dialled; beyond it accepted ones are closed, dials fail
   std::size_t max_silent = 1'024;      ///< accepted streams without a first frame; beyond it closed
   std::chrono::milliseconds silent_timeout{10'000};  ///< until then the first frame of an accepted stream has to come
-  std::chrono::milliseconds dial_timeout{2'000};     ///< with the look-up of the name
+  std::chrono::milliseconds dial_timeout{2'000};     ///< for the lookup, and for each route with its handshake
   std::chrono::milliseconds stall_timeout{5'000};    ///< what is sent and not acknowledged by then ends the stream
   resolver::options names{};                         ///< for resolving the hosts that are dialled and sent to
   std::shared_ptr<const secure::keyring> keys{};     ///< with them all is encrypted, and others are refused
@@ -80,7 +80,8 @@ class transport {
   /// The bound address with the real port, numeric.
   address bound() const;
 
-  /// Sent now or dropped. A name that is not known yet is asked for, the datagram dropped.
+  /// Sends the datagram now, or drops it, as it does while a name is being resolved for the first time. Several
+  /// addresses of a name may get a copy (see named_destinations).
   void send_datagram(const address& to, byte_view);
   /// Answered by up or down, unless close() comes first. `id`: with the high bit set, never used before.
   void dial(std::uint64_t id, const address& to);

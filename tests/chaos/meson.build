@@ -36,6 +36,7 @@ if is_variable('coterie_command')
   test('chaos_written_files', files('written_files.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim])
   test('chaos_read_errors', files('read_errors.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 300)
   test('chaos_first_packet', files('first_packet.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 180)
+  test('chaos_seed_networks', files('seed_networks.py'), suite: 'chaos', env: chaos_env, depends: coterie_command, timeout: 300)
   test('chaos_diagnosis', files('diagnosis.py'), suite: 'long', env: chaos_env, depends: [coterie_command, chaos_shim],
     is_parallel: false, priority: -1, timeout: 400)
   test('chaos_disks', files('diagnosis.py'), args: '--disks', suite: 'long', env: chaos_env,

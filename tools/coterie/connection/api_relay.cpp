@@ -12,6 +12,7 @@
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
 
+#include "connection/client.hpp"
 #include "secure/tokens.hpp"
 #include "shell/output.hpp"
 

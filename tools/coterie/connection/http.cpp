@@ -8,7 +8,6 @@
 #include <thread>
 #include <utility>
 
-#include <netdb.h>
 #include <poll.h>
 #include <sys/socket.h>
 
@@ -16,6 +15,7 @@
 #include <boost/beast/http/basic_parser.hpp>
 
 #include "connection/tcp.hpp"
+#include "net/connect_now.hpp"
 
 namespace coterie::command {
 
@@ -26,36 +26,24 @@ constexpr std::uint32_t max_http_headers = 64u << 10;
 
 [[noreturn]] void fail_transfer(const std::string& why) { throw command_error(no_node, why); }
 
-using resolved_addresses = std::shared_ptr<addrinfo>;
-
 /// getaddrinfo() has no timeout, so it runs on a thread that is abandoned at the deadline.
-resolved_addresses resolve_until(const address& server, deadline until) {
-  std::packaged_task<std::pair<int, resolved_addresses>()> lookup([server] {
-    addrinfo wanted{}, *found = nullptr;
-    wanted.ai_socktype = SOCK_STREAM;
-    const int error = ::getaddrinfo(server.host.c_str(), std::to_string(server.port).c_str(), &wanted, &found);
-    return std::pair(error, error == 0 ? resolved_addresses(found, &::freeaddrinfo) : nullptr);
-  });
+std::vector<std::string> resolve_until(const std::string& host, deadline until) {
+  std::packaged_task<host_addresses()> lookup([host] { return look_up_host(host); });
   auto outcome = lookup.get_future();
   std::thread(std::move(lookup)).detach();
   if (outcome.wait_until(until) != std::future_status::ready) fail_transfer("the lookup of the host name timed out");
-  const auto [error, addresses] = outcome.get();
-  if (error != 0) fail_transfer(fmt::format("cannot resolve the host name ({})", ::gai_strerror(error)));
-  return addresses;
+  auto found = outcome.get();
+  if (found.all.empty()) fail_transfer(fmt::format("cannot resolve the host name ({})", found.error));
+  return std::move(found.all);
 }
 
-/// Tries each address of the server for an equal share of the remaining time.
 owned_socket connect_until(const address& server, deadline until) {
-  const auto addresses = resolve_until(server, until);
-  int remaining = 0, error = EHOSTUNREACH;
-  for (const auto* a = addresses.get(); a != nullptr; a = a->ai_next) ++remaining;
-  for (const auto* a = addresses.get(); a != nullptr; a = a->ai_next) {
-    const auto now = std::chrono::steady_clock::now();
-    auto attempt = connect_tcp(*a, now + (until - now) / remaining--);
-    if (attempt.error == 0) return std::move(attempt.socket);
-    error = attempt.error;
-  }
-  fail_transfer(fmt::format("cannot connect ({}): check that a node runs with --api on this address", reason(error)));
+  auto routes = net::routes_to(resolve_until(server.host, until), server.port);
+  const auto c = net::connect_now(std::move(routes), until - std::chrono::steady_clock::now(), until);
+  if (c.fd < 0)
+    fail_transfer(
+        fmt::format("cannot connect ({}): check that a node runs with --api on this address", reason(c.error)));
+  return owned_socket(c.fd);
 }
 
 }  // namespace

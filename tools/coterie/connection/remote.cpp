@@ -7,7 +7,6 @@
 #include <thread>
 #include <utility>
 
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -19,6 +18,7 @@
 #include "base/address.hpp"
 #include "connection/client.hpp"
 #include "connection/tcp.hpp"
+#include "net/connect_now.hpp"
 #include "net/listening.hpp"
 #include "secure/key_file.hpp"
 #include "secure/tls.hpp"
@@ -54,27 +54,20 @@ bool send_some(int fd, bytes& b) {
 }
 
 owned_socket connect_by_tcp(const address& at) {
-  addrinfo wanted{}, *found = nullptr;
-  wanted.ai_socktype = SOCK_STREAM;
-  const int error = ::getaddrinfo(at.host.c_str(), fmt::format("{}", at.port).c_str(), &wanted, &found);
-  if (error != 0)
+  const auto found = look_up_host(at.host);
+  if (found.all.empty())
     throw command_error(
         no_node, fmt::format("{}: {}: with --cluster-key, --node must be the HOST:PORT of a node's --control listener",
-                             at.host, ::gai_strerror(error)));
-  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> all(found, &::freeaddrinfo);
-  int why = EHOSTUNREACH;
-  for (const auto* i = found; i != nullptr; i = i->ai_next) {
-    auto [s, wrong] = connect_tcp(*i, in(remote_patience));
-    why = wrong;
-    if (why != 0) continue;
-    const int on = 1;
-    ::setsockopt(s.fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    net::expect_answers(s.fd, remote_stall);
-    return std::move(s);
-  }
-  throw command_error(no_node,
-                      fmt::format("no node answers at {} ({}): check that the node runs with --control on that address",
-                                  at.str(), reason(why)));
+                             at.host, found.error));
+  const auto c = net::connect_now(net::routes_to(found.all, at.port), remote_patience);
+  if (c.fd < 0)
+    throw command_error(
+        no_node, fmt::format("no node answers at {} ({}): check that the node runs with --control on that address",
+                             at.str(), reason(c.error)));
+  const int on = 1;
+  ::setsockopt(c.fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  net::expect_answers(c.fd, remote_stall);
+  return owned_socket(c.fd);
 }
 
 /// Between a client and a node elsewhere.

@@ -1,22 +1,28 @@
 #include "connection/tcp.hpp"
 
-#include <cerrno>
+#include <algorithm>
+#include <array>
+#include <memory>
 
-#include <poll.h>
+#include <netdb.h>
 #include <sys/socket.h>
 
 namespace coterie::command {
 
-tcp_connection connect_tcp(const addrinfo& where, deadline until) {
-  tcp_connection c{owned_socket(::socket(where.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0))};
-  if (c.socket.fd < 0) return {owned_socket(), errno};
-  c.error = ::connect(c.socket.fd, where.ai_addr, where.ai_addrlen) == 0 ? 0 : errno;
-  if (c.error == EINPROGRESS) {
-    c.error = ETIMEDOUT;
-    socklen_t size = sizeof c.error;
-    if (wait_for(c.socket.fd, POLLOUT, until)) ::getsockopt(c.socket.fd, SOL_SOCKET, SO_ERROR, &c.error, &size);
+host_addresses look_up_host(const std::string& host) {
+  addrinfo wanted{}, *found = nullptr;
+  wanted.ai_socktype = SOCK_STREAM;
+  if (const int error = ::getaddrinfo(host.c_str(), nullptr, &wanted, &found); error != 0)
+    return {.error = ::gai_strerror(error)};
+  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(found, &::freeaddrinfo);
+  host_addresses r;
+  for (const auto* i = found; i != nullptr; i = i->ai_next) {
+    std::array<char, NI_MAXHOST> text{};
+    if (::getnameinfo(i->ai_addr, i->ai_addrlen, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST) == 0 &&
+        std::ranges::find(r.all, text.data()) == r.all.end())
+      r.all.emplace_back(text.data());
   }
-  return c;
+  return r;
 }
 
 }  // namespace coterie::command

@@ -1,12 +1,11 @@
-// A TCP connection within a deadline, and a descriptor that closes itself.
+// What the CLI needs around net/connect_now: the addresses of a host, and a descriptor that closes itself.
 #pragma once
 
+#include <string>
 #include <utility>
+#include <vector>
 
-#include <netdb.h>
 #include <unistd.h>
-
-#include "connection/client.hpp"
 
 namespace coterie::command {
 
@@ -19,10 +18,12 @@ struct owned_socket {
   }
 };
 
-struct tcp_connection {
-  owned_socket socket;  ///< never blocks
-  int error = 0;        ///< why there is none: an errno
+struct host_addresses {
+  std::vector<std::string> all{};  ///< The numeric addresses, in the resolver's order.
+  std::string error{};             ///< If the host does not resolve, this says why.
 };
-tcp_connection connect_tcp(const addrinfo&, deadline);
+
+/// Resolves a host, and blocks as long as the resolver does.
+host_addresses look_up_host(const std::string& host);
 
 }  // namespace coterie::command

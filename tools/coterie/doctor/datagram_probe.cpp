@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <set>
 #include <span>
+#include <tuple>
 
+#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -18,7 +21,8 @@ namespace coterie::command {
 namespace {
 
 constexpr int ping_attempts = 5;
-constexpr ms ping_interval = datagram_probe_time / (3 * ping_attempts);  // there are at most three series
+constexpr int max_series = 3;
+constexpr ms ping_interval = datagram_probe_time / (max_series * ping_attempts);
 constexpr std::size_t udp_header = 8, tcp_header = 20;
 constexpr std::size_t largest_ping = 8'952;  // fits into a jumbo frame, and into a node's receive buffer
 
@@ -38,17 +42,33 @@ bytes ping_of_size(const datagram_target& to, std::size_t size) {
   return copy(secure::datagram_guard(to.keys, false, &secure::fill_random).seal({}, plain).front());
 }
 
+using socket_address = std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)>;
+
+/// Returns null unless the host is numeric.
+socket_address socket_address_of(const address& a) {
+  addrinfo wanted{}, *found = nullptr;
+  wanted.ai_socktype = SOCK_DGRAM;
+  wanted.ai_flags = AI_NUMERICHOST;
+  const int error = ::getaddrinfo(a.host.c_str(), std::to_string(a.port).c_str(), &wanted, &found);
+  return {error == 0 ? found : nullptr, &::freeaddrinfo};
+}
+
 /// Returns true if no attempt is answered. Each series has its own socket, so a late answer cannot count for the next.
-bool vanishes(const datagram_target& to, const bytes& ping) {
-  const owned_socket s(::socket(to.where.ai_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+bool vanishes(const address& to, const std::string& bound, const bytes& ping) {
+  const auto where = socket_address_of(to);
+  if (!where) return false;
+  const owned_socket s(::socket(where->ai_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (s.fd < 0) return false;
+  // If this machine lacks the address, which the check of the port reports, the socket stays unbound.
+  if (const auto from = socket_address_of({net::source_for(to.host, bound), 0}))
+    std::ignore = ::bind(s.fd, from->ai_addr, from->ai_addrlen);
   const int never_fragment = IP_PMTUDISC_DO;
-  const bool v6 = to.where.ai_family == AF_INET6;
+  const bool v6 = where->ai_family == AF_INET6;
   ::setsockopt(s.fd, v6 ? IPPROTO_IPV6 : IPPROTO_IP, v6 ? IPV6_MTU_DISCOVER : IP_MTU_DISCOVER, &never_fragment,
                sizeof never_fragment);
   for (int i = 0; i < ping_attempts; ++i) {
     // If the kernel has learned of a smaller path MTU, so does TCP, and there is no black hole.
-    if (::sendto(s.fd, ping.data(), ping.size(), 0, to.where.ai_addr, to.where.ai_addrlen) < 0 && errno == EMSGSIZE)
+    if (::sendto(s.fd, ping.data(), ping.size(), 0, where->ai_addr, where->ai_addrlen) < 0 && errno == EMSGSIZE)
       return false;
     if (wait_for(s.fd, POLLIN, in(ping_interval))) return false;
   }
@@ -58,16 +78,21 @@ bool vanishes(const datagram_target& to, const bytes& ping) {
 }  // namespace
 
 datagram_report probe_datagrams(const datagram_target& to) {
-  const auto small = [&] { return ping_of_size(to, 0); };
-  if (vanishes(to, small())) return {.blocked = true};
+  const auto small_vanishes = [&](const address& at) { return vanishes(at, to.bound, ping_of_size(to, 0)); };
+  if (small_vanishes(to.where)) {
+    std::set<address> others;
+    for (const auto& r : to.routes)
+      if (r.to != to.where && others.size() + 1 < max_series) others.insert(r.to);
+    return {.blocked = std::ranges::all_of(others, small_vanishes)};
+  }
   // The segment size reflects both ends' MTUs and any clamping on the way, so packets of that size have to arrive.
   int segment = 0;
   socklen_t size = sizeof segment;
   if (::getsockopt(to.connection, IPPROTO_TCP, TCP_MAXSEG, &segment, &size) != 0 || segment <= 0) return {};
   const auto large =
       ping_of_size(to, std::min(static_cast<std::size_t>(segment) + tcp_header - udp_header, largest_ping));
-  if (!vanishes(to, large) || vanishes(to, small())) return {};
-  return {.lost_packet_bytes = large.size() + udp_header + (to.where.ai_family == AF_INET6 ? 40 : 20)};
+  if (!vanishes(to.where, to.bound, large) || small_vanishes(to.where)) return {};
+  return {.lost_packet_bytes = large.size() + udp_header + (to.where.host.find(':') != std::string::npos ? 40 : 20)};
 }
 
 }  // namespace coterie::command

@@ -4,10 +4,12 @@
 
 #include <cstddef>
 #include <memory>
+#include <string>
+#include <vector>
 
-#include <netdb.h>
-
+#include "base/address.hpp"
 #include "connection/client.hpp"
+#include "net/routes.hpp"
 #include "secure/keyring.hpp"
 #include "wire/peer.hpp"
 
@@ -19,7 +21,10 @@ struct datagram_report {
 };
 
 struct datagram_target {
-  const addrinfo& where;
+  const address& where;  ///< The numeric address that answered over TCP.
+  const std::vector<net::route>&
+      routes;                ///< To all addresses of the seed, at any of which a node may find it over UDP.
+  const std::string& bound;  ///< The address from which the node sends its datagrams.
   int connection;  ///< The TCP connection over which the hello came. Its segment size sets the size of the large probe.
   const swim::hello& hello;
   std::shared_ptr<const secure::keyring> keys;  ///< Null without encryption.

@@ -21,6 +21,7 @@
 #include "doctor/seed_probe.hpp"
 #include "net/host_names.hpp"
 #include "net/loopback.hpp"
+#include "net/routes.hpp"
 #include "secure/certificate_files.hpp"
 #include "secure/key_file.hpp"
 #include "settings/seeds.hpp"
@@ -171,6 +172,9 @@ finding seed(const neighbourhood& n, const seed_answer& a) {
                 "correct the name, or check the DNS server");
   const bool self = n.is_self(a);
   if (self && !a.connected && n.node.pid == 0) return says(verdict::ok, "is this node", "");
+  if (a.why == net::other_family)
+    return says(verdict::warning, fmt::format("cannot be reached ({})", a.why),
+                "use the same address family on all nodes");
   if (!a.connected)
     return says(verdict::warning, fmt::format("does not answer ({})", a.why),
                 fmt::format("start it, or open port {} for TCP and UDP", a.at.port));
@@ -266,7 +270,7 @@ findings check_network(const looked_at& l, ms patience) {
                    "set COTERIE_NODE_KEY_DATA for this command too"});
     return all;
   }
-  probe_options how{.each_address = o.bootstrap_expect != 0};
+  probe_options how{.bound = n.own.bound, .each_address = o.bootstrap_expect != 0};
   if (o.key_data || !o.key_file.empty()) {
     const auto keys = secure::load_keys(o.key_file, o.key_data, o.cluster);
     if (!keys) {

@@ -9,14 +9,13 @@
 #include <mutex>
 #include <thread>
 
-#include <netdb.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <fmt/format.h>
-
 #include "connection/tcp.hpp"
+#include "net/connect_now.hpp"
+#include "net/host_names.hpp"
 #include "secure/tls.hpp"
 #include "wire/codec.hpp"
 
@@ -73,9 +72,8 @@ class listener {
   bool silent_ = true;
 };
 
-void listen_to_it(int fd, seed_answer& a, const secure::tls_setup* keys, deadline until) {
+void listen_to_it(listener& node, seed_answer& a, const secure::tls_setup* keys) {
   constexpr std::size_t longest = 1u << 20;
-  listener node(fd, keys, until);
   bytes header(wire::header_size);
   if (!node.read_exactly(header)) {
     a.why = !node.refusal().empty() ? node.refusal()
@@ -97,64 +95,46 @@ void listen_to_it(int fd, seed_answer& a, const secure::tls_setup* keys, deadlin
   }
 }
 
-bool connect_to(const addrinfo& where, seed_answer& a, const probe_options& o) {
-  const auto began = std::chrono::steady_clock::now();
-  const auto [s, error] = connect_tcp(where, o.until);
-  if (error != 0) {
-    a.why = reason(error);
-    return false;
+/// Tries the routes as a node does, until one of them leads to a hello.
+void connect_to(seed_answer& a, const probe_options& o) {
+  const auto all = net::routes_to(a.addresses, a.at.port, o.bound);
+  if (all.empty()) a.why = net::other_family;
+  const auto timeout = o.until - std::chrono::steady_clock::now();
+  const auto end = o.until + timeout;
+  for (auto routes = all; !routes.empty() && !a.hello;) {
+    auto c = net::connect_now(std::move(routes), timeout, end);
+    const owned_socket s(c.fd);
+    if (s.fd < 0) {
+      if (!a.connected) a.why = reason(c.error);
+      return;
+    }
+    a.connected = true;
+    a.took = std::chrono::ceil<ms>(std::chrono::steady_clock::now() - c.began);
+    listener node(s.fd, o.tls.get(), std::min(c.began + timeout, end));
+    listen_to_it(node, a, o.tls.get());
+    if (a.hello) a.datagrams = probe_datagrams({c.taken.to, all, o.bound, s.fd, *a.hello, o.keys});
+    routes = std::move(c.others);
+    if (!node.silent()) std::erase_if(routes, [&](const net::route& r) { return r.to == c.taken.to; });
   }
-  a.connected = true;
-  a.took = std::chrono::ceil<ms>(std::chrono::steady_clock::now() - began);
-  listen_to_it(s.fd, a, o.tls.get(), o.until);
-  if (a.hello) a.datagrams = probe_datagrams({where, s.fd, *a.hello, o.keys});
-  return true;
-}
-
-using address_list = std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)>;
-
-/// Fills in the answer's addresses, or the reason why there are none.
-address_list look_up_seed(seed_answer& a) {
-  addrinfo wanted{}, *found = nullptr;
-  wanted.ai_socktype = SOCK_STREAM;
-  const int error = ::getaddrinfo(a.at.host.c_str(), fmt::format("{}", a.at.port).c_str(), &wanted, &found);
-  a.resolved = error == 0;
-  if (!a.resolved) a.why = ::gai_strerror(error);
-  for (const auto* i = found; i != nullptr; i = i->ai_next) {
-    std::array<char, NI_MAXHOST> text{};
-    if (::getnameinfo(i->ai_addr, i->ai_addrlen, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST) == 0 &&
-        std::ranges::find(a.addresses, text.data()) == a.addresses.end())
-      a.addresses.emplace_back(text.data());
-  }
-  return {found, &::freeaddrinfo};
 }
 
 std::vector<seed_answer> ask_seed(const address& at, const probe_options& o, const std::function<void()>& on_resolved) {
-  constexpr std::size_t max_addresses = 64;
+  auto found = look_up_host(at.host);
+  on_resolved();
+  if (o.each_address)
+    if (const auto each = net::expand_seed(at, found.all, o.bound); !each.empty()) return probe(each, o);
   seed_answer a;
   a.at = at;
-  const auto found = look_up_seed(a);
-  on_resolved();
-  if (o.each_address && a.addresses.size() > 1) {
-    std::ranges::sort(a.addresses);
-    std::vector<address> each;
-    for (const auto& host : a.addresses)
-      if (each.size() < max_addresses) each.push_back({host, at.port});
-    return probe(each, o);
-  }
-  for (const auto* i = found.get(); i != nullptr; i = i->ai_next)
-    if (connect_to(*i, a, o)) break;
+  a.resolved = !found.all.empty();
+  a.addresses = std::move(found.all);
+  a.why = std::move(found.error);
+  if (a.resolved) connect_to(a, o);
   return {std::move(a)};
 }
 
 }  // namespace
 
-std::vector<std::string> addresses_of(const std::string& host) {
-  seed_answer a;
-  a.at.host = host;
-  look_up_seed(a);
-  return a.addresses;
-}
+std::vector<std::string> addresses_of(const std::string& host) { return look_up_host(host).all; }
 
 std::vector<seed_answer> probe(const std::vector<address>& seeds, const probe_options& o) {
   // A thread that a name server holds up is abandoned, so it shares the ownership of its results.

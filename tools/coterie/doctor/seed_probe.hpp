@@ -31,8 +31,11 @@ std::vector<std::string> addresses_of(const std::string& host);
 struct probe_options {
   std::shared_ptr<const secure::keyring> keys{};  ///< Without keys, only nodes that do not encrypt answer.
   std::shared_ptr<const secure::tls_setup> tls{};
-  bool each_address = false;  ///< A name with several addresses gets an answer for each one.
-  deadline until{};           ///< For names and connections. The UDP probes may take datagram_probe_time longer.
+  std::string bound{};        ///< The numeric address that the node listens on, and from which it connects.
+  bool each_address = false;  ///< A name that leads to several nodes gets an answer for each address.
+  /// For the lookup and the first route of a seed. Each later route gets as much time, within twice that time in all.
+  /// The UDP probes may take datagram_probe_time longer.
+  deadline until{};
 };
 
 /// Probes all seeds at once, and returns in time whatever name servers and networks do.
