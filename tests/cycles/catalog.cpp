@@ -481,6 +481,15 @@ cycle_body client_cursor(quiet_node& n) {
   };
 }
 
+cycle_body pruned_instance(quiet_node& n) {
+  return [&n](const std::string& name) {
+    client c(n, name);
+    c.write(wire::client_use_cursor{{"journal", "consumer"}, false, 1});
+    c.write(wire::client_close{});
+    REQUIRE(n.ask(wire::prune_instances{}).count == 1);
+  };
+}
+
 }  // namespace
 
 std::vector<cycle> all_cycles() {
@@ -527,6 +536,7 @@ std::vector<cycle> all_cycles() {
       {"client entry", client_entry, named},
       {"client run", client_run, unnamed, listed_runs},
       {"client cursor", client_cursor},
+      {"pruned instance", pruned_instance, named, ended_sessions},
   };
 }
 
