@@ -38,6 +38,8 @@ ALLOWANCES = {
     "threads": COUNT,
     "metric series": COUNT,
     "conditions": Allowance(),
+    "members in gossip": Allowance(),
+    "gossip drops": Allowance(),
     "objects": Allowance(noise=1000),  # Calls in progress have hundreds.
 }
 # These conditions depend on the load of the machine that runs the test.
@@ -99,7 +101,10 @@ def of_node(company: Company, node: str) -> Iterator[tuple[str, float]]:
         yield "peak memory, MiB", status_of(pid, "VmHWM") / KIB
     yield from of_directory(company.folder / node)
     yield from of_process(pid)
-    yield "metric series", sum(not re.match(r"\w+_(bucket|sum)\b", series) for series in company.metrics(node))  # A histogram counts once.
+    metrics = company.metrics(node)
+    yield "metric series", sum(not re.match(r"\w+_(bucket|sum)\b", series) for series in metrics)  # A histogram counts once.
+    yield "members in gossip", sum(value for series, value in metrics.items() if series.startswith("coterie_members{"))
+    yield "gossip drops", sum(metrics[f"coterie_gossip_{table}_full_total"] for table in ("members", "user", "queue"))
     conditions = company.get("status", node)["conditions"]
     yield "conditions", sum(max(1, condition["count"]) for condition in conditions if condition["code"] not in MACHINE_CONDITIONS)
 
