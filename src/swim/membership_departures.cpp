@@ -1,6 +1,7 @@
 // What gossip keeps of a departed member (docs/internals/membership.md, "A member's life"). It is told by notes, which
 // travel as that member's user data, so that older versions pass them on.
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/big_endian.hpp"
@@ -10,6 +11,10 @@ namespace coterie::swim {
 
 namespace {
 constexpr std::size_t farewell_fanout = 8, min_farewell_rounds = 2, max_farewell_rounds = 256;
+
+/// A living member changes this value of its own when it learns that a forgotten member had later values. Unlike a note
+/// about that member, it is certain to reach every node, including those that never knew the member.
+constexpr std::string_view missed_key = "departed/missed";
 
 /// The version is twice the counter of the announcement. The member's own last note adds 1, and has its final weight.
 user_datum stop_note(node_id id, incarnation inc, std::optional<std::uint64_t> final_weight) {
@@ -133,6 +138,7 @@ user_table::outcome membership::store(const record& origin, const user_datum& u)
     if (is_unreachable && datum(u.origin, summary_key) != nullptr) return user_table::outcome::old;
     const auto outcome = user_.put(u);
     may_summarize_ = may_summarize_ || (is_unreachable && outcome == user_table::outcome::newer);
+    if (outcome == user_table::outcome::newer && u.key == missed_key) out_.incomplete.push_back(u.origin);
     if (outcome != user_table::outcome::full) return outcome;
     if (make_room()) continue;
     if (is_unreachable) {
@@ -189,6 +195,7 @@ void membership::hear_expiry(node_id id, incarnation inc, std::uint64_t weight) 
 void membership::correct_departed(const push_pull& p) {
   if (forgotten_.empty()) return;
   push_pull correction{true, self_, exchange_digest(), {}, {}, {}};
+  const auto incomplete_before = out_.incomplete.size();
   for (const auto& s : p.statements) {
     const auto known = forgotten_.find(s.info.id);
     if (s.state != member_state::unreachable || known == forgotten_.end() || known->second.why != tombstone::expired)
@@ -199,6 +206,7 @@ void membership::correct_departed(const push_pull& p) {
     hear_expiry(s.info.id, s.inc, weight);
     correction.user.push_back(expiry_note(s.info.id, known->second.inc, known->second.weight));
   }
+  if (out_.incomplete.size() > incomplete_before) std::ignore = set_user(std::string(missed_key), {}, last_);
   const record* peer = roster_.find(p.from);
   if (peer != nullptr && !correction.user.empty())
     out_.actions.push_back(send_push_pull{p.from, peer->m.info.at, std::move(correction)});
