@@ -5,16 +5,13 @@
 #include <utility>
 
 #include "base/big_endian.hpp"
+#include "swim/departure_values.hpp"
 #include "swim/membership.hpp"
 
 namespace coterie::swim {
 
 namespace {
 constexpr std::size_t farewell_fanout = 8, min_farewell_rounds = 2, max_farewell_rounds = 256;
-
-/// A living member changes this value of its own when it learns that a forgotten member had later values. Unlike a note
-/// about that member, it is certain to reach every node, including those that never knew the member.
-constexpr std::string_view missed_key = "departed/missed";
 
 /// The version is twice the counter of the announcement. The member's own last note adds 1, and has its final weight.
 user_datum stop_note(node_id id, incarnation inc, std::optional<std::uint64_t> final_weight) {
@@ -138,7 +135,6 @@ user_table::outcome membership::store(const record& origin, const user_datum& u)
     if (is_unreachable && datum(u.origin, summary_key) != nullptr) return user_table::outcome::old;
     const auto outcome = user_.put(u);
     may_summarize_ = may_summarize_ || (is_unreachable && outcome == user_table::outcome::newer);
-    if (outcome == user_table::outcome::newer && u.key == missed_key) out_.incomplete.push_back(u.origin);
     if (outcome != user_table::outcome::full) return outcome;
     if (make_room()) continue;
     if (is_unreachable) {
@@ -163,20 +159,21 @@ std::vector<node_id> membership::unreachable_since(instant latest) const {
 void membership::expire(node_id id) {
   const record* r = roster_.find(id);
   if (r == nullptr || r->m.state != member_state::unreachable) return;
-  counters_.add("gossip.expired");
-  const auto note = expiry_note(id, r->m.inc, weight_of(*r));
-  take_out(id, tombstone::expired);
-  queue_.put(note);
+  hear_expiry(id, r->m.inc, weight_of(*r));
+  std::ignore = set_user(std::string(forgotten_key), {}, last_);
   settle(last_);
 }
 
-/// A peer has forgotten a member, of which it knew this incarnation and values of this weight.
+/// A node has forgotten a member, of which it knew this incarnation and values of this weight.
 void membership::hear_expiry(node_id id, incarnation inc, std::uint64_t weight) {
   if (const record* r = roster_.find(id)) {
     // What only this node knows must first reach the others.
     const bool knows_more = r->m.inc > inc || (r->m.inc.epoch == inc.epoch && weight_of(*r) > weight);
-    if (knows_more || !may_expire || !may_expire(id)) return;
-    expire(id);
+    if (knows_more || r->m.state != member_state::unreachable || !may_expire || !may_expire(id)) return;
+    counters_.add("gossip.expired");
+    const auto note = expiry_note(id, r->m.inc, weight_of(*r));
+    take_out(id, tombstone::expired);
+    queue_.put(note);
   }
   const auto known = forgotten_.find(id);
   if (known == forgotten_.end() || known->second.why != tombstone::expired) return;
@@ -202,7 +199,8 @@ void membership::correct_departed(const push_pull& p) {
       continue;
     std::uint64_t weight = 0;
     for (const auto& u : p.user)
-      if (u.origin == s.info.id && u.epoch == s.inc.epoch && u.key != stop_key) weight += u.version;
+      if (u.origin == s.info.id && u.epoch == s.inc.epoch && u.key != stop_key && u.key != expiry_key)
+        weight += u.version;
     hear_expiry(s.info.id, s.inc, weight);
     correction.user.push_back(expiry_note(s.info.id, known->second.inc, known->second.weight));
   }

@@ -3,16 +3,27 @@
 #include <algorithm>
 #include <utility>
 
+#include "swim/departure_values.hpp"
+
 namespace coterie::engine {
 
 namespace {
 constexpr duration shortest_absence = 5s;  // An election, or a false suspicion, takes less.
 constexpr duration catching_up = 20s;      // Gossip compares views at least once in this time.
+
+/// Older versions never forget, so their views would differ from those of the others for as long as they run.
+bool has_older_member(const swim::membership& members) {
+  return std::ranges::any_of(members.everybody(), [](const swim::member& m) {
+    return is_living(m.state) && m.info.protocol_max < level_with::expiring_members;
+  });
+}
 }  // namespace
 
 departures::departures(context& c, links& l, swim::membership& m, const std::optional<replica>& r)
     : ctx_(c), links_(l), members_(m), replica_(r) {
-  members_.may_expire = [this](node_id id) { return ctx_.opt->gossip_only || (replica_ && registered(id) == nullptr); };
+  members_.may_expire = [this](node_id id) {
+    return (ctx_.opt->gossip_only || (replica_ && registered(id) == nullptr)) && !has_older_member(members_);
+  };
 }
 
 const machine::member_record* departures::registered(node_id id) const {
@@ -42,24 +53,17 @@ void departures::watch_majority() {
   majority_since_ = std::min(majority_since_, now);
   const auto absence = ctx_.now.boot - std::exchange(last_majority_, ctx_.now.boot).value_or(ctx_.now.boot);
   if (absence >= shortest_absence) returned_ = ctx_.now.boot;
-  // A member may have joined and been forgotten meanwhile, and no log says so.
-  if (ctx_.opt->gossip_only && absence >= ctx_.opt->forget_unregistered_after / 2) missed_ = ctx_.self;
 }
 
-// Older versions never forget, so their views would differ from those of the others for good.
 void departures::forget_departed() {
   const auto now = ctx_.now.steady, long_ago = now - ctx_.opt->forget_unregistered_after;
-  if (replica_)
-    for (const auto id : members_.unreachable_since(now))
-      if (const auto* m = registered(id); m != nullptr && m->removed) members_.forget(id);
+  const auto unreachable = members_.unreachable_since(now);
+  if (unreachable.empty() || has_older_member(members_)) return;
+  for (const auto id : unreachable)
+    if (const auto* m = registered(id); m != nullptr && m->removed) members_.forget(id);
   if (majority_since_ > long_ago) return;
-  auto due = members_.unreachable_since(long_ago);
-  std::erase_if(due, [this](node_id id) { return registered(id) != nullptr; });
-  const auto is_older = [](const swim::member& m) {
-    return is_living(m.state) && m.info.protocol_max < level_with::expiring_members;
-  };
-  if (due.empty() || std::ranges::any_of(members_.everybody(), is_older)) return;
-  for (const auto id : due) members_.expire(id);
+  for (const auto id : members_.unreachable_since(long_ago))
+    if (registered(id) == nullptr) members_.expire(id);
 }
 
 // A member that leaves announces that itself.
@@ -74,7 +78,7 @@ void departures::on_forgotten(node_id id) {
   if (const auto* m = registered(id); m == nullptr || m->removed) links_.forget(id);
 }
 
-// During this node's absence, a member may have started again and stopped once more.
+// During this node's absence, a member may have started and stopped.
 bool departures::has_just_returned() const {
   if (!last_majority_) return false;
   return ctx_.now.boot - *last_majority_ >= shortest_absence || (returned_ && ctx_.now.boot - *returned_ < catching_up);
@@ -84,6 +88,8 @@ std::optional<node_id> departures::take_missed(const swim::output& out) {
   if (ctx_.opt->bug == planted_bug::trusted_farewell) return std::nullopt;
   if (!out.incomplete.empty()) missed_ = out.incomplete.front();
   if (!out.forgotten.empty() && has_just_returned()) missed_ = out.forgotten.front();
+  for (const auto& u : out.user)
+    if (u.key == swim::missed_key || (u.key == swim::forgotten_key && has_just_returned())) missed_ = u.origin;
   return std::exchange(missed_, std::nullopt);
 }
 

@@ -118,12 +118,30 @@ TEST_CASE("a removal makes all gossip-only nodes forget a member, and no peer br
   CHECK(!w.knows(2, id));
 }
 
+TEST_CASE("a gossip-only node clears its caches if it has missed a member's whole life") {
+  departure_world w(3, forgetting_soon(true));
+  const auto cache = w.patient_cache(2);
+  w.cut(2);
+  w.run(30s);
+  const auto clears_in_partition = w.clears(cache);
+  const bool has_missed = GENERATE(false, true);
+  if (has_missed) {
+    w.stop(w.join("pod"));
+    expect<wire::done>(w.ask(0, wire::remove_node{"pod"}));
+  }
+  w.run(10s);
+  w.cut(2, false);
+  w.run(15s);
+  CHECK((w.clears(cache) > clears_in_partition) == has_missed);
+}
+
 TEST_CASE("gossip-only nodes forget nobody while an older version runs") {
   departure_world w(3, forgetting_soon(true));
   w.exchange(1, level_with::expiring_members - 1);
   const auto id = w.id(2);
   w.kill(2);
   w.run(2 * forgetting_time);
+  CHECK(refusal(w.ask(0, wire::remove_node{"c"})) == errc::unavailable);
   CHECK(w.knows(0, id));
   w.exchange(1, level_with::expiring_members);
   CHECK(w.run_until([&] { return !w.knows(0, id); }, 2 * forgetting_time));

@@ -67,7 +67,7 @@ int remove_member(const common& c, const std::string& node) {
   auto connection = c.connect();
   const auto who = connection.ask(wire::explain_member{node}, c.patience()).who;
   connection.ask(wire::remove_node{node}, c.patience());
-  const bool has_log = who.role != wire::member_role::none;
+  const bool has_log = who.role != wire::member_role::none || who.state == wire::member_standing::left;
   if (c.as_json)
     print(json{{"node", node}, {"state", "removed"}, {"name", who.name}, {"id", who.id.str()}});
   else
