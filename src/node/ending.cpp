@@ -162,8 +162,9 @@ bool ending::settle() {
       keep_running();
       return false;
     }
-    // A leader hands over first, so that its own removal is somebody else's work.
-    if (!late && all_.handovers.hand_over()) return false;
+    // A leader hands over first, so that its own removal is somebody else's work. If it has already asked another
+    // leader, it stays, because members that all leave would otherwise pass the leadership around.
+    if (!late && e.next_removal == instant::min() && all_.handovers.hand_over()) return false;
     if (!held && !late && now >= e.next_removal) {
       e.next_removal = now + removal_period;
       all_.leadership.request_leave();
