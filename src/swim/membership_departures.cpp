@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/big_endian.hpp"
-#include "swim/departure_values.hpp"
 #include "swim/membership.hpp"
+#include "swim/reserved_values.hpp"
 
 namespace coterie::swim {
 

@@ -2,7 +2,13 @@
 
 #include <utility>
 
+#include "swim/reserved_values.hpp"
+
 namespace coterie::swim {
+
+namespace {
+bool takes_no_room(std::string_view key) { return is_note(key) || is_reserved(key); }
+}  // namespace
 
 std::uint64_t user_table::digest_of(const user_datum& u) {
   std::uint64_t h = hash64(u.key, u.origin.hi);
@@ -14,7 +20,7 @@ user_table::outcome user_table::put(const user_datum& u) {
   const std::pair k{u.origin, u.key};
   const auto it = data_.find(k);
   if (it == data_.end()) {
-    if (is_note(u.key))
+    if (takes_no_room(u.key))
       ++notes_;
     else if (data_.size() - notes_ >= max_)
       return outcome::full;
@@ -41,7 +47,7 @@ void user_table::erase_if(node_id origin, Predicate goes) {
       continue;
     }
     digest_ -= digest_of(it->second);
-    if (is_note(it->second.key)) --notes_;
+    if (takes_no_room(it->second.key)) --notes_;
     it = data_.erase(it);
   }
 }

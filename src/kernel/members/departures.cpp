@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "swim/departure_values.hpp"
+#include "swim/reserved_values.hpp"
 
 namespace coterie::engine {
 

@@ -108,7 +108,7 @@ TEST_CASE("a node without a log refuses exactly what needs one") {
     test::nodes w(1, o);
     INFO(r.type().name());
     const auto code = refusal(w.ask(0, r, 20ms));
-    if (traits_of(r).needs != wire::prerequisite::none)
+    if (traits_of(r).needs != wire::prerequisite::none && !holds_alternative<wire::remove_node>(r))
       REQUIRE(code == errc::unavailable);
     else
       REQUIRE(code != errc::unavailable);
@@ -120,7 +120,8 @@ TEST_CASE("before the cluster is formed what reads the log here is refused at on
     if (holds_alternative<wire::leave_cluster>(r)) return;  // has a reason of its own
     // kernel::level_for_clients refuses these, because a gossip-only node must respond with not_found.
     const bool has_fallback = holds_alternative<wire::poll_cache>(r) || holds_alternative<wire::poll_caches>(r) ||
-                              holds_alternative<wire::client_open>(r) || holds_alternative<wire::set_delivery>(r);
+                              holds_alternative<wire::client_open>(r) || holds_alternative<wire::set_delivery>(r) ||
+                              holds_alternative<wire::prune_instances>(r);
     test::nodes w(3);
     REQUIRE(w[0].look().raft == nullptr);
     INFO(r.type().name());

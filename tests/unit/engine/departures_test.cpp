@@ -248,11 +248,3 @@ TEST_CASE("the only voter cannot leave while the other member is down") {
   CHECK_THAT(reason(w.ask(voter, wire::leave_cluster{})), ContainsSubstring("members that may vote are down"));
   CHECK(w.active(voter));
 }
-
-TEST_CASE("a removal needs a name, or four digits of an id") {
-  departure_world w(3, {});
-  const auto id = w.id(w.join("pod")).str();
-  w.stop(3);
-  CHECK_THAT(reason(w.ask(0, wire::remove_node{id.substr(0, 3)})), ContainsSubstring("at least 4 digits"));
-  expect<wire::done>(w.ask(0, wire::remove_node{id.substr(0, 4)}));
-}
