@@ -130,8 +130,10 @@ def removed(c):
     c.kill("c")
     gone = lambda: next(m["state"] for m in json.loads(run("members", "--json")[1]) if m["name"] == "c") == "failed"
     check("a member that was killed has failed", eventually(gone))
+    member_id = next(m["id"] for m in json.loads(run("members", "--json")[1]) if m["name"] == "c")
+    check("three digits of an id remove nobody", run("remove", member_id[:3])[0] == 1)
     status, out, errors = run("remove", "c", "--json")
-    check("remove", status == 0 and json.loads(out) == {"node": "c", "state": "removed"}, out + errors)
+    check("remove", status == 0 and json.loads(out) == {"node": "c", "state": "removed", "name": "c", "id": member_id}, out + errors)
     c.start("c")
     check("it ends when it returns", c.nodes["c"].wait(TIMEOUT) == 1, c.nodes["c"].returncode)
     told = (c.folder / "c.log").read_text().splitlines()[-1]
