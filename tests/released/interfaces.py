@@ -13,7 +13,7 @@ import sys
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
 from api import monitoring, over_socket  # noqa: E402
-from nodes import check, cluster, finish, workspace  # noqa: E402
+from nodes import check, cluster, eventually, finish, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
 from released import released  # noqa: E402
 
@@ -37,13 +37,17 @@ def served(folder):
     c, port = cluster(folder, "a"), free_ports(1)[0]
     try:
         c.start("a", "--bootstrap", "single", "--http", f"127.0.0.1:{port}")
-        check("the node is ready", c.all_ready("a"))
+        c.start("b", "--non-voter")
+        check("the nodes are ready", c.all_ready("ab"))
         c.must("a", "queue", "add", "mail", "t", "m")
         api = over_socket(c.folder / "a" / "api.sock")
         api.request("GET", "/v1/openapi.json")
-        status, metrics, _ = monitoring(port, "/metrics")
+        document = json.load(api.getresponse())
+        # These series begin with the first completed request, and with the first probe of a peer.
+        late = ("coterie_api_request_duration_seconds", "coterie_round_trip_seconds")
+        status, metrics, _ = eventually(lambda: monitoring(port, "/metrics"), lambda got: all(name in got[1] for name in late))
         assert status == 200, metrics
-        return json.load(api.getresponse()), re.findall(r"^(?:# TYPE )?(\w+)", metrics, re.M)
+        return document, re.findall(r"^(?:# TYPE )?(\w+)", metrics, re.M)
     finally:
         c.end()
 
