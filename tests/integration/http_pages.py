@@ -102,6 +102,7 @@ def pages(c):
     names = [m["name"] for m in json.loads(ask("b", "/members")[1])]
     check("/members", names == ["a", "b", "c"], names)
     c.must("a", "queue", "add", "mail", "t", "m")  # queues have metrics only when they are there
+    c.must("a", "token", "add", "web", "--role", "read", "--ttl", "90d")  # So do tokens that expire.
     healthy = ("\ncoterie_ready 1\n", 'coterie_members{state="alive"} 3')
     status, body, _ = eventually(lambda: ask("a", "/metrics?x=1"), lambda page: all(line in page[1] for line in healthy))
     check("/metrics", status == 200, status)
