@@ -487,6 +487,7 @@ cycle_body pruned_instance(quiet_node& n) {
     c.write(wire::client_use_cursor{{"journal", "consumer"}, false, 1});
     c.write(wire::client_close{});
     REQUIRE(n.ask(wire::prune_instances{}).count == 1);
+    n.rest();
   };
 }
 
@@ -498,6 +499,7 @@ std::vector<cycle> all_cycles() {
   constexpr std::int64_t kept_changes = 8'192;                        // kv_watches.cpp
   constexpr std::int64_t listed_runs = 300, contended_locks = 1'000;  // overview.cpp
   constexpr std::int64_t ended_sessions = 256;                        // lost_locks.cpp
+  constexpr std::int64_t cursor_histories = 1'000;                    // shared_cursors.cpp
   constexpr std::int64_t cache_streams = 1'024, channels = 65'536;    // bus.cpp
   return {
       {"tags", tags, named},
@@ -536,7 +538,7 @@ std::vector<cycle> all_cycles() {
       {"client entry", client_entry, named},
       {"client run", client_run, unnamed, listed_runs},
       {"client cursor", client_cursor},
-      {"pruned instance", pruned_instance, named, ended_sessions},
+      {"pruned instance", pruned_instance, named, cursor_histories},
   };
 }
 
