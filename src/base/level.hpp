@@ -162,6 +162,8 @@ inline constexpr feature_level expiring_members = 9;
 inline constexpr feature_level ordered_removals = 9;
 /// An operator can drop the cursors of named instances that no longer run.
 inline constexpr feature_level pruned_instances = 9;
+/// A leader raises no level while a member that leaves still runs.
+inline constexpr feature_level awaited_leaves = 9;
 }  // namespace level_with
 
 }  // namespace coterie

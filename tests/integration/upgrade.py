@@ -147,6 +147,24 @@ def upgrade(name, old, new, home):
         c.end()
 
 
+def leave_as_sole_voter(name: str, old: str, new: str, home: pathlib.Path) -> None:
+    """The released leader would raise the level as soon as it has removed itself, and stop with the only vote."""
+    c = cluster(home, "a", program=old)
+    try:
+        c.start("a")
+        c.wait(1)
+        c.must("a", "kv", "put", "k", "before")
+        c.program = new
+        c.start("b")
+        c.all_ready("b")
+        status, _, errors = c.run("a", "leave")
+        check(f"{name}: its sole voter leaves beside a node of this version", status == 0 and c.nodes["a"].wait(TIMEOUT) == 0, errors)
+        check(f"{name}: that node takes over", eventually(lambda: c.run("b", "kv", "get", "k")[1].strip() == "before"))
+        check(f"{name}: and raises the level", eventually(lambda: (s := c.json("b", "status"))["level"] == s["level_supported"]))
+    finally:
+        c.end()
+
+
 def first(answer):
     return answer[0] if isinstance(answer, list) else answer
 
@@ -166,6 +184,9 @@ def main():
             home = pathlib.Path(folder) / f"nodes-{name}"
             home.mkdir()
             upgrade(name, old, new, home)
+            if version_of(old) >= [1, 0]:
+                (home / "pair").mkdir()
+                leave_as_sole_voter(name, old, new, home / "pair")
     finish()
 
 

@@ -5,10 +5,23 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/big_endian.hpp"
+
 namespace coterie::engine {
 
 namespace {
 constexpr std::size_t max_at_once = 64;  // of changed members in a turn
+
+/// The gossip value with which a member that announces a lower level states the one that it supports.
+constexpr std::string_view level_key = "level";
+/// Peers choose their protocols by the announced level, and this is the last one that changed any.
+constexpr feature_level lowest_announced = level_with::shared_cache_stream;
+
+feature_level supported_by(const swim::member& m, const swim::membership& members) {
+  const auto* datum = members.datum(m.info.id, level_key);
+  const auto stated = datum != nullptr && datum->epoch == m.inc.epoch ? from_big_endian(datum->value.view()) : 0;
+  return static_cast<feature_level>(std::max<std::uint64_t>(m.info.protocol_max, stated.value_or(0)));
+}
 }  // namespace
 
 std::vector<machine::command_body> next_level(feature_level now, const std::vector<level_sighting>& all) {
@@ -43,7 +56,7 @@ std::vector<level_sighting> levels::sightings() const {
     if (id == ctx_.self)
       all.back().says = supported();
     else if (seen != nullptr && is_living(seen->state))
-      all.back().says = seen->info.protocol_max;
+      all.back().says = supported_by(*seen, members_);
   }
   return all;
 }
@@ -74,12 +87,35 @@ void levels::hold(call_id id, bool hold) {
   ctx_.log(log_level::info, hold ? "the feature level is held: an upgrade enables no new features until it is released"
                                  : "this node no longer holds the feature level");
   disk_.write({mark_level_held(hold)}, true, nobody{});
-  members_.set_protocol(supported(), ctx_.now);
+  chore();
   ctx_.reply(id, wire::done{});
 }
 
+// An older leader that leaves no longer counts itself. It would raise the level, and stop before its vote has moved.
+feature_level levels::safe_level() const {
+  auto level = supported();
+  if (level < level_with::awaited_leaves || ctx_.opt->gossip_only ||
+      (replica_ && replica_->machine().globals().level >= level_with::awaited_leaves))
+    return level;
+  for (const auto& m : members_.everybody())
+    if (const auto theirs = supported_by(m, members_);
+        m.info.id != ctx_.self && is_living(m.state) && theirs < level_with::awaited_leaves)
+      level = std::min(level, std::max(theirs, lowest_announced));
+  return level;
+}
+
+void levels::on_member(const swim::event& e) {
+  if (e.who.info.protocol_max < level_with::awaited_leaves && members_.self().protocol_max == supported()) chore();
+}
+
+void levels::chore() {
+  const auto announced = safe_level();
+  if (announced != members_.self().protocol_max) members_.set_protocol(announced, ctx_.now);
+  members_.update_user(level_key, announced < supported() ? to_text(big_endian(supported())) : "", ctx_.now);
+}
+
 void levels::on_level() {
-  if (held_) members_.set_protocol(supported(), ctx_.now);
+  chore();
   for (const auto& [id, m] : replica_->machine().members())
     if (is_set(m.key)) members_.bind(id, m.key);
   if (replica_->machine().globals().level >= level_with::signatures) members_.demand_proofs(ctx_.now);

@@ -42,8 +42,12 @@ class levels {
   void hold(call_id, bool);
   /// The state is there, or has another level: gossip is told what this node supports by it, and whose word counts.
   void on_level();
+  void on_member(const swim::event&);
+  void chore();
 
  private:
+  feature_level safe_level() const;
+
   context& ctx_;
   disk_queue& disk_;
   swim::membership& members_;

@@ -112,6 +112,32 @@ TEST_CASE("levels: the level rises only after the last older member has complete
   CHECK(w.logged(older, "newer version") == 0);
 }
 
+TEST_CASE("levels: beside an older member, newer ones announce its level, but only that member counts as blocking") {
+  const feature_level older = GENERATE(6, 7, 8), announced = std::max<feature_level>(older, 7);
+  active_nodes w(3, of_level(older));
+  w.exchange(0, newest_level);
+  w.exchange(1, newest_level);
+  REQUIRE(w.run_until_active());
+  const auto announce = [&](feature_level level) {
+    return w[0].look().members->self().protocol_max == level && w[1].look().members->self().protocol_max == level;
+  };
+  w.run(5s);
+  CHECK(announce(announced));
+  for (const std::size_t i : {0, 1}) CHECK(told(w, i).waits_for == std::vector<std::string>{"c"});
+
+  SECTION("a hold is still seen") {
+    expect<wire::done>(w.ask(1, wire::hold_level{true}));
+    w.exchange(2, newest_level);
+    REQUIRE(w.run_until_active());
+    w.run(5s);
+    CHECK(all_have(w, older));
+    CHECK(told(w, 0).waits_for == std::vector<std::string>{"b"});
+    expect<wire::done>(w.ask(1, wire::hold_level{false}));
+  }
+  SECTION("the last upgrade ends it") { w.exchange(2, newest_level); }
+  CHECK(w.run_until([&] { return all_have(w, newest_level) && announce(newest_level); }));
+}
+
 TEST_CASE("levels: a version that is too old is told so, and takes no part") {
   active_nodes w(3);
   REQUIRE(w.run_until([&] { return all_have(w, newest_level); }));
