@@ -36,7 +36,6 @@ class route_memory {
   /// Marks each remembered route as proven, and moves it before the other route to the same address.
   std::vector<route> prefer_proven(std::vector<route>) const;
   void remember(const route&);
-  void forget(const address& to) { sources_.erase(to); }
 
  private:
   std::map<address, std::string> sources_;

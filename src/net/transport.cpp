@@ -159,6 +159,7 @@ struct transport::impl : std::enable_shared_from_this<transport::impl> {
   }
   void on_resolved(const std::shared_ptr<attempt>&, const resolver::addresses&);
   void start_race(const std::shared_ptr<attempt>&, std::vector<route>);
+  void probe_other_sources(const std::vector<route>&);
   void connected(const std::shared_ptr<attempt>&, connection_race::winner);
   void dialled(const std::shared_ptr<attempt>&);
   void handshake_failed(const std::shared_ptr<attempt>&, const stream_end&);
@@ -201,6 +202,7 @@ struct transport::impl : std::enable_shared_from_this<transport::impl> {
   std::deque<std::pair<clock::time_point, std::uint64_t>> silent_;                    // by age
   std::deque<std::pair<clock::time_point, std::shared_ptr<frame_stream>>> draining_;  // by deadline
   route_memory routes_;
+  std::map<address, std::shared_ptr<connection_race>> probes_;
   named_destinations named_;
   std::map<address, std::vector<address>> expanded_;  // what seed_resolved last reported
   std::size_t silent_count_ = 0;
@@ -425,14 +427,31 @@ void transport::impl::start_race(const std::shared_ptr<attempt>& a, std::vector<
   const auto won = [this, id](connection_race::winner w) { connected(std::shared_ptr(dials_.at(id)), std::move(w)); };
   const auto lost = [this, id, routes](std::error_code error, bool refused) {
     const auto failed = dials_.at(id);
-    if (error == asio::error::connection_refused)
-      for (const auto& r : routes) routes_.forget(r.to);
+    if (error == asio::error::connection_refused) probe_other_sources(routes);
     give_up(failed, error == asio::error::timed_out ? no_answer : error.message(), refused && !failed->has_connected);
   };
   const auto run = [this, id](const std::function<void()>& step) { shared_from_this()->contain_dial(id, step); };
   a->race = std::make_shared<connection_race>(io_, std::move(routes), opt_.dial_timeout,
                                               connection_race::handlers{won, lost, run});
   a->race->start();
+}
+
+// A refusal on a proven route ends a dial at once, but a new firewall rule may have caused it. If the other route
+// connects, the next dial takes that one.
+void transport::impl::probe_other_sources(const std::vector<route>& routes) {
+  for (std::size_t i = 1; i < routes.size(); ++i) {
+    const auto& to = routes[i].to;
+    if (!routes[i - 1].is_proven || routes[i - 1].to != to || probes_.contains(to)) continue;
+    const auto won = [this](const connection_race::winner& w) {
+      probes_.erase(w.taken.to);
+      routes_.remember(w.taken);
+    };
+    const auto lost = [this, to](std::error_code, bool) { probes_.erase(to); };
+    const auto run = [this](const std::function<void()>& step) { group_->contain(step); };
+    const auto race = probes_[to] = std::make_shared<connection_race>(io_, std::vector{routes[i]}, opt_.dial_timeout,
+                                                                      connection_race::handlers{won, lost, run});
+    race->start();
+  }
 }
 
 void transport::impl::connected(const std::shared_ptr<attempt>& a, connection_race::winner w) {
@@ -616,6 +635,8 @@ void transport::impl::stop(bool politely) {
   accept_timer_.cancel();
   for (auto& [id, a] : dials_) a->cancel();
   dials_.clear();
+  for (auto& [to, race] : probes_) race->cancel();
+  probes_.clear();
   for (auto& [id, s] : streams_) {
     if (politely) {
       s.stream->close();

@@ -70,7 +70,19 @@ def only_unbound_sockets(c):
 
     before = refusals()
     c.kill("b")
-    check_eventually("a refusal on that route is still evidence of a crash", lambda: refusals() > before, within=30)
+    check_eventually("each refusal on that route is still evidence of a crash", lambda: refusals() > before + 2, within=30)
+
+
+def changed_firewall(c):
+    if not c.form("a firewall that admits both sources", SECONDARY + "{i}", SECONDARY + "{i}", f"-p icmp -s {PRIMARY}{{i}}"):
+        return
+    c.kill("b")
+    # The restarted node has forgotten its routes, so it must not be the one that connects.
+    for name, rule in ("a", "-j DROP"), ("b", f"-s {SECONDARY}1 -j REJECT"):
+        network.call(*network.inside(name)[:4], "iptables", "-w", "-A", "INPUT", "-p", "tcp", "--dport", "7400", *rule.split())
+    c.start("b", "--advertise", f"{SECONDARY}2", *c.key)
+    check_eventually("a node leaves its proven route once the firewall refuses it",
+                     lambda: all((c.json(n, "status") or {}).get("ready") for n in NUMBERS), within=30)
 
 
 def silent_ipv6(c):
@@ -81,7 +93,7 @@ def silent_ipv6(c):
 
 
 def main():
-    for scenario in (only_bind_addresses, only_unbound_sockets, silent_ipv6):
+    for scenario in (only_bind_addresses, only_unbound_sockets, changed_firewall, silent_ipv6):
         with workspace() as folder, network.ended_in_any_case(lambda: machines(folder), folder) as c:
             scenario(c)
     finish()

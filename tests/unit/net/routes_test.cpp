@@ -89,8 +89,8 @@ TEST_CASE("a bound route comes first, and exists only where it differs from the 
   const auto both = net::routes_to({"127.0.0.1"}, 7400, "127.0.0.2");
   memory.remember(both.back());
   CHECK(texts(memory.prefer_proven(both)) == list{">127.0.0.1!", "127.0.0.2>127.0.0.1"});
-  memory.forget(both.back().to);
-  CHECK(texts(memory.prefer_proven(both)) == texts(both));
+  memory.remember(both.front());
+  CHECK(texts(memory.prefer_proven(both)) == list{"127.0.0.2>127.0.0.1!", ">127.0.0.1"});
 }
 
 TEST_CASE("a node connects from its bind address") {
