@@ -160,8 +160,7 @@ void membership::expire(node_id id) {
   const record* r = roster_.find(id);
   if (r == nullptr || r->m.state != member_state::unreachable) return;
   hear_expiry(id, r->m.inc, weight_of(*r));
-  std::ignore = set_user(std::string(forgotten_key), {}, last_);
-  settle(last_);
+  if (roster_.find(id) == nullptr) std::ignore = set_user(std::string(forgotten_key), {}, last_);
 }
 
 /// A node has forgotten a member, of which it knew this incarnation and values of this weight.

@@ -21,8 +21,8 @@ user_table::outcome user_table::put(const user_datum& u) {
   const auto it = data_.find(k);
   if (it == data_.end()) {
     if (takes_no_room(u.key))
-      ++notes_;
-    else if (data_.size() - notes_ >= max_)
+      ++exempt_;
+    else if (data_.size() - exempt_ >= max_)
       return outcome::full;
     data_.emplace(k, u);
   } else {
@@ -47,7 +47,7 @@ void user_table::erase_if(node_id origin, Predicate goes) {
       continue;
     }
     digest_ -= digest_of(it->second);
-    if (takes_no_room(it->second.key)) --notes_;
+    if (takes_no_room(it->second.key)) --exempt_;
     it = data_.erase(it);
   }
 }

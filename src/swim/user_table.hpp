@@ -45,7 +45,8 @@ class user_table {
   template <class Predicate>
   void erase_if(node_id origin, Predicate);
 
-  std::size_t max_, notes_ = 0;
+  std::size_t max_;
+  std::size_t exempt_ = 0;  // The number of values that do not count towards max_.
   table data_;
   std::uint64_t digest_ = 0;
 };
