@@ -151,7 +151,7 @@ def leave_as_sole_voter(name: str, old: str, new: str, home: pathlib.Path) -> No
     """The released leader would raise the level as soon as it has removed itself, and stop with the only vote."""
     c = cluster(home, "a", program=old)
     try:
-        c.start("a")
+        c.start("a", "--bootstrap", "single")
         c.wait(1)
         c.must("a", "kv", "put", "k", "before")
         c.program = new
