@@ -113,7 +113,8 @@ TEST_CASE("levels: the level rises only after the last older member has complete
 }
 
 TEST_CASE("levels: beside an older member, newer ones announce its level, but only that member counts as blocking") {
-  const feature_level older = GENERATE(6, 7, 8), announced = std::max<feature_level>(older, 7);
+  const auto older = static_cast<feature_level>(GENERATE(6, 7, 8));
+  const auto announced = std::max<feature_level>(older, 7);
   active_nodes w(3, of_level(older));
   w.exchange(0, newest_level);
   w.exchange(1, newest_level);
