@@ -45,8 +45,7 @@ class message_lines final : public activity {
 class cache_lines final : public activity {
  public:
   explicit cache_lines(exchange& of) : activity(of) {
-    constexpr milliseconds most_staleness = 5s;
-    x.follow(wire::register_cache{x.name, false, most_staleness}, [this](const wire::response& r, bool) {
+    x.follow(wire::register_cache{x.name, false, wire::max_cache_lease}, [this](const wire::response& r, bool) {
       if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
       if (const auto* v = get_if<wire::cache_verified>(&r)) return x.say({{"type", "verified"}, {"is", v->is}});
       if (is_behind_) return;

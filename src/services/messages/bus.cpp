@@ -61,7 +61,7 @@ void bus::register_cache(call_id id, const wire::register_cache& r) {
   if (auto why = refusal_of(r.cache); !why.empty()) return ctx_.refuse(id, errc::limit, std::move(why));
   const bool is_told = r.max_staleness > 0ms;
   auto& cache = caches_[r.cache];
-  cache.streams.emplace(id, is_told);
+  cache.streams.emplace(id, cache_stream{is_told});
   if (r.settings != 0) cache.settings = r.settings;
   cache_of_.emplace(id, r.cache);
   trust_.watch(id, r.cache, is_told ? duration(std::min(r.max_staleness, longest_patience)) : usual_patience);
@@ -70,20 +70,25 @@ void bus::register_cache(call_id id, const wire::register_cache& r) {
 
 void bus::deliver(const std::string& cache, const std::optional<std::string>& key, node_id origin, std::uint64_t except,
                   const std::optional<wire::cache_copy>& copy, const std::string& mark) {
-  if (seen_.size() < 10'000) seen_.push_back({cache, key, origin});
-  leases_.record(cache, key, mark, copy);
+  record(cache, key, origin, copy, mark);
   const auto it = caches_.find(cache);
   if (it == caches_.end()) return;
-  const auto* m = members_.find(origin);
-  for (const auto& [id, is_told] : it->second.streams)
-    if (id.value != except)
-      ctx_.reply(id,
-                 wire::invalidation_out{cache, key,
-                                        origin == ctx_.self ? members_.self().name
-                                        : m                 ? m->info.name
-                                                            : origin.str(),
-                                        origin != ctx_.self, origin, copy, mark},
-                 false);
+  for (const auto& [id, stream] : it->second.streams)
+    if (id.value != except) notify(id, {cache, key, {}, {}, origin, copy, mark});
+}
+
+/// Records an invalidation for the events and for the clients' caches.
+void bus::record(const std::string& cache, const std::optional<std::string>& key, node_id origin,
+                 const std::optional<wire::cache_copy>& copy, const std::string& mark) {
+  if (seen_.size() < 10'000) seen_.push_back({cache, key, origin});
+  leases_.record(cache, key, mark, copy);
+}
+
+void bus::notify(call_id id, wire::invalidation_out i) {
+  const auto* m = members_.find(i.node);
+  i.origin = m != nullptr ? m->info.name : i.node.str();
+  i.remote = i.node != ctx_.self;
+  ctx_.reply(id, std::move(i), false);
 }
 
 // The digests of all members leave half of gossip's table to other data. Older members depend on digests, so they get
@@ -334,8 +339,21 @@ void bus::clear_after_crashes() {
   const auto is_due = [this](const auto& member) { return member.second.clear_at <= ctx_.now.steady; };
   const auto crashed = std::ranges::find_if(lives_, is_due);
   if (crashed == lives_.end()) return;
-  clear_all(crashed->first);
+  for (auto& [name, c] : caches_) {
+    ++c.repaired;
+    record(name, std::nullopt, crashed->first);
+    for (auto& [id, stream] : c.streams) {
+      stream.crashed = crashed->first;
+      clear_if_verified(name, id, stream);
+    }
+  }
   for (auto& [id, known] : lives_) known.clear_at = never;
+}
+
+// An unverified cache keeps nothing, unless it has serve_unverified, which promises that it keeps its contents.
+void bus::clear_if_verified(const std::string& cache, call_id id, cache_stream& stream) {
+  if (stream.is_verified && stream.crashed)
+    notify(id, {cache, std::nullopt, {}, {}, *std::exchange(stream.crashed, std::nullopt)});
 }
 
 // A member that the leader's gossip has never met is not marked as failed, but its session expires.
@@ -468,9 +486,14 @@ void bus::tell_verified() {
 }
 
 void bus::tell(const std::vector<cache_trust::verdict>& changed) {
-  for (const auto& v : changed)
-    if (caches_.at(cache_of_.at(v.whose)).streams.at(v.whose))
-      ctx_.reply(v.whose, wire::cache_verified{v.verified}, false);
+  for (const auto& v : changed) {
+    const auto& cache = cache_of_.at(v.whose);
+    auto& stream = caches_.at(cache).streams.at(v.whose);
+    if (!stream.is_told) continue;
+    stream.is_verified = v.verified;
+    clear_if_verified(cache, v.whose, stream);
+    ctx_.reply(v.whose, wire::cache_verified{v.verified}, false);
+  }
 }
 
 void bus::tick() {

@@ -101,9 +101,14 @@ class bus {
   std::vector<seen> take_seen() { return std::exchange(seen_, {}); }
 
  private:
+  struct cache_stream {
+    bool is_told = false;  // whether it is verified
+    bool is_verified = true;
+    std::optional<node_id> crashed{};  // The clear for this member waits until the stream is verified.
+  };
   struct local_cache {
-    std::map<call_id, bool> streams;  // and whether it is told if it is verified
-    std::uint64_t settings = 0;       // a digest; 0 = not known
+    std::map<call_id, cache_stream> streams;
+    std::uint64_t settings = 0;  // a digest; 0 = not known
     std::uint64_t in = 0, out = 0, repaired = 0;
   };
   /// Ring holds (last - size, last].
@@ -142,6 +147,9 @@ class bus {
 
   void deliver(const std::string& cache, const std::optional<std::string>& key, node_id origin, std::uint64_t except,
                const std::optional<wire::cache_copy>& = {}, const std::string& mark = {});
+  void record(const std::string& cache, const std::optional<std::string>& key, node_id origin,
+              const std::optional<wire::cache_copy>& = {}, const std::string& mark = {});
+  void notify(call_id, wire::invalidation_out);
   /// Returns the stream for this node's next invalidation of a cache.
   std::string choose_stream(const std::string& cache);
   /// Returns the stream of a cache that this node has invalidated.
@@ -160,6 +168,7 @@ class bus {
   void forget(node_id origin, const std::string& stream);  ///< clears its caches, and counts the repair
   void give_up_on(node_id origin);
   void clear_after_crashes();
+  void clear_if_verified(const std::string& cache, call_id, cache_stream&);
   void fall_behind(const origin_key&, progress&);
   void tell(const std::vector<cache_trust::verdict>&);
   void acknowledge(node_id origin, const wire::invalidation_ack&);

@@ -321,6 +321,27 @@ TEST_CASE("members that stay unreachable without announcing a stop clear the cac
   CHECK(w.told(cache) == expected);
 }
 
+TEST_CASE("the clear for a crashed member waits until a cache is verified again") {
+  bus_world w(3);
+  w.run(5s);
+  const auto usual = w.call(0, wire::register_cache{.cache = "c", .max_staleness = 2s}),
+             patient = w.call(0, wire::register_cache{.cache = "c", .max_staleness = 10min});
+  w.cut(0);
+  w.run(60s);
+  CHECK(w.told(usual).empty());
+  CHECK(w.told(patient).size() == 1);
+
+  w.cut(0, false);
+  const auto is_verified = [&] {
+    const auto* last = get_if<wire::cache_verified>(&w.answers(usual).list.back());
+    return last != nullptr && last->is;
+  };
+  REQUIRE(w.run_until(is_verified));
+  w.run(30s);
+  CHECK(w.told(usual) == w.told(patient));
+  CHECK(is_verified());  // The clear came first.
+}
+
 TEST_CASE("an invalidation of an earlier start is dropped and confirms nothing") {
   bus_world w(2);
   const auto id = w.cache(1);
