@@ -217,6 +217,7 @@ void comparisons::conclude(const wire::comparison_info& result) {
     for (const auto& m : result.members)
       if (m.verdict == replica_verdict::different) stored_.suspects.insert(m.id);
     if (std::exchange(logged_, result.index) != result.index) log_result(result, *own);
+    if (own->verdict == replica_verdict::equal && stored_.suspects.empty()) queues_.recheck_delayed();
   }
   if (stored_.suspects != before) store();
 }

@@ -1,6 +1,6 @@
 // Compares the replicas (docs/internals/decisions/0041-replicas-are-compared.md). Each node scans its state at a marker
-// in the log, gossips its report, and judges the reports of all. Only a health condition and the log depend on the
-// result.
+// in the log, gossips its report, and judges the reports of all. Only a health condition, the log and a recheck of the
+// queues depend on the result.
 #pragma once
 
 #include <algorithm>
@@ -10,12 +10,14 @@
 #include "kernel/kernel.hpp"
 #include "node/protocol.hpp"
 #include "node/state_scan.hpp"
+#include "services/queues/queue_loader.hpp"
 
 namespace coterie::engine {
 
 class comparisons {
  public:
-  comparisons(kernel& k, state_scan& scan) : k_(k), scan_(scan), stored_(k.initial.comparisons) {}
+  comparisons(kernel& k, state_scan& scan, queue_loader& queues)
+      : k_(k), scan_(scan), queues_(queues), stored_(k.initial.comparisons) {}
 
   void on_call(const admitted_call&, const wire::request&);
   /// Handles the marker at which the replica has paused. Returns false if there is none.
@@ -40,6 +42,7 @@ class comparisons {
 
   kernel& k_;
   state_scan& scan_;
+  queue_loader& queues_;
   comparison_history stored_;
   comparison_marker newest_;  // A newer marker replaces the comparison in progress.
   instant last_progress_{};   // of any member

@@ -42,7 +42,7 @@ struct node_parts {
   coterie::engine::own_conditions own_conditions{base, plugins, activity, services.journals.sharing,
                                                  services.messages.bus};
   state_scan scan{base.ctx};
-  coterie::engine::comparisons comparisons{base, scan};
+  coterie::engine::comparisons comparisons{base, scan, services.queues.loader};
   coterie::engine::cluster_health cluster_health{base, own_conditions, plugins, activities, comparisons};
   reporter report{base.ctx,
                   base.events,

@@ -101,6 +101,7 @@ class queue_lanes {
   // ---- what stands there ----
   const std::map<std::uint64_t, entry_card>& in_memory() const { return cards_; }
   const entry_card* find(std::uint64_t id) const;
+  const lane_record* find_lane(const lane_name&) const;
   /// Entries that wait for nothing but a worker, or a load.
   std::uint64_t due() const;
   std::optional<wall_time> due_since() const;
@@ -139,7 +140,6 @@ class queue_lanes {
   void note_removal(turn&, std::uint64_t id);
   void unfile(turn&, lane_record&, const entry_card&);
   void unfile_loaded(turn&, lane_record&, const entry_card&);
-  const lane_record* find_lane(const lane_name&) const;
   lane_record* change_lane(const lane_name&);
   void on_headless(groups::iterator);
   void load_line(turn&, lane_record&, std::vector<entry_card>&&);

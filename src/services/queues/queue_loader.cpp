@@ -13,7 +13,17 @@ constexpr std::size_t max_under_way = 256, groups_at_once = 64;  // of all queue
 constexpr std::size_t few_cards = 32;
 constexpr std::chrono::milliseconds far_behind{20};
 constexpr std::chrono::milliseconds longest_wait{1'000};  // the time of the log may be set meanwhile
-constexpr duration after_refusal = 50ms;
+constexpr duration after_refusal = 50ms, after_disagreement = 1s;
+
+bool is_delayed(const machine::lane_name& lane) {
+  return lane.place == machine::entry_place::later || lane.place == machine::entry_place::scheduled;
+}
+
+bool changes_lane(const machine::queue_load& load, const machine::lane_record& lane) {
+  const bool moves_on =
+      is_delayed(load.lane) || (load.lane.place == machine::entry_place::finished && load.next != ~0ull);
+  return !load.cards.empty() || (moves_on && load.next != lane.from);
+}
 }  // namespace
 
 void queue_loader::settle() {
@@ -22,6 +32,8 @@ void queue_loader::settle() {
     reads_.clear();
     to_propose_.clear();
     under_way_.clear();
+    from_start_.clear();
+    paused_.clear();
     next_ = ctx_.now.steady;
   }
   if (!term_) return;
@@ -38,6 +50,8 @@ void queue_loader::look() {
   const auto& max = ctx_.opt->limits;
   const auto lived = all.timed().empty() ? wall_time() : replica_->lived();
   next_ = never;
+  std::erase_if(paused_, [this](const auto& pause) { return pause.second <= ctx_.now.steady; });
+  for (const auto& [l, until] : paused_) next_ = std::min(next_, until);
   for (const auto& [name, from] : all.timed()) {
     if (from <= lived)
       begin_timed(*all.find(name), lived);
@@ -58,6 +72,28 @@ void queue_loader::look() {
     last_served_ = *name;
     const auto& q = *all.find(*name);
     for (const auto& wanted : q.lanes().wanted_loads(max, groups_at_once)) begin(q, wanted);
+  }
+  begin_rechecks();
+}
+
+void queue_loader::recheck_delayed() {
+  if (!term_) return;
+  for (const auto& [name, q] : queues_in(replica_->machine()).all()) {
+    if (q.record().later.count > 0) from_start_.insert({name, {machine::entry_place::later}});
+    if (q.record().scheduled.count > 0) from_start_.insert({name, {machine::entry_place::scheduled}});
+  }
+  next_ = ctx_.now.steady;
+}
+
+// Other lanes are read when their entries are needed, but a delayed one may not be due for a long time.
+void queue_loader::begin_rechecks() {
+  for (auto it = from_start_.begin(); it != from_start_.end() && under_way_.size() < max_under_way / 2;) {
+    const auto l = *it++;
+    const auto* q = queues_in(replica_->machine()).find(l.first);
+    if (q == nullptr)
+      from_start_.erase(l);
+    else if (is_delayed(l.second))
+      begin(*q, {l.second, 0, std::min(few_cards, ctx_.opt->limits.line_cards)});
   }
 }
 
@@ -92,12 +128,14 @@ std::uint64_t queue_loader::last_order_for(const machine::queue_load& load) cons
 
 void queue_loader::begin(const machine::queue& q, const machine::wanted_load& wanted) {
   const auto& name = q.record().name;
-  if (!under_way_.try_emplace({name, wanted.lane}).second) return;
+  const lane l{name, wanted.lane};
+  if (paused_.contains(l) || !under_way_.try_emplace(l).second) return;
   const auto number = ctx_.fresh_read(*this);
-  reads_[number] = {name, wanted.lane, q.record().clock};
+  const auto from = from_start_.erase(l) != 0 ? 0 : wanted.from;
+  reads_[number] = {{name, wanted.lane, q.record().clock}, *q.lanes().find_lane(wanted.lane), from == 0};
   replica_->save_state();
   ctx_.emit(read{.id = number,
-                 .from = machine::lane_key(name, wanted.lane, wanted.from),
+                 .from = machine::lane_key(name, wanted.lane, from),
                  .to = machine::lane_key(name, wanted.lane, ~0ull),
                  .max_items = wanted.most});
 }
@@ -105,7 +143,14 @@ void queue_loader::begin(const machine::queue& q, const machine::wanted_load& wa
 void queue_loader::on_read(const read_done& r) {
   auto found = reads_.extract(r.id);
   if (!found) return;
-  auto& load = found.mapped();
+  auto& [load, before, is_from_start] = found.mapped();
+  lane l{load.queue, load.lane};
+  // A leader whose disk lacked rows has moved `from` past them on all replicas.
+  const bool lacks_rows = !r.more && r.items.size() < before.count;
+  if (lacks_rows && !is_from_start) {
+    from_start_.insert(l);
+    return retry(l, 0s);
+  }
   const auto due = last_order_for(load);
   load.next = ~0ull;
   for (const auto& row : r.items) {
@@ -115,8 +160,24 @@ void queue_loader::on_read(const read_done& r) {
     if (filed->card.order > due) break;
     load.cards.push_back(std::move(filed->card));
   }
-  lane from{load.queue, load.lane};
-  to_propose_.emplace_back(std::move(from), std::move(load));
+  // If this replica is wrong, its loads would be repeated without an end.
+  const bool has_extra_rows = r.items.size() > before.count, is_useless = !changes_lane(load, before);
+  if ((has_extra_rows || (lacks_rows && is_useless)) && is_unchanged(found.mapped()))
+    return retry(l, after_disagreement);
+  if (is_useless) return retry(l, 1ms);
+  to_propose_.emplace_back(std::move(l), std::move(load));
+}
+
+bool queue_loader::is_unchanged(const lane_read& r) const {
+  const auto* q = queues_in(replica_->machine()).find(r.load.queue);
+  const auto* now = q != nullptr ? q->lanes().find_lane(r.load.lane) : nullptr;
+  return now != nullptr && now->count == r.before.count && now->from == r.before.from;
+}
+
+void queue_loader::retry(const lane& l, duration pause) {
+  under_way_.erase(l);
+  paused_[l] = ctx_.now.steady + pause;
+  next_ = ctx_.now.steady;
 }
 
 void queue_loader::propose() {

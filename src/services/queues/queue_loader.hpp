@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -22,12 +23,23 @@ class queue_loader final : public disk_reader {
 
   void on_read(const read_done&) override;
   void settle();
+  /// Reads the delayed entries of all queues from their start once, in case a wrong leader has skipped some. Only a
+  /// replica that is known to be right may do this, because a wrong one may still have the rows of delivered entries.
+  void recheck_delayed();
   instant next_wake() const { return term_ ? next_ : never; }
 
  private:
   using lane = std::pair<std::string, machine::lane_name>;
+  struct lane_read {
+    machine::queue_load load;     // without its cards
+    machine::lane_record before;  // as it was at the time of the read
+    bool is_from_start = false;
+  };
   void propose();
   void look();
+  void begin_rechecks();
+  bool is_unchanged(const lane_read&) const;
+  void retry(const lane&, duration pause);
   void begin_timed(const machine::queue&, wall_time lived);
   void begin_delayed(const machine::queue&, machine::entry_place, const machine::lane_record&, wall_time now);
   std::uint64_t last_order_for(const machine::queue_load&) const;
@@ -35,8 +47,10 @@ class queue_loader final : public disk_reader {
 
   context& ctx_;
   std::optional<replica>& replica_;
-  term_number term_;                              // in which it leads; zero = it does not
-  std::map<read_id, machine::queue_load> reads_;  // without their cards
+  term_number term_;  // in which it leads; zero = it does not
+  std::map<read_id, lane_read> reads_;
+  std::set<lane> from_start_;  // Their next read ignores `lane_record::from`.
+  std::map<lane, instant> paused_;
   std::vector<std::pair<lane, machine::command_body>> to_propose_;
   std::map<lane, log_index> under_way_;  // until that entry is applied; zero = it is not proposed yet
   std::uint64_t news_ = 0;               // as of queue_table

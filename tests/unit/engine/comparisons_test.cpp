@@ -9,6 +9,7 @@
 #include "node/protocol.hpp"
 #include "node/scan_report.hpp"
 #include "services/kv/protocol.hpp"
+#include "services/queues/protocol.hpp"
 #include "services/tokens/types.hpp"
 #include "unit/engine/expect.hpp"
 
@@ -125,6 +126,68 @@ TEST_CASE("comparisons: a difference is only reported, until a comparison finds 
   CHECK(w.verify() == "===");
   CHECK_FALSE(w.state().members[2].snapshot_source.empty());
   for (std::size_t i = 0; i < 3; ++i) CHECK(w.suspects(i).empty());
+}
+
+TEST_CASE("comparisons: the entries that a wrong leader has skipped are delivered after its repair") {
+  using machine::entry_place;
+  const auto place = GENERATE(entry_place::line, entry_place::behind, entry_place::later);
+  const bool lacks_all = GENERATE(false, true);
+  engine::options o;
+  o.limits.line_cards = 4;
+  o.limits.group_cards = 1;
+  compared_nodes w(3, o);
+  const auto lead = [&](std::size_t i) {
+    expect<wire::done>(w.ask(0, wire::transfer_leadership{nodes::name(i)}));
+    REQUIRE(w.run_until([&] { return w.leader() == i; }));
+  };
+  const auto add = [&](std::size_t count, std::chrono::milliseconds delay) {
+    const machine::queue_item item{.type = "t", .group = place == entry_place::behind ? "g" : "", .delay = delay};
+    expect<wire::appended>(w.ask(0, wire::add_entries{"q", std::vector(count, item)}));
+  };
+  lead(0);
+  add(20, place == entry_place::later ? 60s : 0s);
+  if (place == entry_place::later) add(100, 24h);  // They keep the leader from reading to the lane's end.
+  w.run(20s);                                      // The state is saved.
+
+  const machine::lane_name lane{place, static_cast<std::uint8_t>(place == entry_place::line ? 4 : 0),
+                                place == entry_place::behind ? "g" : ""};
+  const auto from = machine::lane_key("q", lane, 0), to = machine::lane_key("q", lane, ~0ull);
+  std::vector<bytes> rows;
+  for (const auto& [key, value] : w.disk(2).load(from, to).state)
+    if (from <= key && key < to) rows.push_back(key);
+  REQUIRE(rows.size() >= 10);
+  const std::size_t lost = lacks_all ? 10 : 2;
+  for (std::size_t i = 0; i < lost; ++i)
+    w.disk(2).write(
+        {disk::erase(disk::space::state, rows[lacks_all && place != entry_place::later ? rows.size() - 1 - i : i + 1])},
+        true);
+  lead(2);
+
+  const auto worker = w.call(0, wire::work_queue{"q", 1});
+  std::set<std::uint64_t> delivered;
+  std::size_t seen = 0;
+  const auto work = [&] {
+    while (seen < w.answers(worker).list.size()) {
+      const auto answer = w.answers(worker).list[seen++];
+      const auto* given = get_if<wire::entry_given>(&answer);
+      if (given == nullptr) continue;
+      CHECK(delivered.insert(given->entry.id).second);
+      w.call(0, wire::end_entry{"q", {.fence = given->entry.fence, .what = machine::work_outcome::done}});
+    }
+    return delivered.size() == 20;
+  };
+  REQUIRE(!w.run_until(work, 70s));
+  CHECK(delivered.size() == 20 - lost);
+  const auto before = w[0].look().raft->commit();
+  w.run(10s);
+  CHECK(w[0].look().raft->commit().value - before.value < 5);
+
+  lead(0);
+  expect<wire::done>(w.ask(2, wire::leave_cluster{}, 60s));
+  REQUIRE(w.run_until([&] { return w.end_of(2).has_value(); }));
+  w.restart_and_wait(2, true);
+  REQUIRE(w.verify() == "===");
+  CHECK(w.run_until(work));
 }
 
 TEST_CASE("comparisons: without a largest group, all members are suspect") {
