@@ -262,11 +262,14 @@ result<void> driver::impl::start() {
             for (auto& e : done) events.push_back(std::move(e));
           });
         },
-        store_thread::options{.on_descriptor_wait = [this] {
-          log(log_level::warn,
-              "storage is waiting for a file descriptor, because too many files are open: close files and "
-              "connections, or raise the limit (ulimit -n)");
-        }});
+        store_thread::options{
+            .on_descriptor_wait =
+                [this] {
+                  log(log_level::warn,
+                      "storage is waiting for a file descriptor, because too many files are open: close files and "
+                      "connections, or raise the limit (ulimit -n)");
+                },
+            .on_lack_of_memory = [this] { asio::post(io, [] { throw storage_out_of_memory(); }); }});
   if (disk_thread && !opt.engine.gossip_only)
     prober.emplace(opt.home, [this](engine::disk_probed probed) {
       asio::post(io, [this, probed = std::move(probed)]() mutable { events.push_back(std::move(probed)); });

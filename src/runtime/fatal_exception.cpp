@@ -9,10 +9,11 @@
 namespace coterie::runtime {
 
 namespace {
-bool is_out_of_memory(const std::exception_ptr& thrown) {
+template <class Exception>
+bool is_a(const std::exception_ptr& thrown) {
   try {
     std::rethrow_exception(thrown);
-  } catch (const std::bad_alloc&) {
+  } catch (const Exception&) {
     return true;
   } catch (...) {
     return false;
@@ -20,11 +21,14 @@ bool is_out_of_memory(const std::exception_ptr& thrown) {
 }
 
 std::string cause_in(const std::exception_ptr& thrown) {
-  return fmt::format("{}{}", is_out_of_memory(thrown) ? "out of memory: " : "", exception_text(thrown));
+  return fmt::format("{}{}", is_a<std::bad_alloc>(thrown) ? "out of memory: " : "", exception_text(thrown));
 }
 }  // namespace
 
 std::string fatal_exception::reason() const {
+  if (is_a<storage_out_of_memory>(thrown))
+    return "out of memory in the node's storage: raise its memory limit, and restart it; see "
+           "docs/how-to/troubleshooting.md";
   if (work.entry) return engine::failed_entry_message(work.entry, work.term, cause_in(thrown));
   return fmt::format(
       "internal error in {} ({}): the state in memory may be half changed, so restart this node, and upgrade it if it "
@@ -34,7 +38,7 @@ std::string fatal_exception::reason() const {
 
 // The retry of a committed write only fetches its stored outcome, which a node with free memory can deliver.
 engine::call_id fatal_exception::culprit() const {
-  return work.is_committed && is_out_of_memory(thrown) ? engine::call_id() : work.call;
+  return work.is_committed && is_a<std::bad_alloc>(thrown) ? engine::call_id() : work.call;
 }
 
 failure fatal_exception::response(bool is_write) const {

@@ -3,12 +3,16 @@
 #pragma once
 
 #include <exception>
+#include <new>
 #include <string>
 
 #include "base/result.hpp"
 #include "kernel/current_work.hpp"
 
 namespace coterie::runtime {
+
+/// The event loop throws this when a thread of the store has run out of memory.
+struct storage_out_of_memory : std::bad_alloc {};
 
 struct fatal_exception {
   std::exception_ptr thrown;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <new>
 #include <utility>
 
 #include "base/assert.hpp"
@@ -11,6 +12,7 @@
 namespace coterie::runtime {
 
 namespace {
+constexpr auto report_retry_pause = std::chrono::milliseconds(10);
 constexpr std::uint64_t idle_steps = 20;  // from one look around to the next: nobody will notice one more
 
 std::size_t size_of(const disk::batch& b) {
@@ -79,8 +81,8 @@ void store_thread::run() {
         watch();
         next_watch = now + opt_.watch_period;
       }
-    } catch (const std::exception& e) {
-      fail_disk(e.what());
+    } catch (const std::exception&) {
+      on_exception();
     }
   }
 }
@@ -182,8 +184,8 @@ void store_thread::read_page(const range_read& r) try {
   std::vector<engine::event> done;
   done.emplace_back(engine::read_done{r.id, std::move(page->items), page->more});
   sink_(std::move(done));
-} catch (const std::exception& e) {
-  fail_disk(e.what());
+} catch (const std::exception&) {
+  on_exception();
 }
 
 void store_thread::do_one(const engine::open_view& v) { check(store_->open_view(v.view)); }
@@ -229,8 +231,37 @@ bool store_thread::is_data_deleted() {
 }
 
 void store_thread::fail_disk(const std::string& reason) {
+  if (store_->lacked_memory()) throw std::bad_alloc();
   if (failed_.exchange(true)) return;
-  sink_({engine::disk_failed{reason}});
+  try {
+    sink_({engine::disk_failed{reason}});
+  } catch (const std::bad_alloc&) {
+    failed_ = false;  // The caller reports the lack of memory instead.
+    throw;
+  }
+}
+
+void store_thread::on_exception() noexcept try {
+  try {
+    throw;
+  } catch (const std::bad_alloc&) {
+    throw;
+  } catch (const std::exception& e) {
+    fail_disk(e.what());
+  }
+} catch (const std::bad_alloc&) {
+  store_->fail_for_lack_of_memory();
+  if (!failed_.exchange(true)) report_lack_of_memory();
+}
+
+void store_thread::report_lack_of_memory() noexcept {
+  while (opt_.on_lack_of_memory && !end_of_waiting_.stop_requested()) {
+    try {
+      return opt_.on_lack_of_memory();
+    } catch (const std::bad_alloc&) {
+      std::this_thread::sleep_for(report_retry_pause);
+    }
+  }
 }
 
 }  // namespace coterie::runtime

@@ -33,6 +33,9 @@ class store_thread {
     std::size_t watch_bytes = 4u << 20;  ///< after writing so many bytes of values it looks at free space, too
     /// Called on any thread, at most once a minute, when the store begins to wait for a file descriptor.
     std::function<void()> on_descriptor_wait{};
+    /// Called on any thread, instead of a disk_failed event, when an allocation has failed. It is repeated if it
+    /// throws.
+    std::function<void()> on_lack_of_memory{};
   };
 
   store_thread(std::unique_ptr<store>, sink, options);
@@ -69,6 +72,8 @@ class store_thread {
   bool check(const result<void>&);
   bool is_data_deleted();
   void fail_disk(const std::string& reason);
+  void on_exception() noexcept;
+  void report_lack_of_memory() noexcept;
 
   // RocksDB's threads can use these until the store is closed.
   const options opt_;

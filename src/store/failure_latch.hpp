@@ -30,6 +30,9 @@ class failure_latch {
   explicit failure_latch(std::string directory) : directory_(std::move(directory)) {}
   void close(const rocksdb::Status&);
   void close(const std::string& reason);
+  /// RocksDB is not exception-safe, so a failed allocation ends its use too. This needs no memory.
+  void close_for_lack_of_memory() noexcept;
+  bool lacked_memory() const { return lacked_memory_.load(std::memory_order_acquire); }
   bool closed() const { return closed_.load(std::memory_order_acquire); }
   /// Something was flushed since it was asked last.
   bool take_flushed() { return flushed_.exchange(false, std::memory_order_acq_rel); }
@@ -44,7 +47,7 @@ class failure_latch {
 
  private:
   const std::string directory_;
-  std::atomic<bool> closed_{false}, flushed_{false}, has_deletion_{false};
+  std::atomic<bool> closed_{false}, flushed_{false}, has_deletion_{false}, lacked_memory_{false};
   mutable std::mutex mutex_;
   std::string reason_;
 };

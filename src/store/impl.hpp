@@ -131,6 +131,9 @@ struct store::impl {
   result<std::optional<std::string>> own_text(const std::string& key, rocksdb::ReadTier = rocksdb::kReadAllTier);
   result<std::optional<std::uint64_t>> own_value(const std::string& key, rocksdb::ReadTier = rocksdb::kReadAllTier);
 
+  /// Returns `pending`, with room for one more record whose key and value have this size.
+  rocksdb::WriteBatch& with_room(std::size_t);
+  void put_own(std::string_view key, std::string_view value);
   /// Adds all batches of the next write. `derived`: the cut of a log is noted in the tables, since the log may lose
   /// those rows only when the tables are as durable as the state that replaces them.
   void add(std::span<const disk::batch* const>, std::uint64_t of_generation, bool derived = false);

@@ -203,7 +203,7 @@ result<void> store::impl::find_lost_state() {
 /// The damaged tables of `state` go, without being read again. That it is gone is durable before.
 result<void> store::impl::give_up_state() {
   if (state_lost || state_damage.empty()) return {};
-  pending.Put(database.families[rocks::own], state_lost_key, encode(1));
+  put_own(state_lost_key, encode(1));
   if (auto r = commit_through(true); !r) return r;
   // No record of the log may speak of the old family.
   if (auto r = flush_tables(true); !r) return r;
@@ -215,7 +215,7 @@ result<void> store::impl::give_up_state() {
 /// Goes with the batch that puts another state in its place.
 void store::impl::forget_lost_state() {
   if (state_damage.empty()) return;
-  pending.Delete(database.families[rocks::own], state_lost_key);
+  with_room(std::string_view(state_lost_key).size()).Delete(database.families[rocks::own], state_lost_key);
   state_damage.clear();
   state_lost = false;
 }
@@ -231,8 +231,8 @@ result<void> store::impl::open_contents() {
   if (!known) return tl::unexpected(known.error());
   if (!*known) {
     (void)log->prepare();  // the first segment is used for long; without room for it the write tells
-    pending.Put(database.families[rocks::own], format_key, encode(disk::first_format));
-    pending.Put(database.families[rocks::own], generation_key, encode(generation));
+    put_own(format_key, encode(disk::first_format));
+    put_own(generation_key, encode(generation));
     return commit_through(true);
   }
   const auto current = own_value(generation_key);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <new>
 #include <set>
 
 #include "store/impl.hpp"
@@ -9,6 +10,23 @@
 namespace coterie {
 
 // ---- writing -------------------------------------------------------------------------------------------------------
+
+// RocksDB fails an assertion if an allocation throws while it appends to a batch.
+rocksdb::WriteBatch& store::impl::with_room(std::size_t size) {
+  constexpr std::size_t record_overhead = 32;
+  const auto& data = pending.Data();
+  if (const auto needed = data.size() + size + record_overhead; needed > data.capacity()) {
+    std::string larger;
+    larger.reserve(std::max(needed, 2 * data.capacity()));
+    larger.append(data);
+    pending = rocksdb::WriteBatch(std::move(larger));
+  }
+  return pending;
+}
+
+void store::impl::put_own(std::string_view key, std::string_view value) {
+  with_room(key.size() + value.size()).Put(database.families[rocks::own], key, value);
+}
 
 void store::impl::add(std::span<const disk::batch* const> batches, std::uint64_t of, bool derived) {
   const auto parts = disjoint_deletions(batches);
@@ -18,8 +36,8 @@ void store::impl::add(std::span<const disk::batch* const> batches, std::uint64_t
     for (const auto& op : *b) {
       if (op.in == disk::space::log && derived) {
         COTERIE_ASSERT(op.what == disk::op::kind::erase_range);
-        pending.Put(database.families[rocks::own], std::string(cut_key).append(log_of(as_text(op.key))),
-                    log_cut{log->next() - 1, to_text(op.end)}.encode());
+        put_own(std::string(cut_key).append(log_of(as_text(op.key))),
+                log_cut{log->next() - 1, to_text(op.end)}.encode());
       } else if (op.in == disk::space::log) {
         rows.add(op);
       } else {
@@ -36,20 +54,21 @@ void store::impl::add(const disk::op& op, const region& in, const range_parts& p
   switch (op.what) {
     case disk::op::kind::put: {
       const rocksdb::Slice value = slice(op.value.view());
-      pending.Put(family, rocksdb::SliceParts(key, 2), rocksdb::SliceParts(&value, 1));
+      with_room(key[0].size() + key[1].size() + value.size())
+          .Put(family, rocksdb::SliceParts(key, 2), rocksdb::SliceParts(&value, 1));
       break;
     }
     case disk::op::kind::need_format:
-      pending.Put(database.families[rocks::own], format_key, encode(*from_big_endian(op.value.view())));
+      put_own(format_key, encode(*from_big_endian(op.value.view())));
       break;
     case disk::op::kind::erase:
-      pending.Delete(family, rocksdb::SliceParts(key, 2));
+      with_room(key[0].size() + key[1].size()).Delete(family, rocksdb::SliceParts(key, 2));
       if (op.in == disk::space::state && op.frees > 0) erased_singly.add(in.prefix + to_text(op.key), op.frees);
       break;
     case disk::op::kind::erase_range:
       for (const auto& part : parts.at(&op)) {
         auto from = in.prefix + to_text(part.from), to = part.to.empty() ? in.end : in.prefix + to_text(part.to);
-        pending.DeleteRange(family, from, to);
+        with_room(from.size() + to.size()).DeleteRange(family, from, to);
         if (op.in == disk::space::state) erased.add(std::move(from), std::move(to));
       }
       break;
@@ -113,7 +132,7 @@ result<void> store::impl::begin_flush() {
 }
 
 result<void> store::impl::fill_tables(std::uint64_t position) {
-  pending.Put(database.families[rocks::own], position_key, encode(position));
+  put_own(position_key, encode(position));
   unflushed_ranges.add(pending);
   writer.write(pending);
   if (pending.Data().capacity() > keep_batch) pending = rocksdb::WriteBatch();
@@ -127,6 +146,8 @@ void store::impl::insert(rocksdb::WriteBatch& batch) noexcept {
   w.disableWAL = true;
   try {
     if (const auto s = database.hints->write(*database.db, w, batch); !s.ok()) latch->close(s);
+  } catch (const std::bad_alloc&) {
+    latch->close_for_lack_of_memory();
   } catch (const std::exception& e) {
     latch->close(e.what());
   }
@@ -170,7 +191,7 @@ result<void> store::impl::drop_log() {
 
 void store::impl::forget_gap() {
   if (!gap) return;
-  pending.Put(database.families[rocks::own], whole_key, encode(gap->last + 1));
+  put_own(whole_key, encode(gap->last + 1));
   gap.reset();
 }
 
@@ -405,7 +426,7 @@ result<void> store::impl::drop_generations(std::uint64_t from, std::uint64_t to)
   const auto any = any_generation(from, to);
   if (!any) return tl::unexpected(any.error());
   if (!*any) return {};
-  pending.DeleteRange(database[disk::space::state], encode(from), encode(to));
+  with_room(2 * sizeof from).DeleteRange(database[disk::space::state], encode(from), encode(to));
   erased.add(encode(from), encode(to));
   return commit_through(false);
 }
@@ -451,7 +472,7 @@ result<void> store::install_commit(const disk::batch& what) {
   if (auto r = impl_->flush_tables(true); !r) return r;
   if (auto r = impl_->checked(tables->move_to(*impl_->database.db, impl_->database[disk::space::state])); !r) return r;
   const auto next = impl_->generation + 1;
-  impl_->pending.Put(impl_->database.families[rocks::own], generation_key, encode(next));
+  impl_->put_own(generation_key, encode(next));
   impl_->forget_lost_state();
   impl_->forget_gap();
   const disk::batch* one[] = {&what};
@@ -468,6 +489,9 @@ std::optional<failure> store::failed() const {
   if (!impl_->latch->closed()) return std::nullopt;
   return impl_->latch->why();
 }
+
+void store::fail_for_lack_of_memory() noexcept { impl_->latch->close_for_lack_of_memory(); }
+bool store::lacked_memory() const noexcept { return impl_->latch->lacked_memory(); }
 
 bool store::has_deleted_files() const { return impl_->latch->has_deletion(); }
 

@@ -124,6 +124,10 @@ class store {
   // ---- what the runtime watches ------------------------------------------------------------------------------------
   /// The first error of the disk, when there was one. Also noticed by RocksDB's own threads. Thread-safe.
   std::optional<failure> failed() const;
+  /// Makes all later calls fail, which is necessary after one has thrown std::bad_alloc. Thread-safe.
+  void fail_for_lack_of_memory() noexcept;
+  /// Returns true if the store has failed for that reason, and not because of its disk. Thread-safe.
+  bool lacked_memory() const noexcept;
 
   /// Returns whether files of the open store were found deleted or moved. From then on, writes change only what is in
   /// memory and are not durable, not even the one that found it out. Reads continue, so that the data can be saved.

@@ -104,6 +104,23 @@ def requests(c):
         c.all_ready()
 
 
+def storage(c):
+    """The sizes are those of the log's record, of RocksDB's batch and of a row that is read."""
+    for thread, sizes, words in [("coterie-store", "50000 60000", ["kv", "put", "k", LARGE]), ("coterie-store", "200000 999999999", None),
+                                 ("coterie-read", FRAME_OF_LARGE, None)]:
+        c.plant("c", sizes, "once", thread)
+        if words:
+            c.must("a", *words)
+        else:
+            for key in "abcdefgh":
+                c.must("a", "kv", "put", key, LARGE)
+            c.run("c", "cluster", "snapshot", "--stale", str(c.folder / f"{thread}.snapshot"))
+        said = c.last_message("c")
+        check(f"a failed allocation in {thread} is reported as that", "out of memory" in said and "disk" not in said, said)
+        c.start("c")
+        c.all_ready()
+
+
 async def crashes(c: fragile) -> None:
     for name in "abc":
         c.plant(name, how="abort")
@@ -133,7 +150,7 @@ def failing_entry(c):
     c.plant("c")
     c.must("a", "kv", "put", "omitted", VICTIM)
     said = c.last_message("c")
-    entry = re.search(r"log entry (\d+) of term (\d+) .*restart.*upgrade.*Only if every node.*recover --before \1", said)
+    entry = re.search(r"log entry (\d+) of term (\d+) .*restart.*upgrade.*Only if .* no node that has applied.*recover --before \1", said)
     assert check("the last message names the entry, and advises a restart and an upgrade first", entry, said) and entry
     c.start("b")
     c.start("c")
@@ -203,6 +220,7 @@ with workspace() as place:
             nodes.all_ready()
             connections(nodes)
             requests(nodes)
+            storage(nodes)
             asyncio.run(crashes(nodes))
             failed = failing_entry(nodes)
             nodes.end()
