@@ -53,7 +53,7 @@ struct recovery_entry {
 
 /// The options of recover_from_home().
 struct recovery_options {
-  /// Omits the log entry with this index and all later ones. Use it only if every node fails at that entry, even after
+  /// Omits the log entry with this index and all later ones. Use it only if no node can apply that entry, even after
   /// a restart and an upgrade. If no node has applied the entry, no acknowledged write is lost.
   std::optional<std::uint64_t> before{};
   /// Receives the entries in log order, on the calling thread. If an entry crashes the process, it is the last one that

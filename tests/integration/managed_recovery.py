@@ -8,7 +8,7 @@ import pathlib
 import shlex
 import subprocess
 
-from managed_apps import TIMERS, Application, cli, must, node_pid, run_parts, single, told
+from managed_apps import TIMERS, Application, Machines, cli, must, node_pid, run_parts, single, told
 from nodes import CLI_TIMEOUT, COTERIE, TIMEOUT, check, eventually, never, same
 from ports import free_ports
 
@@ -35,6 +35,26 @@ def stopping(folder: pathlib.Path) -> None:
         node.terminate()
     status, text = run("--node", folder / "db", "stop")
     check("it refuses another directory", status == 1 and "not a managed node" in text, (status, text))
+
+
+def repairing(folder: pathlib.Path) -> None:
+    """Follows the repair of a replica for the voter of a pair."""
+    machines = Machines(folder)
+    del machines.binds["c"]
+    applications = machines.start()
+    wrong = machines.leader()
+    right = "b" if wrong == "a" else "a"
+    must(folder / wrong, "kv", "put", "k", "kept")
+    must(folder / wrong, "leave")
+    applications[wrong].close()
+    (folder / wrong).rename(folder / "old")
+    applications[wrong] = machines.application(wrong)
+    applications[wrong].ready()
+    check("the repaired voter of a pair has an equal replica", eventually(lambda: run("--node", folder / right, "cluster", "verify")[0] == 0
+                                                                          and len(told(folder / right, "cluster", "verify")["members"]) == 2))
+    same("it has the data, and the standby has the vote", (cli(folder / wrong, "kv", "get", "k"), told(folder / wrong, "status")["leader"]), ("kept", right))
+    for application in applications.values():
+        application.close()
 
 
 def restoring(folder: pathlib.Path) -> None:
@@ -65,4 +85,4 @@ def restoring(folder: pathlib.Path) -> None:
 
 
 if __name__ == "__main__":
-    run_parts(stopping, restoring)
+    run_parts(stopping, repairing, restoring)

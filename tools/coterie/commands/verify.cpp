@@ -19,10 +19,11 @@ constexpr ms comparison_poll_period{100}, first_progress_delay{1'000}, progress_
 constexpr std::string_view repair_advice = R"(
 Members with the same hash have the same data. The smaller group is only suspect, because a
 snapshot copies a fault to other members. To repair the cluster:
-  1. Back up one member for each hash: coterie --node NAME cluster snapshot --stale FILE
+  1. Decide which group is right. If it has a voter, make it lead: coterie cluster transfer NAME
+  2. Back up one member for each hash: coterie --node NAME cluster snapshot --stale FILE
      Do not try this on a member that cannot read its data, because it would stop.
-  2. Decide which group is right, and make one of its voters lead: coterie cluster transfer NAME
   3. Run coterie leave on each member outside that group, and then start them with --rejoin.
+     For a managed node, stop the application, move the data directory away, and start it again.
   4. Run this command again, and report the difference as a bug in coterie.
 )";
 

@@ -233,7 +233,7 @@ class cluster_words : word_group {
         ->type_name("DIR")
         ->required();
     x->add_option("--before", backup_.before,
-                  "Omit this log entry and all later ones, and list them. Use this only if every node fails at that "
+                  "Omit this log entry and all later ones, and list them. Use this only if no node can apply that "
                   "entry, even after a restart and an upgrade")
         ->type_name("INDEX")
         ->check(not_empty());
