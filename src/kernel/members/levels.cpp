@@ -1,6 +1,7 @@
 #include "kernel/members/levels.hpp"
 
 #include <algorithm>
+#include <array>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -16,6 +17,13 @@ constexpr std::size_t max_at_once = 64;  // of changed members in a turn
 constexpr std::string_view level_key = "level";
 /// Peers choose their protocols by the announced level, and this is the last one that changed any.
 constexpr feature_level lowest_announced = level_with::shared_cache_stream;
+
+/// Only the member's statement decides this, because its values arrive separately.
+bool raises_level_while_leaving(const swim::member& m) {
+  const auto has_version = [&](std::string_view prefix) { return m.info.version.starts_with(prefix); };
+  return m.state != swim::member_state::left &&
+         std::ranges::any_of(std::array{"0.", "1.0.", "1.1.", "1.2."}, has_version);
+}
 
 feature_level supported_by(const swim::member& m, const swim::membership& members) {
   const auto* datum = members.datum(m.info.id, level_key);
@@ -53,9 +61,9 @@ std::vector<level_sighting> levels::sightings() const {
     const auto* seen = members_.find(id);
     const auto* key = members_.demands_proofs() ? members_.key_of(id) : nullptr;
     all.push_back({&m, std::nullopt, key != nullptr ? *key : public_key{}});
-    if (id == ctx_.self)
-      all.back().says = supported();
-    else if (seen != nullptr && is_living(seen->state))
+    if (id == ctx_.self) all.back().says = supported();
+    // If a member that is down announced a lower level, an older leader has recorded that one.
+    else if (seen != nullptr && (is_living(seen->state) || supported_by(*seen, members_) > seen->info.protocol_max))
       all.back().says = supported_by(*seen, members_);
   }
   return all;
@@ -93,19 +101,17 @@ void levels::hold(call_id id, bool hold) {
 
 // An older leader that leaves no longer counts itself. It would raise the level, and stop before its vote has moved.
 feature_level levels::safe_level() const {
+  const auto now = replica_ ? replica_->machine().globals().level : first_level;
   auto level = supported();
-  if (level < level_with::awaited_leaves || ctx_.opt->gossip_only ||
-      (replica_ && replica_->machine().globals().level >= level_with::awaited_leaves))
-    return level;
+  if (now >= level_with::awaited_leaves || ctx_.opt->gossip_only) return level;
   for (const auto& m : members_.everybody())
-    if (const auto theirs = supported_by(m, members_);
-        m.info.id != ctx_.self && is_living(m.state) && theirs < level_with::awaited_leaves)
-      level = std::min(level, std::max(theirs, lowest_announced));
+    if (m.info.id != ctx_.self && raises_level_while_leaving(m))
+      level = std::min(level, std::max({m.info.protocol_max, lowest_announced, now}));
   return level;
 }
 
 void levels::on_member(const swim::event& e) {
-  if (e.who.info.protocol_max < level_with::awaited_leaves && members_.self().protocol_max == supported()) chore();
+  if (raises_level_while_leaving(e.who) && members_.self().protocol_max == supported()) chore();
 }
 
 void levels::chore() {

@@ -115,7 +115,9 @@ TEST_CASE("levels: the level rises only after the last older member has complete
 TEST_CASE("levels: beside an older member, newer ones announce its level, but only that member counts as blocking") {
   const auto older = static_cast<feature_level>(GENERATE(6, 7, 8));
   const auto announced = std::max<feature_level>(older, 7);
-  active_nodes w(3, of_level(older));
+  auto released = of_level(older);
+  released.version = "1.2.0";
+  active_nodes w(3, released);
   w.exchange(0, newest_level);
   w.exchange(1, newest_level);
   REQUIRE(w.run_until_active());
@@ -135,8 +137,30 @@ TEST_CASE("levels: beside an older member, newer ones announce its level, but on
     CHECK(told(w, 0).waits_for == std::vector<std::string>{"b"});
     expect<wire::done>(w.ask(1, wire::hold_level{false}));
   }
+  SECTION("nothing changes while it is down") {
+    const auto before = w[0].look().members->self_incarnation();
+    w.kill(2);
+    w.run(30s);
+    CHECK(w[0].look().members->self_incarnation() == before);
+    w.exchange(2, newest_level);
+  }
   SECTION("the last upgrade ends it") { w.exchange(2, newest_level); }
   CHECK(w.run_until([&] { return all_have(w, newest_level) && announce(newest_level); }));
+}
+
+TEST_CASE("levels: an upgraded member that is down does not block the level") {
+  auto released = of_level(8);
+  released.version = "1.2.0";
+  active_nodes w(4, released);
+  w.exchange(3, newest_level);
+  REQUIRE(w.run_until_active());
+  w.run(5s);
+  w.kill(3);
+  for (const std::size_t i : {0, 1, 2}) {
+    w.run(10s);
+    w.exchange(i, newest_level);
+  }
+  CHECK(w.run_until([&] { return w.active(0) && level_at(w, 0) == newest_level; }));
 }
 
 TEST_CASE("levels: a version that is too old is told so, and takes no part") {

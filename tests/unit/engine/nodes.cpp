@@ -240,6 +240,7 @@ void nodes::start(std::size_t i, bool rejoin, std::string gives_up) {
   mine.gives_up = std::move(gives_up);
   const bool others = std::ranges::any_of(mine.seeds, [&](const address& s) { return s != n.at; });
   mine.level = n.level.value_or(mine.level);
+  if (n.level == newest_level) mine.version = coterie_version;
   if (n.plugins) mine.plugins = *n.plugins;
   ++starts_;
   auto prepared = engine::recover(image(i), starts_ > list_.size() ? starts_ : 1, 2 * i + 1, rejoin, others);
