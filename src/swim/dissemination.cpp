@@ -74,6 +74,11 @@ bool dissemination::unsent() const {
                      [](const queue& q) { return !q.empty() && (*q.begin())->second.sent == 0; });
 }
 
+bool dissemination::has_unsent_data() const {
+  const auto& data = queues_[static_cast<std::size_t>(lane::user)];
+  return !data.empty() && (*data.begin())->second.sent == 0;
+}
+
 bool dissemination::only_repeats_data(unsigned sent) const {
   const auto& data = queues_[static_cast<std::size_t>(lane::user)];
   return !data.empty() && data.size() == entries_.size() && (*data.begin())->second.sent >= sent;

@@ -44,6 +44,8 @@ class dissemination {
   std::size_t size() const { return entries_.size(); }
   /// There is news that was never sent.
   bool unsent() const;
+  /// Returns true if a value was never sent.
+  bool has_unsent_data() const;
   /// All that is left is user data, and each piece was sent so often.
   bool only_repeats_data(unsigned sent) const;
   std::uint64_t overflows() const { return overflows_; }

@@ -195,6 +195,7 @@ void membership::tick(const times& now) {
     const duration p = options_.push_pull_period;
     next_push_pull_ = now.steady + rng_.between(p - p / 4, p + p / 4);
     sweep(now);
+    greet_expired();
     if (const auto id = exchange_partner(false)) ask(*roster_.find(id), false, now);
   }
   if (catch_up_at_ <= now.steady) catch_up(now);
@@ -408,7 +409,7 @@ void membership::take_out(node_id id, tombstone::reason why) {
     forgotten_.erase(std::min_element(forgotten_.begin(), forgotten_.end(),
                                       [](const auto& a, const auto& b) { return a.second.since < b.second.since; }));
   }
-  forgotten_[id] = {r->m.inc, last_.steady, why, weight_of(*r)};
+  forgotten_[id] = {r->m.inc, last_.steady, why, weight_of(*r), r->m.info.at};
   erase_member(id);
 }
 

@@ -239,6 +239,7 @@ class membership {
     instant since;
     reason why = removed;
     std::uint64_t weight = 0;  // of its values
+    address at{};
   };
   // Where a statement comes from.
   struct heard {
@@ -323,6 +324,7 @@ class membership {
   user_table::outcome store(const record& origin, const user_datum&);
   void hear_expiry(node_id, incarnation, std::uint64_t weight);
   void correct_departed(const push_pull&);
+  void greet_expired();
   void mark_long_gone(const times&);
 
   // membership_proofs.cpp: whose word counts
@@ -387,6 +389,7 @@ class membership {
   std::map<node_id, instant> asked_;            // push-pulls that wait for an answer
   std::map<node_id, instant> restarted_;        // what they told before will be forgotten
   std::map<node_id, std::uint64_t> strangers_;  // digests told by who is not known yet
+  node_id greeted_;                             // the last one of greet_expired()
   node_id repair_at_;                           // where the next repair() goes on
   rtt_estimate typical_rtt_;                    // the estimate over all members, for those not measured yet
   std::uint64_t next_probe_ = probe_round::ids;

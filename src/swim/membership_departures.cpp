@@ -12,6 +12,7 @@ namespace coterie::swim {
 
 namespace {
 constexpr std::size_t farewell_fanout = 8, min_farewell_rounds = 2, max_farewell_rounds = 256;
+constexpr std::size_t max_greetings = 8;  // in one sweep
 
 /// The version is twice the counter of the announcement. The member's own last note adds 1, and has its final weight.
 user_datum stop_note(node_id id, incarnation inc, std::optional<std::uint64_t> final_weight) {
@@ -39,7 +40,7 @@ bool applies(const user_datum& note, const member& m) {
 void membership::say_farewell(const times& now) {
   observe(now);
   keep_note(stop_note(self_, self_incarnation(), user_.weight(self_, epoch_)));
-  for (std::size_t n = 0; n < min_farewell_rounds || (n < max_farewell_rounds && queue_.unsent()); ++n)
+  for (std::size_t n = 0; n < min_farewell_rounds || (n < max_farewell_rounds && queue_.has_unsent_data()); ++n)
     gossip(farewell_fanout, now);
   settle(now);
 }
@@ -207,6 +208,19 @@ void membership::correct_departed(const push_pull& p) {
   const record* peer = roster_.find(p.from);
   if (peer != nullptr && !correction.user.empty())
     out_.actions.push_back(send_push_pull{p.from, peer->m.info.at, std::move(correction)});
+}
+
+/// Sends this node's statement to the addresses of a few expired members, in turn. A node that has restarted there has
+/// no other way back if its seeds are down.
+void membership::greet_expired() {
+  auto it = forgotten_.upper_bound(greeted_ ? greeted_ : self_);
+  for (std::size_t left = forgotten_.size(), sent = 0; left > 0 && sent < max_greetings && active(); --left, ++it) {
+    if (it == forgotten_.end()) it = forgotten_.begin();
+    if (it->second.why != tombstone::expired) continue;
+    send(it->second.at, {}, gossip_only{}, {.self = true, .them = false, .even_empty = false});
+    greeted_ = it->first;
+    ++sent;
+  }
 }
 
 /// Marks the members that are unlikely to answer soon, so that they do not slow down the search for the others.

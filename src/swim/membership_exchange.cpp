@@ -85,7 +85,7 @@ void membership::send(const address& to, node_id whom, message body, corrections
   if (them && (c.them || is_accused(*them))) add(*them);
   if (c.self || differs) add(*roster_.find(self_));
   // An unreachable member may not get the datagram, so it gets no news: each piece is sent a limited number of times.
-  if (!them || them->m.state != member_state::unreachable) {
+  if (them ? them->m.state != member_state::unreachable : whom != node_id()) {
     const std::size_t kept = differs ? budget / 4 : 0;
     budget -= queue_.fill(budget - kept, transmissions(), d.statements, d.user);
     if (differs) repair(budget, d);

@@ -102,6 +102,30 @@ TEST_CASE("only a gossip-only majority forgets, and the sides of a long partitio
   CHECK(w.condition(lost, "caches_unverified").empty());
 }
 
+TEST_CASE("a forgotten gossip-only node that restarts is found, although its seed is down") {
+  departure_world w(1, forgetting_soon(true));
+  const auto stays = w.join("p"), returns = w.join("q");
+  const auto id = w.id(returns);
+  w.stop(returns);
+  w.stop(0);
+  REQUIRE(w.run_until([&] { return !w.knows(stays, id); }, 2 * forgetting_time));
+  if (GENERATE(false, true)) w.wipe(returns);
+  w.restart(returns);
+  CHECK(w.run_until([&] { return w.gossip(stays).alive_count() == 2 && w.gossip(returns).alive_count() == 2; }));
+}
+
+TEST_CASE("a stop sends each peer only a few datagrams") {
+  departure_world w(4, forgetting_soon(true));
+  std::size_t sent = 0;
+  w.way = [&](std::size_t from, std::size_t) {
+    sent += from == 3;
+    return duration::zero();
+  };
+  w.stop(3);
+  CHECK(sent > 0);
+  CHECK(sent <= 5 * 3);
+}
+
 TEST_CASE("a removal makes all gossip-only nodes forget a member, and no peer brings it back") {
   departure_world w(4, forgetting_soon(true));
   const auto id = w.id(3);
