@@ -8,7 +8,7 @@ import pathlib
 import pty
 import subprocess
 
-from nodes import check, cluster, eventually, finish, workspace
+from nodes import TIMEOUT, check, cluster, eventually, finish, workspace
 
 HOSTILE, SHOWN = "x\x1b[2J\x9by", r"x\x1b[2J\x9by"
 
@@ -91,6 +91,28 @@ def imports(c):
         check("a write error is a failure", subprocess.run(c.command("a", "members"), stdout=full, stderr=subprocess.DEVNULL).returncode == 1)
 
 
+def closed_streams(c):
+    def run(redirection, *words):
+        done = subprocess.run(["sh", "-c", f'exec "$@" {redirection}', "sh", *c.command("a", *words)], capture_output=True, text=True, timeout=TIMEOUT)
+        return done.returncode, done.stdout, done.stderr
+
+    file = c.folder / "snapshot"
+    got = run(">&-", "cluster", "snapshot", file)
+    check("a closed output is a failure", got[0] == 1 and "cannot write to standard output" in got[2], got)
+    got = c.run("a", "cluster", "restore", file, "--data", c.folder / "restored", "--name", "r")
+    check("and what was meant for it does not spoil a file", got[0] == 0, got)
+    got = run("<&-", "cluster", "restore", "-", "--data", c.folder / "unrestored", "--name", "r")
+    check("a closed input is not called a damaged snapshot", got[0] == 1 and "standard input cannot be read" in got[2], got)
+    c.must("a", "kv", "put", "kept", "value")
+    got = run("<&-", "kv", "put", "kept", "-")
+    check("a closed input does not erase a value", got[0] == 1 and c.must("a", "kv", "get", "kept") == "value", got)
+    for words in ["queue add closed t -", "job import -", "job import /dev/stdin"]:
+        got = run("<&-", *words.split())
+        check(f"{words} does not take a closed input for an empty one", got[0] in (1, 2), got)
+    got = run("<&- 2>&-", "lock", "exec", "closed", "--", "sh", "-c", "for n in 0 1 2; do test -e /proc/$$/fd/$n && echo $n; done; true")
+    check("a child's streams stay closed", got[:2] == (0, "1\n"), got)
+
+
 def on_terminal(c, *words):
     """The output, up to the line with the hostile text."""
     ours, theirs = pty.openpty()
@@ -140,7 +162,7 @@ def main():
         try:
             c.start("a", "--bootstrap", "single", "--tag", f"note={HOSTILE}")
             check("the node is ready", c.all_ready("a"))
-            for part in [numbers, verbatim_words, imports, terminals, restored_tokens]:
+            for part in [numbers, verbatim_words, imports, closed_streams, terminals, restored_tokens]:
                 part(c)
         finally:
             c.end()

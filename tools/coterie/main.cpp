@@ -83,6 +83,7 @@ int start(std::vector<std::string> words) {
 }  // namespace coterie::command
 
 int main(int argc, char** argv) {
+  coterie::command::reserve_standard_descriptors();
   std::signal(SIGPIPE, SIG_IGN);
   // Process 1 inherits all orphans of its container. Both calls also undo a caller's choice to ignore SIGCHLD.
   if (::getpid() == 1)

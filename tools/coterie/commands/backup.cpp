@@ -94,8 +94,10 @@ void write_to_standard_output(byte_view data) {
 /// pipe or file, as under sudo. A thread then copies the input into a new pipe, which takes its place.
 std::string path_of_standard_input() {
   constexpr auto path = "/dev/stdin";
-  if (std::ifstream(path)) return path;
-  const int input = ::dup(STDIN_FILENO);
+  char nothing = 0;
+  const bool is_readable = ::read(STDIN_FILENO, &nothing, 0) == 0;
+  if (is_readable && std::ifstream(path)) return path;
+  const int input = is_readable ? ::dup(STDIN_FILENO) : -1;
   std::array<int, 2> ends{};
   if (input < 0 || ::pipe(ends.data()) != 0 || ::dup2(ends[0], STDIN_FILENO) < 0)
     throw command_error(failed, fmt::format("standard input cannot be read ({}): specify a file name", reason(errno)),

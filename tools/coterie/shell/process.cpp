@@ -4,10 +4,12 @@
 #include <csignal>
 #include <cstdlib>
 #include <fstream>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/syscall.h>
@@ -30,6 +32,12 @@ void raise_resource_error(const char* what) {
 
 void descriptor::close() {
   if (fd >= 0) ::close(std::exchange(fd, -1));
+}
+
+// open() returns the lowest free number. With /dev/null, a command that opens /dev/stdin would read an empty input.
+void reserve_standard_descriptors() noexcept {
+  for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO})
+    if (::fcntl(fd, F_GETFD) < 0) std::ignore = ::open("/", O_PATH | O_CLOEXEC);
 }
 
 std::vector<int> list_descriptors() {

@@ -23,6 +23,9 @@ struct descriptor {
   int fd = -1;
 };
 
+/// Occupies each standard descriptor that is closed, so that no file or socket gets its number. Reading and writing it
+/// still fail with EBADF, and it is closed again for a child's program. Call this before anything is opened.
+void reserve_standard_descriptors() noexcept;
 /// Returns the open descriptors, or none without /proc.
 std::vector<int> list_descriptors();
 /// Returns the descriptors that were open at the first call, which must precede the start of a node.
