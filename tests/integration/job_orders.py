@@ -23,6 +23,12 @@ command = ["sh", "-c", "trap 'cat $COTERIE_PARAM_pipe; exit 1' TERM; touch $COTE
 grace = "10m"
 [runner.fail]
 command = ["sh", "-c", "echo no route; exit 3"]
+[runner.own-path]
+command = ["uname"]
+env = {PATH = "FOLDER"}
+[runner.nodes-path]
+command = ["printenv", "PATH"]
+env = {PATH = "FOLDER"}
 [runner.alarm]
 command = ["sh", "-c", "echo $COTERIE_PARAM_job $COTERIE_PARAM_outcome $COTERIE_PARAM_attempt"]
 """
@@ -85,6 +91,17 @@ def grace(c: cluster, pipe: pathlib.Path) -> None:
     check("its output is kept", eventually(lambda: "rolled back" in c.run("a", "job", "log", "tidy", "--run", runs[-1]["scheduled"])[1]))
 
 
+def paths(c: cluster) -> None:
+    (c.folder / "uname").write_text("#!/bin/sh\necho own\n")
+    (c.folder / "uname").chmod(0o755)
+    for what, runner, message in (("a runner's PATH finds its program", "own-path", "own"),
+                                  ("a program that only the node's PATH has still starts", "nodes-path", str(c.folder))):
+        c.must("a", "job", "add", runner, "--every", "1d", "--runner", runner)
+        c.must("a", "job", "run", runner)
+        run = eventually(lambda: [r for r in c.json("a", "job", "history", runner) or [] if r["outcome"]])[0]
+        check(what, (run["outcome"], run["message"]) == ("success", message), run)
+
+
 def schedules(c):
     c.must("a", "job", "add", "fail", "--every", "1d", "--runner", "fail", "--retries", "2", "--retry-pause", "200ms")
     c.must("a", "job", "run", "fail")
@@ -128,7 +145,7 @@ def local(c):
 
 with workspace("coterie-orders-") as folder:
     config = pathlib.Path(folder) / "nodes.toml"
-    config.write_text(SETTINGS)
+    config.write_text(SETTINGS.replace("FOLDER", folder))
     nodes = cluster(folder, config=config)
     try:
         for n in "abc":
@@ -137,6 +154,7 @@ with workspace("coterie-orders-") as folder:
         check("that is ready", nodes.all_ready() and eventually(lambda: nodes.json("a", "status")["level"] > 1))
         orders(nodes)
         grace(nodes, pathlib.Path(folder) / "cleanup")
+        paths(nodes)
         schedules(nodes)
         chains(nodes)
         local(nodes)

@@ -8,6 +8,7 @@
 #include <cstring>
 #include <list>
 #include <type_traits>
+#include <utility>
 
 #include <fcntl.h>
 #include <grp.h>
@@ -91,9 +92,20 @@ struct command_launch {
     ::sigemptyset(&none);
     ::sigprocmask(SIG_SETMASK, &none, nullptr);
     if (!plan.directory.empty() && ::chdir(plan.directory.c_str()) != 0) fail(start_failure::step::directory);
-    const auto argv = pointers(plan.arguments), envp = pointers(plan.environment);
-    ::execvpe(argv[0], argv.data(), envp.data());
+    execute();
     fail(start_failure::step::program);
+  }
+
+  /// Searches the command's PATH for its program, and then the owner's. Returns only after a failure, with errno set.
+  void execute() {
+    auto argv = pointers(plan.arguments), envp = pointers(plan.environment);
+    char** const owners = std::exchange(environ, envp.data());
+    ::execvp(argv[0], argv.data());
+    const int error = errno;
+    environ = owners;
+    if (error != ENOENT && error != ENOTDIR && error != EACCES) return;
+    ::execvpe(argv[0], argv.data(), envp.data());  // This searches the PATH of `environ`, and not that of `envp`.
+    if (errno == ENOENT) errno = error;
   }
 
   bool change_to(const launch_plan::identity& i) const {

@@ -34,7 +34,7 @@ constexpr std::string_view sample_runner = R"(
 #timeout = "1h"
 # Send SIGKILL this long after SIGTERM. Default: 5s.
 #grace = "5s"
-# Set these environment variables.
+# Set these environment variables. A PATH here is searched for the program before the node's PATH.
 #env = {TARGET = "/srv"}
 )";
 
