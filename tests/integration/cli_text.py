@@ -140,6 +140,23 @@ def terminals(c):
     check("a pipe gets the exact bytes", c.run("a", "kv", "get", "text")[1] == HOSTILE)
 
 
+def long_output(c):
+    """systemd's journal splits lines at 48 KiB, and would read `<2>` at the start of a part as its priority."""
+    ordinary = "é" * 8000
+    (c.folder / "printed").write_bytes(b"\x01" * 16000 + b"<2>\n" + b"\x80" * 16000 + b"\n" + ordinary.encode() + b"\n")
+    for log_format, control in [("text", r"\x01"), ("json", r"\u0001")]:
+        c.kill("a")
+        (c.folder / "a.log").write_text("")
+        c.start("a", "--bootstrap", "single", "--log-format", log_format)
+        c.all_ready("a")
+        c.must("a", "job", "add", log_format, "--every", "1d", "--runner", "cat", "--local")
+        c.must("a", "job", "run", log_format)
+        log = eventually(lambda: (c.folder / "a.log").read_bytes(), lambda log: ordinary.encode() in log)
+        longest = max(map(len, log.splitlines()))
+        check(f"a job's output cannot forge a journal entry in the format {log_format}", longest < 48 << 10, longest)
+        check("and none of it is lost", log.count(control.encode()) == 16000 and b"<2>" in log, log[-200:])
+
+
 def restored_tokens(c):
     def warning(how, target):
         return c.json("a", "cluster", *how, "--data", str(c.folder / target), "--name", "x", "--bind", "127.0.0.1:1")["warning"] or ""
@@ -157,12 +174,13 @@ def restored_tokens(c):
 def main():
     with workspace("coterie-text-") as folder:
         config = pathlib.Path(folder) / "node.toml"
-        config.write_text(f'[runner.echo]\ncommand = ["/bin/echo", {json.dumps(HOSTILE)}]\n')
+        config.write_text(f'[runner.echo]\ncommand = ["/bin/echo", {json.dumps(HOSTILE)}]\n'
+                          f'[runner.cat]\ncommand = ["cat", "{folder}/printed"]\n')
         c = cluster(folder, "a", config)
         try:
             c.start("a", "--bootstrap", "single", "--tag", f"note={HOSTILE}")
             check("the node is ready", c.all_ready("a"))
-            for part in [numbers, verbatim_words, imports, closed_streams, terminals, restored_tokens]:
+            for part in [numbers, verbatim_words, imports, closed_streams, terminals, long_output, restored_tokens]:
                 part(c)
         finally:
             c.end()

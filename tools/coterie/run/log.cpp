@@ -21,6 +21,8 @@ namespace coterie::command {
 
 namespace {
 constexpr std::size_t kept_size = 128u << 10, most_due = 1'000, longest_log_line = 16u << 10;
+// systemd's journal splits a longer line (LineMax in journald.conf), and reads a priority at the start of each part.
+constexpr std::size_t longest_journal_line = 48u << 10;
 constexpr std::array<std::string_view, 4> levels{"debug", "info", "warn", "error"};
 
 std::string local_time() {
@@ -120,9 +122,13 @@ void node_log::say(log_level level, std::string_view message, const json& fields
 
 void node_log::pass_on_output(const std::string& job, std::string_view line) {
   if (json_ && log_level::info < least_.load()) return;
-  out_.add(json_ ? line_of(log_level::info, line, {{"job", job}})
-                 : line_of(log_level::info, fmt::format("job {}: {}", job, line), {}),
-           line_writer::kind::minor);
+  const auto escaped = json_ ? line_of(log_level::info, line, {{"job", job}})
+                             : line_of(log_level::info, fmt::format("job {}: {}", job, line), {});
+  if (escaped.size() <= longest_journal_line) return out_.add(escaped, line_writer::kind::minor);
+  auto half = line.size() / 2;
+  for (int i = 0; i < 3 && (static_cast<unsigned char>(line[half]) & 0xc0) == 0x80; ++i) --half;  // Keep UTF-8 whole.
+  pass_on_output(job, line.substr(0, half));
+  pass_on_output(job, line.substr(half));
 }
 
 void node_log::say_last(const command_error& why, bool asked_for) {

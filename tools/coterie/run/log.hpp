@@ -50,7 +50,8 @@ class node_log {
   void say(log_level, std::string_view message, const json& fields = {});
   /// A line of the node: its level, then the message.
   void pass_on(std::string_view line);
-  /// A line that a job printed. It is not kept in the node's directory, for it may be secret.
+  /// Logs a line that a job printed, in several parts if it is too long for systemd's journal once it is escaped. It is
+  /// not kept in the node's directory, because it may be secret.
   void pass_on_output(const std::string& job, std::string_view line);
   /// A moment at most, for jobs that print more than is read.
   void wait_for_reader() { out_.wait_for_room(); }
