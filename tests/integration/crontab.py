@@ -14,6 +14,7 @@ import subprocess
 import time
 import tomllib
 
+from api import door
 from nodes import COTERIE, check, cluster, eventually, finish, workspace
 
 
@@ -75,6 +76,29 @@ HOME=FOLDER
 """
 
 
+def two_crontabs(c):
+    def run(app, *more, extra=""):
+        status, out, errors = c.run("a", "job", "import", "-", "--json", *more, text=f"APP=/srv/{app}\n@yearly $APP/backup\n{extra}")
+        return status, json.loads(out), errors
+
+    def results(got):
+        return got[0], [job["result"] for job in got[1]["jobs"]], [problem["line"] for problem in got[1]["problems"]]
+
+    first = run("staging")[1]["jobs"][0]["id"]
+    got = run("production", extra="@yearly report\n")
+    check("a line with other variables fails the import, and the others are added", results(got) == (1, ["kept", "added"], [2]), got)
+    check("the error names the way to keep both", "--id-prefix" in json.loads(got[2].splitlines()[-1])["message"], got[2])
+    got = run("staging", "--runner", "other")
+    check("another runner fails it too", results(got) == (1, ["kept"], [2]) and "the runner 'cron'" in got[2], got)
+    got = run("staging", "--zone", "Pacific/Chatham")
+    check("another time zone does not", results(got) == (0, ["kept"], []), got)
+    got = run("production", "--id-prefix", "production.")
+    check("an id prefix imports both", results(got) == (0, ["added"], []), got)
+    for job, app in ((first, "staging"), ("production." + first, "production")):
+        command = door(c.folder / "a/api.sock")("GET", f"jobs/{job}").body["params"]["command"]
+        check(f"the job of {app} has its own variables", f"/srv/{app}" in command, command)
+
+
 def on_a_node(folder):
     out = folder / "it's out"
     out.mkdir()
@@ -99,8 +123,9 @@ def on_a_node(folder):
         c.must("a", "job", "import", changed)
         changed.write_text("A=1\n@yearly x\n61 * * * * y\n")
         seen = [c.run("a", "job", "import", changed, *more) for more in ((), ("--skip-problems",), ("--skip-problems", "--replace"))]
-        check("another setting is kept until --replace", [s[0] for s in seen] == [1, 0, 0] and "1 kept with other settings" in seen[1][1]
+        check("another setting is kept until --replace", [s[0] for s in seen] == [1, 1, 0] and "1 kept with other settings" in seen[1][1]
               and "1 replaced" in seen[2][1], seen)
+        two_crontabs(c)
 
         wanted = {"words": f"{out} ", "input": "Joe,\n\nIt's 100 % done\n", "home": os.environ["HOME"] + "\n", "bash": f"{folder}\n",
                   "user": getpass.getuser() + "\n"}

@@ -290,11 +290,12 @@ int job_log(const common&, const std::string& id, const std::string& time);  ///
 // ---- import.cpp
 struct job_import_options {
   std::string file;  ///< - = standard input
-  std::string runner = "cron", zone;
+  std::string runner = "cron", zone, id_prefix;
   bool of_system = false;  ///< its lines name users
   bool replace = false, dry_run = false, skip_problems = false;
 };
-/// The jobs of a crontab. Ends with 1 when there are lines that it can't import and was not told to skip.
+/// Adds the jobs of a crontab. Exits with 1 if a line is invalid and not skipped, if the node refuses a job, or if an
+/// id belongs to a job that does other work.
 int job_import(const common&, const job_import_options&);
 
 // ---- journal.cpp

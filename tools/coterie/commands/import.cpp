@@ -86,10 +86,11 @@ struct imported_job {
   machine::job_config config;
   std::optional<wall_time> next;
   std::string result;  ///< added, replaced, unchanged, kept (with other settings), refused; empty = nothing was done
+  bool conflicts = false;  ///< The job that was kept has another command, other variables or another runner.
 };
 
 /// Those whose zone this machine does not know are among the problems then.
-std::vector<imported_job> jobs_of(crontab& tab, const std::string& runner, const std::string& zone) {
+std::vector<imported_job> jobs_of(crontab& tab, const job_import_options& o, const std::string& zone) {
   std::map<std::string, result<calendar::zone_rules>> zones;
   std::vector<imported_job> all;
   const auto now = wall_now();
@@ -101,8 +102,8 @@ std::vector<imported_job> jobs_of(crontab& tab, const std::string& runner, const
       tab.problems.push_back({from.line, rules->second.error().message});
       continue;
     }
-    auto& job = all.emplace_back(imported_job{from.line, from.id, from.user, {}, {}, {}});
-    job.config.runner = runner + (from.user.empty() ? "" : "-" + from.user);
+    auto& job = all.emplace_back(imported_job{from.line, o.id_prefix + from.id, from.user, {}, {}, {}});
+    job.config.runner = o.runner + (from.user.empty() ? "" : "-" + from.user);
     auto& when = job.config.when.emplace<0>();
     when.expression = from.schedule;
     when.zone = rules->second->name;
@@ -142,8 +143,20 @@ void refuse_job(imported_job& job, const failure& why, crontab& tab) {
   tab.problems.push_back({job.line, why.message});
 }
 
+/// Sets the result of a job whose id was taken. The parameter `command` includes the crontab's variables.
+void compare_job(imported_job& job, const machine::job_config& existing, crontab& tab) {
+  job.result = existing == job.config ? "unchanged" : "kept";
+  const auto command = existing.params.find("command");
+  const bool same_command = command != existing.params.end() && command->second == job.config.params.at("command");
+  job.conflicts = !same_command || existing.runner != job.config.runner;
+  if (!job.conflicts) return;
+  const auto difference = same_command ? fmt::format("the runner '{}'", existing.runner)
+                                       : std::string("another command or other variables");
+  tab.problems.push_back({job.line, fmt::format("the job {} already exists with {}", job.id, difference)});
+}
+
 void add_jobs(client node, std::vector<imported_job>& all, bool replace, ms patience, crontab& tab) {
-  std::vector<imported_job*> jobs, unchanged;
+  std::vector<imported_job*> jobs, existing;
   for (auto& job : all) jobs.push_back(&job);
   const auto request = [&](const imported_job& job) {
     machine::schedule_job r;
@@ -155,27 +168,23 @@ void add_jobs(client node, std::vector<imported_job>& all, bool replace, ms pati
   const auto take = [&](imported_job& job, const wire::response& answer) {
     if (const auto* why = get_if<failure>(&answer)) return refuse_job(job, *why, tab);
     const auto added = client::expect<wire::job_added>(answer);
+    if (!added.changed && !replace) return existing.push_back(&job);
     job.result = !added.changed ? "unchanged" : added.version > 1 ? "replaced" : "added";
-    if (!added.changed && !replace) unchanged.push_back(&job);
+  };
+  const auto look_up = [](const imported_job& job) { return wire::list_jobs{job.id, ""}; };
+  const auto compare = [&](imported_job& job, const wire::response& answer) {
+    if (const auto* why = get_if<failure>(&answer)) return refuse_job(job, *why, tab);
+    compare_job(job, client::expect<wire::job_list>(answer).jobs.at(0).job.config, tab);
   };
   try {
     ask_each(node, jobs, patience, request, take);
+    ask_each(node, existing, patience, look_up, compare);
   } catch (const command_error&) {
     const auto done = std::count_if(all.begin(), all.end(), [](const auto& job) { return !job.result.empty(); });
     complain(fmt::format("{} of {} jobs are known to be imported: import the file again, which leaves those unchanged",
                          done, all.size()));
     throw;
   }
-  ask_each(
-      node, unchanged, patience,
-      [](const imported_job& job) {
-        return wire::list_jobs{job.id, ""};
-      },
-      [](imported_job& job, const wire::response& answer) {
-        const auto* there = get_if<wire::job_list>(&answer);
-        if (there != nullptr && !there->jobs.empty() && there->jobs.front().job.config != job.config)
-          job.result = "kept";
-      });
 }
 
 // ---- what is said --------------------------------------------------------------------------------------------------
@@ -261,7 +270,7 @@ int job_import(const common& c, const job_import_options& o) {
                         known.error().code);
   zone.name = known->name;
   auto tab = parse_crontab(text_of_crontab(o.file), o.of_system || (o.file != "-" && is_of_system(o.file)));
-  auto jobs = jobs_of(tab, o.runner, zone.name);
+  auto jobs = jobs_of(tab, o, zone.name);
   const bool refused = !tab.problems.empty() && !o.skip_problems;
   say(file, tab.notes);
   say(file, tab.problems);
@@ -284,6 +293,11 @@ int job_import(const common& c, const job_import_options& o) {
   if (refused && !o.dry_run)
     throw command_error(failed,
                         "nothing was added: correct the reported lines, or leave them out with --skip-problems");
+  if (const auto n = std::ranges::count_if(jobs, &imported_job::conflicts); n > 0)
+    throw command_error(
+        failed, fmt::format("{} not imported, because other jobs have the same ids: use --replace to overwrite those. "
+                            "To keep both, remove any jobs that this import added, and repeat it with --id-prefix",
+                            n == 1 ? std::string("1 line was") : fmt::format("{} lines were", n)));
   return refused || tab.problems.size() > told ? failed : ok;
 }
 

@@ -133,6 +133,10 @@ class job_words : word_group {
                   "Set the time zone of crontab lines that have no CRON_TZ setting above them [default: this machine's "
                   "time zone]")
         ->type_name("ZONE");
+    i->add_option("--id-prefix", import_.id_prefix,
+                  "Put this text, e.g. 'shop.', before each job's ID, so that equal lines of different crontabs become "
+                  "separate jobs")
+        ->type_name("PREFIX");
     i->add_flag("--replace", import_.replace, "Replace existing jobs that have the same IDs but different settings");
     i->add_flag("--dry-run", import_.dry_run, "Print the jobs without adding them; needs no running node");
     i->add_flag("--skip-problems", import_.skip_problems,
@@ -173,7 +177,8 @@ void add_job_words(grammar& g) {
   g.add_example("job next", "coterie job next '0 30 2 * * ?' --zone Europe/Berlin");
   g.add_note("job import",
              "Each job runs on only one of the nodes that have its runner, and its runs do not overlap. Importing the "
-             "same file again changes nothing.");
+             "same file again changes nothing. Without --replace, the exit status is 1 if a line's ID belongs to a job "
+             "with another command, other variables or another runner; the other lines are still imported.");
   g.add_example("job import", "crontab -l | coterie job import - --dry-run");
 }
 
