@@ -36,6 +36,12 @@ bool has(const std::string& text, std::string_view part) {
   return text.find(part) != text.npos;
 }
 
+TEST_CASE("a command that ends in the background gets a note") {
+  const auto tab = parse_crontab("@daily a &\n@daily b 2>&1\n@daily c \\&\n@daily d & wait\n@daily e&%input\n", false);
+  CHECK(tab.jobs.size() == 5);
+  CHECK(lines_of(tab.notes) == std::vector<std::size_t>{1, 5});
+}
+
 TEST_CASE("a user's crontab") {
   const auto tab = parse_crontab(
       "# m h  dom mon dow   command\n"

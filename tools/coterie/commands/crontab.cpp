@@ -282,6 +282,9 @@ class crontab_reader {
     if (what.command.empty()) refuse_line("there is no command after the schedule");
     if (!of_system_ && what.command.starts_with("root "))
       note_once("the command begins with a user name: if this is a system crontab, add --system");
+    if (what.command.ends_with('&') && !what.command.ends_with("\\&"))
+      found_.notes.push_back(
+          {line_, "the command ends with &, but its background processes are killed when the run ends: remove the &"});
     job.command = shell_text(what);
     if (job.command.size() > longest_command)
       refuse_line(fmt::format("with the settings above it, the command has {} bytes, but the limit is {}: use a script",
