@@ -360,7 +360,8 @@ int coterie_job_number(coterie_job*, const char* name, int64_t number);
 /* Creates the job `id`. An existing job is kept unless `replace` is nonzero. The result number is 1 if the job was
  * created or changed, and otherwise 0. */
 coterie_call* coterie_job_schedule(coterie_node*, const char* id, const coterie_job*, int replace);
-/* Removes a job. The result number is 1 if it existed, and otherwise 0. */
+/* Removes a job. The result number is 1 if it existed, and otherwise 0. A run in progress continues, and can overlap
+ * with a new job that has this id. */
 coterie_call* coterie_job_unschedule(coterie_node*, const char* id);
 /* These pause and resume a job's schedule. The result number is 1 if its state changed, and otherwise 0. */
 coterie_call* coterie_job_pause(coterie_node*, const char* id);

@@ -319,7 +319,8 @@ class [[gnu::visibility("default")]] job_service {
   std::string schedule_job(const job_config&, std::error_code&);
   std::string schedule_job(const job_config&, const job_options&);
   std::string schedule_job(const job_config&, const job_options&, std::error_code&);
-  /// Removes a job from the cluster. Returns false if it does not exist. A run in progress continues.
+  /// Removes a job from the cluster. Returns false if it does not exist. A run in progress continues, and can
+  /// overlap with a new job that has this id. To update a job, schedule it with if_exists::replace instead.
   bool unschedule(std::string_view id);
   bool unschedule(std::string_view id, std::error_code&);
 

@@ -4,11 +4,12 @@
 usage: COTERIE=path/to/coterie job_orders.py
 """
 
+import json
 import os
 import pathlib
 
 from api import monitoring
-from nodes import check, cluster, eventually, finish, workspace
+from nodes import check, cluster, eventually, finish, same, workspace
 from ports import free_ports
 
 HTTP_PORT = free_ports(1)[0]
@@ -91,6 +92,23 @@ def grace(c: cluster, pipe: pathlib.Path) -> None:
     check("its output is kept", eventually(lambda: "rolled back" in c.run("a", "job", "log", "tidy", "--run", runs[-1]["scheduled"])[1]))
 
 
+def removal(c: cluster) -> None:
+    def add_and_run(*more: str) -> bool:
+        c.must("a", "job", "add", "deployed", "--runner", "wait", *more)
+        return json.loads(c.must("a", "job", "run", "deployed", "--json"))["runs"]
+
+    add_and_run("--every", "1d")
+    eventually(lambda: outcomes(c, "a", "deployed") == [None])
+    check("a replaced job does not overlap with its active run", not add_and_run("--every", "2d", "--replace"))
+    said = c.must("b", "job", "remove", "deployed")
+    check("job remove says that a run is still executing", "its run is still executing" in said, said)
+    check("a new job with that id runs beside it", add_and_run("--every", "1d") and eventually(lambda: outcomes(c, "a", "deployed") == [None]))
+    same("job remove counts the runs in JSON", c.json("c", "job", "remove", "deployed"), {"id": "deployed", "removed": True, "running": 1})
+    c.must("a", "job", "add", "deployed", "--every", "1d", "--runner", "wait")
+    same("an idle job is simply removed", c.must("b", "job", "remove", "deployed"), "deployed is removed\n")
+    same("a missing job is an error", c.run("b", "job", "remove", "deployed")[0], 1)
+
+
 def paths(c: cluster) -> None:
     (c.folder / "uname").write_text("#!/bin/sh\necho own\n")
     (c.folder / "uname").chmod(0o755)
@@ -154,6 +172,7 @@ with workspace("coterie-orders-") as folder:
         check("that is ready", nodes.all_ready() and eventually(lambda: nodes.json("a", "status")["level"] > 1))
         orders(nodes)
         grace(nodes, pathlib.Path(folder) / "cleanup")
+        removal(nodes)
         paths(nodes)
         schedules(nodes)
         chains(nodes)

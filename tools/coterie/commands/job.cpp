@@ -294,11 +294,17 @@ int job_list(const common& c, const std::string& id, const stale_options& o) {
 }
 
 int job_remove(const common& c, const std::string& id) {
-  c.connect().ask(wire::remove_job{id}, c.patience());
+  auto node = c.connect();
+  // The cluster forgets the active runs with their job, so they must be read first.
+  const auto running = node.ask(wire::list_jobs{id, ""}, c.patience()).jobs.at(0).job.running.size();
+  node.ask(wire::remove_job{id}, c.patience());
   if (c.as_json)
-    print(json{{"id", id}, {"removed", true}});
-  else
+    print(json{{"id", id}, {"removed", true}, {"running", running}});
+  else if (running == 0)
     print_text(fmt::format("{} is removed\n", id));
+  else
+    print_text(fmt::format("{} is removed, but {} still executing, and can overlap with a new job that has this id\n",
+                           id, running == 1 ? std::string("its run is") : fmt::format("{} of its runs are", running)));
   return ok;
 }
 

@@ -173,6 +173,9 @@ void add_job_words(grammar& g) {
   g.groups.push_back(std::make_shared<job_words>(g));
   g.add_example("job add", "coterie job add backup --cron '0 30 2 * * ?' --runner backup --param target=/srv");
   g.add_example("job add", "coterie job add sync --every 10m --runner sync --retries 3 --retry-backoff 10s");
+  g.add_note("job remove",
+             "An active run continues, can no longer be cancelled, and can overlap with a new job that has the same "
+             "ID. To update a job, add it again with --replace instead.");
   g.add_example("job history", "coterie job history backup");
   g.add_example("job next", "coterie job next '0 30 2 * * ?' --zone Europe/Berlin");
   g.add_note("job import",

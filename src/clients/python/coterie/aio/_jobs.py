@@ -142,7 +142,10 @@ class Jobs(Service):
         return int((await self._order(Request("DELETE", "runs", id)))["count"])
 
     async def remove(self, id: str) -> None:
-        """Removes the job and its run history. Raises NotFound for an unknown job."""
+        """Removes the job and its run history. Raises NotFound for an unknown job.
+
+        A run in progress continues, and can overlap with a new job that has this id.
+        """
         await self._order(Request("DELETE", "jobs", id))
 
     async def history(self, id: str, *, limit: int = 100, stale: bool = False) -> list[PastRun]:

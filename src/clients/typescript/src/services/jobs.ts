@@ -131,7 +131,7 @@ export class Jobs {
 
   /**
    * Removes the job and its run history. Throws a `CoterieError` with the code `not_found` for an
-   * unknown job.
+   * unknown job. A run in progress continues, and can overlap with a new job that has this id.
    */
   remove(id: string, options: CallOptions = {}): Promise<void> {
     warnUnknown("jobs.remove", options, CALL);

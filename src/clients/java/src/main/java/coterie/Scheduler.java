@@ -179,7 +179,10 @@ public final class Scheduler {
     return !client.startup().defers(definitionOf(id), request) && define(id, request);
   }
 
-  /** Removes the job and its run history. Does nothing if the job does not exist. */
+  /**
+   * Removes the job and its run history. Does nothing if the job does not exist. A run in progress
+   * continues, and can overlap with a new job that has this id.
+   */
   public void unscheduleJob(String id) {
     client.startup().awaitDeferred();
     calls.callUnless("not_found", new Request("DELETE", "jobs", id).exactlyOnce());
