@@ -55,7 +55,7 @@ void event_feed::add(std::string_view kind, std::span<const field> fields) {
     pack_text(texts, value);
   }
   bytes_ += texts.size();
-  ring_.push_back({++last_, ctx_.now.wall, std::move(texts)});
+  ring_.push_back({++last_, event_time(), std::move(texts)});
   if (is_cluster_event(kind)) cluster_events_.push_back(ring_.back());
   if (cluster_events_.size() > max_cluster_events) cluster_events_.pop_front();
   for (const auto& [id, since] : followers_)

@@ -5,6 +5,7 @@
 #include <deque>
 #include <initializer_list>
 #include <map>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -23,6 +24,15 @@ class event_feed {
   using field = std::pair<std::string_view, std::string_view>;
   void say(std::string_view kind, std::initializer_list<field> fields) { add(kind, fields); }
   void say(std::string_view kind, const std::map<std::string, std::string>& fields);
+  /// Calls `f`, whose events get the time of the log entry that caused them, because a node can apply it much later.
+  template <class F>
+  void at_time(wall_time entry_time, F&& f) {
+    const auto outer = std::exchange(entry_time_, entry_time);
+    f();
+    entry_time_ = outer;
+  }
+  /// Returns the time that an event would get now.
+  wall_time event_time() const { return entry_time_.value_or(ctx_.now.wall); }
   void follow(call_id, const wire::follow_events&);
   /// Returns the last `max` events, oldest first, preceded by the recent cluster events that they have displaced.
   std::vector<wire::event_out> last(std::size_t max) const;
@@ -41,6 +51,7 @@ class event_feed {
   void notify_lock_watchers(std::string_view kind, std::span<const field>);
 
   context& ctx_;
+  std::optional<wall_time> entry_time_;
   std::uint64_t last_ = 0;
   std::size_t bytes_ = 0;
   std::deque<packed_event> ring_;

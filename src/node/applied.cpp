@@ -49,7 +49,9 @@ void node::on_applied(applied_command& a) {
     outbox.deliver_answers();
   }
   each_service(*this, [&](auto& service) { service.on_applied(a); });
-  for (const auto& h : a.outcome.happened) on_happening(h);
+  events.at_time(a.time, [&] {
+    for (const auto& h : a.outcome.happened) on_happening(h);
+  });
   lost_locks.on_applied(a);
 }
 

@@ -245,7 +245,7 @@ void reporter::announce(const machine::happening& h) {
                    events_.say("member.failed", {{"node", x.member.name},
                                                  {"id", x.member.id.str()},
                                                  {"evidence", history_.last(x.member.id, "unreachable")}});
-                 history_.note(x.member.id, ctx_.now.wall, to_string(x.what), fmt::format("view {}", x.view));
+                 history_.note(x.member.id, events_.event_time(), to_string(x.what), fmt::format("view {}", x.view));
                  events_.say("view.changed", {{"view", number(x.view)},
                                               {"node", x.member.name},
                                               {"id", x.member.id.str()},

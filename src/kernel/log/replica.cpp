@@ -323,6 +323,7 @@ bool replica::apply_commands(const raft::entry& e) {
     auto& applied =
         applied_.emplace_back(applied_command{.session = c.session, .seq = c.seq, .index = e.index, .term = e.term});
     applied.outcome = machine_.apply(e.index, e.term, std::move(c));
+    applied.time = machine_.globals().last_stamp;
     applied.body = std::move(c.body);  // NOLINT(bugprone-use-after-move): apply() leaves the envelope in place
     if (is_marker(applied.body) && !applied.outcome.duplicate) marker_ = {e.index, !applied.session};
     // A short command may have many effects, such as the removal of all keys with a prefix.

@@ -35,6 +35,7 @@ struct applied_command {
   machine::command_body body{};  ///< Its service may have moved from its members.
   log_index index{};
   term_number term{};
+  wall_time time{};  ///< The log time of the command.
 };
 
 class replica final : public disk_reader {

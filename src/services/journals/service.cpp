@@ -84,7 +84,7 @@ void journal_service::append(const admitted_call& c, machine::journal_append com
 }
 
 void journal_service::on_happening(const machine::happening& h) {
-  if (const auto* x = get_if<machine::journal_grew>(&h)) grown[x->journal] = x->last;
+  if (const auto* x = get_if<machine::journal_grew>(&h)) grown[x->journal] = {x->last, k.events.event_time()};
 }
 
 // A passive node still processes journals.
@@ -108,9 +108,13 @@ void journal_service::announce(const machine::happening& h) {
 void journal_service::on_log_settled() {
   history.on_log_settled();
   if (grown.empty()) return;
-  for (const auto& [journal, last] : std::exchange(grown, {})) {
+  for (const auto& growth : std::exchange(grown, {})) {
+    const auto& journal = growth.first;
+    const auto last = growth.second.first;
     calls.on_grew(journal, last, *k.replica);
-    k.events.say("journal.appended", {{"journal", journal}, {"last", std::to_string(last)}});
+    k.events.at_time(growth.second.second, [&] {
+      k.events.say("journal.appended", {{"journal", journal}, {"last", std::to_string(last)}});
+    });
   }
 }
 

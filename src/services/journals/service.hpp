@@ -35,7 +35,8 @@ struct journal_service final : service {
   shared_cursors sharing{k.ctx, k.replica};
   index_history history{k};
   journal_calls calls{k.ctx, k.disk, k.replica, history, k.initial.cursors};
-  std::map<std::string, std::uint64_t> grown;  ///< The journals that grew in this batch, with their last ids.
+  /// The journals that grew in this batch, with the id and the time of their last entries.
+  std::map<std::string, std::pair<std::uint64_t, wall_time>> grown;
 };
 COTERIE_COMPONENTS(journal_service, k, fenced, sharing, history, calls, grown)
 

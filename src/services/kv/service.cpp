@@ -53,6 +53,7 @@ void kv_service::on_happening(const machine::happening& h) {
   const auto* x = get_if<machine::kv_changed>(&h);
   if (x == nullptr) return;
   revised = x->revision;
+  revised_at = k.events.event_time();
   reads.on_changed(*x);
   watches.on_changed(*x);
 }
@@ -60,7 +61,7 @@ void kv_service::on_happening(const machine::happening& h) {
 // A batch may have thousands of changes, so they are announced as one event.
 void kv_service::on_log_settled() {
   if (const auto revision = std::exchange(revised, 0); revision != 0)
-    k.events.say("register.changed", {{"revision", std::to_string(revision)}});
+    k.events.at_time(revised_at, [&] { k.events.say("register.changed", {{"revision", std::to_string(revision)}}); });
 }
 
 }  // namespace coterie::engine

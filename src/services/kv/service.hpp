@@ -29,7 +29,8 @@ struct kv_service final : service_without_work {
   kv_watches watches{k.ctx};
   kv_writes writes;
   std::uint64_t revised = 0;  ///< The last revision in this batch of commands, or 0.
+  wall_time revised_at{};     ///< The time of that revision.
 };
-COTERIE_COMPONENTS(kv_service, k, pace, reads, watches, writes, revised)
+COTERIE_COMPONENTS(kv_service, k, pace, reads, watches, writes, revised, revised_at)
 
 }  // namespace coterie::engine

@@ -436,6 +436,51 @@ TEST_CASE("events are kept up to their number, told from where one asks, and no 
   REQUIRE(w.answers(later).list.size() == 1);
 }
 
+TEST_CASE("an event of the log keeps its time when a node applies the entry late or again") {
+  watched_world w(3);
+  std::map<std::string, wall_time> times;
+  const auto write = [&](const char* kind, wire::request r) {
+    times[kind] = w.now().wall;
+    REQUIRE(!refusal(w.ask(w.leader, std::move(r))));
+    w.run(200ms);
+  };
+  const bool is_down = GENERATE(false, true);
+  if (is_down) w.kill(w.victim);
+  write("journal.appended", wire::append_journal{"orders", "", {{"t", "m"}}});
+  wire::set_kv put;
+  put.change.key = "k";
+  put.change.value = "v";
+  write("register.changed", put);
+  write("lock.granted", wire::acquire_lock{"indexer", "test", std::nullopt, false, true, 3});
+  w.kill(w.victim);
+  w.run(1min);
+  const auto restart = w.now().wall;
+  w.restart(w.victim);
+  REQUIRE(w.run_until_active());
+  const auto news = w.call(w.victim, wire::follow_events{0, false});
+  for (const auto& [kind, time] : times) {
+    INFO(kind);
+    CHECK(std::chrono::abs(w.last(news, kind).time - time) < 100ms);
+  }
+  CHECK(w.last(news, "node.state").time >= restart);
+  const auto history = expect<wire::explanation>(w.ask(w.victim, wire::explain_member{nodes::name(w.victim)}));
+  const auto failed = std::ranges::find(history.transitions, "failed", &wire::transition::what);
+  REQUIRE(failed != history.transitions.end());
+  CHECK(failed->when < restart);
+}
+
+TEST_CASE("the first events of the log after an outage of all nodes have the present time") {
+  watched_world w(3);
+  for (std::size_t i = 0; i < w.size(); ++i) w.kill(i);
+  const auto outage = w.now().wall;
+  w.pass(1h);
+  for (std::size_t i = 0; i < w.size(); ++i) w.restart(i);
+  REQUIRE(w.run_until_active());
+  w.run(1s);
+  const auto opened = w.events(w.call(0, wire::follow_events{0, false}), "session.opened");
+  CHECK(std::ranges::count_if(opened, [&](const auto& e) { return e.time > outage + 59min; }) == 3);
+}
+
 TEST_CASE("events with large keys are kept up to 4 MiB, and the newest always") {
   report_world w(1);
   REQUIRE(w.run_until_active());
