@@ -106,7 +106,7 @@ wire::conditions cluster_health::conditions() const {
     applications_.add_condition(k_.ctx.now.steady, all);
     add_quota_conditions(k_.replica->machine(), k_.ctx.now.wall, all);
     add_queue_conditions(*k_.replica, all);
-    add_job_conditions(k_.replica->machine(), k_.ctx.now.wall, all);
+    add_job_conditions(k_.replica->machine(), k_.members, k_.ctx.now.wall, all);
     add_token_conditions(k_.replica->machine(), k_.ctx.now.wall, all);
   }
   return all;

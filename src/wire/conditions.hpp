@@ -97,6 +97,7 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"queue_without_workers", severity::notice, "queue"},
     {"queue_paused", severity::notice, "queue"},
     {"job_without_runner", severity::notice, "job"},
+    {"job_without_parent", severity::notice, "job"},
     {"token_expiry", severity::notice, "token"},
 });
 

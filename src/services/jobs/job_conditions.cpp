@@ -30,13 +30,23 @@ void add_failed_jobs(const machine::job_table& jobs, wire::conditions& all) {
   all.back().count = count;
 }
 
-// All jobs of a line have the same runner, except in the line without a name, whose jobs are running.
-void add_jobs_without_runner(const machine::machine& m, wire::conditions& all) {
+bool has_tagged_runner(const machine::machine& m, const swim::membership& members, const machine::job_config& c) {
+  return std::ranges::any_of(m.who().owners(c.runner), [&](const auto& owner) {
+    const auto& session = *m.who().session(owner.first);
+    const auto* node = members.find(session.node);
+    return has_tags(session, node != nullptr ? &node->info.tags : nullptr, c);
+  });
+}
+
+// All jobs of a line have the same runner and tags, except in the line without a name, whose jobs are running.
+template <class Lacks>
+void add_jobs_without(std::string_view what, const char* remedy, const machine::job_table& jobs, wire::conditions& all,
+                      Lacks lacks) {
   std::vector<std::string> ids;
   std::uint64_t count = 0;
-  for (const auto& [time, name] : jobs_in(m).lines().heads()) {
-    const auto& line = jobs_in(m).lines().of(name);
-    if (name.empty() || m.runnable(jobs_in(m).find(line.begin()->second)->config.runner)) continue;
+  for (const auto& [time, name] : jobs.lines().heads()) {
+    const auto& line = jobs.lines().of(name);
+    if (name.empty() || !lacks(jobs.find(line.begin()->second)->config)) continue;
     count += line.size();
     for (auto job = line.begin(); job != line.end() && ids.size() < max_collected_jobs; ++job)
       ids.emplace_back(job->second);
@@ -44,9 +54,34 @@ void add_jobs_without_runner(const machine::machine& m, wire::conditions& all) {
   if (count == 0) return;
   std::ranges::sort(ids);
   all.push_back(wire::make_condition("job_without_runner",
-                                     fmt::format("no active node or instance has the runner of the job{} {}",
+                                     fmt::format("no active node or instance has {} of the job{} {}", what,
                                                  count == 1 ? "" : "s", wire::some_names(ids, count)),
-                                     "start one that registers it, or remove the job", ids));
+                                     remedy, ids));
+  all.back().count = count;
+}
+
+void add_jobs_without_runner(const machine::machine& m, const swim::membership& members, wire::conditions& all) {
+  add_jobs_without("the runner", "start one that registers it, or remove the job", jobs_in(m), all,
+                   [&](const machine::job_config& c) { return !m.runnable(c.runner); });
+  add_jobs_without("both the runner and the tags", "add the tags to one that has the runner, or change the job's tags",
+                   jobs_in(m), all, [&](const machine::job_config& c) {
+                     return !c.tags.empty() && m.runnable(c.runner) && !has_tagged_runner(m, members, c);
+                   });
+}
+
+void add_jobs_without_parent(const machine::job_table& jobs, wire::conditions& all) {
+  const auto count = jobs.orphans().size();
+  if (count == 0) return;
+  std::vector<std::string> ids, described;
+  for (auto id = jobs.orphans().begin(); ids.size() < std::min(count, max_collected_jobs); ++id) {
+    ids.emplace_back(*id);
+    described.push_back(fmt::format("{} (after {})", *id, jobs.find(*id)->config.after));
+  }
+  const auto subject = count == 1 ? "a job is" : fmt::format("{} jobs are", count);
+  all.push_back(wire::make_condition(
+      "job_without_parent",
+      fmt::format("{} set to run after a job that does not exist: {}", subject, wire::some_names(described, count)),
+      "add the missing job, or replace or remove the one that depends on it", std::move(ids)));
   all.back().count = count;
 }
 
@@ -89,10 +124,12 @@ void add_jobs_behind_hung_handlers(const machine::machine& m, wall_time now, wir
 }
 }  // namespace
 
-void add_job_conditions(const machine::machine& m, wall_time now, wire::conditions& all) {
+void add_job_conditions(const machine::machine& m, const swim::membership& members, wall_time now,
+                        wire::conditions& all) {
   add_failed_jobs(jobs_in(m), all);
   add_jobs_behind_hung_handlers(m, now, all);
-  add_jobs_without_runner(m, all);
+  add_jobs_without_runner(m, members, all);
+  add_jobs_without_parent(jobs_in(m), all);
 }
 
 }  // namespace coterie::engine

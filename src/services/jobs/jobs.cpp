@@ -51,6 +51,8 @@ void job_table::link(map::const_iterator it) {
   if (const auto from = owed_from(job)) with_owed_.emplace(job.owner, *from, id);
   if (is_troubled(job)) troubled_.insert(id);
   if (!job.config.after.empty()) followers_.emplace(job.config.after, id);
+  if (!job.config.after.empty() && !jobs_.contains(job.config.after)) orphans_.insert(id);
+  for (const auto follower : followers_of(id)) orphans_.erase(follower);
   if (is_done(job)) done_.emplace(kept_until(job), id);
   if (job.rules != 0) zoned_.emplace(calendar::zone_of(job.config.when), job.rules, id);
 }
@@ -70,6 +72,8 @@ void job_table::unlink(map::const_iterator it) {
   if (const auto from = owed_from(job)) with_owed_.erase({job.owner, *from, id});
   if (is_troubled(job)) troubled_.erase(id);
   if (!job.config.after.empty()) followers_.erase({job.config.after, id});
+  orphans_.erase(id);
+  for (const auto follower : followers_of(id)) orphans_.insert(follower);
   if (is_done(job)) done_.erase({kept_until(job), id});
   if (job.rules != 0) zoned_.erase({calendar::zone_of(job.config.when), job.rules, id});
 }

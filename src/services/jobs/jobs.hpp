@@ -103,6 +103,8 @@ class job_table final : public service_state {
 
   /// Jobs whose last time did not end well.
   const id_set& troubled() const { return troubled_; }
+  /// Returns the jobs that run after a job that does not exist.
+  const id_set& orphans() const { return orphans_; }
 
   void restore(const job_record&);
   void restored(const registry&);  ///< all records of the state are there
@@ -196,7 +198,7 @@ class job_table final : public service_state {
   std::set<std::pair<session_epoch, std::string>> disowned_;
   std::map<std::string, id_set, std::less<>> unowned_;
   time_set with_owed_;
-  id_set troubled_;
+  id_set troubled_, orphans_;
   std::set<std::pair<std::string_view, std::string_view>> followers_;              // a job, and one that runs after it
   std::set<std::pair<wall_time, std::string_view>> done_;                          // never run again: kept until then
   std::set<std::tuple<std::string_view, std::uint32_t, std::string_view>> zoned_;  // zone, digest of its rules, job

@@ -121,16 +121,19 @@ session_epoch node_places::next_in_turn(std::string_view job, std::string_view r
 
 // ---- what is due ---------------------------------------------------------------------------------------------------
 
-// A client has its own tags, and inherits the others from the node through which it opened its session.
-bool placement::fits(const session_record& s, const job_config& c) const {
-  if (c.tags.empty() || look_.tags == nullptr) return true;
-  const auto has = look_.tags->find(s.node);
+bool has_tags(const session_record& s, const std::map<std::string, std::string>* of_node, const job_config& c) {
   return std::all_of(c.tags.begin(), c.tags.end(), [&](const auto& t) {
     if (const auto own = s.tags.find(t.first); own != s.tags.end()) return own->second == t.second;
-    if (has == look_.tags->end()) return false;
-    const auto it = has->second.find(t.first);
-    return it != has->second.end() && it->second == t.second;
+    if (of_node == nullptr) return false;
+    const auto it = of_node->find(t.first);
+    return it != of_node->end() && it->second == t.second;
   });
+}
+
+bool placement::fits(const session_record& s, const job_config& c) const {
+  if (c.tags.empty() || look_.tags == nullptr) return true;
+  const auto node = look_.tags->find(s.node);
+  return has_tags(s, node != look_.tags->end() ? &node->second : nullptr, c);
 }
 
 // Returns the time after which due runs have found no free slot here, or the maximum if one is free. It follows from

@@ -17,6 +17,10 @@ namespace coterie::machine {
 /// Of a run that is owed. Without a node it is skipped.
 fire_job next_attempt(const job_run_record& run, session_epoch node);
 
+/// Returns true if the session has all tags that the job requires. A client has its own tags, and inherits the others
+/// from the node through which it opened its session. `of_node` is null if that node is unknown.
+bool has_tags(const session_record&, const std::map<std::string, std::string>* of_node, const job_config&);
+
 /// Runs that a node has, and may have.
 class node_places {
  public:

@@ -5,6 +5,7 @@
 #include "catch.hpp"
 #include "kernel/members/health_report.hpp"
 #include "kernel/members/leader_findings.hpp"
+#include "services/jobs/protocol.hpp"
 #include "services/journals/protocol.hpp"
 #include "services/queues/protocol.hpp"
 #include "unit/engine/expect.hpp"
@@ -202,6 +203,54 @@ TEST_CASE("an expired certificate is critical on every node, and impairs no vote
     CHECK(status.ready);
     CHECK(status.may_fail == 1u);
     CHECK(w.replaceable(i).is);
+  }
+}
+
+TEST_CASE("every node has a notice for a job whose runner, tag or parent does not exist") {
+  health_world w(3);
+  const auto add = [&](const char* id, const char* after, std::map<std::string, std::string> tags = {}) {
+    wire::add_job r;
+    r.job.id = id;
+    r.job.replace = true;
+    r.job.config.runner = "backup";
+    r.job.config.when = calendar::interval_schedule{24h, {}};
+    r.job.config.after = after;
+    r.job.config.tags = std::move(tags);
+    expect<wire::job_added>(w.ask(w.lead, r));
+  };
+  const auto all_name = [&](wire::condition_code code, const std::vector<std::string>& jobs) {
+    w.run(3s);
+    for (std::size_t i = 0; i < w.size(); ++i) {
+      CHECK(w.condition(i, code).value_or(wire::condition()).subjects == jobs);
+      CHECK(w.warnings(i).empty());
+    }
+  };
+  SECTION("runner and tag") {
+    add("plain", "");
+    add("tagged", "", {{"disk", "big"}});
+    all_name("job_without_runner", {"plain", "tagged"});
+    w.call(w.one, wire::add_runner{"backup"});
+    expect<wire::done>(w.ask(w.one, wire::set_tags{{{"disk", "small"}}, {}}));
+    expect<wire::done>(w.ask(w.other, wire::set_tags{{{"disk", "big"}}, {}}));
+    all_name("job_without_runner", {"tagged"});
+    w.call(w.other, wire::add_runner{"backup"});
+    all_name("job_without_runner", {});
+  }
+  SECTION("parent") {
+    add("early", "parent");
+    add("upload", "parent");
+    all_name("job_without_parent", {"early", "upload"});
+    CHECK_THAT(w.condition(w.one, "job_without_parent")->summary, ContainsSubstring("upload (after parent)"));
+    add("parent", "");
+    expect<wire::job_ordered>(w.ask(w.lead, wire::order_job{"parent", machine::job_order::pause}));
+    all_name("job_without_parent", {});
+    w.restart(w.one);  // It loads one dependent job before the parent, and one after it.
+    all_name("job_without_parent", {});
+    expect<wire::done>(w.ask(w.lead, wire::remove_job{"parent"}));
+    all_name("job_without_parent", {"early", "upload"});
+    add("early", "");
+    expect<wire::done>(w.ask(w.lead, wire::remove_job{"upload"}));
+    all_name("job_without_parent", {});
   }
 }
 
