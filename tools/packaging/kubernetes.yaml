@@ -48,7 +48,8 @@ metadata:
 spec:
   serviceName: coterie
   replicas: 3
-  # The initial members must start together to form the cluster. Updates still replace one pod at a time.
+  # The initial members must start together to form the cluster. Updates still replace one pod at a time,
+  # but do not wait for an unready pod that they have not reached, so check that all are ready first.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
   selector:
