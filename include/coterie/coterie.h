@@ -414,6 +414,10 @@ int coterie_publish(coterie_node*, const char* channel, const void* body, size_t
 /* Subscribes to a channel. In each item, `name` is the sending node, `value` is the message body and `number` is the
  * sender's sequence number. */
 int coterie_listen(coterie_node*, const char* channel, coterie_listener, void* user, coterie_subscription**);
+/* Subscribes like coterie_listen(), and also calls `on_gap` on the same thread when the node has returned from a
+ * lasting loss of its quorum, or when messages were dropped because the listener fell behind. `on_gap` may be NULL. */
+int coterie_listen_with_gaps(coterie_node*, const char* channel, coterie_listener, void (*on_gap)(void* user),
+                             void* user, coterie_subscription**);
 
 /* ---- Superseded functions */
 

@@ -79,6 +79,12 @@ class [[gnu::visibility("default")]] messenger {
   /// falls behind by 10,000 messages or 64 MiB, the oldest are dropped, which shows as a gap in message::seq. Fails
   /// with errc::limit if the channel name is invalid or there are too many listeners.
   subscription listen(std::string_view channel, std::function<void(const message&)>, executor = {});
+  /// Subscribes like listen(), and also calls `on_gap` when this node has returned from a lasting loss of its quorum,
+  /// or when messages were dropped because the subscriber fell behind. Reload the state that the messages describe in
+  /// `on_gap`, which may be empty. Both callbacks run in one sequence, so they never overlap. Other losses show only
+  /// in message::seq.
+  subscription listen_with_gaps(std::string_view channel, std::function<void(const message&)> on_message,
+                                std::function<void()> on_gap, executor = {});
 
   /// Registers `f` to handle requests on the channel from all nodes, including this one. Its return value is the reply;
   /// if it throws, the requester receives the error. Requests are handled one at a time and in order, and are skipped

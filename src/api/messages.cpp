@@ -35,14 +35,34 @@ void messenger::publish(std::string_view channel, std::string_view body, std::er
 }
 
 subscription messenger::listen(std::string_view channel, std::function<void(const message&)> f, executor e) {
+  return listen_with_gaps(channel, std::move(f), {}, std::move(e));
+}
+
+subscription messenger::listen_with_gaps(std::string_view channel, std::function<void(const message&)> on_message,
+                                         std::function<void()> on_gap, executor e) {
   or_throw(told(*core_, check_channel(core_->messages, channel)));
+  const wire::listen request{std::string(channel), false, on_gap != nullptr};
+  // A null message stands for a gap.
+  std::function<void(const message*)> f = [on_message = std::move(on_message),
+                                           on_gap = std::move(on_gap)](const message* m) {
+    if (m != nullptr) return on_message(*m);
+    if (on_gap) on_gap();
+  };
   detail::callback_owner owner(f, e);
   auto calls = core_->host->make_strand(std::move(e), "listener of channel '" + std::string(channel) + "'");
+  // The calls are numbered, because a full strand drops the oldest ones, including the notices of gaps.
+  const auto deliver = [f = std::move(f), last = std::make_shared<std::uint64_t>()](std::uint64_t n, const message* m) {
+    if (std::exchange(*last, n) + 1 != n && m != nullptr) f(nullptr);
+    f(m);
+  };
   // From when the node has said that it listens.
   const auto stream = core_->calls.open_anywhere(
-      wire::listen{std::string(channel)}, [calls, f = std::move(f)](const wire::response& r, bool) {
-        if (const auto* m = get_if<wire::message_out>(&r))
-          calls->post([f, m = message{m->channel, m->body, m->sender, m->boot, m->seq}] { f(m); }, m->body.size());
+      request, [calls, deliver, count = std::uint64_t{0}](const wire::response& r, bool) mutable {
+        if (holds_alternative<wire::message_gap>(r)) calls->post([deliver, n = ++count] { deliver(n, nullptr); });
+        const auto* out = get_if<wire::message_out>(&r);
+        if (out == nullptr) return;
+        message m{out->channel, out->body, out->sender, out->boot, out->seq};
+        calls->post([deliver, n = ++count, m = std::move(m)] { deliver(n, &m); }, out->body.size());
       });
   if (!stream && stream.error().code == errc::limit) runtime::raise(stream.error());
   const auto id = stream ? stream->id : engine::call_id();  // a node that has stopped hears nothing

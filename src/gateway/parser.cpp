@@ -34,6 +34,7 @@ const char* add_header(request& r, std::string_view name, std::string_view value
     return "Content-Encoding is not supported: send the body uncompressed";
   if (field == "content-range") return "Content-Range is not supported: send the whole body";
   if (field == "content-type") r.has_batch_type = lowered(value).starts_with(batch_media_type);
+  if (field == "prefer" && lowered(value).find("return=minimal") != std::string::npos) r.prefers_minimal = true;
   const auto append_to = [value](std::string& list) { list.append(list.empty() ? "" : ",").append(value); };
   if (field == "traceparent") append_to(r.traceparent);
   if (field == "tracestate") append_to(r.tracestate);

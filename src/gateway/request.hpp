@@ -24,6 +24,7 @@ struct request {
   std::optional<std::string> host, origin, authorization, if_match, if_none_match, idempotency_key, session, sequence;
   std::optional<std::string> require_quorum, handlers_stopped;
   bool has_batch_type = false;          ///< Its Content-Type is batch_media_type.
+  bool prefers_minimal = false;         ///< It has `Prefer: return=minimal` (RFC 7240).
   std::string traceparent, tracestate;  ///< Repeated headers are joined with commas.
   std::string body;
 

@@ -230,6 +230,10 @@ constexpr auto all_shapes = std::to_array<shape>({
      "body_hex?:string"},
     {"omitted_line", "It stands for a message of this client, so that the sequence numbers have no gap.",
      "type:(omitted) sender:string boot:string seq:integer"},
+    {"message_gap_line",
+     "Messages may have been missed while the node was cut off from the majority. The node receives them again after "
+     "this line.",
+     "type:(gap)"},
     {"answer", "One node's or instance's reply to a request, or the reason why it did not reply.",
      "node:string result:(answered|failed|nobody|late|gone|outdated|busy) instance?:string body?:string "
      "body_hex?:string"},
@@ -550,6 +554,9 @@ constexpr auto all_options = std::to_array<option>({
     {"Coterie-Session", "string", "The handle of a client session. The routes below /v1/session require it."},
     {"Coterie-Sequence", "string",
      "The numbers that make a session's write take effect exactly once: see docs/reference/session-protocol.md."},
+    {"Prefer", "(return=minimal)",
+     "Return only `node`, `state`, `ready` and `quorum`, at a cost that does not grow with the node's data. Nodes "
+     "before 1.3.0 return the whole status."},
     {"Idempotency-Key", "string",
      "A key that makes retries safe: a request with the same key adds nothing and returns the original IDs."},
     {"If-Match", "string",

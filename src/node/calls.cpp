@@ -68,6 +68,7 @@ void node::on_cluster_call(const admitted_call& c, const wire::request& request)
   visit_in(wire::cluster_requests(), request,
            overloaded{
                [&](const wire::get_status&) { ctx.reply(id, report.status()); },
+               [&](const wire::get_brief_status&) { ctx.reply(id, report.brief_status()); },
                [&](const wire::get_members& x) { ctx.reply(id, report.members(x.places)); },
                [&](const wire::get_directories&) {
                  ctx.reply(id, wire::directories{opt.data_directory, opt.shared_home});

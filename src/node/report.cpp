@@ -57,15 +57,27 @@ wire::node_phase reporter::phase() const {
   return all_.activity.phase() != active || all_.session.valid() ? all_.activity.phase() : joining;
 }
 
-wire::status_info reporter::status() const {
+wire::status_info reporter::brief_status() const {
   wire::status_info s;
-  s.cluster = ctx_.opt->cluster;
   s.node = ctx_.opt->name;
+  s.state = phase();
+  if (all_.replica) {
+    s.quorum = outbox::quorum_contact(&*all_.replica, ctx_.now.steady);
+    s.ready = s.state == wire::node_phase::active && shown_ == s.state && s.quorum && keeps_up() &&
+              !all_.disk_watch.is_hung();
+  } else {
+    s.ready = ctx_.opt->gossip_only;
+  }
+  return s;
+}
+
+wire::status_info reporter::status() const {
+  auto s = brief_status();
+  s.cluster = ctx_.opt->cluster;
   s.version = ctx_.opt->version;
   s.id = ctx_.cluster;
   s.self = ctx_.self;
   s.boot = ctx_.boot;
-  s.state = phase();
   s.level = all_.levels.report();
   s.passive = all_.activities.passive();
   s.other_clusters = all_.others.list();
@@ -78,7 +90,6 @@ wire::status_info reporter::status() const {
     s.term = c.current_term().value;
     s.commit = c.commit().value;
     s.applied = c.applied().value;
-    s.quorum = outbox::quorum_contact(&*all_.replica, ctx_.now.steady);
     s.read_lease_ms = static_cast<std::uint32_t>(c.conf().read_lease.count());
     s.quorum_size = static_cast<std::uint32_t>(c.conf().voters.size());
     const auto lives = [&](node_id id) { return id == ctx_.self || all_.members.lives(id); };
@@ -91,12 +102,8 @@ wire::status_info reporter::status() const {
       s.place.depth = all_.relay.depth();
     }
     s.place.children = static_cast<std::uint32_t>(all_.relay.children());
-    s.ready = s.state == wire::node_phase::active && shown_ == s.state && s.quorum && keeps_up() &&
-              !all_.disk_watch.is_hung();
     s.has_recovered = has_had_session_ || all_.reads.age().has_value();
     s.is_restored = all_.genesis && is_restored(all_.genesis->state(), all_.replica->machine());
-  } else {
-    s.ready = ctx_.opt->gossip_only;
   }
   all_.health.add_to(s);
   for (const counters* c : std::initializer_list<const counters*>{&ctx_.stats, &all_.members.stats()})

@@ -51,6 +51,8 @@ class reporter {
   reporter(context& c, event_feed& e, const parts& p) : ctx_(c), events_(e), all_(p) {}
 
   wire::status_info status() const;
+  /// Serves wire::get_brief_status.
+  wire::status_info brief_status() const;
   /// Describes one member, without the fields that need the whole list, such as its place in the relay tree.
   std::optional<wire::member_info> member(node_id) const;
   wire::member_list members(bool places = true) const;

@@ -202,6 +202,8 @@ class membership {
   /// True when everybody alive has last told the same digest as ours.
   bool views_agree() const;
   unsigned local_health() const;
+  /// Returns how often this node has heard that another member suspects it or has declared it unreachable.
+  std::uint64_t accusations_heard() const { return accusations_heard_; }
   /// Returns when the last datagram from a known member arrived.
   instant last_datagram_from(node_id id) const { return roster_.find(id)->heard; }
   /// Returns how many probes were answered only over TCP since the last answer over UDP.
@@ -400,6 +402,7 @@ class membership {
   std::size_t long_gone_ = 0;   // as of the last sweep
   bool may_summarize_ = false;  // It is false only if no unreachable member has values.
   unsigned stream_only_probes_ = 0;
+  std::uint64_t accusations_heard_ = 0;
   bool was_small_ = true, has_news_ = false;
   instant catch_up_at_ = never;  // the next early push-pull of a newcomer
   duration catch_up_{};

@@ -87,6 +87,7 @@ bool membership::hear_of_self(const statement& s) {
     }
     return false;
   }
+  if (s.inc.epoch == epoch_ && is_accusation(s.state)) ++accusations_heard_;
   if (s.inc < mine) {
     counters_.add("stale_about_self");
     if (s.state != member_state::alive) queue_.put(brief(own_statement()), lane::urgent);

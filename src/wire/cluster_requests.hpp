@@ -469,6 +469,12 @@ struct get_directories {
   }
 };
 
+/// Returns only `node`, `state`, `ready` and `quorum`. Clients poll this, so its cost must not grow with the data.
+struct get_brief_status {
+  using response_type = status_info;
+  static constexpr operation traits() { return get_status::traits(); }
+};
+
 /// Responds with `done` once a quorum has confirmed that this node's replica is current, and fails with `no_quorum` as
 /// soon as that is not so. A gossip-only node has no replica, so its `done` is the last response.
 struct follow_quorum {
@@ -482,7 +488,7 @@ using cluster_requests =
     type_list<get_status, get_members, wait_members, follow_events, explain_member, get_round_trip, init_without,
               discard_record, set_tags, leave_cluster, remove_node, transfer_leadership, get_replaceable,
               set_read_lease, set_lead_zone, hold_level, get_plugins, get_directories, activate_node, passivate_node,
-              stop_node, change_keys, follow_quorum, watch_members, announce_stop>;
+              stop_node, change_keys, follow_quorum, watch_members, announce_stop, get_brief_status>;
 template <listed_in<cluster_requests> T>
 struct request_list<T> : cluster_requests {};
 

@@ -129,6 +129,25 @@ TEST_CASE("values, journals and messages from C") {
   CHECK(w.heard.take() == "a=hello");
 }
 
+TEST_CASE("a subscriber in C learns of the messages that it was too slow for") {
+  struct slow_subscriber {
+    mailbox<bool> may_continue, gaps;
+  } slow;
+  two_languages w;
+  const auto on_message = [](void* user, const coterie_item*) {
+    auto& s = *static_cast<slow_subscriber*>(user);
+    if (s.gaps.size() == 0) s.may_continue.take();
+  };
+  const auto on_gap = [](void* user) { static_cast<slow_subscriber*>(user)->gaps.put(true); };
+  REQUIRE(coterie_listen_with_gaps(w.n, "news", on_message, on_gap, &slow, w.place()) == COTERIE_OK);
+  CHECK(eventually([&] {
+    for (int i = 0; i < 2'000; ++i) w.other.n.messages().publish("news", "m");
+    w.other.n.messages().ask_all("nobody", "");  // This keeps the publisher from filling its send queue.
+    slow.may_continue.put(true);
+    return slow.gaps.size() > 0;
+  }));
+}
+
 TEST_CASE("locks, elections and queues from C") {
   two_languages w;
   const auto got = succeeds(coterie_lock(w.n, "l", -1));

@@ -55,6 +55,27 @@ TEST_CASE("all hosts answer a question, or it is told why not") {
   CHECK(code_of([&] { subs.push_back(w[0].messages().answer("who", {})); }) == errc::exists);
 }
 
+TEST_CASE("a subscriber's gap callback is called when its node has regained the quorum", "[timing]") {
+  three_nodes w;
+  mailbox<std::string> heard;
+  const auto listening = w[0].messages().listen_with_gaps(
+      "news", [&](const message& m) { heard.put(m.body); }, [&] { heard.put("gap"); });
+  const std::vector<std::string> seeds{w[0].address(), w[1].address(), w[2].address()};
+  std::error_code ignored;
+  for (const std::size_t i : {1u, 2u}) w[i].stop(1s, ignored);
+  // Each of these reads waits for a quorum until its time limit, so that the outage lasts.
+  for (int reads = 0; reads < 5; ++reads) {
+    const call_within limit(1s);
+    REQUIRE(code_of([&] { std::ignore = w[0].kv().get("k"); }) != std::error_code());
+  }
+  node_options o;
+  o.bind = seeds[1];
+  auto returned = start_node("b", w.home, seeds, o);
+  CHECK(heard.take() == "gap");
+  returned.messages().publish("news", "after");
+  CHECK(heard.take() == "after");
+}
+
 TEST_CASE("nobody answers once the subscription has ended, also where the loop is busy") {
   hosts w(2);
   const std::jthread busy([&](const std::stop_token& stop) {

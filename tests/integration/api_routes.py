@@ -359,7 +359,7 @@ def described(a):
     document = a("GET", "openapi.json").body
     same("each route was called", door.described.uncalled(), [])
     same("each shape was seen, except those that need a network fault",
-         set(document["components"]["schemas"]) - door.described.shapes_seen - {"verified_line", "broken_link"}, set())
+         set(document["components"]["schemas"]) - door.described.shapes_seen - {"verified_line", "message_gap_line", "broken_link"}, set())
     schemas, paths = document["components"]["schemas"], document["paths"]
     same("revisions have 64 bits", schemas["value"]["properties"]["revision"], {"type": "integer", "format": "int64"})
     same("a job's parameters may have any keys", schemas["job_order"]["properties"]["params"]["additionalProperties"], True)

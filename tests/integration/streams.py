@@ -2,6 +2,7 @@
 """Commands that run until a signal go on when their node is killed or stopped and comes back, and say what they may have missed."""
 
 import shutil
+import signal
 
 from background import background
 from nodes import check, cluster, eventually, finish, workspace
@@ -44,6 +45,12 @@ def restarts(c):
         check("nor a value, unless that is said", any(w in streams["watch"].out() for w in (f"during-{how}", "missed")), streams["watch"].out())
     for name, said in {"listen": "were missed", "answer": "got no reply", "events": "may have been missed", "process": "may be delivered again"}.items():
         check(f"{name} says it at each restart", streams[name].errors().count(said) == 2, streams[name].errors())
+
+    c.signal("a", signal.SIGSTOP)
+    eventually(lambda: all(any(m["name"] == "a" and m["state"] in ("unreachable", "failed") for m in c.json(n, "members")) for n in "bc"))
+    c.signal("a", signal.SIGCONT)
+    check("listen reports a gap after its node was given up", eventually(lambda: "messages may have been missed" in streams["listen"].errors()))
+    all_hear(c, streams, "after-pause")
 
     assert c.stop("a") == 0
     shutil.rmtree(c.folder / "a")

@@ -211,11 +211,19 @@ int coterie_publish(coterie_node* n, const char* channel, const void* body, std:
 }
 
 int coterie_listen(coterie_node* n, const char* channel, coterie_listener f, void* user, coterie_subscription** to) {
+  return coterie_listen_with_gaps(n, channel, f, nullptr, user, to);
+}
+
+int coterie_listen_with_gaps(coterie_node* n, const char* channel, coterie_listener f, void (*on_gap)(void*),
+                             void* user, coterie_subscription** to) {
   using namespace coterie;
   return c::subscribe(n, f != nullptr, to, [&](node& x, const auto&) {
-    return x.messages().listen(c::text_of(channel), [f, user](const message& m) {
+    const auto on_message = [f, user](const message& m) {
       const auto item = c::item_of(m.sender, m.body, m.seq);
       f(user, &item);
-    });
+    };
+    std::function<void()> report_gap;
+    if (on_gap != nullptr) report_gap = [on_gap, user] { on_gap(user); };
+    return x.messages().listen_with_gaps(c::text_of(channel), on_message, std::move(report_gap));
   });
 }

@@ -59,12 +59,21 @@ class member_lines final : public activity {
   call_number call_ = 0;
 };
 
+void show_brief_status(exchange& x) {
+  x.ask(wire::get_brief_status{}, [&x](const wire::status_info& s) {
+    x.reply(
+        json{{"node", s.node}, {"state", std::string(to_string(s.state))}, {"ready", s.ready}, {"quorum", s.quorum}});
+  });
+}
+
 void show_status(exchange& x) {
   x.ask(wire::get_status{}, [&x](wire::status_info s) {
     if (!x.who.names.empty()) s.warnings.clear(), s.conditions.clear();  // They name jobs and queues.
     x.reply(render::to_json(s));
   });
 }
+
+void get_status(exchange& x) { x.asked.prefers_minimal ? show_brief_status(x) : show_status(x); }
 
 struct node_order {
   wire::request what;
@@ -198,8 +207,8 @@ void explain(exchange& x) {
 std::span<const route> cluster_routes() {
   // clang-format off
   static constexpr route rows[] = {
-      {.method = "GET", .path = "status", .needs = role::read, .serve = show_status,
-       .help = "Get the status of this node and its cluster.", .answer = "status"},
+      {.method = "GET", .path = "status", .needs = role::read, .serve = get_status,
+       .help = "Get the status of this node and its cluster.", .options = "Prefer", .answer = "status"},
       {.method = "GET", .path = "replaceable", .needs = role::read, .serve = show_replaceable,
        .help = "Check whether the cluster can safely stop one node now.", .answer = "replaceable"},
       {.method = "GET", .path = "directories", .needs = role::read, .serve = show_directories,

@@ -17,14 +17,16 @@ namespace {
 
 constexpr std::size_t max_polled_caches = 1'024, max_followed_prefix = 1'024;
 
-/// A slow client misses some, and sees that in their numbers.
+/// A slow client misses some, and sees that in their numbers. It receives a gap line when it has caught up.
 class message_lines final : public activity {
  public:
   explicit message_lines(exchange& of) : activity(of) {
     const bool is_remote = x.query.flag("remote");
     const auto ignored = is_remote ? x.client_id() : std::string();
-    x.follow(wire::listen{x.name, !is_remote || !ignored.empty()}, [this, ignored](const wire::response& r, bool) {
+    const bool own = !is_remote || !ignored.empty();
+    x.follow(wire::listen{x.name, own, true}, [this, ignored](const wire::response& r, bool) {
       if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
+      if (holds_alternative<wire::message_gap>(r)) return report_gap();
       const auto* m = get_if<wire::message_out>(&r);
       if (m == nullptr) return beat();
       if (x.is_slow() || !x.has_room_for(m->body.size())) return;
@@ -39,6 +41,16 @@ class message_lines final : public activity {
       x.say(render::with_instance(std::move(line), m->instance));
     });
   }
+
+ private:
+  void report_gap() {
+    owes_gap_ = x.is_slow();
+    if (!owes_gap_) x.say({{"type", "gap"}});
+  }
+  void on_drained() override {
+    if (owes_gap_) report_gap();
+  }
+  bool owes_gap_ = false;
 };
 
 /// A slow client is told to forget everything, and nothing more until it has caught up: then once again.
@@ -216,7 +228,7 @@ std::span<const route> message_routes() {
        .body = "bytes", .status = 202},
       {.method = "GET", .path = "messages/", .needs = role::read, .serve = listen,
        .help = "Subscribe to a channel. The subscription is active from the first heartbeat.",
-       .options = "remote client", .lines = "message_line omitted_line"},
+       .options = "remote client", .lines = "message_line omitted_line message_gap_line"},
       // This request waits for an application, so its age says nothing about the load of the node.
       {.method = "POST", .path = "questions/", .needs = role::write, .serve = ask,
        .help = "Send the body as a request to one node or all nodes, and collect their replies.",

@@ -205,6 +205,7 @@ struct Request $C.variant("wire") {
     listen :group {
       channel @48 :Text $C.name;
       own @152 :Bool;
+      gaps @233 :Bool;
     }
     transferLeadership :group {
       node @50 :Text $C.name;
@@ -427,6 +428,7 @@ struct Request $C.variant("wire") {
     startComparison @226 :Void;
     getComparison @227 :Void;
     pruneInstances @232 :PruneInstances $C.member("selection");
+    getBriefStatus @234 :Void;
   }
 }
 
@@ -657,7 +659,7 @@ struct Response $C.variant("wire") {
   union {
     failure @2 :Failure $C.type("coterie::failure");  # any
     done @3 :Void;
-    status @4 :Status $C.type("status_info");  # getStatus
+    status @4 :Status $C.type("status_info");  # getStatus, getBriefStatus
     members @5 :List(Member) $C.type("member_list") $C.member("members");  # getMembers, waitMembers
     event :group $C.type("event_out") {  # followEvents, each
       index @6 :UInt64;
@@ -865,5 +867,6 @@ struct Response $C.variant("wire") {
     entryHistory @143 :List(EntryAttempt) $C.member("attempts");
     instanceState @147 :Bool $C.member("passive");
     comparisonInfo @155 :ComparisonInfo;
+    messageGap @157 :Void;  # listen with gaps
   }
 }

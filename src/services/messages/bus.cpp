@@ -636,6 +636,7 @@ void bus::listen(call_id id, const wire::listen& l) {
         fmt::format("this node has reached its limit of {} subscribers: close some subscriptions", max_listeners));
   listeners_[l.channel].insert(id);
   if (l.own) hear_own_.insert(id);
+  if (l.gaps) hear_gaps_.insert(id);
   channel_of_.emplace(id, l.channel);
   ctx_.reply(id, wire::done{}, false);
 }
@@ -665,6 +666,7 @@ bool bus::cancel(call_id id) {
   }
   if (const auto c = channel_of_.extract(id)) {
     hear_own_.erase(id);
+    hear_gaps_.erase(id);
     const auto it = listeners_.find(c.mapped());
     it->second.erase(id);
     if (!it->second.empty()) return true;

@@ -78,6 +78,8 @@ class bus {
   void publish(call_id, const wire::publish&);
   void listen(call_id, const wire::listen&);
   void on_message(node_id from, const wire::user_message&);
+  /// Sends message_gap to the subscribers that have asked for it. Returns false if too many messages are waiting.
+  bool report_gap() { return to_listeners_.add(wire::message_gap{}, 0, {hear_gaps_.begin(), hear_gaps_.end()}); }
   /// Passes messages on; to be called at the end of each turn.
   void tell_listeners() { to_listeners_.tell(); }
 
@@ -217,6 +219,7 @@ class bus {
 
   std::map<std::string, std::set<call_id>> listeners_;
   std::set<call_id> hear_own_;                 // those of them who are told what this node publishes, too
+  std::set<call_id> hear_gaps_;                // those of them that have asked for message_gap
   std::map<call_id, std::string> channel_of_;  // the channel of each caller in listeners_
   fan_out to_listeners_;
   std::list<channel_use> sent_;  // the longest unused first

@@ -3,6 +3,7 @@ sources += files(
   'cache_agreement.cpp',
   'cache_leases.cpp',
   'cache_trust.cpp',
+  'gap_notices.cpp',
   'lease_grantors.cpp',
   'message_rules.cpp',
   'older_peers.cpp',

@@ -102,6 +102,9 @@ struct message_out {
   std::size_t payload_size() const { return body.size(); }
 };
 
+/// The subscriber may have missed messages while this node was cut off. The peers send to the node again by now.
+struct message_gap {};
+
 /// What came of a question to one node.
 enum class answer_kind : std::uint8_t {
   answered,
@@ -133,7 +136,7 @@ struct question_out {
 };
 
 using message_responses = type_list<invalidation_out, cache_verified, cache_list, message_out, node_answer,
-                                    question_out, cache_lease, cache_lease_list>;
+                                    question_out, cache_lease, cache_lease_list, message_gap>;
 template <listed_in<message_responses> T>
 struct response_list<T> : message_responses {};
 
@@ -223,7 +226,8 @@ struct publish {
 /// Subscribes to a channel, and then streams message_out.
 struct listen {
   std::string channel;
-  bool own = false;  ///< also to what this node publishes
+  bool own = false;   ///< also to what this node publishes
+  bool gaps = false;  ///< Also streams message_gap, which a CLI before 1.3.0 cannot decode.
 
   using response_type = done;
   static constexpr operation traits() {

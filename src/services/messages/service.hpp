@@ -5,6 +5,7 @@
 #include "services/locks/fenced_calls.hpp"
 #include "services/messages/bus.hpp"
 #include "services/messages/cache_agreement.hpp"
+#include "services/messages/gap_notices.hpp"
 #include "services/messages/protocol.hpp"
 #include "services/messages/questions.hpp"
 
@@ -32,7 +33,8 @@ struct message_service final : service_without_work {
   coterie::engine::bus bus{k.ctx, k.links, k.members, k.replica, k.disk, k.initial.lease_grantor};
   coterie::engine::questions questions{k.ctx, k.links, k.members, k.names};
   cache_agreement cache_settings{k.ctx, {k.members, k.names, bus, k.events}};
+  gap_notices gaps{k.ctx, k.replica, k.members, bus};
 };
-COTERIE_COMPONENTS(message_service, k, fenced, bus, questions, cache_settings)
+COTERIE_COMPONENTS(message_service, k, fenced, bus, questions, cache_settings, gaps)
 
 }  // namespace coterie::engine

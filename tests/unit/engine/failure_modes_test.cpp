@@ -89,6 +89,44 @@ TEST_CASE("a crashed or partitioned node misses messages, also after it has retu
   CHECK(w.wait_for<wire::message_out>(far).body == "after");
 }
 
+TEST_CASE("a subscriber learns of a gap once its node is back and every peer sends to it again") {
+  failing_nodes w;
+  const auto cut_off = GENERATE(false, true) ? w.leading : w.victim;
+  const wire::listen subscribe{.channel = "news", .gaps = true};
+  const auto far = w.call(cut_off, subscribe), near = w.call(w.other, subscribe);
+  const auto older = w.call(cut_off, wire::listen{"news"});
+  w.cut(cut_off);
+  w.run(GENERATE(as<duration>(), 2'500ms, 30s));
+  CHECK(w.received<wire::message_gap>(far).empty());
+  CHECK(!expect<wire::status_info>(w.ask(cut_off, wire::get_brief_status{})).quorum);
+  w.cut(cut_off, false);
+  REQUIRE(w.run_until([&] { return !w.received<wire::message_gap>(far).empty(); }, 9s));
+  for (std::size_t i = 0; i < w.size(); ++i) expect<wire::done>(w.ask(i, wire::publish{"news", "after"}));
+  w.run(20s);
+  CHECK(w.received<wire::message_out>(far).size() == 2);
+  CHECK(w.received<wire::message_gap>(far).size() == 1);
+  CHECK(!w.answers(far).over);
+  CHECK(expect<wire::status_info>(w.ask(cut_off, wire::get_brief_status{})).quorum);
+  CHECK(w.received<wire::message_gap>(near).empty());
+  CHECK(w.received<wire::message_gap>(older).empty());
+}
+
+TEST_CASE("an election or a pause of all nodes reports no gap, but a lasting loss of the other voters does") {
+  failing_nodes w;
+  const auto subscriber = w.call(w.victim, wire::listen{.channel = "news", .gaps = true});
+  w.pass(10s);
+  w.run(20s);
+  w.leading = w.leader().value();
+  const auto first = w.leading == w.victim ? w.other : w.leading, second = 3 - first - w.victim;
+  w.kill(first);
+  w.run(20s);
+  CHECK(w.received<wire::message_gap>(subscriber).empty());
+  w.kill(second);
+  w.run(5s);
+  w.restart(second);
+  w.wait_for<wire::message_gap>(subscriber);
+}
+
 TEST_CASE("messages reach the other nodes of a minority") {
   failing_nodes w(5);
   const auto subscriber = w.call(1, wire::listen{"news"});

@@ -214,6 +214,35 @@ TEST_CASE("api: a slow cache forgets everything, and again when it has caught up
   CHECK(c.has("reset"));
 }
 
+TEST_CASE("api: a subscriber receives a gap line on its open stream, and a slow one when it has caught up") {
+  stage s;
+  player c(s, asking("GET /v1/messages/a"));
+  CHECK(s.asked<wire::listen>().gaps);
+  s.answer<wire::listen>(wire::done{});
+  s.answer<wire::listen>(wire::message_gap{});
+  CHECK(c.has(R"({"type":"gap"})"));
+  c.got.clear();
+  c.behind = 2u << 20;
+  s.answer<wire::listen>(wire::message_gap{});
+  CHECK(c.got.empty());
+  c.behind = 0;
+  c.talk->on_drained();
+  CHECK(c.has(R"({"type":"gap"})"));
+  CHECK(s.cancelled.empty());
+}
+
+TEST_CASE("api: a minimal status does not compute the health report") {
+  stage s;
+  const player c(s, "GET /v1/status HTTP/1.1\r\nPrefer: wait=1, return=minimal\r\n\r\n");
+  CHECK(s.last<wire::get_status>() == 0);
+  wire::status_info status;
+  status.node = "a";
+  status.state = wire::node_phase::active;
+  status.quorum = true;
+  s.answer<wire::get_brief_status>(status, true);
+  CHECK(c.has(R"({"node":"a","state":"active","ready":false,"quorum":true})"));
+}
+
 TEST_CASE("api: a run is stopped when the lease is not renewed") {
   stage s;
   player c(s, asking("POST /v1/work/jobs/r"));

@@ -57,13 +57,19 @@ int send_message(const common& c, const std::string& channel, const std::string&
 
 int listen_to(const common& c, const std::string& channel) {
   const auto listen = [&](client& node) -> int {
-    node.send(wire::listen{channel});
+    node.send(wire::listen{.channel = channel, .gaps = true});
     for (;;) {
-      const auto m = node.next_of<wire::message_out>();
+      const auto a = node.next(deadline::max());
+      if (!a) continue;
+      if (const auto* f = get_if<failure>(&a->what)) raise(*f);
+      if (holds_alternative<wire::message_gap>(a->what))
+        complain("the node was cut off from the majority: messages may have been missed");
+      const auto* m = get_if<wire::message_out>(&a->what);
+      if (m == nullptr) continue;
       if (c.as_json)
-        print_line(json{{"channel", m.channel}, {"body", m.body}, {"sender", m.sender}, {"seq", m.seq}});
+        print_line(json{{"channel", m->channel}, {"body", m->body}, {"sender", m->sender}, {"seq", m->seq}});
       else
-        print_text(fmt::format("{}  {}\n", m.sender, visible(m.body)));
+        print_text(fmt::format("{}  {}\n", m->sender, visible(m->body)));
     }
   };
   return through_restarts([&] { return c.connect(); }, {"messages that were sent in the meantime were missed"}, listen);
