@@ -9,7 +9,7 @@ from typing import Any
 from expect import CLOSED, NO_EFFECT, equal, fails
 from remote import Driver, Inbox, Remote
 from rules import rule
-from scripted_node import ACQUIRE, CLOSE, INVALIDATE, OPEN, PUBLISH, STATUS, ScriptedNode
+from scripted_node import ACQUIRE, CLOSE, INVALIDATE, OPEN, PUBLISH, RENEW, STATUS, ScriptedNode
 from waiting import eventually
 from wire import FOREVER_MS, Reply, Request, drop, hold, ok, refuse, stream, when
 
@@ -18,7 +18,7 @@ SECTION = "Follow the majority"
 
 
 def status(has_quorum: bool) -> Reply:
-    return ok(node="n", cluster="c", ready=has_quorum, quorum=has_quorum, state="active")
+    return ok(node="n", ready=has_quorum, quorum=has_quorum, state="active")
 
 
 def set_quorum(node: ScriptedNode, has_quorum: bool) -> None:
@@ -91,12 +91,45 @@ def lost_majority(node: ScriptedNode) -> None:
     set_quorum(node, False)
     subscription = other.wait(LISTEN)
     set_quorum(other, False)
-    third.wait(STATUS, count=len(third.seen(STATUS)) + 6)
+    third.wait(STATUS, count=len(third.seen(STATUS)) + 3)
     broadcast(client, "c")
     equal((received(node, "c"), received(other, "c"), subscription.is_connected), ([0, 0], [1, 1], True))
     for failed, successor in ((other, third), (third, node)):
-        failed.on(STATUS, drop)
+        failed.stop()
         eventually(lambda: (broadcast(client, "later"), all(received(successor, "later")))[1])
+
+
+@rule(SECTION, "A subscription reports the gap that its node announces, and keeps its stream")
+def announced_gap(node: ScriptedNode) -> None:
+    second_node(node)
+    client = node.connect(on_error=True)
+    messages = client.listen(name="c")
+    equal(messages.take(), "first")
+    node.seen(LISTEN)[-1].say({"type": "gap"}, {"type": "message", "channel": "c", "sender": "first", "boot": "1", "seq": 2, "body": "later"})
+    assert "channel c may have been lost" in client.take() if node.driver.language == "Java" else messages.take() is None
+    equal(messages.take(), "later")
+
+
+@rule(SECTION, "A call waits for no check after recent evidence of a quorum, and a check asks for the brief status",
+      {"status": "status", "opening": "opening", "renewal": "renewal"}, slow=True, timing=True)
+def recent_evidence(node: ScriptedNode, evidence: str) -> None:
+    other = second_node(node)
+    if evidence == "renewal":
+        node.grant |= {"ttl_ms": 21_000}  # The opening is no longer recent at the first renewal.
+    client = node.connect(other, session_ttl=21)
+    if evidence == "status":
+        client.node()
+    else:
+        client.put(key="k", value="", ephemeral=True)
+    if evidence == "renewal":
+        node.wait(RENEW)
+        client.get(key="k")  # The client has processed the renewal by the end of this call.
+    # Only the status shows that the node is cut off, so a call that waited for the check would go to the other node.
+    node.on(STATUS, when(lambda request: request.needs_quorum, refuse("no_quorum"), status(False)))
+    client.invalidate_key(name="early", key="k")
+    equal((node.distinct(INVALIDATE, "name"), other.seen(INVALIDATE)), (["early"], []))
+    eventually(lambda: client.invalidate_key(name="late", key="k") or other.seen(INVALIDATE))
+    equal({request.headers.get("prefer") for request in other.seen(STATUS) + node.seen(STATUS)[-2:]}, {"return=minimal"})
 
 
 def end_election_at_search(node: ScriptedNode, other: ScriptedNode) -> None:

@@ -29,7 +29,7 @@ class Channel(NamedService):
     async def publish(self, body: bytes | str) -> None:
         """Sends a message to the channel's current subscribers, with at-most-once delivery."""
         client = self._client
-        stays = self.name in client.transport.majority.staying_channels
+        stays = self.name in client.transport.addresses.staying_channels
         await client.json(Request("POST", "messages", self.name, body=as_bytes(body),
                                   new_query=client.identity, sender=_sender(client),
                                   follows_majority=not stays))

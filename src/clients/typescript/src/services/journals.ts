@@ -13,6 +13,7 @@ import type { CallOptions, FeedOptions } from "../common/types.js";
 import { now, type CallLimits } from "../common/waiting.js";
 import { guardQuery, headerOf, toJson, type Request } from "../common/wire.js";
 import { NodeProgress } from "../compat/node-progress.js";
+import { BRIEF_STATUS } from "../transport/addresses.js";
 import { Feed, type Cut } from "../transport/feed.js";
 import type { Sessions } from "../session/sessions.js";
 import { Cursor, cursorQuery, CursorWorker, pageAfter, positions, visibleIds } from "./cursor.js";
@@ -339,7 +340,7 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
   /** Returns `undefined` if the node has a quorum, or is older than 0.5.0. */
   async #positionWithoutQuorum(consumer: string, limits: CallLimits): Promise<number | undefined> {
     const { name, transport, sessions: { identity: { fields } } } = this;
-    if ((await transport.status(limits)).quorum) return undefined;
+    if ((await transport.status(limits, BRIEF_STATUS)).quorum) return undefined;
     const instance = `${fields.application}/${fields.instance}`;
     const query = { instance, ...cursorQuery(transport, name, consumer) };
     const request = { path: "instance-cursors", name, query, returns: ["position"] };

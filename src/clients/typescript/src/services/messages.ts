@@ -86,6 +86,9 @@ type Sent<T> = Omit<T, keyof Content> & { body?: string; bodyHex?: string };
 /** Stands in for one of this client's own messages, whose number is therefore not a gap. */
 type Omitted = { type: "omitted" } & Pick<Message, "sender" | "boot" | "seq">;
 
+/** The node has returned after it was cut off from the majority. */
+interface Gap { type: "gap" }
+
 function received<T>({ body, bodyHex, ...rest }: Sent<T>): T {
   return { ...rest, ...contentOf(body, bodyHex) } as T;
 }
@@ -118,7 +121,7 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
     const [name, body] = [this.name, this.#encode(message)];
     const newQuery = { client: this.sessions.identity.clientId };
     const request = { method: "POST", path: "messages", name, body, newQuery } as const;
-    const staying = this.transport.majority?.staying ?? [];
+    const { staying } = this.transport.addresses;
     const followsMajority = [...staying].every(({ channel }) => channel !== name);
     await this.transport.send({ ...request, latestQuery: this.#sender, followsMajority }, options);
   }
@@ -133,20 +136,20 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
     const query = { remote: options.remote };
     const followsMajority = this.sessions.identity.usesSessions || !options.remote;
     const subscription = { channel: this.name };
-    if (!followsMajority) this.transport.majority?.staying.add(subscription);
+    if (!followsMajority) this.transport.addresses.staying.add(subscription);
     const last = new Map<string, { boot: string; seq: number }>();
     const beforeMove = new Map<string, { boot: string; seq: number; expiry: number }>();
     const eventOf = this.#eventOf.bind(this);
     return Feed.open(this.transport, options, {
       request: () => ({ path: "messages", name: this.name, query, newQuery, followsMajority }),
-      onEnd: () => { this.transport.majority?.staying.delete(subscription); },
-      *hear(line: Sent<Message> | Omitted | Cut): Iterable<MessageEvent<Out>> {
+      onEnd: () => { this.transport.addresses.staying.delete(subscription); },
+      *hear(line: Sent<Message> | Omitted | Gap | Cut): Iterable<MessageEvent<Out>> {
         if (line.type === "cut here" && line.isMove) {
           const expiry = now() + DUPLICATE_MS;
           for (const [sender, position] of last) beforeMove.set(sender, { ...position, expiry });
         }
         if (line.type === "cut here" || last.size > MOST_SENDERS) last.clear();
-        if (line.type === "cut here") yield { type: "gap" };
+        if (line.type === "cut here" || line.type === "gap") yield { type: "gap" };
         if (line.type !== "message" && line.type !== "omitted") return;
         const { sender, boot, seq } = line;
         const seen = beforeMove.get(sender);

@@ -1,8 +1,10 @@
 // Pauses a client's sessions while its nodes are passive, and carries the passive state of an
 // unnamed instance from one session to the next.
 import { ignore } from "../common/errors.js";
+import type { Status } from "../common/types.js";
 import { pause } from "../common/waiting.js";
 import { toJson, type Request } from "../common/wire.js";
+import { BRIEF_STATUS } from "../transport/addresses.js";
 import type { Transport } from "../transport/transport.js";
 import type { Identity } from "./identity.js";
 import { ESSENTIAL, type Session } from "./session.js";
@@ -34,7 +36,7 @@ export class Pausing {
   /** Reads the first node's state, so that the first session can start paused. */
   async readFirstNode(signal: AbortSignal | undefined): Promise<void> {
     const course = { endpoint: this.#transport.first, singleAttempt: true, signal };
-    const status = await this.#transport.status(course).catch(() => undefined);
+    const status = await this.#transport.json<Status>(BRIEF_STATUS, course).catch(() => undefined);
     signal?.throwIfAborted();
     this.#nodesArePassive = status?.state === "passive";
   }
@@ -88,7 +90,7 @@ export class Pausing {
         session.ended.throwIfAborted();
         if (isActive === undefined) endpoints.delete(endpoint);
         if (!isActive) continue;
-        transport.prefer(endpoint);
+        transport.addresses.prefer(endpoint);
         this.#nodesArePassive = false;
         return;
       }

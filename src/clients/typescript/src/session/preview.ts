@@ -1,11 +1,9 @@
 // Follows an instance's health without a session, until the instance is registered.
 // See "Report health" in docs/reference/session-protocol.md.
 import { hasCode, ignore } from "../common/errors.js";
-import type { Status } from "../common/types.js";
 import { pause, Scope } from "../common/waiting.js";
 import { requiringQuorum, type Request } from "../common/wire.js";
 import type { Endpoint } from "../transport/endpoint.js";
-import { STATUS } from "../transport/majority.js";
 import type { Transport } from "../transport/transport.js";
 import type { Identity } from "./identity.js";
 import { ATTEMPT_MS, stateRequest, type KnownState } from "./startup.js";
@@ -120,8 +118,8 @@ export class Preview {
         this.#isNameRefused = true;
       }
     }
-    const status = await this.#read<Status>({ ...STATUS, hasOwnConnection: true });
-    return status.quorum ? status.state === "active" : undefined;
+    const status = await this.#sessions.transport.addresses.check(this.#endpoint);
+    return status?.quorum ? status.state === "active" : undefined;
   }
 
   /** Bypasses the failover, because a failure here must not move any call. */

@@ -329,7 +329,11 @@ export class Session {
     try {
       const { json } = await this.transport.persist(
         { ...course, kind: "free", signal: scope, tidies: true },
-        (turn) => turn.endpoint.call(request, turn, this.#headers()),
+        async (turn) => {
+          const answer = await turn.endpoint.call(request, turn, this.#headers());
+          if (request.path === "session/renew") this.transport.addresses.confirm(turn.endpoint);
+          return answer;
+        },
       );
       return json as T;
     } catch (error) {

@@ -300,6 +300,7 @@ export class Sessions {
         if (!(grant.handle && grant.validMs > 0 && grant.ttlMs > 0 && grant.window > 0)) {
           throw new CoterieError("bad_answer", "the response does not describe a session");
         }
+        transport.addresses.confirm(turn.endpoint);
         return new Session(transport, grant, firstSentAt, fields.process);
       } catch (error) {
         // A client that has had a session never falls back, because it would lose its cursors and

@@ -88,7 +88,7 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
           : { result: await transport.open<L>(request, course) });
         isMoving = false;
         listening = request.followsMajority
-          ? transport.majority?.onCutOff(current.endpoint, move)
+          ? transport.addresses.onCutOff(current.endpoint, move)
           : fallback && onAbort(fallback, move);
         if (fallback?.aborted) move();
         signal.throwIfAborted();

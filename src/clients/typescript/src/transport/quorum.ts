@@ -2,7 +2,6 @@
 import { hasCode, type CoterieError } from "../common/errors.js";
 import type { CallLimits, Signal } from "../common/waiting.js";
 import { requiringQuorum, type Request } from "../common/wire.js";
-import { STATUS } from "./majority.js";
 import type { Answer } from "./reply.js";
 import type { Course, Transport, Turn } from "./transport.js";
 
@@ -39,7 +38,7 @@ export function preferQuorum<T>(
   course: Omit<Course, "kind">,
   attempt: (request: Request, turn: Turn) => Promise<T>,
 ): Promise<{ result: T; fallback?: Signal }> {
-  const { endpoints, fallbacks } = transport;
+  const { addresses, endpoints, fallbacks } = transport;
   // Counting whole rounds from the first refusal leads back to that node, which is reachable.
   const attempts = endpoints.length * Math.ceil(MIN_ATTEMPTS / endpoints.length);
   let failures = 0;
@@ -47,7 +46,7 @@ export function preferQuorum<T>(
     if (failures >= attempts) {
       failures = 0;
       const result = await attempt(request, turn);
-      return { result, fallback: fallbacks.begin("quorum", () => findQuorum(transport)) };
+      return { result, fallback: fallbacks.begin("quorum", () => addresses.seekQuorum()) };
     }
     try {
       const result = await attempt(requiringQuorum(request), turn);
@@ -58,19 +57,4 @@ export function preferQuorum<T>(
       throw error;
     }
   });
-}
-
-/** Returns whether an address has a quorum, and makes later calls start there. */
-async function findQuorum(transport: Transport): Promise<boolean> {
-  const probe = requiringQuorum(STATUS);
-  for (const endpoint of transport.endpoints) {
-    try {
-      await transport.send(probe, { endpoint, background: true, singleAttempt: true });
-    } catch {
-      continue;
-    }
-    transport.prefer(endpoint);
-    return true;
-  }
-  return false;
 }

@@ -10,17 +10,15 @@ import {
 } from "../common/waiting.js";
 import type { JsonRequest, Request } from "../common/wire.js";
 import type { Fallbacks } from "../compat/fallbacks.js";
+import { Addresses, STATUS } from "./addresses.js";
 import { BackgroundErrors, FailureStreak } from "./background-errors.js";
 import { isProxyLimit, MOVED, QueueTimeout, type Attempt } from "./call.js";
 import type { Endpoint } from "./endpoint.js";
-import { Majority, STATUS } from "./majority.js";
 import type { Answer } from "./reply.js";
 import { SILENCE_MS, type Line, type Stream } from "./stream.js";
 
 /** The first attempt waits so long for a node, each further one twice as long. */
 const FIRST_PATIENCE_MS = 2_000;
-/** How often a client that has left its first node checks whether that node is healthy again. */
-const PROBE_INTERVAL_MS = 5_000;
 /** Node.js cannot exit while a socket is connecting, even an unreferenced one. */
 const IDLE_CONNECT_MS = 500;
 /** With these statuses, a call may return instead of throwing. */
@@ -123,13 +121,10 @@ export class Transport {
   afterClose: (() => Promise<void>) | undefined;
   readonly endpoints: readonly Endpoint[];
   readonly fallbacks: Fallbacks;
-  /** It is undefined if the client has only one address, or follows its first node. */
-  readonly majority: Majority | undefined;
+  readonly addresses: Addresses;
   readonly #sessionTtlMs: number | undefined;
   readonly #closing = new Scope();
   readonly #closed = new Scope();
-  #preferred: Endpoint;
-  #nextProbe = 0;
 
   constructor(endpoints: Endpoint[], fallbacks: Fallbacks, options: TransportOptions) {
     if (!endpoints[0]) throw new CoterieError("bad_argument", "the list of addresses is empty");
@@ -138,9 +133,9 @@ export class Transport {
     this.errors = new BackgroundErrors(options.onError);
     this.endpoints = endpoints;
     this.fallbacks = fallbacks;
-    this.majority = endpoints.length > 1 && !options.followsNode ? new Majority(this) : undefined;
     this.#sessionTtlMs = options.sessionTtlMs;
-    this.first = this.#preferred = endpoints[0];
+    this.first = endpoints[0];
+    this.addresses = new Addresses(this, options.followsNode);
   }
 
   /** No worker begins any more. */
@@ -155,14 +150,8 @@ export class Transport {
 
   /** Makes later calls, and those that are queued for this node, go to the next one. */
   avoid(endpoint: Endpoint, cause?: unknown): void {
-    if (this.#preferred === endpoint) this.prefer(this.after(endpoint));
+    if (this.addresses.preferred === endpoint) this.addresses.prefer(this.after(endpoint));
     if (this.endpoints.length > 1) endpoint.moveQueued({ keepsLocal: hasCode(cause, "no_quorum") });
-  }
-
-  /** Makes later calls start at this node. */
-  prefer(endpoint: Endpoint): void {
-    this.#preferred = endpoint;
-    this.#nextProbe = now() + PROBE_INTERVAL_MS;
   }
 
   /** Returns the node that follows this one in the order of failover. */
@@ -179,7 +168,7 @@ export class Transport {
   /** Makes attempts until one succeeds, a repetition is not allowed, or the time is over. */
   async persist<T>(course: Course, attempt: (turn: Turn) => Promise<T>): Promise<T> {
     const timeoutMs = course.lasting ? Infinity : this.timeoutOf(course);
-    this.#probeFirst();
+    if (this.#sessionTtlMs !== undefined) this.addresses.failBack();
     const closed = course.tidies ? undefined : this.closed;
     const scope = course.signal && closed && new Scope(course.signal, closed);
     const signal = scope ?? course.signal ?? closed ?? new Scope();
@@ -188,7 +177,7 @@ export class Transport {
     let deadline = now() + timeoutMs;
     const renew = (): void => { deadline = now() + timeoutMs; };
     let refusing: Set<Endpoint> | undefined;
-    let endpoint = course.endpoint ?? course.start ?? this.#preferred;
+    let endpoint = course.endpoint ?? course.start ?? this.addresses.preferred;
     let { streak } = course;
     let doubt: CoterieError | undefined;
     /** The most informative error of the attempts so far. */
@@ -198,8 +187,8 @@ export class Transport {
     let isAnswered = false;
     try {
       for (let failures = 0; ; ) {
-        if (course.followsMajority && this.majority) {
-          endpoint = await this.majority.route(endpoint, deadline - now(), signal, course);
+        if (course.followsMajority && this.addresses.followsMajority) {
+          endpoint = await this.addresses.route(endpoint, deadline - now(), signal, course);
         }
         signal.throwIfAborted();
         const leftMs = Math.max(deadline - now(), 1);
@@ -297,8 +286,12 @@ export class Transport {
     return this.json({ ...request, method: "GET", query }, options);
   }
 
-  status(options: Omit<Course, "kind" | "lasting">): Promise<Status> {
-    return this.json(STATUS, options);
+  status({ signal, timeoutMs }: CallLimits, request = STATUS): Promise<Status> {
+    return this.persist({ kind: "free", signal, timeoutMs }, async (turn) => {
+      const status = (await turn.endpoint.call(request, turn)).json as Status;
+      if (status.quorum) this.addresses.confirm(turn.endpoint);
+      return status;
+    });
   }
 
   /** The items of all pages of a list. */
@@ -337,17 +330,6 @@ export class Transport {
     return Math.min(SILENCE_MS, ttlMs === undefined
       ? FIRST_PATIENCE_MS * 2 ** failures
       : Math.min(FIRST_PATIENCE_MS, ttlMs / 4) * 2 ** Math.floor(failures / 3));
-  }
-
-  /** Returns to the first node once it is healthy, so that clients do not pile up on one node. */
-  #probeFirst(): void {
-    if (this.#sessionTtlMs === undefined) return;
-    if (this.#preferred === this.first || now() < this.#nextProbe) return;
-    this.#nextProbe = now() + PROBE_INTERVAL_MS;
-    const course = { endpoint: this.first, background: true, singleAttempt: true };
-    this.status(course).then(({ state, quorum }) => {
-      if (state === "active" && quorum) this.prefer(this.first);
-    }, ignore);
   }
 }
 

@@ -143,8 +143,8 @@ async def _position_without_quorum(client: Client, journal: str, consumer: str,
                                    end: float) -> int | None:
     """Reads a node's replica. Returns None if some node has a quorum, or if none can be read."""
     transport = client.transport
-    statuses = await asyncio.gather(*(transport.status_of(one, end=end) for one in transport.nodes),
-                                    return_exceptions=True)
+    checks = (transport.addresses.check(one, end=end) for one in transport.nodes)
+    statuses = await asyncio.gather(*checks, return_exceptions=True)
     reachable = {node: status for node, status in zip(transport.nodes, statuses)
                  if isinstance(status, dict)}
     if any(status["quorum"] for status in reachable.values()):

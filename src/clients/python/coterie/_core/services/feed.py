@@ -6,6 +6,7 @@ import asyncio
 import math
 from collections import deque
 from dataclasses import replace
+from functools import partial
 from types import TracebackType
 from typing import Any, Awaitable, Generic, NamedTuple, TypeVar
 
@@ -44,7 +45,8 @@ class Feed(Generic[T]):
         self.transport = client.transport
         self._owner = client.runtime.owner()
         self._request = request
-        self._follows_majority = request.follows_majority and self.transport.majority.is_followed
+        self._follows_majority = (request.follows_majority
+                                  and self.transport.addresses.follows_majority)
         self._items: deque[T] = deque()
         self._bell = Bell()
         self._pump: asyncio.Task[None] | None = None
@@ -156,7 +158,7 @@ class Feed(Generic[T]):
         while True:
             node = self._only_at or self.transport.node
             if self._follows_majority:
-                node = await self.transport.majority.route(node, tries.left())
+                node = await self.transport.addresses.route(node, tries.left())
             had_begun, began = self._has_begun, monotonic()
             heard, error = await self._read_at(node, tries)
             if self._is_closed:
@@ -192,7 +194,7 @@ class Feed(Generic[T]):
     async def _read_at(self, node: Node, tries: Tries) -> Ending:
         read = self._read(node, self._request, self._time_to_open(tries))
         if self._follows_majority:
-            return await self._read_until(self.transport.majority.until_cut_off(node), read)
+            return await self._read_until(self.transport.addresses.until_cut_off(node), read)
         return await read
 
     def _time_to_open(self, tries: Tries) -> float:
@@ -250,9 +252,9 @@ class ReplicatedFeed(Feed[T]):
         # Another node's replica may be older than what the reader has seen.
         local = self._latest_node if self._latest_node in refusing else refusing[0]
         transport.fallbacks.begin(NO_QUORUM)
-        return await self._read_until(
-            transport.fallbacks.wait_for_end(NO_QUORUM, lambda one: transport.status_of(one, True)),
-            self._follow(local, tries, needs_quorum=False))
+        check = partial(transport.addresses.check, needs_quorum=True)
+        return await self._read_until(transport.fallbacks.wait_for_end(NO_QUORUM, check),
+                                      self._follow(local, tries, needs_quorum=False))
 
     async def _follow(self, node: Node, tries: Tries, *, needs_quorum: bool) -> Ending:
         request = replace(self._request, needs_quorum=needs_quorum)

@@ -100,11 +100,11 @@ class MessageWatch(_Watch[Union[Message, Missed]]):
     async def _run(self) -> None:
         if self._request.follows_majority:
             return await super()._run()
-        self.transport.majority.staying_channels.append(self._request.name)
+        self.transport.addresses.staying_channels.append(self._request.name)
         try:
             await super()._run()
         finally:
-            self.transport.majority.staying_channels.remove(self._request.name)
+            self.transport.addresses.staying_channels.remove(self._request.name)
 
     async def _read_at(self, node: Node, tries: Tries) -> Ending:
         self._last.clear()
@@ -120,7 +120,8 @@ class MessageWatch(_Watch[Union[Message, Missed]]):
 
     def _meaning(self, line: Json) -> list[Message | Missed]:
         # Said when it listens again: what the reader looks up then has all that was missed.
-        told: list[Message | Missed] = [Missed()] if self._was_down else []
+        has_gap = self._was_down or line.get("type") == "gap"
+        told: list[Message | Missed] = [Missed()] if has_gap else []
         self._was_down = False
         if line.get("type") in ("message", "omitted") and not self._is_duplicate(line):
             message = parse(Message, line)

@@ -94,7 +94,7 @@ class StreamShift(Shift):
         self.forget(self._ticket)
 
     async def is_draining(self) -> bool:
-        status = await self._client.transport.status_of(self._connection.node)
+        status = await self._client.transport.addresses.check(self._connection.node)
         return status["state"] in ("passive", "passivating")
 
     async def _send(self, result: Json, must_arrive: bool) -> None:

@@ -19,7 +19,7 @@ async def starts_paused(transport: Transport, follows: bool, previous: Session |
                         end: float) -> bool:
     if follows:
         with contextlib.suppress(Error):
-            status = await transport.status_of(transport.nodes[0], end=end)
+            status = await transport.addresses.check(transport.nodes[0], end=end)
             return status["state"] in ("passive", "passivating")
     return previous is not None and previous.is_paused
 

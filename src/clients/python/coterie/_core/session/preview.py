@@ -141,5 +141,5 @@ class Preview:
                 if error.code != "not_allowed":
                     raise
                 self._is_name_refused = True
-        status = (await exchange(Request("GET", "status", path=Path.ALONE), timing)).json
+        status = await transport.addresses.check(node)
         return status.get("state") == "active" if status.get("quorum") else None

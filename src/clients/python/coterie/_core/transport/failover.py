@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import ssl
 from dataclasses import dataclass
 
@@ -58,10 +59,10 @@ class Failover:
         if self.node == node:
             self.node = self.nodes[(self.nodes.index(node) + 1) % len(self.nodes)]
 
-    async def probe(self, node: Node, request: Request) -> Json:
+    async def probe(self, node: Node, request: Request, end: float = math.inf) -> Json:
         """Makes one short attempt, whose outcome does not affect other calls."""
         limit = self.attempt_time
-        timing = Timing(ms(limit), limit, monotonic() + limit)
+        timing = Timing(ms(limit), limit, min(monotonic() + limit, end))
         return (await self.pools[node].exchange(request, timing)).json
 
     async def _find_node(self, probe: Probe[Node]) -> bool:

@@ -25,7 +25,7 @@ _FIELDS = {tuple(route.split()): field for field, routes in {
               "PATCH jobs/", "POST runs/", "DELETE runs/"],
     "name": ["GET locks/", "GET elections/", "GET queues/"],
     "id": ["GET jobs/", "PUT jobs/", "GET entry/"],
-    "cluster": ["GET status", "PATCH cluster", "PATCH node"],
+    "node": ["GET status", "PATCH cluster", "PATCH node"],
     "position": ["GET session/cursors/", "POST session/cursors/", "PUT session/cursors/",
                  "GET instance-cursors/"],
     "items": ["POST questions/", "POST leases/caches"],

@@ -14,11 +14,11 @@ from ..common.clock import monotonic
 from ..common.fallbacks import NO_QUORUM
 from ..common.runtime import Runtime
 from ..common.shapes import Json, ms
+from .addresses import BRIEF, Addresses
 from .connections import Connection
 from .failover import LATENESS, Failover, Settings
 from .http import NODE_SHARE, Path, Reply, Request, Timing
 from .lanes import Lanes
-from .majority import Majority
 from .nodes import Node
 from .replies import NotSent
 from .retries import Failure, Tries, interruption_of, is_committed, passes, stopped_node
@@ -27,8 +27,8 @@ T = TypeVar("T")
 
 SILENCE = 15.0  # a stream without a line for so long is dead
 UPLOAD_RATE = 1 << 20  # The end of an upload is invisible, so this many bytes add a second.
-FIRST_NODE_CHECK = 5.0  # After a failover, the first node is checked at most this often.
 ORDINARY_REFUSALS = (404, 409, 412)  # With these statuses, a call may return instead of raising.
+CONFIRMED_ROUTES = ("sessions", "session/renew")  # They succeed only at a node with a quorum.
 
 
 class Transport(Failover):
@@ -36,8 +36,7 @@ class Transport(Failover):
         super().__init__(runtime, settings)
         self._lanes = {node: Lanes(runtime, pool, self.fallbacks)
                        for node, pool in self.pools.items()}
-        self.majority = Majority(self)
-        self._first_node_checked = -math.inf
+        self.addresses = Addresses(self)
         # While it is set, a call that a node has answered awaits it, for at most the given time.
         self.on_answer: Callable[[Node, float], Awaitable[None]] | None = None
 
@@ -62,8 +61,8 @@ class Transport(Failover):
                 try:
                     if failure:
                         raise failure.error
-                    if request.follows_majority and self.majority.is_followed:
-                        node = await self.majority.route(node, tries.left())
+                    if request.follows_majority and self.addresses.follows_majority:
+                        node = await self.addresses.route(node, tries.left())
                     if fails_over_early and not request.may_repeat:
                         await self._check_responsive(node, tries)
                     timing = self.timing_of_call(request, tries, fails_over_early, lasts, end)
@@ -107,7 +106,7 @@ class Transport(Failover):
     def timing_of_attempt(self, request: Request, limit: float, lasts: float = 0,
                           end: float = math.inf) -> Timing:
         """Limits an attempt to a node that is `limit` seconds late. This method is thread-safe."""
-        self._check_first_node()
+        self.addresses.fail_back()
         lasts += len(request.body) / UPLOAD_RATE
         return Timing(int((limit * NODE_SHARE + lasts) * 1000), limit + lasts, end)
 
@@ -145,6 +144,8 @@ class Transport(Failover):
             raise
         if request.needs_quorum:
             self.fallbacks.end(NO_QUORUM)
+        if request.route in CONFIRMED_ROUTES or reply.json.get("quorum"):
+            self.addresses.confirm(node)
         await self._after_answer(node, request, timing.deadline)
         return reply
 
@@ -172,35 +173,15 @@ class Transport(Failover):
             lambda: send_with(**request.new_query, instance=request.sender), send_without_sender,
             is_stream=False)
 
-    # ---- the health of nodes
-
-    async def status_of(self, node: Node, needs_quorum: bool = False,
-                        end: float = math.inf) -> Json:
-        request = Request("GET", "status", needs_quorum=needs_quorum, path=Path.ALONE)
-        return (await self.attempt(node, request, self.attempt_time, end=end)).json
-
     async def _check_responsive(self, node: Node, tries: Tries) -> None:
         """Keeps a request that cannot be retried away from a node that is already frozen."""
         is_stale = monotonic() > self.pools[node].responded + self.attempt_time
         if len(self.nodes) > 1 and is_stale:
             try:
-                await self.attempt(node, Request("GET", "status"), tries.begin_attempt(),
-                                   end=tries.end)
+                await self.attempt(node, Request("GET", "status", headers=BRIEF),
+                                   tries.begin_attempt(), end=tries.end)
             except Indeterminate as error:
                 raise Unavailable(str(error)) from error
-
-    def _check_first_node(self) -> None:
-        now = monotonic()
-        if self.node == self.nodes[0] or not self.settings.fails_over_early:
-            self._first_node_checked = now
-        elif now > self._first_node_checked + FIRST_NODE_CHECK:
-            self._first_node_checked = now
-            self.runtime.on_loop(lambda: self.runtime.spawn(self._return_to_first_node()))
-
-    async def _return_to_first_node(self) -> None:
-        status = await self.status_of(self.nodes[0])
-        if status["ready"] and status["quorum"] and status["state"] == "active":
-            self.node = self.nodes[0]
 
     # ---- streams
 

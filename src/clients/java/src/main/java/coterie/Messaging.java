@@ -12,8 +12,8 @@ import java.util.function.Consumer;
  * The publish/subscribe service. Messages are not stored, and each subscriber receives a message at
  * most once. This class is thread-safe.
  *
- * <p>After a subscription has left a node that is cut off from the majority,
- * {@link Coterie.Builder#onError} receives an error with the code {@code gap}.
+ * <p>After a subscription has left a node that is cut off from the majority, or that node has
+ * returned, {@link Coterie.Builder#onError} receives an error with the code {@code gap}.
  */
 public final class Messaging {
   private final Client client;
@@ -90,7 +90,7 @@ public final class Messaging {
       @Override
       public void onLine(Json line, Consumer<Message> out) {
         // The new stream is open by now, so an application that reloads its state misses nothing.
-        if (hasMoved) {
+        if (hasMoved || line.text("type").equals("gap")) {
           hasMoved = false;
           client.transport().loop().reporter().report("messages on channel " + channel
               + " may have been lost", new Problem("gap", "the subscription's node was cut off"));

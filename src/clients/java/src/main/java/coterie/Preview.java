@@ -4,6 +4,7 @@ import coterie.internal.Loop;
 import coterie.internal.Promise;
 import coterie.internal.Threads;
 import coterie.internal.transport.Address;
+import coterie.internal.transport.Addresses;
 import coterie.internal.transport.Lane;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
@@ -128,7 +129,7 @@ final class Preview {
     if (client.hasManagedNode() || client.options().followNode()) {
       node = transport.nodes().get(0);
     }
-    var request = asksStatus ? Request.get("status")
+    var request = asksStatus ? Addresses.briefStatus()
         : Request.get("instances", client.options().qualifiedName()).requiringQuorum(true);
     var limit = Duration.ofNanos(transport.options().attemptTimeout());
     isAsking = true;

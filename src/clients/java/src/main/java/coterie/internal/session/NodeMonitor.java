@@ -1,6 +1,7 @@
 package coterie.internal.session;
 
 import coterie.internal.transport.Address;
+import coterie.internal.transport.Addresses;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
 import java.util.Map;
@@ -47,7 +48,7 @@ final class NodeMonitor {
       action.run();
       return;
     }
-    transport.probe(transport.nodes().get(0), Request.get("status"), status -> {
+    transport.probe(transport.nodes().get(0), Addresses.briefStatus(), status -> {
       if (status != null) {
         paused = Set.of("passivating", "passive", "activating").contains(status.text("state"));
       }

@@ -151,6 +151,7 @@ final class Attempt {
       transport.onAnswer(endpoint.node());
     }
     if (failure == null) {
+      transport.addresses().onSuccess(endpoint.node(), request, response);
       cancel();
       receiver.onAnswer(response);
     } else {

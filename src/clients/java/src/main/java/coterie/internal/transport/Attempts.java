@@ -100,7 +100,7 @@ public final class Attempts {
     var refusing = node();
     var refusal = Failure.safe(failure.error());
     moveOn(refusal);
-    transport.quorum().find(found -> {
+    transport.addresses().findQuorum(found -> {
       nextIsLocal = found == null;
       node = nextIsLocal ? refusing : found;
       then.accept(nextIsLocal ? 0 : pause(refusal));

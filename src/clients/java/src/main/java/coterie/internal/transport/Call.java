@@ -33,7 +33,7 @@ final class Call implements Receiver {
   }
 
   private void attempt() {
-    transport.majority().route(request, attempts, this::send);
+    transport.addresses().route(request, attempts, this::send);
   }
 
   private void send() {

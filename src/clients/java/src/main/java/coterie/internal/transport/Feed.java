@@ -95,7 +95,7 @@ public final class Feed implements Receiver {
     stopped = true;
     transport.loop().cancelRecovery(recovery);
     again.cancel();
-    transport.majority().cancel(move);
+    transport.addresses().cancel(move);
     transport.fallbacks().cancel(recheck);
     started.fail(Problem.closed());
   }
@@ -120,7 +120,7 @@ public final class Feed implements Receiver {
         return;
       }
       var request = reader.request();
-      transport.majority().route(request, attempts, () -> send(request));
+      transport.addresses().route(request, attempts, () -> send(request));
     }
   }
 
@@ -130,8 +130,8 @@ public final class Feed implements Receiver {
       hasLines = false;
       long left = started.isDone() ? Long.MAX_VALUE : deadline - openedAt;
       exchange = transport.stream(attempts, request, left, this);
-      if (transport.majority().isFollowedBy(request)) {
-        transport.majority().onCutOff(attempts.node(), move);
+      if (transport.addresses().followsMajority(request)) {
+        transport.addresses().onCutOff(attempts.node(), move);
       }
       if (request.followsState() && !request.requiresQuorum()) {
         transport.fallbacks().announce(Feature.QUORUM);
@@ -150,7 +150,7 @@ public final class Feed implements Receiver {
   }
 
   private void moveToMajority() {
-    transport.majority().cancel(move);
+    transport.addresses().cancel(move);
     exchange.close();
     exchange = null;
     reader.onDown();
@@ -160,7 +160,7 @@ public final class Feed implements Receiver {
 
   private void leaveIfQuorumIsBack() {
     var local = exchange;
-    transport.quorum().find(found -> {
+    transport.addresses().findQuorum(found -> {
       if (stopped || exchange != local) {
         return;
       }
@@ -191,7 +191,7 @@ public final class Feed implements Receiver {
   @Override
   public void onFailure(Failure told) {
     exchange = null;
-    transport.majority().cancel(move);
+    transport.addresses().cancel(move);
     transport.fallbacks().cancel(recheck);
     reader.onDown();
     if (stopped) {

@@ -18,7 +18,6 @@ import javax.net.ssl.SSLContext;
 
 /** Sends a client's requests to its nodes, and chooses the node to try first. */
 public final class Transport {
-  private static final long FAILBACK_INTERVAL = TimeUnit.SECONDS.toNanos(2);
   private static final long QUORUM_CHECK_INTERVAL = TimeUnit.MILLISECONDS.toNanos(250);
   private static final long MIN_STREAM_TIMEOUT = TimeUnit.SECONDS.toNanos(1);
 
@@ -26,12 +25,10 @@ public final class Transport {
   private final Options options;
   private final Pool pool;
   private final Fallbacks fallbacks;
-  private final QuorumSearch quorum = new QuorumSearch(this);
-  private final Majority majority = new Majority(this);
+  private final Addresses addresses = new Addresses(this);
   private final Map<Address, Endpoint> endpoints = new HashMap<>();
   /** Identifies the client in requests that need no session. */
   private final String clientId = ProcessIdentity.randomHex(32);
-  private long nextFailback;
   private volatile List<Address> nodes = List.of();
   private volatile Address preferred;
   private volatile Address answeredLast;
@@ -57,8 +54,8 @@ public final class Transport {
     loop.onRecovery(endpoints::clear);
   }
 
-  public void use(List<Address> addresses) {
-    nodes = addresses.stream().distinct().toList();
+  public void use(List<Address> given) {
+    nodes = given.stream().distinct().toList();
     preferred = nodes.get(0);
   }
 
@@ -133,22 +130,15 @@ public final class Transport {
 
   /** Returns the node to try first, and checks now and then whether the first node is back. */
   Address preferred() {
-    var first = nodes.get(0);
-    if (options.failsOverQuickly() && !preferred.equals(first)
-        && System.nanoTime() - nextFailback > 0) {
-      nextFailback = System.nanoTime() + FAILBACK_INTERVAL;
-      probe(first, Request.get("status"), status -> {
-        if (status != null && status.text("state").equals("active") && status.flag("quorum")) {
-          prefer(first);
-        }
-      });
+    if (options.failsOverQuickly() && !preferred.equals(nodes.get(0))) {
+      addresses.failBack();
     }
     return preferred;
   }
 
   public void prefer(Address node) {
     preferred = node;
-    nextFailback = System.nanoTime() + FAILBACK_INTERVAL;
+    addresses.postponeFailback();
   }
 
   /** Makes one short attempt at one node. The callback receives null if it fails. */
@@ -172,7 +162,7 @@ public final class Transport {
    * Any thread may call this.
    */
   public <T> Promise<T> abortWithoutQuorum(Promise<T> operation) {
-    var timer = loop.timer(() -> quorum.find(found -> {
+    var timer = loop.timer(() -> addresses.findQuorum(found -> {
       if (found == null) {
         operation.abort(new Problem("no_quorum", "none of the client's nodes has a quorum"));
       } else if (!operation.isDone()) {
@@ -186,12 +176,8 @@ public final class Transport {
     return operation;
   }
 
-  Majority majority() {
-    return majority;
-  }
-
-  QuorumSearch quorum() {
-    return quorum;
+  Addresses addresses() {
+    return addresses;
   }
 
   /** Closes the idle connections to this address. */
