@@ -311,6 +311,7 @@ void bus::on_member(const swim::event& e) {
   if (known.boot < boot) {
     if (!known.stopped) forget_all(who, boot);
     known = {boot};
+    if (!has_returned) repeat_awaited(who);  // It may have restarted before anybody suspected it.
   }
   if (e.kind == swim::event_kind::stopping || e.kind == swim::event_kind::left) known.stopped = true;
   if (has_returned) known.stopped = false;

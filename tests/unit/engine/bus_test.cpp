@@ -164,6 +164,18 @@ TEST_CASE("who waits is answered when the one that is missing is found to be gon
   REQUIRE(is<wire::done>(w.answers(id).list.front()));
 }
 
+TEST_CASE("a waiting invalidation completes if the member that lacks it restarts before it is suspected") {
+  bus_world w(3);
+  w.lose = invalidations_lost;
+  const auto waiting = w.call(0, wire::invalidate_cache{.cache = "c", .key = "k", .wait = true}, 60s);
+  w.run(100ms);
+  REQUIRE(w.answers(waiting).list.empty());
+  w.lose = {};
+  w.restart(2);
+  REQUIRE(w.run_until([&] { return !w.answers(waiting).list.empty(); }));
+  CHECK(is<wire::done>(w.answers(waiting).list.front()));
+}
+
 TEST_CASE("a lost invalidation is found by gossip, asked for and had") {
   bus_world w(2);
   const auto id = w.cache(1);
