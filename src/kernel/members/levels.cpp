@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "base/big_endian.hpp"
+#include "kernel/members/non_voters.hpp"
 
 namespace coterie::engine {
 
@@ -100,10 +101,11 @@ void levels::hold(call_id id, bool hold) {
 }
 
 // An older leader that leaves no longer counts itself. It would raise the level, and stop before its vote has moved.
+// It leaves only if a member that may vote stays, so non-voters need not prevent that.
 feature_level levels::safe_level() const {
   const auto now = replica_ ? replica_->machine().globals().level : first_level;
   auto level = supported();
-  if (now >= level_with::awaited_leaves || ctx_.opt->gossip_only) return level;
+  if (now >= level_with::awaited_leaves || ctx_.opt->gossip_only || is_non_voter(ctx_.self, members_)) return level;
   for (const auto& m : members_.everybody())
     if (m.info.id != ctx_.self && raises_level_while_leaving(m))
       level = std::min(level, std::max({m.info.protocol_max, lowest_announced, now}));

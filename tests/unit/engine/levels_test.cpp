@@ -137,6 +137,11 @@ TEST_CASE("levels: beside an older member, newer ones announce its level, but on
     CHECK(told(w, 0).waits_for == std::vector<std::string>{"b"});
     expect<wire::done>(w.ask(1, wire::hold_level{false}));
   }
+  SECTION("a non-voter announces its own level") {
+    expect<wire::done>(w.ask(1, wire::set_tags{{{"coterie.non-voter", "true"}}, {}}));
+    CHECK(w.run_until([&] { return w[1].look().members->self().protocol_max == newest_level; }));
+    w.exchange(2, newest_level);
+  }
   SECTION("nothing changes while it is down") {
     const auto before = w[0].look().members->self_incarnation();
     w.kill(2);
