@@ -92,6 +92,14 @@ def of_directory(data: pathlib.Path) -> Iterator[tuple[str, float]]:
     yield "other files", len(others)
 
 
+def is_counted(series: str) -> bool:
+    """A histogram counts once. A route's series appears at its first request, which depends on the clients' failovers. There is a fixed
+    number of routes, so such a series counts only if it has a number, as each of the company's daily names does."""
+    if route := re.match(r'coterie_api_request_duration.*route="(?:/v1)?([^"]*)"', series):
+        return bool(re.search(r"\d", route[1]))
+    return not re.match(r"\w+_(bucket|sum)\b", series)
+
+
 def of_node(company: Company, node: str) -> Iterator[tuple[str, float]]:
     pid = node_pid(company.folder / node)
     if node == CRASHING_SERVER:
@@ -102,7 +110,7 @@ def of_node(company: Company, node: str) -> Iterator[tuple[str, float]]:
     yield from of_directory(company.folder / node)
     yield from of_process(pid)
     metrics = company.metrics(node)
-    yield "metric series", sum(not re.match(r"\w+_(bucket|sum)\b", series) for series in metrics)  # A histogram counts once.
+    yield "metric series", sum(map(is_counted, metrics))
     yield "members in gossip", sum(value for series, value in metrics.items() if series.startswith("coterie_members{"))
     yield "gossip drops", sum(metrics[f"coterie_gossip_{table}_full_total"] for table in ("members", "user", "queue"))
     conditions = company.get("status", node)["conditions"]

@@ -62,7 +62,7 @@ ONLY_IN_CLI = {
     "lock list": "max-age", "lock show": "max-age",
     "job list": "max-age", "job show": "max-age", "job history": "max-age",
     "job next": "zone dst-gap dst-overlap count",
-    "job import": "system runner zone replace dry-run skip-problems",
+    "job import": "system runner zone replace dry-run skip-problems id-prefix",
     "queue add": "binary", "queue work": "drain result", "queue show": "max",
     "queue entries": "max all", "queue retry": "dry-run", "queue cancel": "dry-run yes",
     "queue purge": "dry-run yes",
