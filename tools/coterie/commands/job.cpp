@@ -296,7 +296,8 @@ int job_list(const common& c, const std::string& id, const stale_options& o) {
 int job_remove(const common& c, const std::string& id) {
   auto node = c.connect();
   // The cluster forgets the active runs with their job, so they must be read first.
-  const auto running = node.ask(wire::list_jobs{id, ""}, c.patience()).jobs.at(0).job.running.size();
+  const auto jobs = node.ask(wire::list_jobs{id, ""}, c.patience()).jobs;
+  const auto running = jobs.empty() ? 0 : jobs.front().job.running.size();
   node.ask(wire::remove_job{id}, c.patience());
   if (c.as_json)
     print(json{{"id", id}, {"removed", true}, {"running", running}});

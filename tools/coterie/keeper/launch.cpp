@@ -103,7 +103,7 @@ struct command_launch {
     ::execvp(argv[0], argv.data());
     const int error = errno;
     environ = owners;
-    if (error != ENOENT && error != ENOTDIR && error != EACCES) return;
+    if (error != ENOENT && error != ENOTDIR && error != EACCES && error != ELOOP && error != ENAMETOOLONG) return;
     ::execvpe(argv[0], argv.data(), envp.data());  // This searches the PATH of `environ`, and not that of `envp`.
     if (errno == ENOENT) errno = error;
   }
