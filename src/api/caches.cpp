@@ -607,15 +607,17 @@ struct cache_manager::impl {
                                                         std::move(types), s, std::move(terms), factory, copies_as);
     if (c->copies) c->copies->start_after(last_removed_stamp);
     if (!s.local) {
+      // A cache with serve_unverified must count as unverified early, because that postpones the clear for a crash.
+      const auto staleness =
+          s.serve_unverified ? std::min(s.max_staleness, cache_settings{}.max_staleness) : s.max_staleness;
       // Before the first load, so that no invalidation can be missed.
-      auto stream = node->calls.open(wire::register_cache{.cache = c->name,
-                                                          .max_staleness = s.max_staleness,
-                                                          .settings = detail::digest_of(s),
-                                                          .unbounded = unbounded},
-                                     [c](const wire::response& r, bool) {
-                                       if (const auto* i = get_if<wire::invalidation_out>(&r)) c->on_invalidation(*i);
-                                       if (const auto* v = get_if<wire::cache_verified>(&r)) c->on_verified(v->is);
-                                     });
+      auto stream = node->calls.open(
+          wire::register_cache{
+              .cache = c->name, .max_staleness = staleness, .settings = detail::digest_of(s), .unbounded = unbounded},
+          [c](const wire::response& r, bool) {
+            if (const auto* i = get_if<wire::invalidation_out>(&r)) c->on_invalidation(*i);
+            if (const auto* v = get_if<wire::cache_verified>(&r)) c->on_verified(v->is);
+          });
       if (!stream) {
         c->close();  // The event loop may still refer to it.
         return tl::unexpected(stream.error());
