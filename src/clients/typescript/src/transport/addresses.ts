@@ -29,9 +29,9 @@ interface Nodes {
 
 class Known {
   responds = false;
-  hasQuorum = false;
   /** While the node is cut off, this is the latest route. */
   substitute: Known | undefined;
+  /** The time of the latest evidence of a quorum, unless a check has failed since. */
   confirmedAt = -Infinity;
   usedAt = -Infinity;
   streams = 0;
@@ -42,6 +42,10 @@ class Known {
 
   constructor(endpoint: Endpoint) {
     this.endpoint = endpoint;
+  }
+
+  get hasQuorum(): boolean {
+    return this.confirmedAt > -Infinity;
   }
 }
 
@@ -82,7 +86,7 @@ export class Addresses {
   /** Records evidence that the node has a quorum. */
   confirm(endpoint: Endpoint): void {
     const node = this.#of(endpoint);
-    [node.hasQuorum, node.substitute, node.confirmedAt] = [true, undefined, now()];
+    [node.substitute, node.confirmedAt] = [undefined, now()];
   }
 
   /** Requests and records the node's brief status. A failure causes no failover. */
@@ -93,11 +97,11 @@ export class Addresses {
     const request = needsQuorum ? requiringQuorum(BRIEF_STATUS) : BRIEF_STATUS;
     try {
       const status = await this.#nodes.probe(to, request, isIdle) as Status;
-      [node.responds, node.hasQuorum] = [true, false];
+      [node.responds, node.confirmedAt] = [true, -Infinity];
       if (status.quorum) this.confirm(to);
       return status;
     } catch (error) {
-      [node.responds, node.hasQuorum] = [hasCode(error, "no_quorum"), false];
+      [node.responds, node.confirmedAt] = [hasCode(error, "no_quorum"), -Infinity];
       return undefined;
     }
   }

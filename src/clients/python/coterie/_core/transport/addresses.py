@@ -28,12 +28,15 @@ BRIEF = {"Prefer": "return=minimal"}
 @dataclass
 class Address:
     responds: bool = False
-    has_quorum: bool = False
     substitute: Node | None = None  # While the node is cut off, this is the latest route.
-    confirmed: float = -math.inf  # The time of the latest evidence of a quorum.
+    confirmed: float = -math.inf  # The latest evidence of a quorum, unless a check has failed.
     used: float = -math.inf
     waits_until: float = -math.inf
     watcher: asyncio.Task[None] | None = None
+
+    @property
+    def has_quorum(self) -> bool:
+        return self.confirmed > -math.inf
 
 
 def route(record: dict[Node, Address], node: Node) -> Node:
@@ -56,7 +59,7 @@ class Addresses:
     def confirm(self, node: Node) -> None:
         """Records evidence that the node has a quorum."""
         known = self._record[node]
-        known.has_quorum, known.substitute, known.confirmed = True, None, monotonic()
+        known.substitute, known.confirmed = None, monotonic()
 
     async def check(self, node: Node, needs_quorum: bool = False, end: float = math.inf) -> Json:
         """Requests and records the node's brief status. A failure causes no failover."""
@@ -68,9 +71,9 @@ class Addresses:
         try:
             status = await self._failover.probe(node, request, end)
         except Error as error:
-            known.responds, known.has_quorum = error.code == "no_quorum", False
+            known.responds, known.confirmed = error.code == "no_quorum", -math.inf
             raise
-        known.responds, known.has_quorum = True, False
+        known.responds, known.confirmed = True, -math.inf
         if status.get("quorum"):
             self.confirm(node)
         return status

@@ -139,7 +139,7 @@ public final class Addresses {
     private boolean hasQuorum;
     /** While the node is cut off, this is the latest route. */
     private Known substitute;
-    private long confirmedAt = System.nanoTime() - RECENT;
+    private long confirmedAt;
     private long usedAt;
     private boolean isWatched;
 
@@ -159,7 +159,7 @@ public final class Addresses {
       usedAt = System.nanoTime();
       if (!isWatched) {
         isWatched = true;
-        waiting = usedAt - confirmedAt < RECENT ? null : new ArrayList<>();
+        waiting = hasQuorum && usedAt - confirmedAt < RECENT ? null : new ArrayList<>();
         waitDeadline = usedAt + (transport.deadline() - usedAt) / 10;
         transport.loop().post(() -> watch(false));
       }
