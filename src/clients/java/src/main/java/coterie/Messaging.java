@@ -73,7 +73,8 @@ public final class Messaging {
     return new Watch<>(client, () -> new Source<>() {
       private final Map<String, Omitted> omitted = new HashMap<>();
       private final Duplicates duplicates = new Duplicates();
-      private boolean hasMoved;
+      private boolean wasOpen;
+      private boolean isInterrupted;
 
       @Override
       public Request request() {
@@ -82,18 +83,23 @@ public final class Messaging {
       }
 
       @Override
+      public void onDown(Consumer<Message> out) {
+        isInterrupted = wasOpen;
+      }
+
+      @Override
       public void onMove() {
-        hasMoved = true;
         duplicates.onMove();
       }
 
       @Override
       public void onLine(Json line, Consumer<Message> out) {
         // The new stream is open by now, so an application that reloads its state misses nothing.
-        if (hasMoved || line.text("type").equals("gap")) {
-          hasMoved = false;
+        wasOpen = true;
+        if (isInterrupted || line.text("type").equals("gap")) {
+          isInterrupted = false;
           client.transport().loop().reporter().report("messages on channel " + channel
-              + " may have been lost", new Problem("gap", "the subscription's node was cut off"));
+              + " may have been lost", new Problem("gap", "the subscription was interrupted"));
         }
         if (line.has("seq") && !duplicates.add(line)) {
           return;
