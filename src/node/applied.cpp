@@ -49,7 +49,8 @@ void node::on_applied(applied_command& a) {
     outbox.deliver_answers();
   }
   each_service(*this, [&](auto& service) { service.on_applied(a); });
-  events.at_time(a.time, [&] {
+  // Later entries get the present time, because readers resume a stream of events by its times.
+  events.at_time(a.time < start_time ? a.time : ctx.now.wall, [&] {
     for (const auto& h : a.outcome.happened) on_happening(h);
   });
   lost_locks.on_applied(a);

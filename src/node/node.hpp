@@ -116,6 +116,7 @@ struct node : kernel, service_list, node_parts {
   instant old_locks_until = instant::min();   // in that cluster
   instant next_chores = instant::min(), next_request_tick = instant::min();
   instant last_turn;
+  const wall_time start_time = ctx.now.wall;
 };
 
 /// Calls `f` with each component that exists, in the order of their construction. Gossip and genesis are left out,

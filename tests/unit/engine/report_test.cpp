@@ -469,6 +469,20 @@ TEST_CASE("an event of the log keeps its time when a node applies the entry late
   CHECK(failed->when < restart);
 }
 
+TEST_CASE("the times of a running node's events never decrease, even if it catches up") {
+  watched_world w(3);
+  const auto news = w.call(w.victim, wire::follow_events{0, false});
+  w.cut(w.victim);
+  REQUIRE(!refusal(w.ask(w.leader, wire::append_journal{"orders", "", {{"t", "m"}}})));
+  w.run(10s);
+  w.cut(w.victim, false);
+  REQUIRE(w.run_until([&] { return !w.events(news, "journal.appended").empty(); }));
+  std::vector<wall_time> times;
+  for (const auto& answer : w.answers(news).list)
+    if (const auto* e = get_if<wire::event_out>(&answer)) times.push_back(e->time);
+  CHECK(std::ranges::is_sorted(times));
+}
+
 TEST_CASE("the first events of the log after an outage of all nodes have the present time") {
   watched_world w(3);
   for (std::size_t i = 0; i < w.size(); ++i) w.kill(i);
