@@ -166,7 +166,7 @@ TEST_CASE("who waits is answered when the one that is missing is found to be gon
 
 TEST_CASE("a waiting invalidation completes if the member that lacks it restarts before it is suspected") {
   bus_world w(3);
-  w.lose = invalidations_lost;
+  w.lose = [](std::size_t from, std::size_t to, const auto& m) { return to == 2 && invalidations_lost(from, to, m); };
   const auto waiting = w.call(0, wire::invalidate_cache{.cache = "c", .key = "k", .wait = true}, 60s);
   w.run(100ms);
   REQUIRE(w.answers(waiting).list.empty());
