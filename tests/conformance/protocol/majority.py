@@ -110,6 +110,16 @@ def announced_gap(node: ScriptedNode) -> None:
     equal(messages.take(), "later")
 
 
+@rule(SECTION, "A subscription reports a gap when it has reconnected, as after a load balancer has closed its stream")
+def reconnect_gap(node: ScriptedNode) -> None:
+    second_node(node)
+    client = node.connect(on_error=True)
+    messages = client.listen(name="c")
+    equal(messages.take(), "first")
+    drop(node.seen(LISTEN)[-1])
+    assert "channel c may have been lost" in client.take() if node.driver.language == "Java" else messages.take() is None
+
+
 @rule(SECTION, "A call waits for no check after recent evidence of a quorum, and a check asks for the brief status",
       {"status": "status", "opening": "opening", "renewal": "renewal"}, slow=True, timing=True)
 def recent_evidence(node: ScriptedNode, evidence: str) -> None:

@@ -471,7 +471,7 @@ TEST_CASE("an event of the log keeps its time when a node applies the entry late
 
 TEST_CASE("the times of a running node's events never decrease, even if it catches up") {
   watched_world w(3);
-  const auto news = w.call(w.victim, wire::follow_events{0, false});
+  const auto news = w.call(w.victim, wire::follow_events{0, true});
   w.cut(w.victim);
   REQUIRE(!refusal(w.ask(w.leader, wire::append_journal{"orders", "", {{"t", "m"}}})));
   w.run(10s);
