@@ -123,7 +123,7 @@ TEST_CASE("a stop sends each peer only a few datagrams") {
   };
   w.stop(3);
   CHECK(sent > 0);
-  CHECK(sent <= 5 * 3);
+  CHECK(sent <= 15);
 }
 
 TEST_CASE("a removal makes all gossip-only nodes forget a member, and no peer brings it back") {

@@ -439,9 +439,9 @@ TEST_CASE("events are kept up to their number, told from where one asks, and no 
 TEST_CASE("an event of the log keeps its time when a node applies the entry late or again") {
   watched_world w(3);
   std::map<std::string, wall_time> times;
-  const auto write = [&](const char* kind, wire::request r) {
+  const auto write = [&](const char* kind, const wire::request& r) {
     times[kind] = w.now().wall;
-    REQUIRE(!refusal(w.ask(w.leader, std::move(r))));
+    REQUIRE(!refusal(w.ask(w.leader, r)));
     w.run(200ms);
   };
   const bool is_down = GENERATE(false, true);
