@@ -15,14 +15,26 @@ namespace coterie::engine {
 namespace {
 constexpr std::size_t max_collected_jobs = 50;
 
+struct job_sample {
+  std::vector<std::string> ids, described;
+};
+
+/// Returns the first of these jobs, each described as "ID (DETAIL)".
+template <class Ids, class Detail>
+job_sample sample_of(const Ids& all, const machine::job_table& jobs, Detail detail) {
+  job_sample sample;
+  for (auto id = all.begin(); id != all.end() && sample.ids.size() < max_collected_jobs; ++id) {
+    sample.ids.emplace_back(*id);
+    sample.described.push_back(fmt::format("{} ({})", *id, detail(*jobs.find(*id))));
+  }
+  return sample;
+}
+
 void add_failed_jobs(const machine::job_table& jobs, wire::conditions& all) {
   const auto count = jobs.troubled().size();
   if (count == 0) return;
-  std::vector<std::string> ids, outcomes;
-  for (auto id = jobs.troubled().begin(); ids.size() < std::min(count, max_collected_jobs); ++id) {
-    ids.emplace_back(*id);
-    outcomes.push_back(fmt::format("{} ({})", *id, machine::to_string(*jobs.find(*id)->last_outcome)));
-  }
+  auto [ids, outcomes] =
+      sample_of(jobs.troubled(), jobs, [](const auto& job) { return machine::to_string(*job.last_outcome); });
   const auto runs = count == 1 ? "run of a job" : fmt::format("runs of {} jobs", count);
   all.push_back(wire::make_condition(
       "job_failed", fmt::format("the last {} did not succeed: {}", runs, wire::some_names(outcomes, count)),
@@ -72,11 +84,7 @@ void add_jobs_without_runner(const machine::machine& m, const swim::membership& 
 void add_jobs_without_parent(const machine::job_table& jobs, wire::conditions& all) {
   const auto count = jobs.orphans().size();
   if (count == 0) return;
-  std::vector<std::string> ids, described;
-  for (auto id = jobs.orphans().begin(); ids.size() < std::min(count, max_collected_jobs); ++id) {
-    ids.emplace_back(*id);
-    described.push_back(fmt::format("{} (after {})", *id, jobs.find(*id)->config.after));
-  }
+  auto [ids, described] = sample_of(jobs.orphans(), jobs, [](const auto& job) { return "after " + job.config.after; });
   const auto subject = count == 1 ? "a job is" : fmt::format("{} jobs are", count);
   all.push_back(wire::make_condition(
       "job_without_parent",
