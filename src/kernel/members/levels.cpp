@@ -62,10 +62,13 @@ std::vector<level_sighting> levels::sightings() const {
     const auto* seen = members_.find(id);
     const auto* key = members_.demands_proofs() ? members_.key_of(id) : nullptr;
     all.push_back({&m, std::nullopt, key != nullptr ? *key : public_key{}});
-    if (id == ctx_.self) all.back().says = supported();
-    // If a member that is down announced a lower level, an older leader has recorded that one.
-    else if (seen != nullptr && (is_living(seen->state) || supported_by(*seen, members_) > seen->info.protocol_max))
-      all.back().says = supported_by(*seen, members_);
+    if (id == ctx_.self) {
+      all.back().says = supported();
+    } else if (seen != nullptr) {
+      // If a member that is down announced a lower level, an older leader has recorded that one.
+      const auto level = supported_by(*seen, members_);
+      if (is_living(seen->state) || level > seen->info.protocol_max) all.back().says = level;
+    }
   }
   return all;
 }
