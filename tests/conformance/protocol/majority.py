@@ -35,6 +35,11 @@ def second_node(first: ScriptedNode) -> ScriptedNode:
     return second
 
 
+def expect_gap(node: ScriptedNode, client: Remote, messages: Inbox) -> None:
+    """Java reports a gap to onError, and the other clients among the messages."""
+    assert "channel c may have been lost" in client.take() if node.driver.language == "Java" else messages.take() is None
+
+
 def broadcast(client: Remote, name: str) -> None:
     client.publish(name=name, message="m")
     client.invalidate_key(name=name, key="k")
@@ -53,7 +58,7 @@ def moved_broadcasts(node: ScriptedNode, sessions: bool) -> None:
     equal(messages.take(), "first")
     eventually(lambda: invalidations.take() == "first")
     set_quorum(node, False)
-    assert "channel c may have been lost" in client.take() if node.driver.language == "Java" else messages.take() is None
+    expect_gap(node, client, messages)
     equal((messages.take(), invalidations.take(4)), ("second", ["unverified", "reset", "verified", "second"]))
     node.wait_closed(node.wait(LISTEN))
     silent = node.another()
@@ -106,7 +111,7 @@ def announced_gap(node: ScriptedNode) -> None:
     messages = client.listen(name="c")
     equal(messages.take(), "first")
     node.seen(LISTEN)[-1].say({"type": "gap"}, {"type": "message", "channel": "c", "sender": "first", "boot": "1", "seq": 2, "body": "later"})
-    assert "channel c may have been lost" in client.take() if node.driver.language == "Java" else messages.take() is None
+    expect_gap(node, client, messages)
     equal(messages.take(), "later")
 
 
@@ -117,7 +122,7 @@ def reconnect_gap(node: ScriptedNode) -> None:
     messages = client.listen(name="c")
     equal(messages.take(), "first")
     drop(node.seen(LISTEN)[-1])
-    assert "channel c may have been lost" in client.take() if node.driver.language == "Java" else messages.take() is None
+    expect_gap(node, client, messages)
 
 
 @rule(SECTION, "A call waits for no check after recent evidence of a quorum, and a check asks for the brief status",
