@@ -12,8 +12,8 @@ import java.util.function.Consumer;
  * The publish/subscribe service. Messages are not stored, and each subscriber receives a message at
  * most once. This class is thread-safe.
  *
- * <p>After a subscription has left a node that is cut off from the majority, or that node has
- * returned, {@link Coterie.Builder#onError} receives an error with the code {@code gap}.
+ * <p>After a subscription has reconnected, or its node has returned from a partition,
+ * {@link Coterie.Builder#onError} receives an error with the code {@code gap}.
  */
 public final class Messaging {
   private final Client client;
