@@ -107,16 +107,16 @@ struct kernel {
   coterie::engine::levels levels{ctx, disk, members, replica, initial.level_held};
   coterie::engine::departures departures{ctx, links, members, replica};
   event_feed events{ctx};
+  coterie::engine::clones clones{ctx, links, members, replica};
+  coterie::engine::hellos hellos{ctx, {links, members, genesis, replica, levels, crossing, other_clusters, clones}};
+  coterie::engine::session session{ctx};
+  coterie::engine::link_checks link_checks{ctx, links, members, replica};
   lead_placement placement{ctx, {links, members, distances, disk, replica, names}};
   coterie::engine::succession succession{ctx, members, replica};
   coterie::engine::electorate electorate{ctx, links, members, replica, names, placement, succession};
   coterie::engine::leadership leadership{ctx, links, members, replica, names, levels, electorate, events};
-  coterie::engine::clones clones{ctx, links, members, replica};
-  coterie::engine::hellos hellos{ctx, {links, members, genesis, replica, levels, crossing, other_clusters, clones}};
   coterie::engine::joining joining{ctx, links, disk, members, replica, leadership, electorate};
-  coterie::engine::session session{ctx};
   coterie::engine::handovers handovers{ctx, links, members, replica, names, placement, succession};
-  coterie::engine::link_checks link_checks{ctx, links, members, replica};
   coterie::engine::gate gate{ctx, links, members, replica, names, link_checks};
   coterie::engine::member_waits member_waits{ctx, members, replica};
   zone_watch zones{ctx, members, replica, names, events};
@@ -128,8 +128,8 @@ struct kernel {
 };
 COTERIE_COMPONENTS(kernel, opt, initial, ctx, links, members, genesis, distances, disk, disk_watch, crossing,
                    other_clusters, replica, healer, outbox, relay, relay_up, tree, reads, quorum, forwards, pace, names,
-                   levels, departures, events, placement, succession, electorate, leadership, clones, hellos, joining,
-                   session, handovers, link_checks, gate, member_waits, zones, health, submissions, early)
+                   levels, departures, events, clones, hellos, session, link_checks, placement, succession, electorate,
+                   leadership, joining, handovers, gate, member_waits, zones, health, submissions, early)
 
 /// Returns the command with the header of the caller's client session, if it has one.
 inline machine::command_body for_caller(const admitted_call& c, machine::command_body body) {
