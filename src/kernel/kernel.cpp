@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "kernel/leader/parts.hpp"
 #include "wire/codec.hpp"
 
 namespace coterie::engine {
@@ -63,10 +64,14 @@ kernel::kernel(const options& o, recovered_state r, const times& now, std::uint6
     : opt(completed(o, r.acceptor.committed.has_value())),
       initial(std::move(r)),
       ctx(make_context(opt, initial, now, seed)),
-      members(self_info(opt, initial.self), initial.boot, opt.swim, statement_size, user_size, now, ctx.random.next()) {
+      members(self_info(opt, initial.self), initial.boot, opt.swim, statement_size, user_size, now, ctx.random.next()),
+      leader(new leader_parts{*this}),
+      leadership(leader->leadership) {
   if (!opt.gossip_only)
     genesis.emplace(initial.self, initial.boot, opt.genesis, initial.acceptor, now.steady, ctx.random.next());
 }
+
+kernel::~kernel() = default;
 
 /// Clients have a fallback for each option of level 6, and requests for the features of earlier levels wait.
 result<void> kernel::level_for_call(feature_level needed, instant asked, bool& for_good) {

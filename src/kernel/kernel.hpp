@@ -1,6 +1,7 @@
 // The components that every service builds on, and the ways in which a service submits a write or serves a read.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -8,13 +9,7 @@
 #include "kernel/context.hpp"
 #include "kernel/distances.hpp"
 #include "kernel/event_feed.hpp"
-#include "kernel/leader/electorate.hpp"
-#include "kernel/leader/gate.hpp"
-#include "kernel/leader/handovers.hpp"
-#include "kernel/leader/joining.hpp"
-#include "kernel/leader/lead_placement.hpp"
-#include "kernel/leader/leadership.hpp"
-#include "kernel/leader/succession.hpp"
+#include "kernel/leader_calls.hpp"
 #include "kernel/links.hpp"
 #include "kernel/log/disk_queue.hpp"
 #include "kernel/log/disk_watch.hpp"
@@ -48,9 +43,12 @@
 
 namespace coterie::engine {
 
+struct leader_parts;
+
 /// Each component owns its data, and is constructed with references to the earlier ones that it needs.
 struct kernel {
   kernel(const options&, recovered_state, const times& now, std::uint64_t seed);
+  ~kernel();
 
   /// Submits a command for the caller, once the cluster has the level of its request.
   void submit(const admitted_call&, machine::command_body, write_plan);
@@ -111,13 +109,8 @@ struct kernel {
   coterie::engine::hellos hellos{ctx, {links, members, genesis, replica, levels, crossing, other_clusters, clones}};
   coterie::engine::session session{ctx};
   coterie::engine::link_checks link_checks{ctx, links, members, replica};
-  lead_placement placement{ctx, {links, members, distances, disk, replica, names}};
-  coterie::engine::succession succession{ctx, members, replica};
-  coterie::engine::electorate electorate{ctx, links, members, replica, names, placement, succession};
-  coterie::engine::leadership leadership{ctx, links, members, replica, names, levels, electorate, events};
-  coterie::engine::joining joining{ctx, links, disk, members, replica, leadership, electorate};
-  coterie::engine::handovers handovers{ctx, links, members, replica, names, placement, succession};
-  coterie::engine::gate gate{ctx, links, members, replica, names, link_checks};
+  std::unique_ptr<leader_parts> leader;
+  leader_calls& leadership;
   coterie::engine::member_waits member_waits{ctx, members, replica};
   zone_watch zones{ctx, members, replica, names, events};
   health_watch health{ctx, {members, replica, clones, link_checks}};
@@ -128,8 +121,8 @@ struct kernel {
 };
 COTERIE_COMPONENTS(kernel, opt, initial, ctx, links, members, genesis, distances, disk, disk_watch, crossing,
                    other_clusters, replica, healer, outbox, relay, relay_up, tree, reads, quorum, forwards, pace, names,
-                   levels, departures, events, clones, hellos, session, link_checks, placement, succession, electorate,
-                   leadership, joining, handovers, gate, member_waits, zones, health, submissions, early)
+                   levels, departures, events, clones, hellos, session, link_checks, leader, leadership, member_waits,
+                   zones, health, submissions, early)
 
 /// Returns the command with the header of the caller's client session, if it has one.
 inline machine::command_body for_caller(const admitted_call& c, machine::command_body body) {

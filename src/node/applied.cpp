@@ -16,13 +16,13 @@ bool node::settle_log() {
   if (!replica->beyond().empty()) return ctx.halt(node_end::failed, replica->beyond()), false;
   if (replica->take_installed()) on_installed();
   if (replica->take_role_changed()) {
-    if (leadership.on_role()) on_new_leader();
-    placement.on_role();
+    if (leader->leadership.on_role()) on_new_leader();
+    leader->executor.on_role();
     pace.look_at_leader(*replica, members, distances);
   }
   if (auto applied = replica->take_applied(); !applied.empty()) {
     for (auto& a : applied) ctx.work_on({.entry = a.index, .term = a.term}, [&] { on_applied(a); });
-    leadership.on_settled();
+    leader->leadership.on_settled();
   }
   for (const auto& r : replica->take_reads())
     if (!relay_up.on_answer(r)) on_read_state(r);
@@ -79,15 +79,15 @@ void node::on_kernel_happening(const machine::happening& h) {
            overloaded{
                [&](const machine::session_opened& x) {
                  session.on_opened(x.session);
-                 leadership.on_session_opened();
+                 leader->leadership.on_session_opened();
                },
                [&](const machine::session_ended& x) {
                  session.on_ended(x.epoch);
-                 leadership.on_session_ended(x);
+                 leader->leadership.on_session_ended(x);
                },
                [&](const machine::activity_changed& x) {
                  activities.look(x.node);
-                 leadership.on_activity_changed(x.node);
+                 leader->leadership.on_activity_changed(x.node);
                },
                [&](const machine::member_changed& x) {
                  tree.on_change();
@@ -141,7 +141,7 @@ void node::on_installed() {
 }
 
 void node::on_read_state(const raft::read_state& r) {
-  if (const auto mine = leadership.on_round(r))
+  if (const auto mine = leader->leadership.on_round(r))
     for (const auto& a : *mine) on_keepalive_ack(a);
   else
     reads.on_answer(r, next_request_tick);
@@ -163,7 +163,7 @@ bool node::lets_session_expire() {
 void node::tend_session() {
   if (!replica) return;
   // Commands may still go on that have locks in the cluster that this node came from.
-  const bool may_open = joining.is_member() && ctx.now.steady >= old_locks_until;
+  const bool may_open = leader->joining.is_member() && ctx.now.steady >= old_locks_until;
   auto w = session.tend(may_open, ending.gives_up_session(), activity.wanted());
   if (w.lapsed) {
     each_part(*this, [&]<class Part>(Part& part) {
@@ -181,18 +181,18 @@ void node::tend_session() {
   if (lets_session_expire()) return;
   if (w.open) {
     w.open->active = activity.opens_active();
-    leadership.submit(*w.open);
+    leader->leadership.submit(*w.open);
   }
   for (auto c : w.close) {
     jobs.calls.complete(c);
-    leadership.submit(std::move(c));
+    leader->leadership.submit(std::move(c));
   }
   if (!w.renew) return;
   const wire::keepalive k{
       session.epoch(), *w.renew, {unanswered.begin(), unanswered.end()}, replica->core().leader_term()};
   unanswered.clear();
-  if (leadership.leading())
-    leadership.on_keepalive(ctx.self, k);
+  if (leader->leadership.leading())
+    leader->leadership.on_keepalive(ctx.self, k);
   else
     relay.renew(k, session.left() < session.ttl() / 2, *replica);
 }

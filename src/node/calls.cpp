@@ -74,7 +74,7 @@ void node::on_cluster_call(const admitted_call& c, const wire::request& request)
                  ctx.reply(id, wire::directories{opt.data_directory, opt.shared_home});
                },
                [&](const wire::get_plugins&) { ctx.reply(id, plugins.report()); },
-               [&](const wire::get_replaceable&) { gate.ask(id, deadline); },
+               [&](const wire::get_replaceable&) { leader->stop_check.ask(id, deadline); },
                [&](const wire::wait_members& x) {
                  member_waits.begin(id, x.count, deadline);
                  for (const auto done : member_waits.take_done()) ctx.reply(done, report.members());
@@ -91,13 +91,13 @@ void node::on_cluster_call(const admitted_call& c, const wire::request& request)
                [&](const wire::leave_cluster&) { ending.begin(id, end_wanted::leave, timeout); },
                [&](const wire::stop_node&) { ending.begin(id, end_wanted::stop, timeout); },
                [&](const wire::announce_stop& x) {
-                 succession.on_announcement(x.is_stopping);
+                 leader->succession.on_announcement(x.is_stopping);
                  x.is_stopping ? ending.announce(id, timeout, x.keeps_serving) : ending.resume(id);
                },
-               [&](const wire::transfer_leadership& x) { handovers.begin(id, x.node, deadline); },
+               [&](const wire::transfer_leadership& x) { leader->transfers.begin(id, x.node, deadline); },
                [&](const wire::set_read_lease& x) { submit(c, machine::set_read_lease{x.lease}, respond_done()); },
                [&](const wire::set_lead_zone& x) {
-                 if (const auto ok = placement.check_zone(x.zone); !ok) return ctx.reply(id, ok.error());
+                 if (const auto ok = leader->transfers.check_zone(x.zone); !ok) return ctx.reply(id, ok.error());
                  submit(c, machine::set_lead_zone{x.zone}, respond_done());
                },
                [&](const wire::hold_level& x) { levels.hold(id, x.hold); },

@@ -7,12 +7,12 @@
 #include <fmt/format.h>
 
 #include "base/shell_word.hpp"
-#include "kernel/leader/succession.hpp"
-#include "kernel/leader/vote_report.hpp"
+#include "kernel/leader/parts.hpp"
+#include "kernel/leader/tolerance.hpp"
+#include "kernel/members/broken_links.hpp"
 #include "kernel/members/key_names.hpp"
 #include "kernel/members/leader_findings.hpp"
 #include "kernel/members/non_voters.hpp"
-#include "node/broken_links.hpp"
 #include "node/quotas.hpp"
 #include "services/jobs/job_conditions.hpp"
 #include "services/queues/queue_conditions.hpp"
@@ -50,7 +50,7 @@ std::string recover_command(const options& o, std::string_view new_directory) {
 cluster_health::cluster_health(kernel& k, const own_conditions& own, const plugins& p, const activities& a,
                                const comparisons& c)
     : k_(k), own_(own), plugins_(p), activities_(a), comparisons_(c) {
-  k.gate.find_risks = [this] { return risks(of_members()); };
+  k.leader->monitor.find_conditions = [this] { return of_members(); };
 }
 
 void cluster_health::on_member(const swim::event& e) {
@@ -114,11 +114,13 @@ wire::conditions cluster_health::conditions() const {
 
 void cluster_health::add_to(wire::status_info& s) const {
   auto all = conditions();
-  if (s.may_fail) {
-    const auto found = risks(all);
-    const auto counts = [&](node_id id) { return k_.members.lives(id) && !found.impaired.contains(id); };
-    if (!found.reason.empty())
-      s.may_fail = std::min(*s.may_fail, may_fail(k_.replica->core().conf(), counts, found.broken));
+  if (k_.replica && k_.replica->leader()) {
+    const auto table = k_.leader->monitor.replicas(all);
+    const auto reported = votes_reported_by(k_.replica->leader(), k_.members);
+    const auto is_up = [&](const member_row& m) { return m.id == table.self || lives(m); };
+    s.may_fail = reported ? reported->spare_voters : tolerance_of(table, is_up).spare_voters;
+    if (const auto own = tolerance_of(table, lives); !own.risk.empty())
+      s.may_fail = std::min(*s.may_fail, own.may_fail);
   }
   if (k_.replica && !has_quorum())
     s.without_quorum_ms = static_cast<std::uint64_t>((k_.ctx.now.steady - k_.ctx.had_quorum) / 1ms);
@@ -151,30 +153,6 @@ void cluster_health::add_to(wire::member_list& list) const {
     else if (k_.members.lives(m.id) && k_.members.find(m.id)->info.protocol_max >= level_with::link_checks)
       m.lag = 0;
   }
-}
-
-quorum_risks cluster_health::risks(const wire::conditions& all) const {
-  quorum_risks found;
-  const auto& conf = k_.replica->core().conf();
-  const bool needs_standby = k_.gate.needs_successor();
-  const auto matters = [&](node_id id) { return needs_standby ? conf.contains(id) : conf.is_voter(id); };
-  // Consensus does not need UDP.
-  for (const auto& l : faulty_links(k_.members))
-    if (l.fault != link_fault::udp && matters(l.from->info.id) && matters(l.to->info.id)) {
-      found.broken.emplace(l.from->info.id, l.to->info.id);
-      if (found.reason.empty()) found.reason = described(l).text;
-    }
-  for (const auto& c : all) {
-    const auto rank = wire::rank_of_condition(c.code);
-    const bool is_known = rank < wire::condition_kinds.size();
-    if (is_known ? !wire::condition_kinds[rank].impairs_voter : c.level != wire::severity::critical) continue;
-    for (const auto id : conf.members())
-      if (matters(id) && std::ranges::count(c.subjects, k_.names.of(id)) != 0) {
-        found.impaired.insert(id);
-        if (found.reason.empty()) found.reason = c.summary;
-      }
-  }
-  return found;
 }
 
 // ---- the conditions of members -------------------------------------------------------------------------------------
@@ -402,7 +380,7 @@ void cluster_health::add_gossiped_state(wire::conditions& all) const {
   const auto behind = k_.replica ? laggards() : std::map<node_id, observation>();
   for (const auto& m : k_.members.everybody()) {
     if (!is_living(m.state)) continue;
-    if (m.info.id == k_.ctx.self ? k_.ctx.low_disk : !has_room(m.info.id, k_.members)) full.push_back(m.info.name);
+    if (m.info.id == k_.ctx.self ? k_.ctx.low_disk : has_full_disk(m.info.id, k_.members)) full.push_back(m.info.name);
     if (m.state == swim::member_state::suspect) suspect.push_back(m.info.name);
     if (const auto tag = m.info.tags.find(wire::outdated_tag); tag != m.info.tags.end())
       outdated_by_obstacle[tag->second].push_back(m.info.name);
@@ -433,7 +411,7 @@ void cluster_health::add_findings_of_leader(wire::conditions& all) const {
     if (auto found = finding_of(core.leader(), code, sentence, k_.members)) all.push_back(std::move(*found));
   };
   add("clock_skew", k_.members.text_of(core.leader(), clocks_key));
-  if (const auto votes = told_by(core.leader(), k_.members)) add("address_unreachable", votes->warning);
+  if (const auto votes = votes_reported_by(core.leader(), k_.members)) add("address_unreachable", votes->warning);
   name_list unwilling;
   for (const auto id : core.conf().voters)
     if (is_non_voter(id, k_.members)) unwilling.push_back(k_.names.of(id));

@@ -31,7 +31,7 @@ class cluster_health {
   bool has_stopped(node_id) const;
   /// Returns all conditions, in no particular order.
   wire::conditions conditions() const;
-  /// Adds the conditions and the time without a quorum, and lowers `may_fail` by the risks to the quorum.
+  /// Adds the conditions, `may_fail` and the time without a quorum.
   void add_to(wire::status_info&) const;
   /// Adds each member's lag, broken links and conditions.
   void add_to(wire::member_list&) const;
@@ -40,7 +40,6 @@ class cluster_health {
   bool has_quorum() const;
   bool has_met_members() const;
   bool has_reached_seed() const;
-  quorum_risks risks(const wire::conditions&) const;
   bool is_dispensable(node_id) const;
   std::map<node_id, observation> laggards() const;
   std::vector<std::string> replaced_voters() const;

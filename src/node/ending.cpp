@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "kernel/leader/vote_report.hpp"
 #include "kernel/members/non_voters.hpp"
 #include "node/services.hpp"
 #include "raft/quorum.hpp"
@@ -25,7 +24,7 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
   if (now_) return complete_announced_stop(id, timeout);
   const bool leaving = how == end_wanted::leave;
   if (leaving) {
-    if (!all_.joining.is_member())
+    if (!all_.leader.joining.is_member())
       return ctx_.refuse(id, errc::unavailable,
                          "the node is not a member yet, so it cannot leave the cluster: stop it instead");
     if (auto why = reason_to_stay(); !why.empty()) return ctx_.refuse(id, errc::unavailable, std::move(why));
@@ -47,7 +46,7 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
   all_.activity.begin_stop();
   all_.services.enter(work_stage::stopping);
   all_.member_waits.begin_stop();
-  all_.handovers.begin_stop();
+  all_.leader.transfers.begin_stop();
 }
 
 std::string ending::reason_to_stay() const {
@@ -65,9 +64,9 @@ void ending::divide_time() {
   const auto now = ctx_.now.steady;
   e.drain_until = now + (e.deadline - now) / 2;
   e.votes_until = std::min(e.drain_until, now + max_vote_wait);
-  if (ctx_.end == end_wanted::leave) return all_.electorate.offer_vote_until(instant::min());
+  if (ctx_.end == end_wanted::leave) return all_.leader.executor.offer_vote_until(instant::min());
   e.drain_until = std::clamp<instant>(now + ctx_.opt->call_timeout / 2, e.drain_until, e.deadline - min_timeout / 2);
-  all_.electorate.offer_vote_until(e.votes_until);
+  all_.leader.executor.offer_vote_until(e.votes_until);
 }
 
 bool ending::expects_quorum() const {
@@ -85,7 +84,7 @@ void ending::announce(call_id id, duration timeout, bool keeps_serving) {
     if (busy_) return busy_->calls.push_back(id);
     const auto now = ctx_.now.steady;
     const auto patience = std::max(timeout, min_timeout);
-    all_.electorate.offer_vote_until(now + patience / 2);
+    all_.leader.executor.offer_vote_until(now + patience / 2);
     // There is only one attempt, because the cluster accepts no writes during a transfer of the leadership.
     busy_ = {{id}, now + patience, hands_over() ? now + next_leader_within : now};
     return;
@@ -98,7 +97,7 @@ void ending::answer_busy_announcement() {
   if (!busy_) return;
   const auto answered = std::exchange(busy_, std::nullopt);
   for (const auto call : answered->calls) ctx_.reply(call, wire::done{});
-  all_.electorate.offer_vote_until(instant::min());
+  all_.leader.executor.offer_vote_until(instant::min());
 }
 
 bool ending::busy_announcement_waits() {
@@ -114,7 +113,7 @@ void ending::complete_announced_stop(call_id id, duration timeout) {
   now_->is_reversible = now_->done = false;
   const auto patience = std::max(timeout, min_timeout);
   now_->deadline = ctx_.now.steady + patience;
-  all_.electorate.offer_vote_until(ctx_.now.steady + patience / 2);
+  all_.leader.executor.offer_vote_until(ctx_.now.steady + patience / 2);
 }
 
 void ending::resume(call_id id) {
@@ -155,7 +154,7 @@ bool ending::settle() {
     if (has_staying_voter()) hands_over();
     return false;
   }
-  if (leaving && !all_.joining.is_removed()) {
+  if (leaving && !all_.leader.joining.is_removed()) {
     // The others have left first, so no leader will admit this node's request.
     if (auto why = reason_to_stay(); !why.empty()) {
       ctx_.refuse(e.call, errc::unavailable, std::move(why));
@@ -164,17 +163,17 @@ bool ending::settle() {
     }
     // A leader hands over first, so that its own removal is somebody else's work. If it has already asked another
     // leader, it stays, because members that all leave would otherwise pass the leadership around.
-    if (!late && e.next_removal == instant::min() && all_.handovers.hand_over()) return false;
+    if (!late && e.next_removal == instant::min() && all_.leader.executor.hand_over()) return false;
     if (!held && !late && now >= e.next_removal) {
       e.next_removal = now + removal_period;
-      all_.leadership.request_leave();
+      all_.leader.leadership.request_leave();
     }
     if (late) give_up_leaving();
     return false;
   }
   // Out of the registry, but its vote may still be needed to take it out of the configuration (thesis 4.2.2).
   if (leaving && !e.out) {
-    e.out = all_.joining.is_out();
+    e.out = all_.leader.joining.is_out();
     if (!e.out && late && !std::exchange(e.late_told, true))
       ctx_.log(
           log_level::warn,
@@ -192,7 +191,7 @@ bool ending::settle() {
   if (!leaving && !late && contact && hands_over()) return false;
   e.done = true;
   // A member may become ready while this node lingers.
-  if (e.is_reversible) all_.electorate.offer_vote_until(never);
+  if (e.is_reversible) all_.leader.executor.offer_vote_until(never);
   ctx_.reply(e.call, wire::done{});
   if (leaving)
     all_.members.say_left(ctx_.now);
@@ -203,7 +202,7 @@ bool ending::settle() {
 
 // If all voters have only announced their stops, as during a reload of all machines, the leader stays.
 bool ending::hands_over() {
-  return ((now_ && !now_->is_reversible) || has_staying_voter()) && all_.handovers.hand_over();
+  return ((now_ && !now_->is_reversible) || has_staying_voter()) && all_.leader.executor.hand_over();
 }
 
 bool ending::has_peer() const {
@@ -227,10 +226,10 @@ bool ending::hands_vote_on() {
   // A joint configuration needs a majority of the old voters, too.
   const bool needed = conf.joint() ? has_staying_voter() : votes_can_move();
   const bool waits = conf.is_voter(ctx_.self) && needed &&
-                     (leader == ctx_.self ? conf.voters.size() > 1 : follows_votes(leader, all_.members));
+                     (leader == ctx_.self ? conf.voters.size() > 1 : moves_votes(leader, all_.members));
   now_->led_by_others = waits ? now + next_leader_within : instant::min();
   // If all voters are stopping, this leader first moves the votes of the others.
-  if (waits && leader == ctx_.self && !conf.joint() && has_staying_voter()) all_.handovers.hand_over();
+  if (waits && leader == ctx_.self && !conf.joint() && has_staying_voter()) all_.leader.executor.hand_over();
   return waits;
 }
 
@@ -257,7 +256,7 @@ bool ending::awaits_sole_vote() {
     return m.first != ctx_.self && !m.second.removed && all_.members.lives(m.first) &&
            !is_non_voter(m.first, all_.members);
   };
-  if (all_.electorate.offers_vote() && std::ranges::any_of(all_.replica->machine().members(), may_become_ready))
+  if (all_.leader.executor.offers_vote() && std::ranges::any_of(all_.replica->machine().members(), may_become_ready))
     return true;
   const auto now = ctx_.now.steady;
   const auto& core = all_.replica->core();
@@ -281,7 +280,7 @@ void ending::give_up_leaving() {
 
 void ending::keep_running() {
   now_.reset();
-  all_.electorate.offer_vote_until(instant::min());
+  all_.leader.executor.offer_vote_until(instant::min());
   ctx_.end = end_wanted::none;
   all_.activity.resume();
 }

@@ -7,10 +7,7 @@
 #include <vector>
 
 #include "kernel/context.hpp"
-#include "kernel/leader/electorate.hpp"
-#include "kernel/leader/handovers.hpp"
-#include "kernel/leader/joining.hpp"
-#include "kernel/leader/leadership.hpp"
+#include "kernel/leader/parts.hpp"
 #include "kernel/log/replica.hpp"
 #include "kernel/members/member_waits.hpp"
 #include "kernel/members/session.hpp"
@@ -27,10 +24,7 @@ class ending {
     std::optional<coterie::engine::replica>& replica;
     coterie::engine::session& session;
     coterie::engine::outbox& outbox;
-    coterie::engine::leadership& leadership;
-    coterie::engine::electorate& electorate;
-    coterie::engine::joining& joining;
-    coterie::engine::handovers& handovers;
+    leader_parts& leader;
     coterie::engine::member_waits& member_waits;
     service_list& services;
     coterie::engine::activity& activity;
@@ -45,7 +39,7 @@ class ending {
   /// Returns true once this node has left or stopped. The caller must then send its last gossip, and end it.
   bool settle();
   /// No other session is wanted.
-  bool gives_up_session() const { return now_ && (now_->session_abandoned || all_.joining.is_removed()); }
+  bool gives_up_session() const { return now_ && (now_->session_abandoned || all_.leader.joining.is_removed()); }
   void on_session_ended(node_id who) {
     if (now_ && who == ctx_.self) now_->closed = true;
   }

@@ -2,7 +2,6 @@ sources = files(
   'activities.cpp',
   'activity.cpp',
   'applied.cpp',
-  'broken_links.cpp',
   'calls.cpp',
   'cluster_health.cpp',
   'codec_command.cpp',

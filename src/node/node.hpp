@@ -37,8 +37,7 @@ struct node_parts {
                                          {base.members, base.replica, base.names, activity, base.events, incidents}};
   coterie::engine::ending ending{
       base.ctx,
-      {base.members, base.replica, base.session, base.outbox, base.leadership, base.electorate, base.joining,
-       base.handovers, base.member_waits, services, activity}};
+      {base.members, base.replica, base.session, base.outbox, *base.leader, base.member_waits, services, activity}};
   coterie::engine::own_conditions own_conditions{base, plugins, activity, services.journals.sharing,
                                                  services.messages.bus};
   state_scan scan{base.ctx};
@@ -46,9 +45,9 @@ struct node_parts {
   coterie::engine::cluster_health cluster_health{base, own_conditions, plugins, activities, comparisons};
   reporter report{base.ctx,
                   base.events,
-                  {base.members, base.genesis, base.replica, base.healer, base.session, base.joining, base.relay,
-                   base.tree, base.levels, base.names, activity, activities, base.other_clusters, base.reads,
-                   cluster_health, base.disk_watch, incidents}};
+                  {base.members, base.genesis, base.replica, base.healer, base.session, base.leader->joining,
+                   base.relay, base.tree, base.levels, base.names, activity, activities, base.other_clusters,
+                   base.reads, cluster_health, base.disk_watch, incidents}};
   coterie::engine::member_feed member_feed{base.ctx, {base.replica, activities, report}};
   coterie::engine::lost_locks lost_locks{base, services.locks.calls, incidents};
 };
@@ -132,7 +131,13 @@ void each_part(node& n, F f) {
       f(*part);
   };
   const auto give_all = [&give](auto&... part) { (give(part), ...); };
-  with_components(static_cast<kernel&>(n), give_all);
+  const auto give_of_kernel = [&]<class Part>(Part& part) {
+    if constexpr (std::is_same_v<Part, std::unique_ptr<leader_parts>>)
+      with_components(*part, give_all);
+    else
+      give(part);
+  };
+  with_components(static_cast<kernel&>(n), [&](auto&... part) { (give_of_kernel(part), ...); });
   each_service(n, [&](auto& service) { with_components(service, give_all); });
   with_components(static_cast<node_parts&>(n), give_all);
 }

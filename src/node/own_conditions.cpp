@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "kernel/leader/parts.hpp"
 namespace coterie::engine {
 
 namespace {
@@ -67,7 +68,7 @@ void own_conditions::add_storage(wire::conditions& all) const {
 void own_conditions::add_connectivity(wire::conditions& all) const {
   const bool is_blocked =
       k_.replica && !k_.ctx.is_data_deleted && !can_commit() && was_unable_.count() > tolerated_seconds_unable;
-  if (const auto obstacle = k_.joining.obstacle(); is_blocked && !obstacle.empty())
+  if (const auto obstacle = k_.leader->joining.obstacle(); is_blocked && !obstacle.empty())
     all.push_back(wire::make_condition("forming", "the node is waiting to join: " + obstacle,
                                        "it joins by itself once that has changed"));
   else if (is_blocked)

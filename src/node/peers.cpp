@@ -24,7 +24,7 @@ void node::on_stream_down(const stream_down& e) {
   if (!down.last) return;
   if (genesis) genesis->on_stream_down(down.who, ctx.now.steady);
   if (replica) replica->on_unreachable(down.who, down.refused);
-  if (down.refused) leadership.on_refused(down.who);
+  if (down.refused) leader->leadership.on_refused(down.who);
   // A process that is gone refuses at once: the sooner it is asked, the sooner that is known.
   if (!down.refused) links.keep({down.who});
 }
@@ -103,13 +103,13 @@ void node::on_kernel_message(node_id from, wire::peer_message& what) {
                [&](const swim::stream_ack& m) {
                  if (m.from == from && !hellos.take(m)) members.on_stream_ack(m, ctx.now);
                },
-               [&](const wire::join_request& m) { joining.on_request(from, m); },
-               [&](const wire::join_answer& m) { joining.on_answer(m); },
-               [&](const wire::hand_over& m) { handovers.on_wish(m.to); },
-               [&](const wire::site_report& m) { placement.on_report(from, m); },
-               [&](const wire::gate_question& m) { gate.on_question(from, m); },
-               [&](const wire::gate_report& m) { gate.on_report(m); },
-               [&](wire::gate_probe& m) { gate.on_probe(std::move(m)); },
+               [&](const wire::join_request& m) { leader->joining.on_request(from, m); },
+               [&](const wire::join_answer& m) { leader->joining.on_answer(m); },
+               [&](const wire::hand_over& m) { leader->transfers.on_request(m.to); },
+               [&](const wire::site_report& m) { leader->monitor.on_report(from, m); },
+               [&](const wire::gate_question& m) { leader->stop_check.on_question(from, m); },
+               [&](const wire::gate_report& m) { leader->stop_check.on_report(m); },
+               [&](wire::gate_probe& m) { leader->stop_check.on_probe(std::move(m)); },
                // The log
                [&](const raft::message& m) {
                  if (log && m.from == from && m.to == ctx.self) on_raft(from, m);
@@ -136,8 +136,8 @@ void node::on_kernel_message(node_id from, wire::peer_message& what) {
                },
                // Sessions
                [&](const wire::keepalives& m) {
-                 if (!leadership.leading()) return relay.on_keepalives(from, m, log);
-                 for (const auto& k : m.list) leadership.on_keepalive(from, k);
+                 if (!leader->leadership.leading()) return relay.on_keepalives(from, m, log);
+                 for (const auto& k : m.list) leader->leadership.on_keepalive(from, k);
                },
                [&](const wire::keepalive_acks& m) {
                  for (const auto& a : relay.on_keepalive_acks(m)) on_keepalive_ack(a);
@@ -270,7 +270,7 @@ bool node::settle_members() {
                a);
   }
   if (out.has_wrong_key)
-    joining.on_answer(
+    leader->joining.on_answer(
         {wire::join_verdict::outdated, "the cluster has seen a start of this node with a different node key"});
   if (!out.events.empty()) tree.on_change();
   for (const auto& e : out.events) {
@@ -317,7 +317,7 @@ void node::dial_members() {
   // leader: after an outage of all, whom it sees may be as lost as it is.
   const bool alone = members.alive_count() <= 1;
   const bool lost = replica && !replica->leader();
-  const bool any = alone || lost || healer || (replica && !joining.is_member()) || opt.gossip_only;
+  const bool any = alone || lost || healer || (replica && !leader->joining.is_member()) || opt.gossip_only;
   const auto known = members.everybody();
   // Where no member answers there may be one with a new disk, or another cluster.
   const auto answers = [&](const address& s) {

@@ -8,8 +8,7 @@
 
 #include "base/overloaded.hpp"
 #include "base/time_text.hpp"
-#include "kernel/leader/lead_placement.hpp"
-#include "kernel/leader/vote_report.hpp"
+#include "kernel/leader/leader_gossip.hpp"
 #include "kernel/log/replica.hpp"
 #include "kernel/members/key_names.hpp"
 #include "kernel/requests/outbox.hpp"
@@ -94,8 +93,6 @@ wire::status_info reporter::status() const {
     s.quorum_size = static_cast<std::uint32_t>(c.conf().voters.size());
     const auto lives = [&](node_id id) { return id == ctx_.self || all_.members.lives(id); };
     s.quorum_alive = static_cast<std::uint32_t>(std::ranges::count_if(c.conf().voters, lives));
-    const auto votes = c.leader() ? told_by(c.leader(), all_.members) : std::nullopt;
-    if (c.leader()) s.may_fail = votes ? votes->may_fail : may_fail(c.conf(), lives);
     s.place.role = all_.names.role_of(ctx_.self);
     if (const auto parent = all_.relay.parent()) {
       s.place.parent = all_.names.of(parent);

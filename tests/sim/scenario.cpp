@@ -1,5 +1,5 @@
 #include "sim/scenario.hpp"
-#include "kernel/leader/lead_placement.hpp"
+#include "kernel/leader/damper.hpp"
 #include "kernel/leader/voters.hpp"
 
 #include <algorithm>
@@ -407,7 +407,7 @@ class scenario {
     const auto leader = world_.leader();
     if (!leader) return false;
     const auto v = world_.node(*leader).look();
-    return engine::reason_of(v.raft->self(), *v.members).ends_with("nearer to the members, and will take over");
+    return v.members->text_of(v.raft->self(), "leads").ends_with("nearer to the members, and will take over");
   }
 
   /// A host that calls in a loop loses time, and nothing else (docs/internals/testing.md).

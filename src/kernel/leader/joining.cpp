@@ -123,7 +123,7 @@ std::optional<wire::join_answer> joining::wait_for_name(const wire::join_request
   if (here) return {{later, "the previous node with this name and address has not been declared unreachable yet"}};
   if (replica_->machine().has_session(m.id))
     return {{later, "the session of the node that had this name has not expired yet"}};
-  if (moved && electorate_.silent_for(m.id) < ctx_.opt->voters.dead_grace)
+  if (moved && monitor_.down_for(m.id) < ctx_.opt->voters.dead_grace)
     return {{later,
              fmt::format("the previous node with this name, at {}, has not been unreachable long enough to be replaced",
                          m.at.str())}};

@@ -18,8 +18,8 @@ namespace coterie::engine {
 class joining {
  public:
   joining(context& c, links& l, disk_queue& d, const swim::membership& m, std::optional<replica>& r, leadership& s,
-          const electorate& e)
-      : ctx_(c), links_(l), disk_(d), members_(m), replica_(r), leadership_(s), electorate_(e) {}
+          const health_monitor& h)
+      : ctx_(c), links_(l), disk_(d), members_(m), replica_(r), leadership_(s), monitor_(h) {}
 
   bool is_member() const;
   /// By the registry, or by a leader's word: whoever is removed may never be sent the entry that says so.
@@ -47,7 +47,7 @@ class joining {
   const swim::membership& members_;
   std::optional<replica>& replica_;
   leadership& leadership_;
-  const electorate& electorate_;
+  const health_monitor& monitor_;
   bool told_out_ = false;  // a leader said that no configuration has this node any more
   std::string told_to_wait_;
   instant next_ = instant::min();

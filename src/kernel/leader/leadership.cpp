@@ -21,20 +21,20 @@ constexpr std::size_t max_open_rounds = 1'000;
 constexpr duration clocks_period = 10s;  // a clock that stands still is off by more each moment
 }  // namespace
 
-leadership::leadership(context& c, links& l, swim::membership& m, std::optional<replica>& r, const names& n,
-                       const levels& v, electorate& w, event_feed& e)
-    : ctx_(c),
-      links_(l),
-      members_(m),
-      replica_(r),
-      names_(n),
-      levels_(v),
-      electorate_(w),
-      events_(e),
-      keeper_(c),
-      client_keeper_(c),
-      job_watch_(c),
-      cut_(c.opt->views) {}
+leadership::leadership(kernel& k, const health_monitor& m, executor& e)
+    : ctx_(k.ctx),
+      links_(k.links),
+      members_(k.members),
+      replica_(k.replica),
+      names_(k.names),
+      levels_(k.levels),
+      monitor_(m),
+      executor_(e),
+      events_(k.events),
+      keeper_(k.ctx),
+      client_keeper_(k.ctx),
+      job_watch_(k.ctx),
+      cut_(k.opt.views) {}
 
 bool leadership::on_role() {
   const auto& c = replica_->core();
@@ -51,7 +51,6 @@ bool leadership::on_role() {
     inherited_ = c.last_index();
     leaves_.clear();
     next_ = ctx_.now.steady;
-    electorate_.on_lead();
     rounds_.clear();
   } else if (!leads && leads_) {
     keeper_.on_follow();
@@ -137,6 +136,7 @@ void leadership::settle() {
   if (last_duty_ > replica_->core().applied()) return;
   if (std::exchange(duties_due_, false)) {
     reconcile_view();
+    reap_members();
     reconcile_level();
     revoke_expired_tokens();
     replica_->keep_time();
@@ -173,7 +173,7 @@ void leadership::propose_duties() {
 void leadership::reconcile_votes() {
   auto& c = replica_->core();
   const auto lease = replica_->machine().globals().read_lease;
-  if (!c.conf_committed() || c.conf().joint() || lease == c.conf().read_lease) return electorate_.reconcile();
+  if (!c.conf_committed() || c.conf().joint() || lease == c.conf().read_lease) return executor_.reconcile_voters();
   if (c.propose_read_lease(lease, ctx_.now.steady))
     ctx_.log(log_level::info,
              lease.count() == 0
@@ -197,8 +197,24 @@ void leadership::reconcile_view() {
     all.push_back(s);
   }
   if (auto change = cut_.next(all, ctx_.now.steady)) propose({std::move(*change)});
-  if (replica_->machine().globals().level < level_with::forgotten_members) return;
-  if (auto gone = electorate_.forgettable(replica_->lived()); !gone.empty()) propose(std::move(gone));
+}
+
+// Removes the members without a vote that have been gone for too long.
+void leadership::reap_members() {
+  constexpr std::size_t max_removals = 64;
+  const auto& state = replica_->machine();
+  if (state.globals().level < level_with::forgotten_members) return;
+  const auto& rules = ctx_.opt->voters;
+  const auto now = replica_->lived();
+  std::vector<machine::command_body> removals;
+  for (const auto& [id, m] : state.members()) {
+    if (m.removed || m.away == wall_time() || replica_->core().conf().is_voter(id) || state.has_session(id)) continue;
+    const bool is_transient = m.stopped && has_flag(id, wire::transient_tag, members_);
+    const bool is_overdue = now - m.away >= (is_transient ? rules.forget_transient_after : rules.forget_after);
+    if (is_overdue && monitor_.down_for(id) >= rules.dead_grace && removals.size() < max_removals)
+      removals.emplace_back(machine::remove_member{id, false, true});
+  }
+  if (!removals.empty()) propose(std::move(removals));
 }
 
 void leadership::reconcile_level() {

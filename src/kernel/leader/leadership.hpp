@@ -9,9 +9,10 @@
 #include "kernel/context.hpp"
 #include "kernel/event_feed.hpp"
 #include "kernel/leader/clock_watch.hpp"
-#include "kernel/leader/electorate.hpp"
+#include "kernel/leader/executor.hpp"
 #include "kernel/leader/job_watch.hpp"
 #include "kernel/leader/views.hpp"
+#include "kernel/leader_calls.hpp"
 #include "kernel/links.hpp"
 #include "kernel/log/replica.hpp"
 #include "kernel/members/levels.hpp"
@@ -21,10 +22,9 @@
 
 namespace coterie::engine {
 
-class leadership {
+class leadership final : public leader_calls {
  public:
-  leadership(context&, links&, swim::membership&, std::optional<replica>&, const names&, const levels&, electorate&,
-             event_feed&);
+  leadership(kernel&, const health_monitor&, executor&);
 
   /// Role, leader or term changed. True: there is another leader, or another term of it.
   bool on_role();
@@ -34,19 +34,17 @@ class leadership {
   void settle();
   instant next_wake() const;
 
-  /// Appends it here, or sends it to whoever leads; without a leader it is dropped.
-  void submit(machine::command_body);
+  void submit(machine::command_body) override;
   /// Leader only. False: the log takes nothing now, while leadership is handed over or too much waits for its commit.
   bool propose(std::vector<machine::command_body>);
   /// Asks the leader to remove this node. The request must be repeated until the removal is applied.
   void request_leave();
-  /// As the leader, removes a member at its own request, but only if a living member can take its place.
-  void admit_leave(node_id);
+  void admit_leave(node_id) override;
   /// The next feature level is proposed and not applied yet: who joined now might not support it.
   bool raises_level() const { return raised_ > replica_->core().applied(); }
 
   // ---- sessions ----
-  void on_keepalive(node_id from, const wire::keepalive&);
+  void on_keepalive(node_id from, const wire::keepalive&) override;
   /// A quorum confirmed this node's leadership, or did not; nullopt: the round was not begun here. What is confirmed to
   /// this node itself is returned.
   std::optional<std::vector<wire::keepalive_ack>> on_round(const raft::read_state&);
@@ -59,13 +57,11 @@ class leadership {
   /// The log's entries of sessions are applied.
   void on_session_opened() { job_watch_.on_opened(); }
   void on_session_ended(const machine::session_ended&);
-  void on_client_opened(session_epoch);
-  void on_client_ended(session_epoch);
-  /// A node unregistered this runner, or stopped taking work for it.
-  void on_runner_withdrawn(const std::string& runner);
+  void on_client_opened(session_epoch) override;
+  void on_client_ended(session_epoch) override;
+  void on_runner_withdrawn(const std::string& runner) override;
   void on_activity_changed(node_id);
-  /// Makes a leader look for duties in this turn.
-  void wake_duties() { behind_ = behind_ || replica_->leading(); }
+  void wake_duties() override { behind_ = behind_ || replica_->leading(); }
   void on_settled();
   /// Tells all nodes whose clocks are wrong.
   void chore();
@@ -75,6 +71,7 @@ class leadership {
   void revoke_expired_tokens();
   void reconcile_votes();
   void reconcile_view();
+  void reap_members();
   void reconcile_level();
   void propose_duties();
   std::vector<wire::keepalive_ack> acknowledge(const std::vector<session_keeper::waiting>&, log_index commit);
@@ -85,7 +82,8 @@ class leadership {
   std::optional<replica>& replica_;
   const names& names_;
   const levels& levels_;
-  electorate& electorate_;
+  const health_monitor& monitor_;
+  executor& executor_;
   event_feed& events_;
 
   session_keeper keeper_, client_keeper_;

@@ -10,7 +10,7 @@ namespace {
 // A node that has transfer-vote-on-stop gossips this key. Version 0.6.0 sends the value "on", and ignores the value.
 constexpr std::string_view transfer_key = "transfer", wants_vote = "follows", may_be_killed = "announced";
 
-constexpr duration request_lifetime = 1500ms;  // handovers repeats a request three times as often
+constexpr duration request_lifetime = 1500ms;  // A request is repeated three times as often.
 // In this time, a new voter learns whether an operator has chosen it, and whether its partner has announced a stop.
 constexpr duration shortest_tenure = 1s;
 constexpr duration requested_tenure = 1h;

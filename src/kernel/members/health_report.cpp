@@ -11,7 +11,7 @@
 namespace coterie::engine {
 
 namespace {
-constexpr std::string_view health_key = "health";
+constexpr std::string_view health_key = "health", full_disk_key = "disk";
 constexpr std::string_view health_warning_key = "warning";  // Version 0.5.0 has this instead of conditions.
 constexpr std::size_t max_health_bytes = 390;               // A datum has at most 400 bytes, including its key.
 constexpr std::size_t observation_bytes = 25;               // id (16), position (8), symptoms (1)
@@ -115,5 +115,11 @@ bool has_failing_disk(node_id id, const swim::membership& members) {
   return m != nullptr && std::ranges::any_of(decode_conditions(current_datum(*m, swim::conditions_key, members)),
                                              [](const wire::condition& c) { return c.is("disk_failing"); });
 }
+
+void publish_full_disk(bool is_full, swim::membership& members, const times& now) {
+  std::ignore = members.set_user(std::string(full_disk_key), is_full ? to_bytes("low") : bytes(), now);
+}
+
+bool has_full_disk(node_id id, const swim::membership& members) { return !members.text_of(id, full_disk_key).empty(); }
 
 }  // namespace coterie::engine

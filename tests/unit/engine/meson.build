@@ -30,7 +30,7 @@ sources = files(
   'key_changes_test.cpp',
   'key_ranges_test.cpp',
   'kv_watches_test.cpp',
-  'lead_rules_test.cpp',
+  'leaders_test.cpp',
   'lead_test.cpp',
   'levels_test.cpp',
   'links_test.cpp',

@@ -26,6 +26,39 @@ raft::configuration conf(std::initializer_list<std::uint64_t> voters,
   return {ids(voters), {}, ids(learners)};
 }
 
+/// A short form of a registered member's row.
+struct voter_candidate {
+  node_id id;
+  std::string zone;
+  bool living = false;
+  duration alive_for{}, silent_for{};
+  bool caught_up = false, follows = false, stopping = false;
+  duration behind_for{}, distance{};
+  bool active = true, reached = true, lead_zone = false, non_voter = false;
+};
+
+health_table table_of(const raft::configuration& now, node_id self, const std::vector<voter_candidate>& members) {
+  health_table table{self, now};
+  for (const auto id : now.members()) table.members[id].id = id;
+  for (const auto& m : members) {
+    auto& row = table.members[m.id] = {.id = m.id, .alive_for = m.alive_for, .zone = m.zone};
+    row.state = m.living ? swim::member_state::alive : swim::member_state::unreachable;
+    row.gossip_round_trip = m.distance;
+    row.is_non_voter = m.non_voter;
+    row.is_registered = true;
+    row.has_session = m.follows;
+    row.is_active = row.has_active_session = m.active;
+    (m.living ? row.is_stopping : row.has_stopped) = m.stopping;
+    row.responds = m.living;
+    row.backlog = m.caught_up ? 1'000 : 1'001;
+    row.silent_for = m.silent_for;
+    row.behind_for = m.behind_for;
+    if (m.reached) row.address = address_state::reached;
+    if (m.lead_zone) table.lead_zone = m.zone;
+  }
+  return table;
+}
+
 voter_candidate fit(std::uint64_t i, std::string zone = {}) {
   return {n(i), std::move(zone), true, 1h, 0s, true, true};
 }
@@ -41,7 +74,7 @@ std::vector<voter_candidate> fit_up_to(std::uint64_t count) {
 
 std::optional<raft::configuration> choose(const raft::configuration& now, const std::vector<voter_candidate>& members,
                                           bool may_swap = true, const voter_rules& rules = {}) {
-  return choose_voters(now, n(1), members, may_swap, rules);
+  return choose_voters(table_of(now, n(1), members), {n(1), may_swap}, rules);
 }
 
 /// Applies choices until none is due.
@@ -340,7 +373,7 @@ TEST_CASE("voters spread over zones") {
   }
   SECTION("the leader stays") {
     members = {fit(1, "a"), fit(2, "a"), fit(3, "b"), fit(4, "c")};
-    const auto next = choose_voters(conf({1, 2, 3}, {4}), n(2), members, true, {});
+    const auto next = choose_voters(table_of(conf({1, 2, 3}, {4}), n(2), members), {n(2)}, {});
     REQUIRE(next);
     CHECK(next->is_voter(n(2)));
     CHECK(!next->is_voter(n(1)));

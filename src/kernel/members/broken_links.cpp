@@ -1,4 +1,4 @@
-#include "node/broken_links.hpp"
+#include "kernel/members/broken_links.hpp"
 
 #include <algorithm>
 #include <map>
@@ -19,11 +19,12 @@ constexpr std::size_t max_link_conditions = 6;
 using link_ends = std::pair<const swim::member*, const swim::member*>;
 using link_faults = std::map<std::pair<node_id, node_id>, std::set<link_fault>>;
 
-link_faults reported_faults(const swim::membership& members) {
+link_faults reported_faults(const swim::membership& members, const raft::configuration* within) {
+  const auto counts = [&](node_id id) { return within == nullptr || within->contains(id); };
   link_faults all;
   for (const auto& m : members.everybody())
-    for (const auto& [peer, seen] : health_reported_by(m, members)) {
-      if (peer == m.info.id || !members.lives(peer)) continue;
+    for (const auto& [peer, seen] : counts(m.info.id) ? health_reported_by(m, members) : health_report()) {
+      if (peer == m.info.id || !members.lives(peer) || !counts(peer)) continue;
       const std::pair out(m.info.id, peer), in(peer, m.info.id);
       if (seen.has(symptom::no_datagrams)) all[in].insert(link_fault::udp);
       if (seen.has(symptom::no_connection)) all[out].insert(link_fault::tcp);
@@ -101,8 +102,8 @@ wire::condition condition_of_links(const std::vector<faulty_link>& group, std::s
 }
 }  // namespace
 
-std::vector<faulty_link> faulty_links(const swim::membership& members) {
-  const auto all = reported_faults(members);
+std::vector<faulty_link> faulty_links(const swim::membership& members, const raft::configuration* within) {
+  const auto all = reported_faults(members, within);
   const std::set<link_fault> none;
   std::vector<faulty_link> out;
   for (const auto& [ends, there] : all) {

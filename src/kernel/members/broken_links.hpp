@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "raft/types.hpp"
 #include "swim/membership.hpp"
 #include "wire/cluster_requests.hpp"
 
@@ -23,8 +24,8 @@ struct faulty_link {
   bool carries_udp() const { return fault != link_fault::udp && fault != link_fault::blocked; }
 };
 
-/// Returns the faults between living members, ordered by name.
-std::vector<faulty_link> faulty_links(const swim::membership&);
+/// Returns the faults between living members, or only those within a configuration, ordered by name.
+std::vector<faulty_link> faulty_links(const swim::membership&, const raft::configuration* within = nullptr);
 wire::broken_link described(const faulty_link&);
 /// Returns a few conditions, each for all links that have one fault and one end in common.
 wire::conditions link_conditions(std::vector<faulty_link>);

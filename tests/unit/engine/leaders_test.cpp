@@ -4,7 +4,7 @@
 #include "catch.hpp"
 
 #include "kernel/distances.hpp"
-#include "kernel/leader/lead_rules.hpp"
+#include "kernel/leader/damper.hpp"
 
 using namespace coterie;
 using namespace coterie::engine;
@@ -14,22 +14,39 @@ namespace {
 const node_id a{1, 1}, b{1, 2}, c{1, 3}, d{1, 4}, e{1, 5};
 const instant start{24h};
 
-/// Voters so far from a common net, each way.
-site_map voters_at(const std::vector<duration>& each_way) {
-  site_map map{{}, each_way.size()};
-  for (std::uint64_t i = 0; i < each_way.size(); ++i) {
-    site s{{1, i + 1}};
-    s.ways.emplace();
-    for (std::uint64_t k = 0; k < each_way.size(); ++k)
-      if (k != i) (*s.ways)[{1, k + 1}] = 2 * (each_way[i] + each_way[k]);
-    map.sites.push_back(s);
-  }
-  return map;
+member_row& add_member(health_table& table, node_id id) {
+  auto& row = table.members[id] = {.id = id, .state = swim::member_state::alive, .backlog = 0};
+  row.is_registered = row.has_session = row.is_active = row.responds = true;
+  row.place = {.height = 0, .error = 0};
+  return row;
 }
-site_map five() { return voters_at({0ms, 0ms, 10ms, 20ms, 40ms}); }
 
-lead_candidate rated(const site_map& map, node_id who, node_id leader = e) {
-  const auto all = rank_leaders(map, leader, "");
+/// Returns healthy voters with these one-way delays to a common network.
+health_table voters_at(const std::vector<duration>& each_way) {
+  health_table table;
+  for (std::uint64_t i = 0; i < each_way.size(); ++i) {
+    const node_id id{1, i + 1};
+    table.conf.voters.push_back(id);
+    add_member(table, id).has_report = true;
+    for (std::uint64_t k = 0; k < each_way.size(); ++k)
+      if (k != i) table.round_trips[{id, {1, k + 1}}] = 2 * (each_way[i] + each_way[k]);
+  }
+  return table;
+}
+health_table five() { return voters_at({0ms, 0ms, 10ms, 20ms, 40ms}); }
+
+/// Adds observers at the origin of the network coordinates.
+void add_observers(health_table& table, std::uint64_t count) {
+  for (std::uint64_t i = 0; i < count; ++i) add_member(table, {2, i});
+}
+
+std::vector<lead_candidate> ranked(health_table table, node_id leader) {
+  table.self = leader;
+  return rank_leaders(table);
+}
+
+lead_candidate rated(const health_table& table, node_id who, node_id leader = e) {
+  const auto all = ranked(table, leader);
   return *std::ranges::find(all, who, &lead_candidate::id);
 }
 
@@ -40,85 +57,90 @@ std::vector<lead_candidate> costs(duration of_a, duration of_b) { return {{a, of
 template <class Ranking>
 std::optional<duration> moves_after(lead_damper& damper, instant from, Ranking ranking) {
   for (duration t{}; t < 20min; t += 1s)
-    if (damper.look(ranking(t), b, from + t).now) return t;
+    if (damper.look(ranking(t), b, from + t).is_due) return t;
   return std::nullopt;
 }
 
 }  // namespace
 
 TEST_CASE("a leader costs the mean way of the members, and its own to a majority") {
-  CHECK(rated(five(), a).cost == 48ms);
-  CHECK(rated(five(), e).cost == 156ms);
-  CHECK(rank_leaders(five(), e, "").front().id == a);
+  CHECK(rated(five(), a).latency == 48ms);
+  CHECK(rated(five(), e).latency == 156ms);
+  CHECK(ranked(five(), e).front().id == a);
 }
 
 TEST_CASE("members without a vote draw the leader to them") {
-  auto map = voters_at({0ms, 10ms, 10ms});
-  REQUIRE(rank_leaders(map, a, "").front().id == a);
-  map.others.assign(20, {20ms, 40ms, 0ms});
-  CHECK(rank_leaders(map, a, "").front().id == c);
+  auto table = voters_at({0ms, 10ms, 10ms});
+  REQUIRE(ranked(table, a).front().id == a);
+  add_observers(table, 20);
+  table.members[a].place.height = 0.02F;
+  table.members[b].place.height = 0.04F;
+  table.members[c].place.height = 0;
+  CHECK(ranked(table, a).front().id == c);
 }
 
 TEST_CASE("a node that tells no distance at all gains nothing") {
-  auto map = five();
-  for (auto& [to, way] : *map.sites[4].ways) way = 0ms;
-  CHECK(rated(map, e).cost == 156ms);
+  auto table = five();
+  for (const auto to : {a, b, c, d}) table.round_trips[{e, to}] = 0ms;
+  CHECK(rated(table, e).latency == 156ms);
 }
 
 TEST_CASE("a voter is unfit if it would cut off a member that another fit voter reaches") {
-  auto map = voters_at({1ms, 1ms, 1ms});
-  map.sites[0].ways->erase(b);
-  CHECK(!rated(map, a, c).fit);
-  CHECK(rated(map, a, a).fit);  // Only its pings are lost.
-  map.sites[1].follows = map.sites[1].willing = false;
-  CHECK(!rated(map, a, a).fit);
-  SECTION("no other voter is fit") { map.sites[2].willing = false; }
-  SECTION("that member is a standby") { map.sites[1].votes = false; }
-  CHECK(rated(map, a, a).fit);
+  auto table = voters_at({1ms, 1ms, 1ms});
+  table.round_trips.erase({a, b});
+  CHECK(!rated(table, a, c).is_eligible);
+  CHECK(rated(table, a, a).is_eligible);  // Only its pings are lost.
+  table.members[b].responds = false;
+  CHECK(!rated(table, a, a).is_eligible);
+  SECTION("no other voter is fit") { table.members[c].is_active = false; }
+  SECTION("that member is a standby") { table.conf = {{a, c}, {}, {b}}; }
+  CHECK(rated(table, a, a).is_eligible);
 }
 
 TEST_CASE("a cut counts when one end tells it, and who has no majority is unfit") {
-  auto map = five();
-  map.sites[1].ways->erase(a);
-  CHECK(rated(map, a).cost);
-  CHECK(rank_leaders(map, e, "").front().id == c);
-  map.sites[2].ways->erase(a);
-  map.sites[3].ways->erase(a);
-  CHECK(!rated(map, a).fit);
+  auto table = five();
+  table.round_trips.erase({b, a});
+  CHECK(rated(table, a).latency);
+  CHECK(ranked(table, e).front().id == c);
+  table.round_trips.erase({c, a});
+  table.round_trips.erase({d, a});
+  CHECK(!rated(table, a).is_eligible);
 }
 
 TEST_CASE("a member that nobody reaches makes nobody far") {
-  auto map = five();
-  map.sites[3].ways->clear();
-  CHECK(rated(map, a).cost == 45ms);
+  auto table = five();
+  for (const auto to : {a, b, c, e}) table.round_trips.erase({d, to});
+  CHECK(rated(table, a).latency == 45ms);
 }
 
 TEST_CASE("a slow disk, or an earlier version, is unfit to take over") {
-  auto map = five();
-  map.sites[4].slow_sync = 30ms;
-  map.sites[0].slow_sync = 129ms;
-  CHECK(rated(map, a).fit);
-  map.sites[0].slow_sync = 130ms;
-  CHECK(!rated(map, a).fit);
-  map.sites[1].ways.reset();
-  CHECK(!rated(map, b).fit);
-  CHECK(rank_leaders(map, e, "").front().id == c);
+  auto table = five();
+  table.members[e].slow_sync = 30ms;
+  table.members[a].slow_sync = 129ms;
+  CHECK(rated(table, a).is_eligible);
+  table.members[a].slow_sync = 130ms;
+  CHECK(!rated(table, a).is_eligible);
+  table.members[b].has_report = false;
+  CHECK(!rated(table, b).is_eligible);
+  CHECK(ranked(table, e).front().id == c);
 }
 
 TEST_CASE("a leader's own disk counts in what it costs") {
-  auto map = voters_at({0ms, 0ms, 0ms});
-  map.sites[0].usual_sync = 50ms;
-  map.sites[1].usual_sync = 1ms;
-  CHECK(rated(map, a, a).cost == 0ms);  // that of c is not known yet
-  map.sites[2].usual_sync = 1ms;
-  CHECK(rated(map, a, a).cost == 50ms);
-  CHECK(rated(map, b, a).cost == 1ms);
+  auto table = voters_at({0ms, 0ms, 0ms});
+  table.members[a].usual_sync = 50ms;
+  table.members[b].usual_sync = 1ms;
+  CHECK(rated(table, a, a).latency == 0ms);  // that of c is not known yet
+  table.members[c].usual_sync = 1ms;
+  CHECK(rated(table, a, a).latency == 50ms);
+  CHECK(rated(table, b, a).latency == 1ms);
 }
 
 TEST_CASE("a leader that answers many members late is not far for that") {
-  auto map = voters_at({0ms, 0ms, 0ms});
-  map.others.assign(100, {30ms, 1ms, 1ms});
-  CHECK(rated(map, a, a).cost == rated(map, b, a).cost);
+  auto table = voters_at({0ms, 0ms, 0ms});
+  add_observers(table, 100);
+  table.members[a].place.height = 0.03F;
+  table.members[b].place.height = table.members[c].place.height = 0.001F;
+  CHECK(rated(table, a, a).latency == rated(table, b, a).latency);
 }
 
 TEST_CASE("leadership moves for a tenth and 4 ms that last for 10 s") {

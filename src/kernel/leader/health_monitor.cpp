@@ -1,0 +1,231 @@
+#include "kernel/leader/health_monitor.hpp"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "kernel/leader/fitness.hpp"
+#include "kernel/leader/leader_gossip.hpp"
+#include "kernel/members/broken_links.hpp"
+#include "kernel/members/non_voters.hpp"
+
+namespace coterie::engine {
+
+namespace {
+constexpr duration report_period = 1s, report_lifetime = 10s;
+constexpr duration datagram_timeout = 2s, address_timeout = 5s;
+constexpr std::size_t max_reported_links = 64, max_tested_addresses = 64;
+
+std::uint32_t in_us(duration d) {
+  return static_cast<std::uint32_t>(std::clamp<std::int64_t>(d / 1us, 0, std::numeric_limits<std::uint32_t>::max()));
+}
+}  // namespace
+
+// ---- the table -----------------------------------------------------------------------------------------------------
+
+// A critical condition that only a newer version knows is assumed to impair its member.
+health_monitor::impairments health_monitor::impairments_in(const wire::conditions& conditions) {
+  impairments found;
+  for (const auto& c : conditions) {
+    const auto rank = wire::rank_of_condition(c.code);
+    const bool is_known = rank < wire::condition_kinds.size();
+    if (is_known ? wire::condition_kinds[rank].impairs_voter : c.level == wire::severity::critical)
+      for (const auto& name : c.subjects) found.try_emplace(name, c.summary);
+  }
+  return found;
+}
+
+member_row& health_monitor::add_row(health_table& table, node_id id) const {
+  const auto [position, is_new] = table.members.try_emplace(id, member_row{id});
+  auto& row = position->second;
+  if (!is_new) return row;
+  const auto now = k_.ctx.now.steady;
+  row.name = k_.names.of(id);
+  if (const auto* seen = k_.members.find(id)) {
+    row.state = seen->state;
+    row.zone = zone_of(seen->info);
+    row.place = seen->place;
+    row.gossip_round_trip = seen->rtt;
+  }
+  if (const auto since = alive_since_.find(id); since != alive_since_.end()) row.alive_for = now - since->second;
+  row.is_non_voter = is_non_voter(id, k_.members);
+  row.is_disk_full = id == k_.ctx.self ? k_.ctx.low_disk : has_full_disk(id, k_.members);
+  row.is_disk_failing = has_failing_disk(id, k_.members);
+
+  const auto& state = k_.replica->machine();
+  const auto* record = state.member(id);
+  const auto* session = state.newest_session(id);
+  row.is_registered = record != nullptr && !record->removed;
+  row.has_session = session != nullptr;
+  row.is_active = row.has_session && session->active && !session->stopping;
+  row.is_stopping = row.state == swim::member_state::stopping;
+  for (const auto epoch : state.who().sessions_of(id)) {
+    row.is_stopping |= state.session(epoch)->stopping;
+    row.has_active_session |= state.session(epoch)->active;
+  }
+  row.has_stopped = record != nullptr && record->stopped && !row.has_session;
+  row.address = address_of(id);
+  return row;
+}
+
+void health_monitor::add_replication(health_table& table) const {
+  const auto now = k_.ctx.now.steady;
+  const auto& core = k_.replica->core();
+  auto& own = add_row(table, table.self);
+  own.responds = true;
+  own.stored = core.synced_index();
+  own.backlog = 0;  // Raft itself deposes a leader whose disk stalls.
+  own.round = std::numeric_limits<std::uint64_t>::max();
+  for (const auto& follower : core.progress()) {
+    auto& row = add_row(table, follower.id);
+    row.responds = follower.recently_active;
+    row.needs_snapshot = follower.snapshotting;
+    row.stored = follower.match;
+    if (follower.match) row.backlog = distance(follower.match, core.last_index());
+    row.round = follower.round;
+    row.silent_for = now - std::max(follower.last_contact, leads_since_);
+    row.is_lossy = k_.distances.is_lossy(row.id);
+    if (const auto past = history_.find(row.id); past != history_.end()) {
+      row.behind_for = now - past->second.caught_up_at;
+      row.stalled_for = now - past->second.stored_at;
+    }
+  }
+}
+
+health_table health_monitor::build(const impairments& impaired, bool has_all_members) const {
+  const auto& state = k_.replica->machine();
+  health_table table{k_.ctx.self, k_.replica->core().conf()};
+  table.are_voters_changing = table.conf.joint() || !k_.replica->core().conf_committed();
+  table.lead_zone = state.globals().lead_zone;
+  table.transfers_sole_vote = k_.opt.transfer_vote_on_stop && table.conf.voters.size() == 1;
+  table.is_congested = k_.distances.is_congested();
+  for (const auto id : table.conf.members()) add_row(table, id);
+  add_replication(table);
+  if (has_all_members) {
+    for (const auto& [id, record] : state.members())
+      if (!record.removed || state.has_session(id)) add_row(table, id);
+    for (const auto& m : k_.members.everybody())
+      if (m.state == swim::member_state::stopping) add_row(table, m.info.id);
+  }
+  for (auto& [id, row] : table.members) {
+    if (const auto summary = impaired.find(row.name); summary != impaired.end()) row.impairment = summary->second;
+    const auto latest = reports_.find(id);
+    row.has_report = latest != reports_.end() && k_.ctx.now.steady - latest->second.received <= report_lifetime;
+    if (!row.has_report) continue;
+    const auto& content = latest->second.content;
+    row.usual_sync = content.usual_sync_us * 1us;
+    row.slow_sync = content.slow_sync_us * 1us;
+    for (const auto& link : content.ways) table.round_trips[{id, link.to}] = link.takes_us * 1us;
+  }
+  // Consensus does not need UDP.
+  for (const auto& link : faulty_links(k_.members, &table.conf))
+    if (link.fault != link_fault::udp)
+      table.unreliable_links.push_back({{link.from->info.id, link.to->info.id}, described(link).text});
+  return table;
+}
+
+// ---- every node ----------------------------------------------------------------------------------------------------
+
+void health_monitor::on_member(const swim::event& e) {
+  const bool is_alive = is_living(e.who.state);
+  (is_alive ? alive_since_ : down_since_).try_emplace(e.who.info.id, k_.ctx.now.steady);
+  (is_alive ? down_since_ : alive_since_).erase(e.who.info.id);
+}
+
+duration health_monitor::down_for(node_id id) const {
+  if (id == k_.ctx.self || alive_since_.contains(id)) return {};
+  const auto since = down_since_.find(id);
+  return k_.ctx.now.steady - (since == down_since_.end() ? leads_since_ : since->second);
+}
+
+void health_monitor::on_new_leader() {
+  if (k_.replica->core().leader() == k_.ctx.self) leads_since_ = k_.ctx.now.steady;
+  history_.clear();
+  reports_.clear();
+  unconfirmed_since_.clear();
+  share_report();
+}
+
+void health_monitor::chore() {
+  if (!k_.replica || k_.opt.level < level_with::lead_by_distance || k_.ctx.now.steady < next_report_) return;
+  next_report_ = k_.ctx.now.steady + report_period;
+  const auto& conf = k_.replica->core().conf();
+  std::erase_if(reports_, [&](const auto& r) { return k_.ctx.now.steady - r.second.received > report_lifetime; });
+  k_.distances.sound(conf.contains(k_.ctx.self) ? conf.members() : std::vector<node_id>());
+  share_report();
+}
+
+void health_monitor::share_report() {
+  const auto now = k_.ctx.now.steady;
+  const auto& core = k_.replica->core();
+  if (k_.opt.level < level_with::lead_by_distance || !core.conf().contains(k_.ctx.self)) return;
+  const auto& syncs = k_.disk.recent_syncs();
+  wire::site_report own{{}, in_us(syncs.median(now)), in_us(syncs.slow(now))};
+  for (const auto id : core.conf().members())
+    if (const auto round_trip = k_.distances.measured(id)) own.ways.push_back({id, in_us(*round_trip)});
+  if (core.leader() == k_.ctx.self)
+    on_report(k_.ctx.self, own);
+  else if (accepts_reports(core.leader(), k_.members) && k_.links.up(core.leader()))
+    k_.links.send(core.leader(), std::move(own));
+}
+
+// ---- the leader ----------------------------------------------------------------------------------------------------
+
+void health_monitor::on_report(node_id from, const wire::site_report& content) {
+  if (k_.replica && k_.replica->leader() == k_.ctx.self && k_.replica->core().conf().contains(from) &&
+      content.ways.size() <= max_reported_links)
+    reports_[from] = {k_.ctx.now.steady, content};
+}
+
+void health_monitor::watch_followers() {
+  test_addresses();
+  const auto now = k_.ctx.now.steady;
+  health_table table{k_.ctx.self};
+  add_replication(table);
+  std::erase_if(history_, [&](const auto& past) { return !table.members.contains(past.first); });
+  for (const auto& [id, row] : table.members) {
+    auto& past = history_.try_emplace(id, progress_history{row.stored, now, now}).first->second;
+    if (std::exchange(past.stored, row.stored) != row.stored || row.backlog == 0) past.stored_at = now;
+    if (is_caught_up(row)) past.caught_up_at = now;
+  }
+}
+
+address_state health_monitor::address_of(node_id id) const {
+  if (id == k_.ctx.self || k_.links.reached(id)) return address_state::reached;
+  const auto since = unconfirmed_since_.find(id);
+  const bool has_timed_out = since != unconfirmed_since_.end() && k_.ctx.now.steady - since->second >= address_timeout;
+  return has_timed_out ? address_state::unreachable : address_state::unconfirmed;
+}
+
+node_id health_monitor::first_unreachable_address() const {
+  for (const auto& [id, since] : unconfirmed_since_)
+    if (k_.links.where(id) && address_of(id) == address_state::unreachable) return id;
+  return {};
+}
+
+// A member can connect to all others, and yet advertise an address where nobody reaches it. A standby must accept a
+// connection there. For other members, an answered datagram is enough.
+void health_monitor::test_addresses() {
+  const auto now = k_.ctx.now.steady;
+  const auto& conf = k_.replica->core().conf();
+  const auto is_unconfirmed = [&](node_id id) {
+    const auto* seen = k_.members.find(id);
+    return k_.links.up(id) && !k_.links.reached(id) && (conf.is_learner(id) || seen == nullptr || !seen->rtt);
+  };
+  std::erase_if(unconfirmed_since_, [&](const auto& test) { return !is_unconfirmed(test.first); });
+  for (const auto id : k_.links.connected()) {
+    const auto* record = k_.replica->machine().member(id);
+    if (record != nullptr && !record->removed && unconfirmed_since_.size() < max_tested_addresses && is_unconfirmed(id))
+      unconfirmed_since_.try_emplace(id, now);
+  }
+  for (const auto& [id, since] : unconfirmed_since_) {
+    const auto at = k_.links.where(id);
+    if (!at || (!conf.is_learner(id) && now - since < datagram_timeout)) continue;
+    // After a power loss, the connection to the previous owner of the address seems open, which prevents a new one.
+    if (const auto previous = k_.links.answered_at(*at); previous && previous != id && !alive_since_.contains(previous))
+      k_.links.close_to(previous);
+    k_.links.dial(*at, 1s);
+  }
+}
+
+}  // namespace coterie::engine

@@ -1,0 +1,72 @@
+// Fills the health table from gossip, the replicated state, Raft and the link checks, and keeps the history that these
+// lack. It runs on every node, and decides nothing.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+
+#include "kernel/kernel.hpp"
+#include "kernel/leader/health_table.hpp"
+
+namespace coterie::engine {
+
+class health_monitor {
+ public:
+  explicit health_monitor(kernel& k) : k_(k) {}
+
+  /// Evaluates the members' health conditions. The node sets this before its first turn.
+  std::function<wire::conditions()> find_conditions;
+  void refresh_conditions() { impairments_ = impairments_in(find_conditions()); }
+
+  /// Returns the table for the voters, the standbys and this node. It works without a leader, but needs a replica.
+  health_table replicas() const { return build(impairments_, false); }
+  health_table replicas(const wire::conditions& current) const { return build(impairments_in(current), false); }
+  /// Returns the table for all members, which takes longer in a large cluster.
+  health_table all_members() const { return build(impairments_, true); }
+
+  /// Returns how long gossip has reported the member as down, or else how long this leader has not seen it.
+  duration down_for(node_id) const;
+  /// Returns zero if no member's address is unreachable.
+  node_id first_unreachable_address() const;
+
+  void on_member(const swim::event&);
+  void on_forgotten(node_id id) { down_since_.erase(id); }
+  void on_new_leader();
+  void on_report(node_id from, const wire::site_report&);
+  void chore();
+  /// The leader calls this before each choice of voters, to test addresses and to record the followers' progress.
+  void watch_followers();
+
+ private:
+  struct progress_history {
+    log_index stored;
+    instant stored_at, caught_up_at;
+  };
+  struct report {
+    instant received;
+    wire::site_report content;
+  };
+
+  using impairments = std::map<std::string, std::string>;  ///< a summary for each name
+
+  static impairments impairments_in(const wire::conditions&);
+  health_table build(const impairments&, bool has_all_members) const;
+  member_row& add_row(health_table&, node_id) const;
+  void add_replication(health_table&) const;
+  address_state address_of(node_id) const;
+  void share_report();
+  void test_addresses();
+
+  kernel& k_;
+  impairments impairments_;
+  std::map<node_id, instant> alive_since_, down_since_;
+  instant next_report_ = instant::min();
+  // Only the leader keeps these.
+  instant leads_since_ = instant::min();
+  std::map<node_id, progress_history> history_;
+  std::map<node_id, report> reports_;
+  std::map<node_id, instant> unconfirmed_since_;  // the members whose addresses are being tested
+};
+
+}  // namespace coterie::engine
