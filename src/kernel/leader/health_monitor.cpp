@@ -59,10 +59,7 @@ member_row& health_monitor::add_row(health_table& table, node_id id) const {
   row.has_session = session != nullptr;
   row.is_active = row.has_session && session->active && !session->stopping;
   row.is_stopping = row.state == swim::member_state::stopping;
-  for (const auto epoch : state.who().sessions_of(id)) {
-    row.is_stopping |= state.session(epoch)->stopping;
-    row.has_active_session |= state.session(epoch)->active;
-  }
+  for (const auto epoch : state.who().sessions_of(id)) row.is_stopping |= state.session(epoch)->stopping;
   row.has_stopped = record != nullptr && record->stopped && !row.has_session;
   row.address = address_of(id);
   return row;

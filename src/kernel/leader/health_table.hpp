@@ -36,10 +36,9 @@ struct member_row {
   // From the replicated state:
   bool is_registered = false;  ///< It has joined, and has not been removed.
   bool has_session = false;    ///< This implies that it has received the cluster state.
-  bool is_active = false;      ///< It has a session, and is neither passive nor stopping.
-  bool has_active_session = false;
-  bool is_stopping = false;  ///< Gossip or a session says that it is shutting down.
-  bool has_stopped = false;  ///< It has completed a graceful stop.
+  bool is_active = false;      ///< Its newest session is neither passive nor stopping.
+  bool is_stopping = false;    ///< Gossip or a session says that it is shutting down.
+  bool has_stopped = false;    ///< It has completed a graceful stop.
 
   // From Raft. Only the leader knows these, for itself and for the voters and standbys:
   bool responds = false;  ///< It has answered within the last election timeout.

@@ -84,7 +84,7 @@ class selection {
   }
   bool declines(node_id id) const { return of(id).is_non_voter || (id == table_.self && plans_.offers_vote); }
   /// A member that is between two sessions does not count as passive.
-  bool is_passive(node_id id) const { return of(id).has_session && !of(id).has_active_session; }
+  bool is_passive(node_id id) const { return of(id).has_session && !of(id).is_active; }
   bool is_in_lead_zone(node_id id) const { return !table_.lead_zone.empty() && of(id).zone == table_.lead_zone; }
   bool is_successor(node_id id) const { return std::ranges::count(plans_.successors, id) != 0; }
   bool is_stable(node_id id) const { return of(id).alive_for >= rules_.stable_after; }
@@ -157,8 +157,8 @@ class selection {
     const bool needs_lead_zone = missing_in_lead_zone(voters_, instead_of) > 0;
     const auto rank = [&](node_id id) {
       const auto& m = of(id);
-      return std::tuple(!is_stable(id), !m.has_active_session, !(needs_lead_zone && is_in_lead_zone(id)),
-                        in_zone[m.zone], distance_rank(id), -m.alive_for, id);
+      return std::tuple(!is_stable(id), !m.is_active, !(needs_lead_zone && is_in_lead_zone(id)), in_zone[m.zone],
+                        distance_rank(id), -m.alive_for, id);
     };
     node_id best;
     for (const auto id : standbys_)
@@ -302,7 +302,7 @@ class selection {
     std::map<std::string_view, bool> helps;  // The answer is the same for all active members of a zone.
     for (const auto id : candidates) {
       const auto& m = of(id);
-      if (!is_up(id) || !m.has_active_session) continue;
+      if (!is_up(id) || !m.is_active) continue;
       if (!helps.contains(m.zone)) helps[m.zone] = best_move(id, false).has_value();
       if (helps[m.zone]) awaited.insert(id);
     }
@@ -335,7 +335,7 @@ class selection {
                         !is_successor(id), !awaited.contains(id),  // A vote is waiting for it.
                         is_zone_crowded,                           // Its zone has half of the votes already.
                         !is_standby(id),                           // The rest never displaces a standby.
-                        !m.has_active_session, replicas_in_zone[m.zone], distance_rank(id), -m.alive_for, id);
+                        !m.is_active, replicas_in_zone[m.zone], distance_rank(id), -m.alive_for, id);
     };
     while (chosen.size() < number && !candidates.empty()) {
       const auto best = *std::ranges::min_element(candidates, {}, rank);

@@ -47,7 +47,7 @@ health_table table_of(const raft::configuration& now, node_id self, const std::v
     row.is_non_voter = m.non_voter;
     row.is_registered = true;
     row.has_session = m.follows;
-    row.is_active = row.has_active_session = m.active;
+    row.is_active = m.active;
     (m.living ? row.is_stopping : row.has_stopped) = m.stopping;
     row.responds = m.living;
     row.backlog = m.caught_up ? 1'000 : 1'001;
