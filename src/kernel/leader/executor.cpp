@@ -64,6 +64,7 @@ void executor::chore() {
 void executor::place_leader() {
   if (k_.opt.level < level_with::lead_by_distance) return;
   const auto now = k_.ctx.now.steady;
+  monitor_.refresh_conditions();
   const auto table = monitor_.all_members();
   ranking_ = rank_leaders(table);
   if (table.is_congested) damper_.on_congestion();

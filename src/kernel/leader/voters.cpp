@@ -157,8 +157,8 @@ class selection {
     const bool needs_lead_zone = missing_in_lead_zone(voters_, instead_of) > 0;
     const auto rank = [&](node_id id) {
       const auto& m = of(id);
-      return std::tuple(!is_stable(id), !m.is_active, !(needs_lead_zone && is_in_lead_zone(id)), in_zone[m.zone],
-                        distance_rank(id), -m.alive_for, id);
+      return std::tuple(is_impaired(m), !is_stable(id), !m.is_active, !(needs_lead_zone && is_in_lead_zone(id)),
+                        in_zone[m.zone], distance_rank(id), -m.alive_for, id);
     };
     node_id best;
     for (const auto id : standbys_)
@@ -284,7 +284,8 @@ class selection {
     auto in_zone = voters_by_zone();
     const auto rank = [&](const vote_move& m) {
       const auto& to = of(m.to);
-      return std::tuple(m.after, is_passive(m.to), in_zone[to.zone], distance_rank(m.to), -to.alive_for, m.to);
+      return std::tuple(is_impaired(to), m.after, is_passive(m.to), in_zone[to.zone], distance_rank(m.to),
+                        -to.alive_for, m.to);
     };
     std::optional<vote_move> best;
     for (const auto id : standbys_) {
@@ -335,7 +336,7 @@ class selection {
                         !is_successor(id), !awaited.contains(id),  // A vote is waiting for it.
                         is_zone_crowded,                           // Its zone has half of the votes already.
                         !is_standby(id),                           // The rest never displaces a standby.
-                        !m.is_active, replicas_in_zone[m.zone], distance_rank(id), -m.alive_for, id);
+                        is_impaired(m), !m.is_active, replicas_in_zone[m.zone], distance_rank(id), -m.alive_for, id);
     };
     while (chosen.size() < number && !candidates.empty()) {
       const auto best = *std::ranges::min_element(candidates, {}, rank);

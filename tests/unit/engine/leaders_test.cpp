@@ -125,6 +125,14 @@ TEST_CASE("a slow disk, or an earlier version, is unfit to take over") {
   CHECK(ranked(table, e).front().id == c);
 }
 
+TEST_CASE("an impaired voter ranks last unless it leads, and stays eligible") {
+  auto table = five();
+  table.members[a].impairment = "it cannot commit";
+  CHECK(ranked(table, e).back().id == a);
+  CHECK(rated(table, a).is_eligible);
+  CHECK(ranked(table, a).front().id == a);
+}
+
 TEST_CASE("a leader's own disk counts in what it costs") {
   auto table = voters_at({0ms, 0ms, 0ms});
   table.members[a].usual_sync = 50ms;

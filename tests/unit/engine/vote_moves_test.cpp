@@ -106,3 +106,27 @@ TEST_CASE("a standby whose disk has just hung does not replace a voter that the 
   w.restart(followers[1]);
   CHECK(w.run_until([&] { return writes(w, leader); }));
 }
+
+TEST_CASE("the healthy standby gets the vote of a stopping voter, whichever condition impairs the other one") {
+  const auto impaired_standby = GENERATE(0u, 1u);
+  const bool is_disk_full = GENERATE(true, false), stops_leader = GENERATE(true, false);
+  active_nodes w(5, with_voters(3));
+  w.run(3s);
+  const auto leader = *w.leader();
+  std::vector<std::size_t> standbys, followers;
+  for (std::size_t i = 0; i < w.size(); ++i)
+    if (i != leader) (w[leader].look().raft->conf().is_voter(w.id(i)) ? followers : standbys).push_back(i);
+  REQUIRE(standbys.size() == 2);
+  const auto impaired = standbys[impaired_standby], healthy = standbys[1 - impaired_standby];
+  if (is_disk_full)
+    w.tell(impaired, engine::disk_space{true});
+  else
+    w.tell(impaired,
+           engine::local_conditions{{{"newer_condition", wire::severity::critical, "node", {}, 0, "x", "y"}}});
+  w.run(3s);
+  w.call(stops_leader ? leader : followers[0], wire::stop_node{});
+  w.run(5s);
+  CHECK(w[healthy].look().raft->conf().is_voter(w.id(healthy)));
+  CHECK(!w[healthy].look().raft->conf().is_voter(w.id(impaired)));
+  CHECK(expect<wire::replaceable_info>(w.ask(healthy, wire::get_replaceable{})).is);
+}

@@ -34,7 +34,7 @@ struct voter_candidate {
   duration alive_for{}, silent_for{};
   bool caught_up = false, follows = false, stopping = false;
   duration behind_for{}, distance{};
-  bool active = true, reached = true, lead_zone = false, non_voter = false;
+  bool active = true, reached = true, lead_zone = false, non_voter = false, is_impaired = false;
 };
 
 health_table table_of(const raft::configuration& now, node_id self, const std::vector<voter_candidate>& members) {
@@ -53,6 +53,7 @@ health_table table_of(const raft::configuration& now, node_id self, const std::v
     row.backlog = m.caught_up ? 1'000 : 1'001;
     row.silent_for = m.silent_for;
     row.behind_for = m.behind_for;
+    if (m.is_impaired) row.impairment = "its disk is nearly full";
     if (m.reached) row.address = address_state::reached;
     if (m.lead_zone) table.lead_zone = m.zone;
   }
@@ -315,6 +316,28 @@ TEST_CASE("a vote needs an address where the leader gets an answer, and goes to 
   CHECK(choose(conf({1, 2, 3}, {4, 5}), members) == conf({1, 2, 5}, {3, 4}));
 }
 
+TEST_CASE("an impaired member ranks last for a vote, but is neither excluded nor demoted") {
+  auto members = fit_up_to(5);
+  const voter_rules rules{.max_voters = 3};
+  const auto next_voters = [&] { return choose(conf({1, 2, 3}, {4, 5}), members, true, rules).value().voters; };
+  members[1].is_impaired = members[3].is_impaired = true;
+  members.push_back(fit(6));
+  CHECK(!choose(conf({1, 2, 3}, {4, 5}), members, true, rules));
+  CHECK(choose(conf({1, 2, 3}), members, true, rules) == conf({1, 2, 3}, {5, 6}));
+  members[2].stopping = true;
+  members[4].active = false;
+  members[4].alive_for = 1s;
+  CHECK(next_voters() == ids({1, 2, 5}));
+  members[4].is_impaired = true;
+  CHECK(next_voters() == ids({1, 2, 4}));
+
+  members = {fit(1, "x"), fit(2, "x"), fit(3, "y"), fit(4, "z"), fit(5, "z")};
+  members[3].is_impaired = true;
+  CHECK(next_voters() == ids({1, 3, 5}));
+  members[4].is_impaired = true;
+  CHECK(next_voters() == ids({1, 3, 4}));
+}
+
 TEST_CASE("two are kept ready, the others observe") {
   CHECK(choose(conf({1, 2, 3, 4, 5}), fit_up_to(9)) == conf({1, 2, 3, 4, 5}, {6, 7}));
   CHECK(choose(conf({1, 2, 3, 4, 5}, {6, 7, 8, 9}), fit_up_to(9)) == conf({1, 2, 3, 4, 5}, {6, 7}));
@@ -428,6 +451,7 @@ TEST_CASE("votes come to rest for every mix of zones and roles") {
       m.zone = std::to_string(zone);
       m.lead_zone = zone == preferred;
       m.non_voter = m.id != n(1) && r.chance(0.2);
+      m.is_impaired = (seed + m.id.lo) % 4 == 0;
     }
     const auto last =
         settled(conf({1, 2, 3, 4, 5}), members, {.max_voters = 3 + 2 * r.below(3), .standbys = r.below(3)});
