@@ -71,7 +71,7 @@ void executor::place_leader() {
   const auto move = damper_.look(ranking_, k_.ctx.self, now);
   gossip_.publish_reason(ranking_, move, damper_.holds(now));
   if (!move.is_due || !k_.replica->leading() || table.are_voters_changing || k_.ctx.end != end_wanted::none) return;
-  if (!k_.replica->core().transfer_leadership(move.better, now, static_cast<std::uint8_t>(move.why))) return;
+  if (!transfer(table[move.better], move.why)) return;
   damper_.on_attempt(now);
   k_.ctx.stats.add("leader.moves");
   const auto why = move.why == motive::unfit
