@@ -89,7 +89,9 @@ void executor::on_disk_space(bool is_low) {
 void executor::relieve_disk() {
   if (k_.ctx.end != end_wanted::none || k_.ctx.now.steady < next_relief_) return;
   next_relief_ = k_.ctx.now.steady + relief_period;
-  if (!k_.replica || !k_.replica->leading() || !needs_disk_relief(monitor_.replicas()) || !hand_over()) return;
+  if (!k_.replica || !k_.replica->leading()) return;
+  const auto table = monitor_.replicas();
+  if (can_store(table[table.self]) || !fall_back(table, false)) return;
   k_.ctx.stats.add("disk.handed_over");
   k_.ctx.log(log_level::warn, fmt::format("the disk of this leader is {}: transferring leadership to another voter",
                                           k_.ctx.low_disk ? "nearly full" : "failing"));
@@ -97,10 +99,13 @@ void executor::relieve_disk() {
 
 bool executor::hand_over() {
   if (!k_.replica || k_.replica->leader() != k_.ctx.self || k_.replica->core().conf().voters.size() <= 1) return false;
-  const auto table = monitor_.replicas();
-  for (const auto id : fallback_leaders(table, ranking_))
-    if (transfer(table[id], motive::unfit)) break;
+  fall_back(monitor_.replicas(), true);
   return true;
+}
+
+bool executor::fall_back(const health_table& table, bool is_stopping) {
+  return std::ranges::any_of(fallback_leaders(table, ranking_, is_stopping),
+                             [&](node_id id) { return transfer(table[id], motive::unfit); });
 }
 
 void executor::on_request(node_id to) {

@@ -49,6 +49,8 @@ class executor {
 
   void hold();
   void place_leader();
+  /// These return true if a transfer has begun.
+  bool fall_back(const health_table&, bool is_stopping);
   bool transfer(const member_row& target, motive);
   void renew_readiness_probe();
 

@@ -123,19 +123,16 @@ std::vector<lead_candidate> rank_leaders(const health_table& table) {
 }
 
 // The ranking may be a second old, and so may miss that a voter has begun to stop.
-std::vector<node_id> fallback_leaders(const health_table& table, const std::vector<lead_candidate>& ranking) {
+std::vector<node_id> fallback_leaders(const health_table& table, const std::vector<lead_candidate>& ranking,
+                                      bool is_stopping) {
   auto voters = table.conf.members();
-  std::erase_if(voters, [&](node_id id) { return id == table.self || !table.conf.is_voter(id); });
+  std::erase_if(voters, [&](node_id id) {
+    return id == table.self || !table.conf.is_voter(id) || !(is_stopping || can_store(table[id]));
+  });
   std::ranges::stable_sort(voters, {}, [&](node_id id) {
     return std::tuple(!lives(table[id]), !can_store(table[id]), std::ranges::find(ranking, id, &lead_candidate::id));
   });
   return voters;
-}
-
-bool needs_disk_relief(const health_table& table) {
-  return !can_store(table[table.self]) && std::ranges::any_of(table.members, [&](const auto& m) {
-    return table.conf.is_voter(m.first) && m.second.responds && can_store(m.second);
-  });
 }
 
 }  // namespace coterie::engine

@@ -23,10 +23,9 @@ struct lead_candidate {
 /// already, it must also report its links, reach a majority, and have no much slower disk than the leader.
 std::vector<lead_candidate> rank_leaders(const health_table&);
 
-/// Returns the other voters in the order in which a leader that must go tries them. It prefers any of them to staying.
-std::vector<node_id> fallback_leaders(const health_table&, const std::vector<lead_candidate>& ranking);
-
-/// Returns true if the leader's disk is nearly full or failing, while a voter that responds can store new data.
-bool needs_disk_relief(const health_table&);
+/// Returns the voters that a leader which must go tries at once, in order. Eligibility only decides that order. A
+/// stopping leader takes any voter. One that cannot store new data takes only voters that can.
+std::vector<node_id> fallback_leaders(const health_table&, const std::vector<lead_candidate>& ranking,
+                                      bool is_stopping);
 
 }  // namespace coterie::engine

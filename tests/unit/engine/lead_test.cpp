@@ -122,6 +122,19 @@ TEST_CASE("a leader whose disk is nearly full lets a voter lead that has room, a
   REQUIRE(w.run_until([&] { return w.nodes::leader() == w.third; }, 5s));
 }
 
+TEST_CASE("two voters with nearly full disks do not pass the leadership back and forth while the third one hangs") {
+  led_world w;
+  w.hold_disk(w.other);
+  w.tell(w.third, engine::disk_space{true});
+  REQUIRE(is<wire::appended>(w.ask(w.leader, wire::append_journal{"orders", "", {{"t", "m"}}})));
+  w.run(500ms);
+  w.tell(w.leader, engine::disk_space{true});
+  CHECK(!w.run_until([&] { return w.nodes::leader() == w.third; }, 8s));
+  CHECK(w.counted(w.leader, "disk.handed_over") == 1);
+  w.release_disk(w.other);
+  CHECK(w.run_until([&] { return w.nodes::leader() == w.other; }, 3s));
+}
+
 TEST_CASE("a leader that has too much on its way asks to be asked again") {
   engine::options o;
   o.raft.max_uncommitted_bytes = 2'000;
