@@ -8,7 +8,6 @@
 
 #include "base/shell_word.hpp"
 #include "kernel/leader/parts.hpp"
-#include "kernel/leader/tolerance.hpp"
 #include "kernel/members/broken_links.hpp"
 #include "kernel/members/key_names.hpp"
 #include "kernel/members/leader_findings.hpp"
@@ -114,14 +113,8 @@ wire::conditions cluster_health::conditions() const {
 
 void cluster_health::add_to(wire::status_info& s) const {
   auto all = conditions();
-  if (k_.replica && k_.replica->leader()) {
-    const auto table = k_.leader->monitor.replicas(all);
-    const auto reported = votes_reported_by(k_.replica->leader(), k_.members);
-    const auto is_up = [&](const member_row& m) { return m.id == table.self || lives(m); };
-    s.may_fail = reported ? reported->spare_voters : tolerance_of(table, is_up).spare_voters;
-    if (const auto own = tolerance_of(table, lives); !own.risk.empty())
-      s.may_fail = std::min(*s.may_fail, own.may_fail);
-  }
+  if (k_.replica && k_.replica->leader())
+    s.may_fail = status_may_fail(k_.leader->monitor.replicas(all), votes_reported_by(k_.replica->leader(), k_.members));
   if (k_.replica && !has_quorum())
     s.without_quorum_ms = static_cast<std::uint64_t>((k_.ctx.now.steady - k_.ctx.had_quorum) / 1ms);
   auto& other_plugins = s.counters["setup.other_components"];

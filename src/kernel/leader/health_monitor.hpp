@@ -17,7 +17,7 @@ class health_monitor {
 
   /// Evaluates the members' health conditions. The node sets this before its first turn.
   std::function<wire::conditions()> find_conditions;
-  /// The leader calls this when it is elected, every second, and before it lets a node stop.
+  /// The leader calls this when it is elected and then every second. Any node calls it before it lets a node stop.
   void refresh_conditions() { impairments_ = impairments_in(find_conditions()); }
 
   /// Returns the table for the voters, the standbys and this node. It works without a leader, but needs a replica.

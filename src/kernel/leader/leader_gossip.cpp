@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "kernel/abridged.hpp"
-#include "kernel/leader/tolerance.hpp"
 #include "kernel/members/leader_findings.hpp"
 
 namespace coterie::engine {

@@ -2,7 +2,6 @@
 // whose address it cannot reach.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -10,14 +9,9 @@
 
 #include "kernel/leader/damper.hpp"
 #include "kernel/leader/health_monitor.hpp"
+#include "kernel/leader/tolerance.hpp"
 
 namespace coterie::engine {
-
-struct vote_report {
-  std::uint32_t spare_voters = 0;  ///< Each node subtracts the impaired voters and unreliable links itself.
-  std::string warning;             ///< The sentence of `address_unreachable`, if any, for versions up to 0.6.0.
-  friend bool operator==(const vote_report&, const vote_report&) = default;
-};
 
 class leader_gossip {
  public:

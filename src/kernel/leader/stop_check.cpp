@@ -71,7 +71,8 @@ bool stop_check::pursue(caller& c) {
   } else if (moves_votes(c.leader, k_.members) || waited < 2 * question_period) {
     k_.links.send(c.leader, wire::gate_question{c.id});
   } else if (waited >= voter_timeout() + question_period) {
-    k_.ctx.reply(c.call, may_stop_by_gossip(monitor_.all_members()));
+    monitor_.refresh_conditions();
+    k_.ctx.reply(c.call, may_stop(monitor_.all_members(), std::nullopt, {}));
     return true;
   }
   return false;

@@ -68,18 +68,25 @@ fault_tolerance tolerance_of(const health_table& table, const std::function<bool
   return {spare(table.conf, up, {}), spare(table.conf, healthy, broken), std::move(risk)};
 }
 
-wire::replaceable_info may_stop(const health_table& table, const probe& p, const std::set<link_id>& untested) {
-  const auto tolerance = tolerance_of(
-      table, [&](const member_row& m) { return has_passed(m, p); }, untested);
+std::uint32_t status_may_fail(const health_table& table, const std::optional<vote_report>& from_leader) {
+  const auto own = tolerance_of(table, lives);
+  if (!from_leader) return own.may_fail;
+  return own.risk.empty() ? from_leader->spare_voters : std::min(from_leader->spare_voters, own.may_fail);
+}
+
+wire::replaceable_info may_stop(const health_table& table, const std::optional<probe>& p,
+                                const std::set<link_id>& untested) {
+  const auto is_up = [&](const member_row& m) { return p ? has_passed(m, *p) : m.state == swim::member_state::alive; };
+  const auto tolerance = tolerance_of(table, is_up, untested);
   const auto answer = [&](const std::string& why) {
     return wire::replaceable_info{why.empty(), tolerance.may_fail, why};
   };
   if (const auto change = change_under_way(table); !change.empty() || tolerance.may_fail > 0) return answer(change);
   std::vector<std::string> missing;
   for (const auto id : table.conf.voters)
-    if (!has_passed(table[id], p)) missing.push_back(table[id].name);
-  if (table.transfers_sole_vote)
-    return answer(missing.empty() && has_ready_successor(table, p, untested)
+    if (!is_up(table[id])) missing.push_back(table[id].name);
+  if (table.transfers_sole_vote && p)
+    return answer(missing.empty() && has_ready_successor(table, *p, untested)
                       ? ""
                       : table[table.self].name + " is the only voter, and no other member is ready to take its vote");
   const auto voters = table.conf.voters.size();
@@ -99,16 +106,6 @@ wire::replaceable_info may_stop(const health_table& table, const probe& p, const
       fmt::format("the cluster cannot tolerate a failure with {} of its members eligible to vote: three machines or "
                   "more are needed",
                   voters));
-}
-
-// A suspect does not count, because it may be dead.
-wire::replaceable_info may_stop_by_gossip(const health_table& table) {
-  const auto is_alive = [&](const member_row& m) { return m.id == table.self || m.state == swim::member_state::alive; };
-  const auto may_fail = tolerance_of(table, is_alive).spare_voters;
-  auto why = change_under_way(table);
-  if (why.empty() && may_fail == 0)
-    why = fmt::format("every live voter is needed for a majority (configured voters: {})", table.conf.voters.size());
-  return {why.empty(), may_fail, why};
 }
 
 }  // namespace coterie::engine

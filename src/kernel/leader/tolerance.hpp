@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -25,10 +26,18 @@ struct fault_tolerance {
 fault_tolerance tolerance_of(const health_table&, const std::function<bool(const member_row&)>& is_up,
                              std::set<link_id> untested = {});
 
-/// The leader's answer to `status --replaceable`. Any one node may stop if neither a stop nor a change of the voters is
-/// under way, and either a voter may fail or a standby is ready to take the only vote.
-wire::replaceable_info may_stop(const health_table&, const probe&, const std::set<link_id>& untested);
-/// A follower's answer, if its leader is too old to know the question.
-wire::replaceable_info may_stop_by_gossip(const health_table&);
+/// What the leader gossips about the voters.
+struct vote_report {
+  std::uint32_t spare_voters = 0;  ///< Each node subtracts the impaired voters and unreliable links itself.
+  std::string warning;             ///< The sentence of `address_unreachable`, if any, for versions up to 0.6.0.
+  friend bool operator==(const vote_report&, const vote_report&) = default;
+};
+/// Returns the figure that `status` shows. The leader knows best who is up, so this node only subtracts the risks.
+std::uint32_t status_may_fail(const health_table&, const std::optional<vote_report>&);
+
+/// Answers `status --replaceable`. Any one node may stop if neither a stop nor a change of the voters is under way, and
+/// either a voter may fail or a standby is ready to take the only vote. A voter must have passed the probe. If the
+/// leader is too old to probe, a follower answers without one, and counts only the voters that gossip does not suspect.
+wire::replaceable_info may_stop(const health_table&, const std::optional<probe>&, const std::set<link_id>& untested);
 
 }  // namespace coterie::engine
