@@ -1,7 +1,6 @@
 sources = files(
   'context.cpp',
   'current_work.cpp',
-  'distances.cpp',
   'event_feed.cpp',
   'kernel.cpp',
   'links.cpp',
@@ -50,6 +49,7 @@ sources = files(
   'members/member_waits.cpp',
   'members/names.cpp',
   'members/other_clusters.cpp',
+  'members/ping_history.cpp',
   'members/plugins.cpp',
   'members/session.cpp',
   'members/zone_watch.cpp',

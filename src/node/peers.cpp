@@ -296,8 +296,7 @@ bool node::settle_members() {
       if constexpr (has) part.on_forgotten(id);
     });
   for (const auto id : out.changed) member_feed.mark(id);
-  for (const auto& e : out.echoes)
-    if (!link_checks.take(e)) distances.on_echo(e);
+  for (const auto& e : out.echoes) link_checks.on_echo(e);
   for (const auto id : out.unanswered)
     if (unanswered.size() < max_unanswered) unanswered.insert(id);
   for (const auto& d : out.user)

@@ -81,7 +81,7 @@ void health_monitor::add_replication(health_table& table) const {
     if (follower.match) row.backlog = distance(follower.match, core.last_index());
     row.round = follower.round;
     row.silent_for = now - std::max(follower.last_contact, leads_since_);
-    row.is_lossy = k_.distances.is_lossy(row.id);
+    row.is_lossy = k_.link_checks.pings_to(row.id).is_lossy(now);
     if (const auto past = history_.find(row.id); past != history_.end()) {
       row.behind_for = now - past->second.caught_up_at;
       row.stalled_for = now - past->second.stored_at;
@@ -95,8 +95,12 @@ health_table health_monitor::build(const impairments& impaired, bool has_all_mem
   table.are_voters_changing = table.conf.joint() || !k_.replica->core().conf_committed();
   table.lead_zone = state.globals().lead_zone;
   table.transfers_sole_vote = k_.opt.transfer_vote_on_stop && table.conf.voters.size() == 1;
-  table.is_congested = k_.distances.is_congested();
-  for (const auto id : table.conf.members()) add_row(table, id);
+  table.is_congested = true;
+  for (const auto id : table.conf.members()) {
+    add_row(table, id);
+    const auto& pings = k_.link_checks.pings_to(id);
+    table.is_congested = table.is_congested && (pings.is_unsteady() || !pings.round_trip(k_.ctx.now.steady));
+  }
   add_replication(table);
   if (has_all_members) {
     for (const auto& [id, record] : state.members())
@@ -144,11 +148,9 @@ void health_monitor::on_new_leader() {
 }
 
 void health_monitor::chore() {
-  if (!k_.replica || k_.opt.level < level_with::lead_by_distance || k_.ctx.now.steady < next_report_) return;
+  if (!k_.replica || k_.ctx.now.steady < next_report_) return;
   next_report_ = k_.ctx.now.steady + report_period;
-  const auto& conf = k_.replica->core().conf();
-  std::erase_if(reports_, [&](const auto& r) { return k_.ctx.now.steady - r.second.received > report_lifetime; });
-  k_.distances.sound(conf.contains(k_.ctx.self) ? conf.members() : std::vector<node_id>());
+  std::erase_if(reports_, [&](const auto& r) { return !k_.replica->core().conf().contains(r.first); });
   share_report();
 }
 
@@ -159,7 +161,8 @@ void health_monitor::share_report() {
   const auto& syncs = k_.disk.recent_syncs();
   wire::site_report own{{}, in_us(syncs.median(now)), in_us(syncs.slow(now))};
   for (const auto id : core.conf().members())
-    if (const auto round_trip = k_.distances.measured(id)) own.ways.push_back({id, in_us(*round_trip)});
+    if (const auto round_trip = k_.link_checks.pings_to(id).round_trip(now))
+      own.ways.push_back({id, in_us(*round_trip)});
   if (core.leader() == k_.ctx.self)
     on_report(k_.ctx.self, own);
   else if (accepts_reports(core.leader(), k_.members) && k_.links.up(core.leader()))

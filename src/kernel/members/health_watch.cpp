@@ -9,8 +9,10 @@ constexpr unsigned max_seconds_without_leader = 5;  // An election is shorter.
 }  // namespace
 
 void health_watch::chore() {
-  if (ctx_.now.steady < next_ || all_.clones.quarantined() || ctx_.end != end_wanted::none) return;
+  if (ctx_.now.steady < next_) return;
   next_ = ctx_.now.steady + 1s;
+  all_.link_checks.ping();
+  if (all_.clones.quarantined() || ctx_.end != end_wanted::none) return;
   health_report report;
   all_.link_checks.run(report);
   if (all_.replica) add_lag(report);

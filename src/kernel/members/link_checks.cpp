@@ -11,8 +11,8 @@
 namespace coterie::engine {
 
 namespace {
-constexpr std::size_t ping_window = 25, pings_for_silence = 8;
-constexpr duration ping_timeout = 2s;
+constexpr unsigned rounds_for_silence = 8;
+constexpr duration loss_window = 25s;
 // Packet loss shows as separate gaps in the answers, whereas an outage is one long gap.
 constexpr unsigned gaps_for_loss = 4, gaps_after_loss = 1;
 
@@ -22,7 +22,6 @@ constexpr std::size_t large_frame_bytes = 10'000;  // more than a jumbo frame
 }  // namespace
 
 void link_checks::run(health_report& report) {
-  choose_peers();
   for (auto it = open_.begin(); it != open_.end();)
     if (const auto c = it++; ctx_.now.steady >= c->second.deadline) finish(c, false);
   std::erase_if(requested_, [&](const auto& t) { return ctx_.now.steady - t.second.changed > connection_period; });
@@ -34,52 +33,50 @@ void link_checks::run(health_report& report) {
   }
 }
 
-// A peer that stops or restarts begins again without results, because its silence said nothing about the link.
-void link_checks::choose_peers() {
+void link_checks::ping() {
+  const auto now = ctx_.now.steady;
   std::set<node_id> chosen;
-  if (members_.alive_count() <= max_fully_checked) {
-    for (const auto& m : members_.everybody()) chosen.insert(m.info.id);
-  } else if (replica_ && replica_->core().conf().contains(ctx_.self)) {
+  if (members_.alive_count() <= max_fully_checked)
+    for (const auto& m : members_.everybody())
+      if (is_living(m.state)) chosen.insert(m.info.id);
+  if (replica_ && replica_->core().conf().contains(ctx_.self))
     for (const auto id : replica_->core().conf().members()) chosen.insert(id);
-  }
-  std::erase_if(chosen, [&](node_id id) { return id == ctx_.self || !members_.lives(id); });
+  chosen.erase(ctx_.self);
+  std::erase_if(pings_, [&](const auto& p) { return !chosen.contains(p.first); });
+  // A peer that stops or restarts begins again without results, because its silence said nothing about the link.
   std::erase_if(peers_, [&](const auto& p) {
-    return !chosen.contains(p.first) || members_.find(p.first)->inc.epoch != p.second.boot;
+    return !chosen.contains(p.first) || !members_.lives(p.first) || members_.find(p.first)->inc.epoch != p.second.boot;
   });
   for (const auto id : chosen) {
-    if (peers_.contains(id)) continue;
+    pings_[id].on_sent(now);
+    members_.sound(id, ctx_.now);
+    if (peers_.contains(id) || !members_.lives(id)) continue;
     // The ids spread the links' connections over the period.
-    const auto first = ctx_.now.steady + 1s + 9ms * static_cast<int>(hash64(ctx_.self.str() + id.str()) % 1'000);
-    peers_[id] = {.boot = members_.find(id)->inc.epoch, .next_connection = first};
+    const auto first = now + 1s + 9ms * static_cast<int>(hash64(ctx_.self.str() + id.str()) % 1'000);
+    peers_[id] = {.boot = members_.find(id)->inc.epoch, .since = now, .last_round = now, .next_connection = first};
   }
+}
+
+void link_checks::on_echo(const swim::echo& e) {
+  if (const auto p = pings_.find(e.from); p != pings_.end()) p->second.on_answer(e.asked, ctx_.now.steady);
+}
+
+const ping_history& link_checks::pings_to(node_id id) const {
+  const auto p = pings_.find(id);
+  return p == pings_.end() ? no_pings_ : p->second;
 }
 
 void link_checks::test_udp(node_id id, peer& p, observation& seen) {
   const auto now = ctx_.now.steady;
-  unsigned gaps = 0;
-  bool was_answered = true;
-  for (const auto& sent : p.pings) {
-    if (now - sent.sent < ping_timeout) break;
-    if (std::exchange(was_answered, sent.is_answered) && !sent.is_answered) ++gaps;
-  }
+  const auto gaps = pings_to(id).gaps(std::max(p.since, now - loss_window), now);
   p.is_lossy = p.is_lossy ? gaps > gaps_after_loss : gaps >= gaps_for_loss;
   // The peer pings this node as well, so silence means that the direction towards this node is blocked.
-  if (p.pings.size() >= pings_for_silence &&
-      members_.last_datagram_from(id) < p.pings[p.pings.size() - pings_for_silence].sent)
+  const bool is_silent = now > p.since && members_.last_datagram_from(id) < std::exchange(p.last_round, now);
+  p.silent_rounds = is_silent ? p.silent_rounds + 1 : 0;
+  if (p.silent_rounds >= rounds_for_silence)
     seen.add(symptom::no_datagrams);
   else if (p.is_lossy)
     seen.add(symptom::packet_loss);
-
-  if (const auto probe = members_.sound(id, ctx_.now)) p.pings.push_back({*probe, now});
-  if (p.pings.size() > ping_window) p.pings.pop_front();
-}
-
-bool link_checks::take(const swim::echo& e) {
-  const auto p = peers_.find(e.from);
-  if (p == peers_.end()) return false;
-  const auto sent = std::ranges::find(p->second.pings, e.probe, &ping::probe);
-  if (sent == p->second.pings.end()) return false;
-  return sent->is_answered = true;
 }
 
 void link_checks::test_tcp(const swim::member& m, peer& p, observation& seen) {

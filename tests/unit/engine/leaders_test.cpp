@@ -3,8 +3,8 @@
 
 #include "catch.hpp"
 
-#include "kernel/distances.hpp"
 #include "kernel/leader/damper.hpp"
+#include "kernel/members/ping_history.hpp"
 
 using namespace coterie;
 using namespace coterie::engine;
@@ -192,7 +192,7 @@ TEST_CASE("an operator's choice holds though it is unfit, but not when it become
 }
 
 TEST_CASE("the round trip to a node is that of its quicker answers, and endless after 10 s without one") {
-  soundings s;
+  ping_history s;
   auto now = start;
   const auto ping = [&](std::optional<duration> takes) {
     s.on_sent(now += 1s);
@@ -216,7 +216,7 @@ TEST_CASE("the round trip to a node is that of its quicker answers, and endless 
 }
 
 TEST_CASE("queueing delays make round trips unsteady, but distance and a rare late answer do not") {
-  soundings s;
+  ping_history s;
   auto now = start;
   const auto is_unsteady_with = [&](duration usual, duration late, int every) {
     for (int i = 0; i < 20; ++i) {
