@@ -121,7 +121,7 @@ health_table health_monitor::build(const impairments& impaired, bool has_all_mem
   // Consensus does not need UDP.
   for (const auto& link : faulty_links(k_.members, &table.conf))
     if (link.fault != link_fault::udp)
-      table.unreliable_links.push_back({{link.from->info.id, link.to->info.id}, described(link).text});
+      table.unreliable_links.push_back({{link.from->info.id, link.to->info.id}, described(link).text, link.stops_log});
   return table;
 }
 

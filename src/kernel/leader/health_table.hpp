@@ -64,6 +64,7 @@ using link_id = std::pair<node_id, node_id>;
 struct unreliable_link {
   link_id ends;
   std::string description;
+  bool stops_log = false;  ///< Large frames are lost, or neither end can connect to the other.
 };
 
 struct health_table {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <numeric>
+#include <set>
 #include <tuple>
 
 #include "kernel/leader/fitness.hpp"
@@ -20,6 +21,9 @@ class topology {
     for (const auto id : table.conf.members())
       if (id == table.self || lives(table[id])) sites_.push_back(id);
     std::ranges::copy_if(sites_, std::back_inserter(voters_), [&](node_id id) { return table.conf.is_voter(id); });
+    for (const auto& link : table.unreliable_links)
+      if (link.stops_log && !is_to_blame(link.ends.first) && !is_to_blame(link.ends.second))
+        without_tcp_.insert(link.ends);
   }
 
   const std::vector<node_id>& voters() const { return voters_; }
@@ -39,11 +43,20 @@ class topology {
   }
 
  private:
+  /// No leader would help a member that reports a fault on its link to every voter.
+  bool is_to_blame(node_id id) const {
+    return std::ranges::all_of(voters_, [&](node_id voter) {
+      return voter == id ||
+             std::ranges::count(table_.unreliable_links, link_id(id, voter), &unreliable_link::ends) != 0;
+    });
+  }
+
   /// Returns the larger of the two ends' reports, so that a node that measures wrongly can only make itself seem far.
-  /// It is empty if the link is down: one end reports no answers, or neither end reports at all.
+  /// It is empty if the link is down: TCP fails, one end's pings get no answers, or neither end reports at all.
   std::optional<duration> round_trip(node_id a, node_id b) const {
     std::optional<duration> longest;
     for (const auto& link : {link_id(a, b), link_id(b, a)}) {
+      if (without_tcp_.contains(link)) return std::nullopt;
       if (!table_[link.first].has_report) continue;
       const auto reported = table_.round_trips.find(link);
       if (reported == table_.round_trips.end()) return std::nullopt;
@@ -97,6 +110,7 @@ class topology {
 
   const health_table& table_;
   std::vector<node_id> sites_, voters_;
+  std::set<link_id> without_tcp_;
 };
 }  // namespace
 

@@ -110,9 +110,11 @@ std::vector<faulty_link> faulty_links(const swim::membership& members, const raf
     const auto opposite = all.find({ends.second, ends.first});
     const auto& back = opposite == all.end() ? none : opposite->second;
     const auto causes_back = causes(back, there);
+    const bool stops_log = there.contains(link_fault::large_packets) ||
+                           (there.contains(link_fault::tcp) && back.contains(link_fault::tcp));
     for (const auto fault : causes(there, back))
       out.push_back({members.find(ends.first), members.find(ends.second), fault, causes_back.contains(fault),
-                     causes_back.empty()});
+                     causes_back.empty(), stops_log});
   }
   std::ranges::stable_sort(out, {}, [](const faulty_link& l) { return std::tie(l.from->info.name, l.to->info.name); });
   return out;

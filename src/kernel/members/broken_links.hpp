@@ -19,6 +19,8 @@ struct faulty_link {
   link_fault fault;
   bool is_mutual = false;  ///< The opposite direction has the same fault.
   bool is_one_way = true;  ///< The opposite direction has no fault.
+  /// Large frames are lost, or neither end can connect. A connection that only one end can open carries the log.
+  bool stops_log = false;
 
   bool carries_tcp() const { return fault == link_fault::udp || fault == link_fault::packet_loss; }
   bool carries_udp() const { return fault != link_fault::udp && fault != link_fault::blocked; }

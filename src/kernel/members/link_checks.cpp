@@ -18,6 +18,7 @@ constexpr unsigned gaps_for_loss = 4, gaps_after_loss = 1;
 
 constexpr duration connection_period = 10s, connection_timeout = 3s;
 constexpr unsigned failures_for_fault = 3;
+constexpr unsigned rounds_for_early_test = 2;      // An election is shorter.
 constexpr std::size_t large_frame_bytes = 10'000;  // more than a jumbo frame
 }  // namespace
 
@@ -79,7 +80,19 @@ void link_checks::test_udp(node_id id, peer& p, observation& seen) {
     seen.add(symptom::packet_loss);
 }
 
+// A follower cannot tell which of its links still work, so it suspects them all.
+bool link_checks::is_raft_silent(node_id id) const {
+  if (!replica_ || !replica_->core().conf().contains(id) || !replica_->core().conf().contains(ctx_.self)) return false;
+  if (replica_->leader() != ctx_.self) return !replica_->core().has_quorum_contact(ctx_.now.steady);
+  return std::ranges::any_of(replica_->core().progress(),
+                             [&](const auto& p) { return p.id == id && !p.recently_active; });
+}
+
 void link_checks::test_tcp(const swim::member& m, peer& p, observation& seen) {
+  // The leadership may have to move away from this link, so its next test begins early, unless one is running.
+  p.rounds_without_raft = is_raft_silent(m.info.id) ? p.rounds_without_raft + 1 : 0;
+  if (p.rounds_without_raft == rounds_for_early_test && p.failures == 0 && p.next_connection != never)
+    p.next_connection = ctx_.now.steady;
   if (p.failures >= failures_for_fault) seen.add(p.was_greeted ? symptom::no_large_frames : symptom::no_connection);
   if (m.info.protocol_max < level_with::link_checks || ctx_.now.steady < p.next_connection) return;
   p.next_connection = never;

@@ -49,6 +49,7 @@ class link_checks {
     instant since, last_round;   // when its tests began, and last ran
     unsigned silent_rounds = 0;  // consecutive ones without a datagram from it
     bool is_lossy = false;
+    unsigned rounds_without_raft = 0;
     instant next_connection{};
     unsigned failures = 0;     // consecutive connections that failed
     bool was_greeted = false;  // The last of them got as far as the peer's hello.
@@ -66,6 +67,7 @@ class link_checks {
   };
   using connections = std::map<stream_id, connection>;
 
+  bool is_raft_silent(node_id) const;
   void test_udp(node_id, peer&, observation&);
   void test_tcp(const swim::member&, peer&, observation&);
   void connect(const swim::member&, bool is_requested);

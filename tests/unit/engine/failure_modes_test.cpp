@@ -212,6 +212,21 @@ TEST_CASE("a broken link between the leader and a voter moves the leadership to 
   CHECK(!w.run_until([&] { return w.leader() != w.other; }, 60s));
 }
 
+TEST_CASE("blocked TCP between the leader and a voter moves the leadership too, unless the voter has no TCP at all") {
+  failing_nodes w;
+  const bool reaches_third = GENERATE(true, false);
+  w.run(30s + GENERATE(0s, 3s, 6s));  // The links are tested every 10 s.
+  w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message&) {
+    return reaches_third ? from != w.other && to != w.other : from == w.victim || to == w.victim;
+  };
+  const auto& raft = *w[w.other].look().raft;
+  if (reaches_third) {
+    REQUIRE(w.run_until([&] { return w.leader() == w.other; }, 14s));
+    for (std::size_t i = 0; i < w.size(); ++i) CHECK(is<wire::appended>(w.ask(i, w.append)));
+  }
+  CHECK(!w.run_until([&, term = raft.current_term()] { return raft.current_term() != term; }, 60s));
+}
+
 TEST_CASE("a jump of every clock neither ends nor extends a lease or the TTL of a key") {
   failing_nodes w;
   const auto hold = w.call(w.victim, w.acquire);

@@ -107,6 +107,18 @@ TEST_CASE("a cut counts when one end tells it, and who has no majority is unfit"
   CHECK(!rated(table, a).is_eligible);
 }
 
+TEST_CASE("a link is down if it cannot carry the log, although its pings are answered") {
+  auto table = voters_at({1ms, 1ms, 1ms});
+  table.members[b].responds = false;
+  table.unreliable_links = {{{b, a}, "only one end can connect", false}};
+  CHECK(ranked(table, a).front().id == a);
+  table.unreliable_links.front().stops_log = true;
+  CHECK(!rated(table, a, a).is_eligible);
+  CHECK(ranked(table, a).front().id == c);
+  table.unreliable_links.push_back({{b, c}, "no leader would help", true});
+  CHECK(ranked(table, a).front().id == a);
+}
+
 TEST_CASE("a member that nobody reaches makes nobody far") {
   auto table = five();
   for (const auto to : {a, b, c, e}) table.round_trips.erase({d, to});
