@@ -28,9 +28,15 @@ class lasting_phase {
   void run(const std::function<void(std::size_t)>& keep_down) {
     // A node that returned with an old copy of its disk may be passive.
     for (std::size_t node = 0; node < world_.size(); ++node) succeeds<wire::done>(node, wire::activate_node{});
-    const auto faulty = choose_faulty();
+    // Pinned seeds depend on the choice getting the first draws, one for each node.
+    const rng choice = random_;
+    for (std::size_t node = 0; node < world_.size(); ++node) random_.next();
     replay_operations();
     world_.run_until(world_.now() + random_.between(1s, busy_time));
+    // Votes can move at any time, so no time may pass between the choice and the faults.
+    if (!world_.run_while_not([this] { return has_settled_voters(); }, time_limit))
+      return world_.watch.violation("not live before the lasting faults: the voters do not settle");
+    const auto faulty = choose_faulty(choice);
     for (const auto node : faulty) {
       keep_down(node);
       break_node(node);
@@ -64,14 +70,23 @@ class lasting_phase {
 
   // ---- faults
 
+  bool has_settled_voters() const {
+    for (std::size_t node = 0; node < world_.size(); ++node)
+      if (!world_.standing_of(node)) return false;
+    const auto leader = world_.leader();
+    if (!leader) return false;
+    const auto& core = *world_.node(*leader).look().raft;
+    return core.conf_committed() && !core.conf().joint();
+  }
+
   /// Keeps the smallest majority of the voters healthy, and about half of the other nodes. Returns the rest.
-  std::vector<std::size_t> choose_faulty() {
+  std::vector<std::size_t> choose_faulty(rng choice) {
     const auto& conf = world_.node(world_.leader().value()).look().raft->conf();
     auto voters = conf.voters.size(), to_break = (voters - 1) / 2;
     std::vector<std::size_t> faulty;
     for (std::size_t node = 0; node < world_.size(); ++node) {
       const bool votes = conf.is_voter(world_.node(node).look().raft->self());
-      const bool breaks = votes ? random_.below(voters--) < to_break : random_.chance(0.5);
+      const bool breaks = votes ? choice.below(voters--) < to_break : choice.chance(0.5);
       if (votes && breaks) --to_break;
       (breaks ? faulty : healthy_).push_back(node);
       if (votes && !breaks) relay_places_ += plan_.set.fan_out;

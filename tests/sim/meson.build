@@ -154,6 +154,9 @@ endforeach
 foreach seed : ['9500455', '9500822', '27010608']
   test('sim_lasting_' + seed, sim, args: ['--lasting', '--values', '--seed', seed, '--once'], suite: 'sim', timeout: 300)
 endforeach
+# A vote moves just before the lasting faults begin.
+test('sim_lasting_88100033', sim, args: ['--lasting', '--values', '--comparisons', '--seed', '88100033', '--once'],
+  suite: 'sim', timeout: 300)
 test('long_sim_lasting', sim, args: ['--lasting', '--seeds', '50', '--once'], suite: 'long', timeout: 0)
 # A leader is deposed while it sends a snapshot.
 test('sim_deposed_sender', sim, args: ['--values', '--comparisons', '--seed', '7020031', '--once'], suite: 'sim')
