@@ -25,6 +25,7 @@ world_sources = files(
   'session_client_resends.cpp',
   'session_client_work.cpp',
   'share_checker.cpp',
+  'shrink.cpp',
   'time_checker.cpp',
   'troubles.cpp',
   'kv_checker.cpp',
