@@ -298,6 +298,30 @@ schedule with_full_drift(schedule s) {
   return s;
 }
 
+schedule with_partial_faults(schedule s) {
+  rng r = rng(s.seed ^ 22ull << 56).fork();
+  if (s.seed <= 2'000 || !r.chance(0.35)) return s;
+  const auto size = s.set.nodes + s.set.joiners, everybody = (std::uint64_t{1} << size) - 1;
+  const auto end = std::chrono::milliseconds(s.set.end_ms);
+  for (virtual_time t = draw_time(r, 1s, 15s); t < end; t += draw_time(r, 2s, 15s)) {
+    fault f{.at = t};
+    f.node = r.chance(0.5) ? whoever_leads : static_cast<std::uint32_t>(r.below(size));
+    // It takes 10 s for a link to count as down.
+    f.lasts = draw_time(r, 100ms, r.chance(0.5) ? 25s : 4s);
+    if (r.chance(0.3)) {
+      f.what = fault_kind::low_space;
+      f.x = r.chance(0.25) ? everybody : 0;
+    } else {
+      f.what = r.chance(0.6) ? fault_kind::cut_tcp : fault_kind::cut_udp;
+      f.x = r.chance(0.4) ? everybody : std::uint64_t{1} << r.below(size);
+      f.x += cut_way * r.below(3);
+    }
+    s.faults.push_back(f);
+  }
+  std::ranges::stable_sort(s.faults, {}, &fault::at);
+  return s;
+}
+
 schedule with_reloads(schedule s) {
   rng r(~s.seed);
   const auto size = s.set.nodes + s.set.joiners;

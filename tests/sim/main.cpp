@@ -29,12 +29,13 @@ struct arguments {
   std::string schedule, seed_file, marks_file;
   bool shrink = false, print = false, progress = false, list_marks = false, matrix = false, founding = false,
        queues = false, values = false, clients = false, reloads = false, pairs = false, drift = false,
-       comparisons = false, fleet = false, lasting = false;
+       comparisons = false, fleet = false, lasting = false, basic_faults = false;
 
   /// In the matrix four of each cell.
   std::uint64_t count() const { return seeds.value_or(matrix ? 4 * matrix_cells : 200); }
   sim::schedule draw(std::uint64_t seed) const {
     auto s = pairs ? as_pair(draw_kind(seed)) : draw_kind(seed);
+    if (!basic_faults && !matrix && !founding && !fleet) s = with_partial_faults(std::move(s));
     if (drift) s = with_full_drift(std::move(s));
     if (comparisons) s.set.verify_ms = 2'000;
     if (lasting) s.set.lasting = 1;
@@ -69,6 +70,7 @@ int usage() {
              "  --lasting          in addition, a majority must serve while the faults of other nodes last\n"
              "  --pairs            on two nodes, which transfer their vote at stops, passivations and requests\n"
              "  --drift            every clock is 1% slow or 1% fast\n"
+             "  --basic-faults     omit cuts of one protocol and disks that stay nearly full, as pinned seeds do\n"
              "  --search-steps N   limit the linearizability checker to N steps for each key\n"
              "  --seeds N          that many seeds (200; in the matrix 360, four of each cell)\n"
              "  --first S          beginning with this one (1)\n"
@@ -129,6 +131,8 @@ std::optional<arguments> parse(int argc, char** argv) {
       a.comparisons = true;
     } else if (o == "--lasting") {
       a.lasting = true;
+    } else if (o == "--basic-faults") {
+      a.basic_faults = true;
     } else if (o == "--pairs") {
       a.pairs = true;
     } else if (o == "--drift") {
@@ -224,9 +228,10 @@ struct session {
     if (args.progress) std::fflush(stdout);
     if (r.violations.empty()) return true;
     ++failed;
-    const auto again = fmt::format("sim {}{}{}{}{}{}--seed {}", args.kind(), args.reloads ? "--reloads " : "",
+    const auto again = fmt::format("sim {}{}{}{}{}{}{}--seed {}", args.kind(), args.reloads ? "--reloads " : "",
                                    args.pairs ? "--pairs " : "", args.drift ? "--drift " : "",
-                                   args.comparisons ? "--comparisons " : "", args.lasting ? "--lasting " : "", s.seed);
+                                   args.comparisons ? "--comparisons " : "", args.lasting ? "--lasting " : "",
+                                   args.basic_faults ? "--basic-faults " : "", s.seed);
     fmt::print("seed {} failed (again: {} --trace; its needed faults: {} --shrink)\n", s.seed, again, again);
     for (const auto& v : r.violations) fmt::print("  {}\n", v);
     if (args.shrink || args.run.bug != planted_bug::none) {

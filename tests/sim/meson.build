@@ -78,10 +78,13 @@ first_seeds = {
   'young_age': '14',
 }
 
+# Seeds that were pinned before the simulator had partial faults run without them, and so keep their histories.
+pinned = '--basic-faults'
+
 # Each of these tests has a number of seeds for CI, a number for the suite `long`, and its options.
 foreach name, run : {
   # The seeds that failed once come first, in addition.
-  'sim': ['20', '200', ['--seed-file', files('seeds.txt'), '--marks', files('marks.txt'), '--repeat-every', '5']],
+  'sim': ['20', '200', [pinned, '--seed-file', files('seeds.txt'), '--marks', files('marks.txt'), '--repeat-every', '5']],
   # Machines are founded carelessly, or from one DNS name.
   'sim_founding': ['25', '100', ['--founding', '--once']],
   # Members keep being replaced, with and without a log.
@@ -95,6 +98,10 @@ foreach name, run : {
   test('long_' + name, sim, args: ['--seeds', run[1], run[2]], suite: 'long', timeout: 0)
 endforeach
 test('sim_short', sim, args: ['--first', '201', '--seeds', '20', '--repeat-every', '10'], suite: ['sim', 'quick'], timeout: 300)
+# Seeds above 2,000 add cuts of one protocol, and disks that stay nearly full.
+test('sim_partial_faults', sim,
+  args: ['--first', '2001', '--seeds', '15', '--repeat-every', '5', '--marks', files('partial_marks.txt')],
+  suite: 'sim', timeout: 300)
 # Each clock drifts by the full 1% that the manual allows.
 test('sim_drift', sim, args: ['--drift', '--seeds', '20', '--once'], suite: 'sim', timeout: 300)
 test('sim_client_drift', sim, args: ['--clients', '--drift', '--seeds', '10', '--once'], suite: ['sim', 'quick'], timeout: 300)
@@ -121,9 +128,9 @@ test('sim_values', sim, args: ['--values', '--seeds', '30', '--repeat-every', '1
 # The time of the log goes back between a write with a TTL and its entry.
 test('sim_values_time_goes_back', sim, args: ['--values', '--seed', '249', '--once'], suite: 'sim')
 # The leader corrects its estimate of the time during a read.
-test('sim_values_estimate_goes_back', sim, args: ['--values', '--seed', '9600287', '--once'], suite: 'sim')
+test('sim_values_estimate_goes_back', sim, args: [pinned, '--values', '--seed', '9600287', '--once'], suite: 'sim')
 # A read arrives before the leader has applied its own correction of the time.
-test('sim_values_unapplied_leap', sim, args: ['--values', '--lasting', '--seed', '22000731', '--once'], suite: 'sim')
+test('sim_values_unapplied_leap', sim, args: [pinned, '--values', '--lasting', '--seed', '22000731', '--once'], suite: 'sim')
 foreach bug : ['late_end', 'half_step', 'forgotten_erase']
   test('sim_finds_' + bug, sim, args: ['--values', '--bug', bug, '--once', '--first', first_seeds.get(bug, '1'), '--seeds', '200'],
     suite: 'sim', timeout: 300)
@@ -144,23 +151,23 @@ test('sim_lasting', sim, args: ['--lasting', '--first', '7', '--seeds', '10', '-
 # An observer's disk hangs, an observer cannot reach the leader, a new standby gets an older disk, relays have few
 # places, and a standby's disk hangs just before a voter is replaced.
 foreach seed : ['33', '9100109', '24010486', '24010674', '25000680']
-  test('sim_lasting_' + seed, sim, args: ['--lasting', '--seed', seed, '--once'], suite: 'sim', timeout: 300)
+  test('sim_lasting_' + seed, sim, args: [pinned, '--lasting', '--seed', seed, '--once'], suite: 'sim', timeout: 300)
 endforeach
 # A voter cannot reach the leader, and a node gives up a dial that is still connecting.
 foreach seed : ['9300152', '23020285']
-  test('sim_lasting_' + seed, sim, args: ['--lasting', '--queues', '--seed', seed, '--once'], suite: 'sim', timeout: 300)
+  test('sim_lasting_' + seed, sim, args: [pinned, '--lasting', '--queues', '--seed', seed, '--once'], suite: 'sim', timeout: 300)
 endforeach
 # An observer's parent has a hung disk and a new leader, a link check connects just as it times out, and observers with
 # hung disks request snapshots.
 foreach seed : ['9500455', '9500822', '27010608']
-  test('sim_lasting_' + seed, sim, args: ['--lasting', '--values', '--seed', seed, '--once'], suite: 'sim', timeout: 300)
+  test('sim_lasting_' + seed, sim, args: [pinned, '--lasting', '--values', '--seed', seed, '--once'], suite: 'sim', timeout: 300)
 endforeach
 # A vote moves just before the lasting faults begin.
-test('sim_lasting_88100033', sim, args: ['--lasting', '--values', '--comparisons', '--seed', '88100033', '--once'],
+test('sim_lasting_88100033', sim, args: [pinned, '--lasting', '--values', '--comparisons', '--seed', '88100033', '--once'],
   suite: 'sim', timeout: 300)
 test('long_sim_lasting', sim, args: ['--lasting', '--seeds', '50', '--once'], suite: 'long', timeout: 0)
 # A leader is deposed while it sends a snapshot.
-test('sim_deposed_sender', sim, args: ['--values', '--comparisons', '--seed', '7020031', '--once'], suite: 'sim')
+test('sim_deposed_sender', sim, args: [pinned, '--values', '--comparisons', '--seed', '7020031', '--once'], suite: 'sim')
 # Two nodes transfer their vote at stops, passivations and requests.
 test('sim_pairs', sim, args: ['--pairs', '--reloads', '--seeds', '10', '--repeat-every', '10', '--marks', files('pair_marks.txt')],
   suite: 'sim', timeout: 300)

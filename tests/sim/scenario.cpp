@@ -121,6 +121,32 @@ class scenario {
       if (!healed_) each_link(set, out, in, spared, [this](auto a, auto b) { world_.mend(a, b); });
     });
   }
+  void cut_transport(std::size_t node, transport what, const fault& f) {
+    ++out_.partitions;
+    ++out_.marks[what == transport::tcp ? "world.tcp_cut" : "world.udp_cut"];
+    const auto cut_one_way = [&](std::size_t from, std::size_t to) {
+      world_.cut(from, to, what);
+      world_.after(f.lasts, [=, this] {
+        if (!healed_) world_.mend(from, to, what);
+      });
+    };
+    const auto direction = static_cast<cut_direction>(f.x / cut_way);
+    for (std::size_t peer = 0; peer < world_.size(); ++peer) {
+      if (peer == node || (f.x >> peer & 1) == 0) continue;
+      if (direction != cut_direction::incoming) cut_one_way(node, peer);
+      if (direction != cut_direction::outgoing) cut_one_way(peer, node);
+    }
+  }
+  void fill_disks(std::uint64_t set, duration lasts) {
+    ++out_.marks["world.low_space"];
+    for (std::size_t i = 0; i < world_.size(); ++i) {
+      if ((set >> i & 1) == 0) continue;
+      world_.set_low_space(i, true);
+      world_.after(lasts, [this, i] {
+        if (!healed_) world_.set_low_space(i, false);
+      });
+    }
+  }
   void weather(double loss, double duplicate, duration delay, duration lasts) {
     world_.add_weather(loss, duplicate, delay);
     world_.after(lasts, [=, this] {
@@ -167,6 +193,12 @@ class scenario {
         return cut(f.x, true, true, n, f.lasts);
       case fault_kind::isolate:
         return cut(1ull << n, true, true, none, f.lasts);
+      case fault_kind::cut_tcp:
+        return cut_transport(n, transport::tcp, f);
+      case fault_kind::cut_udp:
+        return cut_transport(n, transport::udp, f);
+      case fault_kind::low_space:
+        return fill_disks(f.x | 1ull << n, f.lasts);
       case fault_kind::cut_streams:
         return world_.drop_streams(n, f.other);
       case fault_kind::crash:
@@ -351,6 +383,7 @@ class scenario {
     world_.calm();
     for (std::size_t i = 0; i < world_.size(); ++i) {
       world_.thaw_clock(i);
+      world_.set_low_space(i, false);
       world_.set_disk_full(i, false, false);
       world_.stall_disk(i, world_.now());
       world_.disk(i).fail_sync_after(std::nullopt);

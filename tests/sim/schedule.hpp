@@ -105,7 +105,13 @@ enum class fault_kind : std::uint8_t {
   reload,  ///< The nodes in `x` announce a stop. Later they resume, are killed or stop, for `other` = 0, 1 or 2.
   // a further world of its own
   fleet,  ///< Members keep being replaced, as `x` draws.
+  // partial faults
+  cut_tcp,    ///< Blocks TCP between `node` and the nodes in `x` % cut_way, in the `cut_direction` `x` / cut_way.
+  cut_udp,    ///< Blocks UDP in the same way.
+  low_space,  ///< The disks of `node` and of the nodes in `x` are nearly full, also across restarts.
 };
+enum class cut_direction : std::uint8_t { both, outgoing, incoming };
+inline constexpr std::uint64_t cut_way = 512;
 inline constexpr std::uint64_t outage_how = 512, wall_set_zero = 10'000'000'000;
 inline constexpr std::size_t key_versions = 4;
 enum class operation_kind : std::uint8_t {
@@ -203,6 +209,9 @@ schedule generate_values(std::uint64_t seed);
 schedule generate_clients(std::uint64_t seed);
 /// Adds reloads of applications to any schedule.
 schedule with_reloads(schedule);
+/// Adds cuts of one protocol and nearly full disks to about a third of the seeds above 2,000. Lower seeds stay as they
+/// are, because the tests rely on them to reach planted bugs and rare branches.
+schedule with_partial_faults(schedule);
 /// Makes each clock of any schedule as slow or as fast as the manual allows.
 schedule with_full_drift(schedule);
 /// Moves any schedule to two nodes that transfer their vote, and adds graceful stops, some of which a fault interrupts.

@@ -297,6 +297,7 @@ void world::start(std::size_t i) {
   if (watch.started) watch.started(i);
   deliver(i, engine::wake{});
   if (has_zones()) deliver(i, engine::zones_in{zones_of(n.zones)});
+  if (n.has_low_space) deliver(i, engine::disk_space{true});
   report_answer(i);
 }
 

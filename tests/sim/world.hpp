@@ -29,6 +29,9 @@ namespace coterie::sim {
 /// The time of the log follows the voters' clocks, and does not count it as a leap when they are a second apart.
 inline constexpr duration unnoticed_leap = 1s;
 
+/// The traffic that a cut blocks.
+enum class transport : std::uint8_t { both, tcp, udp };
+
 /// What the world tells whoever watches it (checkers, workload, supervisor). Called between events, never from inside
 /// an engine.
 struct watcher {
@@ -142,11 +145,15 @@ class world {
   test::memory_disk& disk(std::size_t);
   void fail_next_read(std::size_t);
   void set_disk_full(std::size_t, bool full, bool writes_fail);
+  /// Leaves the disk nearly full, or frees it. Unlike set_disk_full(), this is reported again after each restart.
+  void set_low_space(std::size_t, bool low);
   void stall_disk(std::size_t, virtual_time until);
 
   // ---- network ----
-  void cut(std::size_t a, std::size_t b);  ///< one way, a to b; counted
-  void mend(std::size_t a, std::size_t b);
+  /// Blocks the direction from `a` to `b` until each cut has been mended. A cut of only TCP also closes the link's
+  /// connections if it lasts for 5 s, as the real sockets do.
+  void cut(std::size_t a, std::size_t b, transport = transport::both);
+  void mend(std::size_t a, std::size_t b, transport = transport::both);
   void clog(std::size_t a, std::size_t b, virtual_time until);
   void add_delay(std::size_t a, std::size_t b, duration);
   void move_away(std::size_t, duration each_way);                   ///< from all others; negative takes back
@@ -180,7 +187,7 @@ class world {
     secure::key_id key;
   };
   struct link {
-    int cuts = 0;
+    int tcp_cuts = 0, udp_cuts = 0;
     virtual_time clogged{};
     duration more{};
   };
@@ -237,7 +244,8 @@ class world {
   void break_stream(std::uint64_t, bool tell_a, bool tell_b, bool refused);
   void break_streams_of_dead(std::size_t, bool silent);
   void flush_stalled();
-  bool blocked(std::size_t a, std::size_t b) const { return links_[a][b].cuts > 0; }
+  bool blocks_tcp(std::size_t a, std::size_t b) const { return links_[a][b].tcp_cuts > 0; }
+  bool blocks_udp(std::size_t a, std::size_t b) const { return links_[a][b].udp_cuts > 0; }
   virtual_time arrival(std::size_t a, std::size_t b, rng&, int trips = 1) const;
 
   settings set_;
@@ -295,6 +303,7 @@ struct world::simulated_node {
   std::deque<engine::action> disk_queue;
   std::optional<log_index> lost;  // an observer's log ended there before its power went
   bool disk_busy = false, look_due = false, read_fails = false, disk_full = false, rotten = false, refused = false;
+  bool has_low_space = false;
   bool is_probed = false;  // The engine waits for the result of a disk probe.
   virtual_time stalled_until{}, disk_looks{};
   struct own_end {

@@ -162,7 +162,13 @@ void world::fail_next_read(std::size_t i) { nodes_[i]->read_fails = true; }
 void world::set_disk_full(std::size_t i, bool full, bool writes_fail) {
   trace(i, full ? "its disk is full" : "its disk has room again");
   nodes_[i]->disk_full = full && writes_fail;
-  deliver(i, engine::disk_space{full});
+  deliver(i, engine::disk_space{full || nodes_[i]->has_low_space});
+}
+
+void world::set_low_space(std::size_t i, bool low) {
+  if (std::exchange(nodes_[i]->has_low_space, low) == low) return;
+  trace(i, low ? "has a nearly full disk" : "has enough disk space again");
+  deliver(i, engine::disk_space{low});
 }
 
 void world::stall_disk(std::size_t i, virtual_time until) {

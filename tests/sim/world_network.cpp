@@ -8,7 +8,7 @@
 namespace coterie::sim {
 
 namespace {
-constexpr duration dial_timeout = 2s;
+constexpr duration dial_timeout = 2s, acknowledgement_timeout = 5s;
 }
 
 virtual_time world::arrival(std::size_t a, std::size_t b, rng& r, int trips) const {
@@ -20,10 +20,10 @@ void world::put_on_wire(std::size_t from, const address& where, bytes data) {
   const auto to = node_of(where);
   if (to >= nodes_.size()) return;
   auto r = draw(lane::datagram, from, to);
-  if (blocked(from, to) || r.chance(loss_)) return;
+  if (blocks_udp(from, to) || r.chance(loss_)) return;
   if (!nodes_[to]->engine) {
     // ICMP port unreachable, when the machine is there.
-    if (!blocked(to, from))
+    if (!blocks_udp(to, from))
       at(arrival(from, to, r, 2), [this, from, life = nodes_[from]->life, a = where] {
         if (nodes_[from]->life == life) deliver(from, engine::unreachable_in{a});
       });
@@ -67,7 +67,7 @@ void world::dial(std::size_t from, const engine::dial& d) {
         deliver(from, engine::stream_down{id, refused, refused ? "refused" : "timed out"});
     });
   };
-  if (to >= nodes_.size() || blocked(from, to) || blocked(to, from)) return fail(now_ + dial_timeout, false);
+  if (to >= nodes_.size() || blocks_tcp(from, to) || blocks_tcp(to, from)) return fail(now_ + dial_timeout, false);
   auto r = draw(lane::dial, from, to);
   const auto when = arrival(from, to, r, 2);
   if (!nodes_[to]->engine) return fail(when, true);
@@ -101,11 +101,12 @@ void world::send_frame(std::size_t from, const engine::send_frame& f) {
   if (watch.sent) watch.sent(from, other.node, f.frame);
   if (other.gone) {
     // The machine that is there now knows nothing of this connection and resets it; one that is down says nothing.
-    if (up(other.node) && !blocked(from, other.node) && !blocked(other.node, from)) break_stream(id, to_b, !to_b, true);
+    if (up(other.node) && !blocks_tcp(from, other.node) && !blocks_tcp(other.node, from))
+      break_stream(id, to_b, !to_b, true);
     return;
   }
   constexpr std::size_t socket_buffer = 10'000;
-  if (blocked(from, other.node) || !s.stalled.empty()) {
+  if (blocks_tcp(from, other.node) || !s.stalled.empty()) {
     if (s.stalled.size() < socket_buffer) s.stalled.emplace_back(to_b, f.frame);
     return;
   }
@@ -179,16 +180,25 @@ void world::drop_streams(std::size_t a, std::size_t b) {
   for (const auto id : ids) break_stream(id, true, true, false);
 }
 
-void world::cut(std::size_t a, std::size_t b) { ++links_[a][b].cuts; }
+void world::cut(std::size_t a, std::size_t b, transport what) {
+  if (what != transport::udp) ++links_[a][b].tcp_cuts;
+  if (what != transport::tcp) ++links_[a][b].udp_cuts;
+  if (what != transport::tcp) return;
+  after(acknowledgement_timeout, [this, a, b] {
+    if (blocks_tcp(a, b)) drop_streams(a, b);
+  });
+}
 
-void world::mend(std::size_t a, std::size_t b) {
-  links_[a][b].cuts = std::max(0, links_[a][b].cuts - 1);
+void world::mend(std::size_t a, std::size_t b, transport what) {
+  auto& l = links_[a][b];
+  if (what != transport::udp) l.tcp_cuts = std::max(0, l.tcp_cuts - 1);
+  if (what != transport::tcp) l.udp_cuts = std::max(0, l.udp_cuts - 1);
   flush_stalled();
 }
 
 void world::flush_stalled() {
   for (auto& [id, s] : streams_) {
-    if (blocked(s.a.node, s.b.node) || blocked(s.b.node, s.a.node)) continue;
+    if (blocks_tcp(s.a.node, s.b.node) || blocks_tcp(s.b.node, s.a.node)) continue;
     auto stalled = std::exchange(s.stalled, {});
     for (auto& [to_b, frame] : stalled) deliver_frame(id, to_b, std::move(frame));
   }
