@@ -16,6 +16,7 @@
 #include "services/journals/protocol.hpp"
 #include "services/kv/kv.hpp"
 #include "services/queues/queues.hpp"
+#include "sim/change_watch.hpp"
 
 namespace coterie::sim {
 
@@ -52,14 +53,19 @@ class lasting_phase {
     for (const auto node : hung_)
       if (world_.up(node) && kv_in(*world_.node(node).look().machine).owns(world_.node(node).look().session))
         world_.kill(node, false);
+    change_watch changes(world_);
+    changes.on_steady_faults();
     for (const auto node : healthy_) check_requests(node);
     check_background_work();
+    if (const auto problem = changes.await_calm([] { return calm_time; }); !problem.empty()) report_violation(problem);
     // This records in the history that the holders on paused nodes have lost their locks.
     for (const auto node : faulty) world_.kill(node, false);
   }
 
  private:
   static constexpr duration busy_time = 5s, time_limit = 60s;
+  /// The earlier faults may have raised the placement backoff to ten minutes, which would cost too much to wait for.
+  static constexpr duration calm_time = 15s;
   static constexpr std::chrono::seconds write_window = 10s;
   enum class failure_mode : std::uint8_t { down, paused, cut_off, mute, deaf, one_peer, hung_disk };
   static constexpr std::array mode_names{"is down",        "is paused",        "is cut off",     "cannot send",

@@ -1,6 +1,7 @@
 # Whole clusters in one thread. `sim` has a main of its own; the world itself is a library, for the contract tests.
 world_sources = files(
   'action_hash.cpp',
+  'change_watch.cpp',
   'checkers.cpp',
   'client_checker.cpp',
   'committed_log.cpp',
