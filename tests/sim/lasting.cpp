@@ -24,7 +24,8 @@ namespace {
 
 class lasting_phase {
  public:
-  lasting_phase(world& w, workload& work, const schedule& s) : world_(w), work_(work), plan_(s), random_(s.seed) {}
+  lasting_phase(world& w, workload& work, const schedule& s)
+      : world_(w), work_(work), plan_(s), random_(s.seed), partial_random_(rng(s.seed ^ 23ull << 56).fork()) {}
 
   void run(const std::function<void(std::size_t)>& keep_down) {
     // A node that returned with an old copy of its disk may be passive.
@@ -67,9 +68,23 @@ class lasting_phase {
   /// The earlier faults may have raised the placement backoff to ten minutes, which would cost too much to wait for.
   static constexpr duration calm_time = 15s;
   static constexpr std::chrono::seconds write_window = 10s;
-  enum class failure_mode : std::uint8_t { down, paused, cut_off, mute, deaf, one_peer, hung_disk };
-  static constexpr std::array mode_names{"is down",        "is paused",        "is cut off",     "cannot send",
-                                         "cannot receive", "reaches one peer", "has a hung disk"};
+  enum class failure_mode : std::uint8_t {
+    down,
+    paused,
+    cut_off,
+    mute,
+    deaf,
+    one_peer,
+    hung_disk,
+    no_tcp,
+    no_udp,
+    low_space
+  };
+  /// The modes after these are the partial faults.
+  static constexpr std::size_t basic_modes = 7;
+  static constexpr std::array mode_names{
+      "is down",          "is paused",       "is cut off", "cannot send", "cannot receive",
+      "reaches one peer", "has a hung disk", "has no TCP", "has no UDP",  "has a nearly full disk"};
 
   static wire::request write() { return wire::append_journal{"lasting", "", {{"t", "more"}}}; }
   std::size_t any_of(const std::vector<std::size_t>& nodes) { return nodes[random_.below(nodes.size())]; }
@@ -110,18 +125,29 @@ class lasting_phase {
         world_.after(o.at - from, [&work = work_, o] { work.perform(o); });
   }
 
-  void cut_links(std::size_t node, bool outgoing, bool incoming, std::optional<std::size_t> spared = {}) {
+  void cut_links(std::size_t node, bool outgoing, bool incoming, transport what = transport::both,
+                 std::optional<std::size_t> spared = {}) {
     for (std::size_t peer = 0; peer < world_.size(); ++peer) {
       if (peer == node || peer == spared) continue;
-      if (outgoing) world_.cut(node, peer);
-      if (incoming) world_.cut(peer, node);
+      if (outgoing) world_.cut(node, peer, what);
+      if (incoming) world_.cut(peer, node, what);
     }
   }
 
-  /// The relay fan-out is a strict limit, so nodes that reach one peer must leave a place for the healthy observers.
+  /// Returns true if a node with this fault still exchanges the log with a healthy node.
+  static bool stays_connected(std::size_t mode) {
+    using enum failure_mode;
+    const auto m = static_cast<failure_mode>(mode);
+    return m == one_peer || m == no_udp || m == low_space;
+  }
+
+  /// The relay fan-out is a strict limit, so faulty nodes that stay connected must leave a place for the healthy
+  /// observers.
   std::size_t choose_mode() {
-    const auto mode = random_.below(mode_names.size());
-    if (static_cast<failure_mode>(mode) != failure_mode::one_peer || !has_healthy_observer_) return mode;
+    auto mode = random_.below(basic_modes);
+    if (plan_.set.lasting_partial != 0 && partial_random_.chance(0.3))
+      mode = basic_modes + partial_random_.below(mode_names.size() - basic_modes);
+    if (!stays_connected(mode) || !has_healthy_observer_) return mode;
     if (relay_places_ == 1) return static_cast<std::size_t>(failure_mode::cut_off);
     --relay_places_;
     return mode;
@@ -131,7 +157,7 @@ class lasting_phase {
     const auto mode = choose_mode();
     faults_.push_back(fmt::format("{} {}", world_.name(node), mode_names[mode]));
     world_.trace(node, fmt::format("{} from now on", mode_names[mode]));
-    if (static_cast<failure_mode>(mode) != failure_mode::one_peer) unable_to_lead_.push_back(node);
+    if (!stays_connected(mode)) unable_to_lead_.push_back(node);
     switch (static_cast<failure_mode>(mode)) {
       case failure_mode::down:  // It crashes after acknowledging an invalidation that has reached nobody.
         cut_links(node, true, false);
@@ -146,10 +172,17 @@ class lasting_phase {
       case failure_mode::deaf:
         return cut_links(node, false, true);
       case failure_mode::one_peer:
-        return cut_links(node, true, true, any_of(healthy_));
+        return cut_links(node, true, true, transport::both, any_of(healthy_));
       case failure_mode::hung_disk:
         hung_.push_back(node);
         return world_.stall_disk(node, world_.now() + 24h);
+      case failure_mode::no_tcp:
+        return cut_links(node, true, true, transport::tcp);
+      case failure_mode::no_udp:
+        without_udp_.push_back(node);
+        return cut_links(node, true, true, transport::udp);
+      case failure_mode::low_space:
+        return world_.set_low_space(node, true);
     }
   }
 
@@ -215,11 +248,14 @@ class lasting_phase {
     expect_no([&] { return succeeds<Response>(node, request) ? "" : what + " fails on " + world_.name(node); });
   }
 
-  /// A leader that reaches one peer may keep its quorum. It hands over after a backoff of up to ten minutes.
+  /// A leader that reaches one peer may keep its quorum. It hands over after a backoff of up to ten minutes. A
+  /// leader without UDP may stay: it replicates over TCP, and voters that miss its pings are ineligible.
   void await_reachable_leader() {
-    const auto is_healthy = [this](std::size_t node) { return std::ranges::count(healthy_, node) > 0; };
+    const auto may_lead = [this](std::size_t node) {
+      return std::ranges::count(healthy_, node) + std::ranges::count(without_udp_, node) > 0;
+    };
     for (const auto end = world_.now() + 11min; world_.now() < end; world_.run_until(world_.now() + 1s))
-      if (const auto leader = world_.leader(); leader && is_healthy(*leader)) return;
+      if (const auto leader = world_.leader(); leader && may_lead(*leader)) return;
     report_violation("no healthy node leads");
   }
 
@@ -302,8 +338,8 @@ class lasting_phase {
   world& world_;
   workload& work_;
   const schedule& plan_;
-  rng random_;
-  std::vector<std::size_t> healthy_, hung_, unable_to_lead_;
+  rng random_, partial_random_;
+  std::vector<std::size_t> healthy_, hung_, without_udp_, unable_to_lead_;
   std::uint64_t relay_places_ = 0;  ///< The healthy voters can feed this many more nodes.
   bool has_healthy_observer_ = false;
   std::vector<std::string> faults_;

@@ -39,6 +39,7 @@ struct arguments {
     if (drift) s = with_full_drift(std::move(s));
     if (comparisons) s.set.verify_ms = 2'000;
     if (lasting) s.set.lasting = 1;
+    if (lasting && !basic_faults) s.set.lasting_partial = 1;
     return reloads ? with_reloads(std::move(s)) : s;
   }
   sim::schedule draw_kind(std::uint64_t seed) const {

@@ -55,6 +55,7 @@ constexpr std::array all_settings{
     setting{"transfer_vote", &settings::transfer_vote},
     setting{"verify_ms", &settings::verify_ms},
     setting{"lasting", &settings::lasting},
+    setting{"lasting_partial", &settings::lasting_partial},
     setting{"end_ms", &settings::end_ms},
 };
 static_assert(sizeof(settings) == all_settings.size() * sizeof(std::uint64_t));

@@ -50,6 +50,7 @@ struct settings {
   std::uint64_t transfer_vote = 0;      ///< 1: nodes of the newest version have the setting transfer-vote-on-stop
   std::uint64_t verify_ms = 0;          ///< the interval of periodic comparisons of the replicas; 0: none
   std::uint64_t lasting = 0;            ///< 1: the run ends with the liveness phase (lasting.hpp)
+  std::uint64_t lasting_partial = 0;    ///< 1: that phase also has partial faults
   std::uint64_t end_ms = 40'000;        ///< of faults and operations
   bool operator==(const settings&) const = default;
 };
