@@ -322,6 +322,12 @@ schedule with_partial_faults(schedule s) {
   return s;
 }
 
+schedule with_steady_faults(schedule s) {
+  s.set.lasting_partial = 1;
+  s.faults.insert(s.faults.begin(), generate_steady(s.seed).faults.front());
+  return s;
+}
+
 schedule with_reloads(schedule s) {
   rng r(~s.seed);
   const auto size = s.set.nodes + s.set.joiners;

@@ -29,21 +29,22 @@ struct arguments {
   std::string schedule, seed_file, marks_file;
   bool shrink = false, print = false, progress = false, list_marks = false, matrix = false, founding = false,
        queues = false, values = false, clients = false, reloads = false, pairs = false, drift = false,
-       comparisons = false, fleet = false, lasting = false, basic_faults = false;
+       comparisons = false, fleet = false, lasting = false, basic_faults = false, steady = false;
 
   /// In the matrix four of each cell.
   std::uint64_t count() const { return seeds.value_or(matrix ? 4 * matrix_cells : 200); }
   sim::schedule draw(std::uint64_t seed) const {
     auto s = pairs ? as_pair(draw_kind(seed)) : draw_kind(seed);
-    if (!basic_faults && !matrix && !founding && !fleet) s = with_partial_faults(std::move(s));
+    if (!basic_faults && !matrix && !founding && !fleet && !steady) s = with_partial_faults(std::move(s));
     if (drift) s = with_full_drift(std::move(s));
     if (comparisons) s.set.verify_ms = 2'000;
     if (lasting) s.set.lasting = 1;
-    if (lasting && !basic_faults) s.set.lasting_partial = 1;
+    if (lasting && !basic_faults) s = with_steady_faults(std::move(s));
     return reloads ? with_reloads(std::move(s)) : s;
   }
   sim::schedule draw_kind(std::uint64_t seed) const {
     if (fleet) return generate_fleet(seed);
+    if (steady) return generate_steady(seed);
     if (clients) return generate_clients(seed);
     if (queues) return generate_queues(seed);
     if (values) return generate_values(seed);
@@ -51,6 +52,7 @@ struct arguments {
   }
   std::string_view kind() const {
     if (fleet) return "--fleet ";
+    if (steady) return "--steady ";
     if (clients) return "--clients ";
     return matrix ? "--matrix " : founding ? "--founding " : queues ? "--queues " : values ? "--values " : "";
   }
@@ -62,6 +64,7 @@ int usage() {
              "  --matrix           the crash matrix: seeds are of its cells, in turn; ends with its table\n"
              "  --founding         only foundings: careless ones, and from one DNS name\n"
              "  --fleet            only fleets, whose members keep being replaced while they use caches\n"
+             "  --steady           only the placement of the leader and the votes, which --lasting includes\n"
              "  --queues           the same faults, with clients of queues; seeds above 1000 add queue controls\n"
              "                     and a pipeline of transactions, also with --clients\n"
              "  --values           the same faults, with steps of the kv store and values that end\n"
@@ -120,6 +123,8 @@ std::optional<arguments> parse(int argc, char** argv) {
       a.founding = true;
     } else if (o == "--fleet") {
       a.fleet = true;
+    } else if (o == "--steady") {
+      a.steady = true;
     } else if (o == "--queues") {
       a.queues = true;
     } else if (o == "--values") {

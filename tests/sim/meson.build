@@ -27,6 +27,8 @@ world_sources = files(
   'session_client_work.cpp',
   'share_checker.cpp',
   'shrink.cpp',
+  'steady.cpp',
+  'steady_cluster.cpp',
   'time_checker.cpp',
   'troubles.cpp',
   'kv_checker.cpp',
@@ -148,7 +150,8 @@ test('sim_reloads', sim, args: ['--clients', '--reloads', '--seeds', '20', '--re
 # Replicas are also compared during the faults.
 test('sim_comparisons', sim, args: ['--clients', '--comparisons', '--seeds', '10', '--repeat-every', '10'], suite: 'sim', timeout: 300)
 # A majority serves while the faults of other nodes last.
-test('sim_lasting', sim, args: ['--lasting', '--first', '7', '--seeds', '10', '--repeat-every', '10'], suite: 'sim', timeout: 300)
+test('sim_lasting', sim, args: [pinned, '--lasting', '--first', '7', '--seeds', '10', '--repeat-every', '10'],
+  suite: 'sim', timeout: 300)
 # An observer's disk hangs, an observer cannot reach the leader, a new standby gets an older disk, relays have few
 # places, and a standby's disk hangs just before a voter is replaced.
 foreach seed : ['33', '9100109', '24010486', '24010674', '25000680']
@@ -166,7 +169,11 @@ endforeach
 # A vote moves just before the lasting faults begin.
 test('sim_lasting_88100033', sim, args: [pinned, '--lasting', '--values', '--comparisons', '--seed', '88100033', '--once'],
   suite: 'sim', timeout: 300)
-test('long_sim_lasting', sim, args: ['--lasting', '--seeds', '50', '--once'], suite: 'long', timeout: 0)
+# A leader without UDP keeps serving.
+test('sim_lasting_14', sim, args: ['--lasting', '--seed', '14', '--once'], suite: 'sim', timeout: 300)
+# The leader and the votes move as documented while partial faults last, and then stay.
+test('sim_steady', sim, args: ['--steady', '--first', '3', '--seeds', '7', '--repeat-every', '7'], suite: 'sim', timeout: 300)
+test('long_sim_lasting', sim, args: [pinned, '--lasting', '--seeds', '50', '--once'], suite: 'long', timeout: 0)
 # A leader is deposed while it sends a snapshot.
 test('sim_deposed_sender', sim, args: [pinned, '--values', '--comparisons', '--seed', '7020031', '--once'], suite: 'sim')
 # Two nodes transfer their vote at stops, passivations and requests.

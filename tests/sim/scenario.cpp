@@ -294,6 +294,8 @@ class scenario {
         return judge(found_carelessly(f.x, options_.bug, options_.trace), "founded carelessly: ");
       case fault_kind::fleet:
         return judge(run_fleet(f.x, options_.bug, options_.trace), "fleet: ");
+      case fault_kind::steady:
+        return judge(run_steady_faults(f.x, options_.bug, options_.trace), "steady faults: ");
       case fault_kind::by_name:
         return judge(found_by_name(f.x, options_.bug, options_.trace), "founded by name: ");
       case fault_kind::restore:

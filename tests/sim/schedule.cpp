@@ -60,14 +60,14 @@ constexpr std::array all_settings{
 };
 static_assert(sizeof(settings) == all_settings.size() * sizeof(std::uint64_t));
 
-constexpr std::array<std::string_view, 44> fault_names{
+constexpr std::array<std::string_view, 45> fault_names{
     "loss",    "duplicate",   "delay",      "clog",       "slow_link",  "partition", "partition_out", "bridge",
     "isolate", "cut_streams", "crash",      "crash_all",  "flap",       "pause",     "pause_all",     "suspend",
     "leave",   "sync_error",  "read_error", "disk_full",  "disk_stall", "wipe",      "bit_rot",       "old_disk",
     "clone",   "step_wall",   "freeze",     "other_list", "outage",     "set_wall",  "upgrade",       "zones",
     "keys",    "forgery",     "replace",    "far",        "founding",   "restore",   "by_name",       "reload",
-    "fleet",   "cut_tcp",     "cut_udp",    "low_space"};
-static_assert(static_cast<std::size_t>(fault_kind::low_space) + 1 == fault_names.size());
+    "fleet",   "cut_tcp",     "cut_udp",    "low_space",  "steady"};
+static_assert(static_cast<std::size_t>(fault_kind::steady) + 1 == fault_names.size());
 constexpr std::array<std::string_view, 3> standing_names{"leading", "following", "campaigning"};
 constexpr std::array<std::string_view, 22> operation_names{
     "lock",       "append", "process",    "peek",        "add_job",         "remove_job", "read",  "list_locks",

@@ -110,6 +110,7 @@ enum class fault_kind : std::uint8_t {
   cut_tcp,    ///< Blocks TCP between `node` and the nodes in `x` % cut_way, in the `cut_direction` `x` / cut_way.
   cut_udp,    ///< Blocks UDP in the same way.
   low_space,  ///< The disks of `node` and of the nodes in `x` are nearly full, also across restarts.
+  steady,     ///< A cluster of its own gets partial faults that last, as `x` draws (side_worlds.hpp).
 };
 enum class cut_direction : std::uint8_t { both, outgoing, incoming };
 inline constexpr std::uint64_t cut_way = 512;
@@ -213,6 +214,10 @@ schedule with_reloads(schedule);
 /// Adds cuts of one protocol and nearly full disks to about a third of the seeds above 2,000. Lower seeds stay as they
 /// are, because the tests rely on them to reach planted bugs and rare branches.
 schedule with_partial_faults(schedule);
+/// Adds partial faults to the liveness phase of any schedule, and a separate cluster that tests placement under them.
+schedule with_steady_faults(schedule);
+/// Only that separate cluster.
+schedule generate_steady(std::uint64_t seed);
 /// Makes each clock of any schedule as slow or as fast as the manual allows.
 schedule with_full_drift(schedule);
 /// Moves any schedule to two nodes that transfer their vote, and adds graceful stops, some of which a fault interrupts.

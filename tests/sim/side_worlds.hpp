@@ -29,6 +29,9 @@ side_world found_by_name(std::uint64_t seed, planted_bug, bool trace);
 /// stay fresh and in use, and the departed members must leave nothing behind.
 side_world run_fleet(std::uint64_t seed, planted_bug, bool trace);
 
+/// A new cluster gets partial faults that last. Its leader and its votes must move as documented, and then stay.
+side_world run_steady_faults(std::uint64_t seed, planted_bug, bool trace);
+
 /// What clients of a cluster were given, and keep.
 struct client_memory {
   struct entry {

@@ -229,6 +229,14 @@ schedule generate_fleet(std::uint64_t seed) {
   return s;
 }
 
+schedule generate_steady(std::uint64_t seed) {
+  schedule s;
+  s.seed = seed;
+  s.set.end_ms = 1;
+  s.faults.push_back({0ns, fault_kind::steady, 0, 0, 0ns, seed});
+  return s;
+}
+
 namespace {
 /// Keeps the faults, and what operators do. The clients are of that kind.
 void give_to(operation_kind kind, schedule& s, rng& r) {
