@@ -172,8 +172,8 @@ test('sim_lasting_88100033', sim, args: [pinned, '--lasting', '--values', '--com
 # A leader without UDP keeps serving.
 test('sim_lasting_14', sim, args: ['--lasting', '--seed', '14', '--once'], suite: 'sim', timeout: 300)
 # The leader and the votes move as documented while partial faults last, and then stay.
-test('sim_steady', sim, args: ['--steady', '--first', '3', '--seeds', '7', '--repeat-every', '7'], suite: 'sim', timeout: 300)
-test('long_sim_lasting', sim, args: [pinned, '--lasting', '--seeds', '50', '--once'], suite: 'long', timeout: 0)
+test('sim_steady', sim, args: ['--steady', '--seeds', '40', '--repeat-every', '10'], suite: 'sim', timeout: 300)
+test('long_sim_lasting', sim, args: ['--lasting', '--seeds', '50', '--once'], suite: 'long', timeout: 0)
 # A leader is deposed while it sends a snapshot.
 test('sim_deposed_sender', sim, args: [pinned, '--values', '--comparisons', '--seed', '7020031', '--once'], suite: 'sim')
 # Two nodes transfer their vote at stops, passivations and requests.
@@ -194,10 +194,13 @@ foreach kept : [
   'changes_cross_changes',
   'copy_of_the_only_member',
   'entries_outlast_a_leap',
+  'full_standby_at_growth',
+  'full_standby_at_replacement',
   'handler_outlasts_drain',
   'invalidation_dies_with_its_node',
   'last_voter_leaves',
   'late_renewal',
+  'leader_behind_blocked_tcp',
   'leave_under_a_hold',
   'loads_cross_removals',
   'lost_holds_with_delays',
