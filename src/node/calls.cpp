@@ -91,7 +91,7 @@ void node::on_cluster_call(const admitted_call& c, const wire::request& request)
                [&](const wire::leave_cluster&) { ending.begin(id, end_wanted::leave, timeout); },
                [&](const wire::stop_node&) { ending.begin(id, end_wanted::stop, timeout); },
                [&](const wire::announce_stop& x) {
-                 leader->succession.on_announcement(x.is_stopping);
+                 leader->monitor.on_announcement(x.is_stopping);
                  x.is_stopping ? ending.announce(id, timeout, x.keeps_serving) : ending.resume(id);
                },
                [&](const wire::transfer_leadership& x) { leader->transfers.begin(id, x.node, deadline); },

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/shell_word.hpp"
+#include "kernel/leader/leader_gossip.hpp"
 #include "kernel/leader/parts.hpp"
 #include "kernel/members/broken_links.hpp"
 #include "kernel/members/key_names.hpp"
@@ -258,7 +259,8 @@ void cluster_health::add_sole_voter(wire::conditions& all) const {
   const auto may_vote = [&](const auto& m) {
     return m.first != voter && !m.second.removed && !is_non_voter(m.first, k_.members);
   };
-  if (!transfers_vote_on_stop(voter, k_.members) || std::ranges::none_of(k_.replica->machine().members(), may_vote))
+  if (vote_transfer_of(voter, k_.members) == vote_transfer::off ||
+      std::ranges::none_of(k_.replica->machine().members(), may_vote))
     return;
   if (conf.joint())
     add_for({k_.names.of(voter)}, all, "sole_voter", "the only vote is moving to {}", "keep both nodes running");

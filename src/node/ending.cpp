@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "kernel/leader/leader_gossip.hpp"
 #include "kernel/members/non_voters.hpp"
 #include "node/services.hpp"
 #include "raft/quorum.hpp"

@@ -105,7 +105,7 @@ void node::on_kernel_message(node_id from, wire::peer_message& what) {
                },
                [&](const wire::join_request& m) { leader->joining.on_request(from, m); },
                [&](const wire::join_answer& m) { leader->joining.on_answer(m); },
-               [&](const wire::hand_over& m) { leader->transfers.on_request(m.to); },
+               [&](const wire::hand_over& m) { leader->executor.on_request(m.to); },
                [&](const wire::site_report& m) { leader->monitor.on_report(from, m); },
                [&](const wire::gate_question& m) { leader->stop_check.on_question(from, m); },
                [&](const wire::gate_report& m) { leader->stop_check.on_report(m); },

@@ -74,7 +74,7 @@ void node::handle(event& e) {
                  [&](const disk_probed& x) { disk_watch.on_probed(x); },
                  [&](const data_deleted&) { on_data_deleted(); },
                  [&](const disk_space& x) {
-                   leader->executor.on_disk_space(x.low);
+                   leader->monitor.on_disk_space(x.low);
                    report.log_conditions();
                  },
                  [&](const disk_pace& x) { kv.pace.on_pace(x); },
@@ -229,7 +229,6 @@ bool node::settle_once() {
   activity.settle();
   busy |= activities.settle();
   leader->leadership.settle();
-  leader->executor.relieve_disk();
   if (leader->stop_check.waits()) leader->stop_check.settle();
   each_service(*this, [&](auto& service) { busy |= service.settle(); });
   if (replica) {

@@ -6,7 +6,7 @@
 namespace coterie::engine {
 
 namespace {
-constexpr duration min_gain = 4ms, min_gain_duration = 10s, hold_duration = 1h;
+constexpr duration min_gain = 4ms, min_gain_duration = 10s;
 constexpr duration min_move_backoff = 10s, max_move_backoff = 10min, change_memory = 1h;
 constexpr std::size_t max_counted_changes = 8;  // More would not lengthen the backoff.
 
@@ -32,7 +32,7 @@ void lead_damper::on_attempt(instant now) {
 }
 
 void lead_damper::hold(instant now) {
-  held_until_ = now + hold_duration;
+  held_until_ = now + operator_hold;
   was_eligible_ = false;
 }
 

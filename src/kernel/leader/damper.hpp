@@ -14,6 +14,9 @@ namespace coterie::engine {
 /// Why a leader hands over. The numbers are sent to other nodes.
 enum class motive : std::uint8_t { none, asked, zone, nearer, unfit };
 
+/// An operator's choice of the leader, or of the only voter, lasts this long.
+inline constexpr duration operator_hold = 1h;
+
 class lead_damper {
  public:
   struct verdict {
@@ -25,7 +28,7 @@ class lead_damper {
   void on_new_leader(instant now);
   /// A transfer has begun. It counts as a change of leader even if it fails.
   void on_attempt(instant now);
-  /// An operator has chosen this node, which suspends the moves for an hour.
+  /// An operator has chosen this node, which suspends the moves.
   void hold(instant now);
   bool holds(instant now) const { return now < held_until_; }
   /// An operator has changed the preferred zone. That ends a hold, and a move to the zone needs no backoff.

@@ -5,28 +5,61 @@
 
 #include <fmt/format.h>
 
+#include "kernel/leader/leader_gossip.hpp"
 #include "raft/quorum.hpp"
 
 namespace coterie::engine {
 
 namespace {
-constexpr duration placement_period = 1s, relief_period = 1s;
+constexpr duration placement_period = 1s, relief_delay = 1s, vote_report_period = 1s;
+constexpr duration first_vote_report = 250ms;  // The followers need a moment to answer a new leader.
 constexpr duration min_request_backoff = 1s, max_request_backoff = 16s;
+constexpr duration request_lifetime = 1500ms;  // A request is repeated three times as often.
+// In this time, a new sole voter learns whether an operator has chosen it, and whether its partner has announced a
+// stop.
+constexpr duration min_tenure = 1s;
 }  // namespace
 
 void executor::on_role() {
+  const auto now = k_.ctx.now.steady;
   const auto& core = k_.replica->core();
-  if (!core.leader() || (core.leader() == leader_ && core.leader_term() == term_)) return;
-  leader_ = core.leader();
-  term_ = core.leader_term();
+  if (!core.leader() || std::exchange(term_, core.leader_term()) == core.leader_term()) return;
   monitor_.on_new_leader();
-  damper_.on_new_leader(k_.ctx.now.steady);
-  failures_.erase(leader_);
-  ranking_.clear();
-  if (leader_ != k_.ctx.self) return;
-  probe_expires_ = instant::min();
-  succession_.on_lead();
-  motive(core.motive()) == motive::asked ? hold() : place_leader();
+  damper_.on_new_leader(now);
+  failures_.erase(core.leader());
+  if (core.leader() != k_.ctx.self) return;
+  lead_zone_ = k_.replica->machine().globals().lead_zone;
+  probe_expires_ = requested_until_ = chosen_until_ = next_vote_report_ = instant::min();
+  leads_since_ = now;
+  if (motive(core.motive()) == motive::asked) damper_.hold(now);
+  place_leader(monitor_.all_members());
+}
+
+void executor::reconcile() {
+  const auto now = k_.ctx.now.steady;
+  monitor_.watch_followers();
+  const auto table = monitor_.all_members();
+  if (now >= leads_since_ + first_vote_report && publish_votes(table, now < next_vote_report_, k_))
+    next_vote_report_ = now + vote_report_period;
+  relieve_disk(table);
+  if (now >= next_placement_) place_leader(table);
+  if (!table.are_voters_changing) change_voters(table);
+}
+
+void executor::on_request(node_id to) {
+  if (!k_.replica || k_.replica->leader() != k_.ctx.self) return;
+  const auto now = k_.ctx.now.steady;
+  if (has_movable_vote(k_.replica->core().conf(), k_.members)) {
+    requested_ = to;
+    requested_until_ = to == k_.ctx.self ? instant::min() : now + request_lifetime;
+    if (to == k_.ctx.self) chosen_until_ = now + operator_hold;
+  } else if (to == k_.ctx.self) {
+    lead_zone_ = k_.replica->machine().globals().lead_zone;  // An earlier change of the zone must not end this hold.
+    damper_.hold(now);
+    place_leader(monitor_.all_members());
+  } else if (k_.replica->leading() && k_.replica->core().conf().is_voter(to)) {
+    transfer(monitor_.replicas()[to], motive::asked);
+  }
 }
 
 // ---- who leads -----------------------------------------------------------------------------------------------------
@@ -50,53 +83,6 @@ bool executor::transfer(const member_row& target, motive why) {
   return true;
 }
 
-void executor::chore() {
-  if (!k_.replica) return;
-  const auto& zone = k_.replica->machine().globals().lead_zone;
-  if (std::exchange(lead_zone_, zone).value_or(zone) != zone) damper_.on_new_zone();
-  if (k_.ctx.now.steady >= next_placement_) {
-    next_placement_ = k_.ctx.now.steady + placement_period;
-    if (k_.replica->core().leader() == k_.ctx.self) place_leader();
-  }
-  gossip_.publish_votes();
-}
-
-void executor::place_leader() {
-  if (k_.opt.level < level_with::lead_by_distance) return;
-  const auto now = k_.ctx.now.steady;
-  monitor_.refresh_conditions();
-  const auto table = monitor_.all_members();
-  ranking_ = rank_leaders(table);
-  if (table.is_congested) damper_.on_congestion();
-  const auto move = damper_.look(ranking_, k_.ctx.self, now);
-  gossip_.publish_reason(ranking_, move, damper_.holds(now));
-  if (!move.is_due || !k_.replica->leading() || table.are_voters_changing || k_.ctx.end != end_wanted::none) return;
-  if (!transfer(table[move.better], move.why)) return;
-  damper_.on_attempt(now);
-  k_.ctx.stats.add("leader.moves");
-  const auto why = move.why == motive::unfit
-                       ? "this node is passive, stopping, unable to store new data or cut off from a member"
-                       : fmt::format("it {}", advantage_of_successor(move.why));
-  k_.ctx.log(log_level::info, fmt::format("transferring leadership to {}, because {}", table[move.better].name, why));
-}
-
-void executor::on_disk_space(bool is_low) {
-  if (std::exchange(k_.ctx.low_disk, is_low) == is_low) return;
-  next_relief_ = k_.ctx.now.steady + relief_period;
-  publish_full_disk(is_low, k_.members, k_.ctx.now);
-}
-
-void executor::relieve_disk() {
-  if (k_.ctx.end != end_wanted::none || k_.ctx.now.steady < next_relief_) return;
-  next_relief_ = k_.ctx.now.steady + relief_period;
-  if (!k_.replica || !k_.replica->leading()) return;
-  const auto table = monitor_.replicas();
-  if (can_store(table[table.self]) || !fall_back(table, false)) return;
-  k_.ctx.stats.add("disk.handed_over");
-  k_.ctx.log(log_level::warn, fmt::format("the disk of this leader is {}: transferring leadership to another voter",
-                                          k_.ctx.low_disk ? "nearly full" : "failing"));
-}
-
 bool executor::hand_over() {
   if (!k_.replica || k_.replica->leader() != k_.ctx.self || k_.replica->core().conf().voters.size() <= 1) return false;
   fall_back(monitor_.replicas(), true);
@@ -108,15 +94,35 @@ bool executor::fall_back(const health_table& table, bool is_stopping) {
                              [&](node_id id) { return transfer(table[id], motive::unfit); });
 }
 
-void executor::on_request(node_id to) {
-  if (to == k_.ctx.self) return hold();
-  if (k_.replica->leading() && k_.replica->core().conf().is_voter(to)) transfer(monitor_.replicas()[to], motive::asked);
+// The delay lets this leader hear of other disks that have filled up at the same time.
+void executor::relieve_disk(const health_table& table) {
+  const auto now = k_.ctx.now.steady;
+  const bool must_go = !can_store(table[table.self]) && k_.ctx.end == end_wanted::none;
+  if (must_go && now < next_relief_) return;
+  next_relief_ = now + relief_delay;
+  if (!must_go || !fall_back(table, false)) return;
+  k_.ctx.stats.add("disk.handed_over");
+  k_.ctx.log(log_level::warn, fmt::format("the disk of this leader is {}: transferring leadership to another voter",
+                                          table[table.self].is_disk_full ? "nearly full" : "failing"));
 }
 
-void executor::hold() {
-  lead_zone_ = k_.replica->machine().globals().lead_zone;  // An earlier change of the zone must not end this hold.
-  damper_.hold(k_.ctx.now.steady);
-  place_leader();
+void executor::place_leader(const health_table& table) {
+  if (k_.opt.level < level_with::lead_by_distance) return;
+  const auto now = k_.ctx.now.steady;
+  next_placement_ = now + placement_period;
+  ranking_ = rank_leaders(table);
+  if (std::exchange(lead_zone_, table.lead_zone) != table.lead_zone) damper_.on_new_zone();
+  if (table.is_congested) damper_.on_congestion();
+  const auto move = damper_.look(ranking_, table.self, now);
+  publish_reason(table, ranking_, move, damper_.holds(now), k_);
+  if (!move.is_due || !k_.replica->leading() || table.are_voters_changing || k_.ctx.end != end_wanted::none) return;
+  if (!transfer(table[move.better], move.why)) return;
+  damper_.on_attempt(now);
+  k_.ctx.stats.add("leader.moves");
+  const auto why = move.why == motive::unfit
+                       ? "this node is passive, stopping, unable to store new data or cut off from a member"
+                       : fmt::format("it {}", advantage_of_successor(move.why));
+  k_.ctx.log(log_level::info, fmt::format("transferring leadership to {}, because {}", table[move.better].name, why));
 }
 
 // ---- who votes -----------------------------------------------------------------------------------------------------
@@ -132,28 +138,35 @@ bool executor::offers_vote() const {
   return !conf.joint() && conf.voters == std::vector{k_.ctx.self};
 }
 
-// The probe must begin after the stop, the request or the passivation that moves the only vote.
-void executor::renew_readiness_probe() {
+// A node that stops has its own deadline for the transfer, and must not begin another one later.
+std::vector<node_id> executor::successors(const health_table& table) {
   const auto now = k_.ctx.now.steady;
+  if (!table.transfers_sole_vote || offers_vote() || k_.ctx.end != end_wanted::none) return {};
+  if (now < requested_until_) return {requested_};
+  const auto partners = active_partners(table);
+  // An operator's choice applies only to the roles that the machines had at that time.
+  if (partners.empty()) chosen_until_ = instant::min();
+  return now < leads_since_ + min_tenure || now < chosen_until_ ? std::vector<node_id>() : partners;
+}
+
+// The probe must begin after the stop, the request or the passivation that moves the only vote.
+void executor::plan_sole_vote(const health_table& table) {
+  const auto now = k_.ctx.now.steady;
+  const auto earlier = std::exchange(plans_.successors, successors(table));
   plans_.offers_vote = offers_vote();
-  const auto successors = plans_.offers_vote ? std::vector<node_id>() : succession_.successors();
-  const bool is_moving = plans_.offers_vote || !successors.empty();
-  if (std::exchange(plans_.successors, successors) != successors || !is_moving) probe_expires_ = instant::min();
-  if (!is_moving || now < probe_expires_) return;
+  if (!plans_.offers_vote && plans_.successors.empty()) return;
+  if (now < probe_expires_ && earlier == plans_.successors) return;
   auto& core = k_.replica->core();
   plans_.readiness = {core.ask_voters(now), core.last_index()};
   probe_expires_ = now + 2 * core.longest_election_timeout();
 }
 
-void executor::reconcile_voters() {
+void executor::change_voters(const health_table& table) {
   const auto now = k_.ctx.now.steady;
   auto& core = k_.replica->core();
-  if (!core.conf_committed() || core.conf().joint()) return;
-  monitor_.watch_followers();
-  renew_readiness_probe();
-  plans_.best_leader = ranking_.empty() ? k_.ctx.self : ranking_.front().id;
+  plan_sole_vote(table);
+  plans_.best_leader = ranking_.empty() ? table.self : ranking_.front().id;
   plans_.may_spread = now >= next_spread_;
-  const auto table = monitor_.all_members();
   const auto next = choose_voters(table, plans_, k_.opt.voters);
   if (!next) return;
   // A hung disk is reported only after a while, and a change that needs it could be neither committed nor withdrawn.

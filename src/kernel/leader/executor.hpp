@@ -3,39 +3,27 @@
 #pragma once
 
 #include <map>
-#include <optional>
 #include <string>
 #include <vector>
 
 #include "kernel/leader/damper.hpp"
 #include "kernel/leader/health_monitor.hpp"
-#include "kernel/leader/leader_gossip.hpp"
-#include "kernel/leader/succession.hpp"
 #include "kernel/leader/voters.hpp"
 
 namespace coterie::engine {
 
 class executor {
  public:
-  executor(kernel& k, health_monitor& m, succession& s) : k_(k), monitor_(m), succession_(s) {}
+  executor(kernel& k, health_monitor& m) : k_(k), monitor_(m) {}
 
   /// The role, the leader or the term has changed.
   void on_role();
-
-  // ---- who leads ----
-  /// Moves the leadership to the best voter once the damper allows it, and renews what the leader gossips.
-  void chore();
-  /// Moves it without backoff, once this leader's disk has been nearly full or failing for a second.
-  void relieve_disk();
-  void on_disk_space(bool is_low);
-  /// Moves it without backoff, because this node is stopping. Returns false if it does not lead, or is the only voter.
-  bool hand_over();
-  /// Moves it to the voter that an operator has chosen, or keeps it here. This node must be the leader.
+  /// Builds the health table and acts on it. The leader calls this every 100 ms.
+  void reconcile();
+  /// An operator wants that member, which may be this node, to lead. Only the leader acts on it.
   void on_request(node_id to);
-
-  // ---- who votes ----
-  /// Proposes the next configuration if one is due. The leader calls this every 100 ms.
-  void reconcile_voters();
+  /// Transfers the leadership at once, because this node is stopping. Returns false unless it leads several voters.
+  bool hand_over();
   /// Until that time, this node transfers its vote to a ready standby whenever it is the only voter.
   void offer_vote_until(instant);
   bool offers_vote() const;
@@ -47,28 +35,31 @@ class executor {
     instant retry_at = instant::min();
   };
 
-  void hold();
-  void place_leader();
   /// These return true if a transfer has begun.
-  bool fall_back(const health_table&, bool is_stopping);
   bool transfer(const member_row& target, motive);
-  void renew_readiness_probe();
+  bool fall_back(const health_table&, bool is_stopping);
+  void relieve_disk(const health_table&);
+  void place_leader(const health_table&);
+  std::vector<node_id> successors(const health_table&);
+  void plan_sole_vote(const health_table&);
+  void change_voters(const health_table&);
 
   kernel& k_;
   health_monitor& monitor_;
-  succession& succession_;
-  leader_gossip gossip_{k_, monitor_};
-  node_id leader_;
-  term_number term_;
+  term_number term_;  // of the last leader that was known
+  instant leads_since_ = instant::min();
 
   lead_damper damper_;
   std::vector<lead_candidate> ranking_;
-  std::optional<std::string> lead_zone_;
+  std::string lead_zone_;
   std::map<node_id, failed_transfer> failures_;  // It has the voters that have not led since a transfer to them.
-  instant next_placement_ = instant::min(), next_relief_ = instant::min();
+  instant next_placement_ = instant::min(), next_relief_ = instant::min(), next_vote_report_ = instant::min();
 
   vote_plans plans_;
-  instant probe_expires_ = instant::min(), offers_vote_until_ = instant::min(), next_spread_ = instant::min();
+  node_id requested_;  // An operator wants the only vote to go there.
+  instant requested_until_ = instant::min(), offers_vote_until_ = instant::min(), probe_expires_ = instant::min();
+  instant chosen_until_ = instant::min();  // An operator wants it to stay here, although this machine is passive.
+  instant next_spread_ = instant::min();
 };
 
 }  // namespace coterie::engine

@@ -51,6 +51,7 @@ member_row& health_monitor::add_row(health_table& table, node_id id) const {
   row.is_non_voter = is_non_voter(id, k_.members);
   row.is_disk_full = id == k_.ctx.self ? k_.ctx.low_disk : has_full_disk(id, k_.members);
   row.is_disk_failing = has_failing_disk(id, k_.members);
+  row.wants_sole_vote = table.transfers_sole_vote && vote_transfer_of(id, k_.members) == vote_transfer::wants_vote;
 
   const auto& state = k_.replica->machine();
   const auto* record = state.member(id);
@@ -61,7 +62,10 @@ member_row& health_monitor::add_row(health_table& table, node_id id) const {
   row.is_stopping = row.state == swim::member_state::stopping;
   for (const auto epoch : state.who().sessions_of(id)) row.is_stopping |= state.session(epoch)->stopping;
   row.has_stopped = record != nullptr && record->stopped && !row.has_session;
-  row.address = address_of(id);
+  const auto test = unconfirmed_since_.find(id);
+  if (test != unconfirmed_since_.end() && now - test->second >= address_timeout)
+    row.address = address_state::unreachable;
+  if (k_.links.reached(id)) row.address = address_state::reached;
   return row;
 }
 
@@ -108,6 +112,11 @@ health_table health_monitor::build(const impairments& impaired, bool has_all_mem
     for (const auto& m : k_.members.everybody())
       if (m.state == swim::member_state::stopping) add_row(table, m.info.id);
   }
+  if (has_all_members && table.transfers_sole_vote)
+    for (const auto& [epoch, client] : state.client_sessions())
+      if (const auto row = table.members.find(client.node);
+          row != table.members.end() && !state.clients().is_revoked(epoch))
+        ++(client.active ? row->second.active_instances : row->second.passive_instances);
   for (auto& [id, row] : table.members) {
     if (const auto summary = impaired.find(row.name); summary != impaired.end()) row.impairment = summary->second;
     const auto latest = reports_.find(id);
@@ -139,6 +148,16 @@ duration health_monitor::down_for(node_id id) const {
   return k_.ctx.now.steady - (since == down_since_.end() ? leads_since_ : since->second);
 }
 
+void health_monitor::on_disk_space(bool is_low) {
+  if (std::exchange(k_.ctx.low_disk, is_low) != is_low) publish_full_disk(is_low, k_.members, k_.ctx.now);
+}
+
+// The announcement expires, because the application may be replaced by one that never withdraws it.
+void health_monitor::on_announcement(bool is_stopping) {
+  announced_until_ = is_stopping ? k_.ctx.now.steady + 1min : instant::min();
+  chore();
+}
+
 void health_monitor::on_new_leader() {
   if (k_.replica->core().leader() == k_.ctx.self) leads_since_ = k_.ctx.now.steady;
   history_.clear();
@@ -148,6 +167,9 @@ void health_monitor::on_new_leader() {
 }
 
 void health_monitor::chore() {
+  using enum vote_transfer;
+  if (k_.opt.transfer_vote_on_stop)
+    publish_vote_transfer(k_.ctx.now.steady < announced_until_ ? has_announced_stop : wants_vote, k_);
   if (!k_.replica || k_.ctx.now.steady < next_report_) return;
   next_report_ = k_.ctx.now.steady + report_period;
   std::erase_if(reports_, [&](const auto& r) { return !k_.replica->core().conf().contains(r.first); });
@@ -157,6 +179,7 @@ void health_monitor::chore() {
 void health_monitor::share_report() {
   const auto now = k_.ctx.now.steady;
   const auto& core = k_.replica->core();
+  if (core.leader() == k_.ctx.self) refresh_conditions();
   if (k_.opt.level < level_with::lead_by_distance || !core.conf().contains(k_.ctx.self)) return;
   const auto& syncs = k_.disk.recent_syncs();
   wire::site_report own{{}, in_us(syncs.median(now)), in_us(syncs.slow(now))};
@@ -188,19 +211,6 @@ void health_monitor::watch_followers() {
     if (std::exchange(past.stored, row.stored) != row.stored || row.backlog == 0) past.stored_at = now;
     if (is_caught_up(row)) past.caught_up_at = now;
   }
-}
-
-address_state health_monitor::address_of(node_id id) const {
-  if (id == k_.ctx.self || k_.links.reached(id)) return address_state::reached;
-  const auto since = unconfirmed_since_.find(id);
-  const bool has_timed_out = since != unconfirmed_since_.end() && k_.ctx.now.steady - since->second >= address_timeout;
-  return has_timed_out ? address_state::unreachable : address_state::unconfirmed;
-}
-
-node_id health_monitor::first_unreachable_address() const {
-  for (const auto& [id, since] : unconfirmed_since_)
-    if (k_.links.where(id) && address_of(id) == address_state::unreachable) return id;
-  return {};
 }
 
 // A member can connect to all others, and yet advertise an address where nobody reaches it. A standby must accept a

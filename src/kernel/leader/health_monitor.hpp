@@ -28,15 +28,16 @@ class health_monitor {
 
   /// Returns how long gossip has reported the member as down, or else how long this leader has not seen it.
   duration down_for(node_id) const;
-  /// Returns zero if no member's address is unreachable.
-  node_id first_unreachable_address() const;
 
   void on_member(const swim::event&);
   void on_forgotten(node_id id) { down_since_.erase(id); }
+  void on_disk_space(bool is_low);
+  /// This node has announced a stop, or has withdrawn the announcement.
+  void on_announcement(bool is_stopping);
   void on_new_leader();
   void on_report(node_id from, const wire::site_report&);
   void chore();
-  /// The leader calls this before each choice of voters, to test addresses and to record the followers' progress.
+  /// The leader calls this every 100 ms, to test addresses and to record the followers' progress.
   void watch_followers();
 
  private:
@@ -55,14 +56,13 @@ class health_monitor {
   health_table build(const impairments&, bool has_all_members) const;
   member_row& add_row(health_table&, node_id) const;
   void add_replication(health_table&) const;
-  address_state address_of(node_id) const;
   void share_report();
   void test_addresses();
 
   kernel& k_;
   impairments impairments_;
   std::map<node_id, instant> alive_since_, down_since_;
-  instant next_report_ = instant::min();
+  instant next_report_ = instant::min(), announced_until_ = instant::min();
   // Only the leader keeps these.
   instant leads_since_ = instant::min();
   std::map<node_id, progress_history> history_;

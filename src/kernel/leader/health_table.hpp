@@ -31,14 +31,16 @@ struct member_row {
   swim::coordinate place{};
   std::optional<duration> gossip_round_trip{};  ///< from this node
   bool is_non_voter = false, is_disk_full = false, is_disk_failing = false;
-  std::string impairment{};  ///< The summary of its first condition that has `impairs_voter` (wire/conditions.hpp).
+  bool wants_sole_vote = false;  ///< It has transfer-vote-on-stop, and has not announced a stop.
+  std::string impairment{};      ///< The summary of its first condition that has `impairs_voter` (wire/conditions.hpp).
 
   // From the replicated state:
-  bool is_registered = false;  ///< It has joined, and has not been removed.
-  bool has_session = false;    ///< This implies that it has received the cluster state.
-  bool is_active = false;      ///< Its newest session is neither passive nor stopping.
-  bool is_stopping = false;    ///< Gossip or a session says that it is shutting down.
-  bool has_stopped = false;    ///< It has completed a graceful stop.
+  bool is_registered = false;                            ///< It has joined, and has not been removed.
+  bool has_session = false;                              ///< This implies that it has received the cluster state.
+  bool is_active = false;                                ///< Its newest session is neither passive nor stopping.
+  bool is_stopping = false;                              ///< Gossip or a session says that it is shutting down.
+  bool has_stopped = false;                              ///< It has completed a graceful stop.
+  unsigned active_instances = 0, passive_instances = 0;  ///< They are counted only with `transfers_sole_vote`.
 
   // From Raft. Only the leader knows these, for itself and for the voters and standbys:
   bool responds = false;  ///< It has answered within the last election timeout.

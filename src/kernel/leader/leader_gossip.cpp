@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
-#include <utility>
+#include <tuple>
 
 #include <fmt/format.h>
 
@@ -12,8 +12,8 @@
 namespace coterie::engine {
 
 namespace {
-constexpr std::string_view reason_key = "leads", votes_key = "votes";
-constexpr duration votes_period = 1s;
+constexpr std::string_view reason_key = "leads", votes_key = "votes", transfer_key = "transfer";
+constexpr std::string_view wants_vote_text = "follows", announced_stop_text = "announced";
 
 std::string_view origin_of_leadership(motive m) {
   if (m == motive::nearer) return "it is nearer to the members than the previous leader";
@@ -34,44 +34,41 @@ std::string_view advantage_of_successor(motive m) {
 }
 
 // The text has neither figures nor names, because each change is gossiped to all members.
-void leader_gossip::publish_reason(const std::vector<lead_candidate>& ranking, const lead_damper::verdict& move,
-                                   bool is_held) {
-  const auto& core = k_.replica->core();
-  const auto origin = origin_of_leadership(motive(core.motive()));
-  const auto own = std::ranges::find(ranking, k_.ctx.self, &lead_candidate::id);
+void publish_reason(const health_table& table, const std::vector<lead_candidate>& ranking,
+                    const lead_damper::verdict& move, bool is_held, kernel& k) {
+  const auto origin = origin_of_leadership(motive(k.replica->core().motive()));
+  const auto own = std::ranges::find(ranking, table.self, &lead_candidate::id);
   const auto text = [&]() -> std::string {
-    if (core.conf().voters.size() == 1) return "it is the only voter";
+    if (table.conf.voters.size() == 1) return "it is the only voter";
     if (is_held) return "an operator chose it, which suspends automatic placement for an hour";
     if (move.better)
       return fmt::format("{}; another voter {}, and will take over", origin, advantage_of_successor(move.why));
     if (own != ranking.end() && own->is_in_lead_zone) return "it is in the preferred leader zone";
-    if (!k_.replica->machine().globals().lead_zone.empty())
-      return fmt::format("{}; no voter in the preferred leader zone is eligible", origin);
+    if (!table.lead_zone.empty()) return fmt::format("{}; no voter in the preferred leader zone is eligible", origin);
     if (own != ranking.end() && !own->is_eligible) return fmt::format("{}; no other voter is eligible", origin);
     return fmt::format("{}, and no other voter would respond notably faster", origin);
   }();
-  if (std::exchange(reason_, text) != text || reason_of(k_.ctx.self, k_.members).empty())
-    std::ignore = k_.members.set_user(std::string(reason_key), to_bytes(text), k_.ctx.now);
+  k.members.update_user(reason_key, text, k.ctx.now);
 }
 
-void leader_gossip::publish_votes() {
-  if (!k_.replica->leading()) return votes_.reset();
+bool publish_votes(const health_table& table, bool only_if_fewer, kernel& k) {
   std::optional<wire::condition> unreachable;
-  if (const auto id = monitor_.first_unreachable_address())
-    unreachable =
-        wire::make_condition("address_unreachable",
-                             fmt::format("{} advertises {}, but the leader cannot reach it there, so it gets no vote",
-                                         k_.names.of(id), k_.links.where(id)->str()),
-                             "correct its --advertise, or open the port", {k_.names.of(id)});
-  const vote_report now{tolerance_of(monitor_.replicas(), keeps_up).spare_voters, sentence_of(unreachable)};
-  if (votes_ && (now == votes_ || (now.spare_voters >= votes_->spare_voters && k_.ctx.now.steady < next_votes_)))
-    return;
-  votes_ = now;
-  next_votes_ = k_.ctx.now.steady + votes_period;
+  for (const auto& [id, m] : table.members)
+    if (!unreachable && m.address == address_state::unreachable && k.links.where(id))
+      unreachable =
+          wire::make_condition("address_unreachable",
+                               fmt::format("{} advertises {}, but the leader cannot reach it there, so it gets no vote",
+                                           m.name, k.links.where(id)->str()),
+                               "correct its --advertise, or open the port", {m.name});
+  const auto spare = tolerance_of(table, keeps_up).spare_voters;
   const auto text =
-      abridged(fmt::format("{} {}", now.spare_voters, now.warning), k_.opt.swim.max_user_bytes - votes_key.size());
-  std::ignore = k_.members.set_user(std::string(votes_key), to_bytes(text), k_.ctx.now);
-  publish_finding("address_unreachable", unreachable, k_.members, k_.ctx.now);
+      abridged(fmt::format("{} {}", spare, sentence_of(unreachable)), k.opt.swim.max_user_bytes - votes_key.size());
+  const auto earlier = votes_reported_by(table.self, k.members);
+  if (text == k.members.text_of(table.self, votes_key) || (only_if_fewer && earlier && spare >= earlier->spare_voters))
+    return false;
+  k.members.update_user(votes_key, text, k.ctx.now);
+  publish_finding("address_unreachable", unreachable, k.members, k.ctx.now);
+  return true;
 }
 
 std::string reason_of(node_id leader, const swim::membership& members) { return members.text_of(leader, reason_key); }
@@ -92,6 +89,28 @@ bool accepts_reports(node_id leader, const swim::membership& members) {
 
 bool moves_votes(node_id leader, const swim::membership& members) {
   return advertises(level_with::moving_votes, leader, members) || votes_reported_by(leader, members);
+}
+
+void publish_vote_transfer(vote_transfer state, kernel& k) {
+  if (vote_transfer_of(k.ctx.self, k.members) == state) return;
+  const auto text = state == vote_transfer::wants_vote ? wants_vote_text : announced_stop_text;
+  std::ignore = k.members.set_user(std::string(transfer_key), to_bytes(text), k.ctx.now);
+}
+
+// A value from an earlier start of the member does not count.
+vote_transfer vote_transfer_of(node_id id, const swim::membership& members) {
+  const auto* member = members.find(id);
+  const auto* datum = members.datum(id, transfer_key);
+  if (member == nullptr || datum == nullptr || datum->epoch < member->inc.epoch) return vote_transfer::off;
+  const auto text = as_text(datum->value.view());
+  if (text == wants_vote_text) return vote_transfer::wants_vote;
+  return text == announced_stop_text ? vote_transfer::has_announced_stop : vote_transfer::only_at_stop;
+}
+
+bool has_movable_vote(const raft::configuration& conf, const swim::membership& members) {
+  const auto accepts = [&](node_id id) { return vote_transfer_of(id, members) > vote_transfer::only_at_stop; };
+  return conf.voters.size() == 1 && conf.outgoing.size() <= 1 &&
+         (accepts(conf.voters.front()) || std::ranges::any_of(conf.outgoing, accepts));
 }
 
 }  // namespace coterie::engine

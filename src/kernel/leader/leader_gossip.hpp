@@ -1,5 +1,5 @@
-// What the leader gossips, so that every node's status can show it: why it leads, how many voters it has to spare, and
-// whose address it cannot reach.
+// The gossip keys with which the leader explains itself to every node's status, and with which the nodes of a pair
+// agree on their only vote. Older versions read and write them too.
 #pragma once
 
 #include <optional>
@@ -7,39 +7,32 @@
 #include <string_view>
 #include <vector>
 
+#include "kernel/kernel.hpp"
 #include "kernel/leader/damper.hpp"
-#include "kernel/leader/health_monitor.hpp"
 #include "kernel/leader/tolerance.hpp"
 
 namespace coterie::engine {
 
-class leader_gossip {
- public:
-  leader_gossip(kernel& k, const health_monitor& m) : k_(k), monitor_(m) {}
-
-  void publish_reason(const std::vector<lead_candidate>& ranking, const lead_damper::verdict&, bool is_held);
-  /// Publishes the vote report if this node leads: at once if the number has fallen, and otherwise at most once per
-  /// second.
-  void publish_votes();
-
- private:
-  kernel& k_;
-  const health_monitor& monitor_;
-  std::string reason_;
-  std::optional<vote_report> votes_;
-  instant next_votes_ = instant::min();
-};
-
+void publish_reason(const health_table&, const std::vector<lead_candidate>& ranking, const lead_damper::verdict&,
+                    bool is_held, kernel&);
 /// Returns the predicate of a sentence about the voter that takes over for this motive.
 std::string_view advantage_of_successor(motive);
+/// Publishes the spare voters and an unreachable address, and returns true if they have changed.
+bool publish_votes(const health_table&, bool only_if_fewer, kernel&);
 
 /// These return nothing if that leader has not published it yet, or runs the first release.
 std::string reason_of(node_id leader, const swim::membership&);
 std::optional<vote_report> votes_reported_by(node_id leader, const swim::membership&);
-
 /// A leader of the first release closes the connection on a report or on the question whether a node may stop, and
 /// does not move the votes of stopping nodes. A newer leader may advertise that level too, if its operator holds it.
 bool accepts_reports(node_id leader, const swim::membership&);
 bool moves_votes(node_id leader, const swim::membership&);
+
+/// A member with transfer-vote-on-stop gossips one of the last three. Version 0.6.0 transfers its vote only at a stop.
+enum class vote_transfer : std::uint8_t { off, only_at_stop, wants_vote, has_announced_stop };
+void publish_vote_transfer(vote_transfer, kernel&);
+vote_transfer vote_transfer_of(node_id, const swim::membership&);
+/// Returns true if there is only one vote, and an operator can move it.
+bool has_movable_vote(const raft::configuration&, const swim::membership&);
 
 }  // namespace coterie::engine

@@ -128,7 +128,8 @@ void leadership::settle() {
       keeper_.on_expiring(e);
     }
     expire_clients();
-    reconcile_votes();
+    reconcile_read_lease();
+    executor_.reconcile();
     replica_->look(job_watch_.look(replica_->time()));  // also while the log is busy
     duties_due_ = true;
   }
@@ -169,11 +170,11 @@ void leadership::propose_duties() {
   if (const auto next = m.next_duty(look.now + look.ahead)) wake_at(*next - look.ahead);
 }
 
-// The configuration follows the setting of read leases, and who may vote.
-void leadership::reconcile_votes() {
+// The configuration follows the setting of read leases.
+void leadership::reconcile_read_lease() {
   auto& c = replica_->core();
   const auto lease = replica_->machine().globals().read_lease;
-  if (!c.conf_committed() || c.conf().joint() || lease == c.conf().read_lease) return executor_.reconcile_voters();
+  if (!c.conf_committed() || c.conf().joint() || lease == c.conf().read_lease) return;
   if (c.propose_read_lease(lease, ctx_.now.steady))
     ctx_.log(log_level::info,
              lease.count() == 0

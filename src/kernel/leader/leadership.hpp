@@ -69,7 +69,7 @@ class leadership final : public leader_calls {
  private:
   void expire_clients();
   void revoke_expired_tokens();
-  void reconcile_votes();
+  void reconcile_read_lease();
   void reconcile_view();
   void reap_members();
   void reconcile_level();

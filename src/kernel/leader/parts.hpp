@@ -12,13 +12,12 @@ namespace coterie::engine {
 struct leader_parts {
   kernel& base;
   health_monitor monitor{base};
-  coterie::engine::succession succession{base.ctx, base.members, base.replica};
-  coterie::engine::executor executor{base, monitor, succession};
+  coterie::engine::executor executor{base, monitor};
   coterie::engine::leadership leadership{base, monitor, executor};
   coterie::engine::joining joining{base.ctx, base.links, base.disk, base.members, base.replica, leadership, monitor};
-  transfer_requests transfers{base, succession, executor};
+  transfer_requests transfers{base, executor};
   coterie::engine::stop_check stop_check{base, monitor};
 };
-COTERIE_COMPONENTS(leader_parts, base, monitor, succession, executor, leadership, joining, transfers, stop_check)
+COTERIE_COMPONENTS(leader_parts, base, monitor, executor, leadership, joining, transfers, stop_check)
 
 }  // namespace coterie::engine

@@ -30,7 +30,6 @@ fault_tolerance tolerance_of(const health_table&, const std::function<bool(const
 struct vote_report {
   std::uint32_t spare_voters = 0;  ///< Each node subtracts the impaired voters and unreliable links itself.
   std::string warning;             ///< The sentence of `address_unreachable`, if any, for versions up to 0.6.0.
-  friend bool operator==(const vote_report&, const vote_report&) = default;
 };
 /// Returns the figure that `status` shows. The leader knows best who is up, so this node only subtracts the risks.
 std::uint32_t status_may_fail(const health_table&, const std::optional<vote_report>&);

@@ -1,11 +1,12 @@
 #include "kernel/leader/transfer_requests.hpp"
 
-#include <algorithm>
+#include <iterator>
 #include <set>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "kernel/leader/leader_gossip.hpp"
 #include "kernel/members/non_voters.hpp"
 
 namespace coterie::engine {
@@ -14,22 +15,15 @@ namespace {
 constexpr duration request_repeat_period = 500ms;
 }
 
-bool transfer_requests::has_movable_vote() const {
-  const auto& conf = k_.replica->core().conf();
-  const auto transfers = [this](node_id id) { return transfers_vote_on_request(id, k_.members); };
-  return conf.voters.size() == 1 && conf.outgoing.size() <= 1 &&
-         (transfers(conf.voters.front()) || std::ranges::any_of(conf.outgoing, transfers));
-}
-
 std::string transfer_requests::obstacle(node_id to) const {
   const auto& conf = k_.replica->core().conf();
   if (conf.is_voter(to)) return "";
   const auto name = k_.names.of(to);
   if (conf.voters.size() != 1 || is_non_voter(to, k_.members))
     return fmt::format("{} has no vote, and only a voter can lead: see coterie cluster voters", name);
-  if (has_movable_vote()) return "";
+  if (has_movable_vote(conf, k_.members)) return "";
   const auto voter = k_.names.of(conf.voters.front());
-  if (transfers_vote_on_stop(conf.voters.front(), k_.members))
+  if (vote_transfer_of(conf.voters.front(), k_.members) == vote_transfer::only_at_stop)
     return fmt::format("{0} has no vote, and the version of {1} transfers it only at a stop: restart {1}", name, voter);
   return fmt::format("{} has no vote: to move the only one, {} must be running with transfer-vote-on-stop", name,
                      voter);
@@ -45,11 +39,6 @@ void transfer_requests::begin(call_id id, const std::string& node, instant deadl
   retry();
 }
 
-void transfer_requests::on_request(node_id to) {
-  if (!k_.replica || k_.replica->leader() != k_.ctx.self) return;
-  has_movable_vote() ? succession_.on_request(to) : executor_.on_request(to);
-}
-
 void transfer_requests::retry() {
   for (auto it = requests_.begin(); it != requests_.end();)
     it = pursue(it->first, it->second) ? requests_.erase(it) : std::next(it);
@@ -60,7 +49,8 @@ bool transfer_requests::pursue(call_id id, request& r) {
   const auto leader = k_.replica->leader();
   const auto& conf = k_.replica->core().conf();
   // While the only vote is moving, either node may lead for a moment.
-  const bool is_fulfilled = leader == r.to && (!has_movable_vote() || (!conf.joint() && conf.is_voter(r.to)));
+  const bool is_fulfilled =
+      leader == r.to && (!has_movable_vote(conf, k_.members) || (!conf.joint() && conf.is_voter(r.to)));
   if (!is_fulfilled && now >= r.deadline) {
     k_.ctx.refuse(id, outbox::quorum_contact(&*k_.replica, now) ? errc::timeout : errc::no_quorum,
                   k_.names.of(r.to) +
@@ -72,7 +62,7 @@ bool transfer_requests::pursue(call_id id, request& r) {
   if (!is_fulfilled && now < r.repeat_at) return false;
   r.repeat_at = now + request_repeat_period;
   if (leader == k_.ctx.self)
-    on_request(r.to);
+    executor_.on_request(r.to);
   else if (leader)
     k_.links.send(leader, wire::hand_over{r.to});
   if (is_fulfilled) k_.ctx.reply(id, wire::done{});

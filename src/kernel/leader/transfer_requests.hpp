@@ -10,12 +10,10 @@ namespace coterie::engine {
 
 class transfer_requests {
  public:
-  transfer_requests(kernel& k, succession& s, executor& e) : k_(k), succession_(s), executor_(e) {}
+  transfer_requests(kernel& k, executor& e) : k_(k), executor_(e) {}
 
   /// Makes that member the leader. In a pair, the vote moves too.
   void begin(call_id, const std::string& node, instant deadline);
-  /// Handles such a request as the leader.
-  void on_request(node_id to);
   void retry();
   void cancel(call_id id) { requests_.erase(id); }
   bool waits() const { return !requests_.empty(); }
@@ -30,15 +28,12 @@ class transfer_requests {
     instant deadline, repeat_at;
   };
 
-  /// Returns true if there is only one vote, and an operator can move it.
-  bool has_movable_vote() const;
   /// Returns why that member cannot be made the leader, or an empty string.
   std::string obstacle(node_id to) const;
   /// Returns true once the request has been answered.
   bool pursue(call_id, request&);
 
   kernel& k_;
-  succession& succession_;
   executor& executor_;
   std::map<call_id, request> requests_;
 };

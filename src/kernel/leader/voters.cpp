@@ -363,6 +363,18 @@ std::size_t wanted_voters(std::size_t members, const voter_rules& rules) {
   return members < 3 ? 1 : std::min(rules.max_voters, members - (members + 1) % 2);
 }
 
+std::vector<node_id> active_partners(const health_table& table) {
+  // A machine is passive if its node is, or if it has instances and all of them are.
+  const auto is_active = [](const member_row& m) {
+    return m.is_active && (m.active_instances > 0 || m.passive_instances == 0);
+  };
+  std::vector<node_id> partners;
+  if (const auto& own = table[table.self]; !own.has_session || own.is_stopping || is_active(own)) return partners;
+  for (const auto& [id, m] : table.members)
+    if (m.is_registered && m.wants_sole_vote && is_active(m)) partners.push_back(id);
+  return partners;
+}
+
 std::optional<raft::configuration> choose_voters(const health_table& table, const vote_plans& plans,
                                                  const voter_rules& rules) {
   return selection(table, plans, rules).choose();

@@ -16,7 +16,7 @@ struct vote_plans {
   bool may_spread = true;  ///< No vote has moved recently, so one may move merely to balance the zones.
   // These apply only while the leader is the only voter.
   bool offers_vote = false;           ///< It is stopping, and any standby may take its vote.
-  std::vector<node_id> successors{};  ///< It keeps running, but one of these should take its vote (succession.hpp).
+  std::vector<node_id> successors{};  ///< It keeps running, but one of these should take its vote.
   probe readiness{};                  ///< A standby must have passed this probe to take the vote.
 };
 
@@ -39,6 +39,9 @@ inline constexpr std::size_t fewest_voters = 3;
 /// An impaired standby gets a vote only if no other one qualifies. Each change leaves a living majority among both the
 /// old and the new voters. The standbys are chosen last.
 std::optional<raft::configuration> choose_voters(const health_table&, const vote_plans&, const voter_rules&);
+
+/// If the only voter's machine is passive, returns the members on active machines that want its vote.
+std::vector<node_id> active_partners(const health_table&);
 
 /// Returns an odd number, because an even number of voters tolerates no more failures than one voter fewer.
 std::size_t wanted_voters(std::size_t members, const voter_rules&);
