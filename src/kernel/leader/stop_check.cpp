@@ -13,7 +13,7 @@ namespace coterie::engine {
 namespace {
 constexpr std::size_t max_callers = 1'000, max_questions = 1'000, max_held_probes = 10'000;
 constexpr std::size_t max_probe_hops = 3;  // after the first voter
-constexpr duration question_period = 500ms, link_probe_period = 300ms, max_wait_for_quorum = 3s;
+constexpr duration question_repeat = 500ms, link_probe_period = 300ms, max_wait_for_quorum = 3s;
 // The leader waits two election timeouts for the voters, within these bounds. Slow disks lengthen the election timeout
 // but do not delay heartbeat responses. The upper bound keeps the result within the 4 s of /health/replaceable.
 constexpr duration min_voter_timeout = 1s, max_voter_timeout = 3s;
@@ -62,15 +62,15 @@ bool stop_check::pursue(caller& c) {
     return true;
   }
   if (!has_quorum || now < c.repeat_at) return false;
-  c.repeat_at = now + question_period;
+  c.repeat_at = now + question_repeat;
   if (std::exchange(c.leader, k_.replica->leader()) != k_.replica->leader()) c.leader_asked_since = now;
   const auto waited = now - c.leader_asked_since;
   // A leader that seems to run the first release is asked only twice, because it closes the connection each time.
   if (c.leader == k_.ctx.self) {
     on_question(k_.ctx.self, {c.id});
-  } else if (moves_votes(c.leader, k_.members) || waited < 2 * question_period) {
+  } else if (moves_votes(c.leader, k_.members) || waited < 2 * question_repeat) {
     k_.links.send(c.leader, wire::gate_question{c.id});
-  } else if (waited >= voter_timeout() + question_period) {
+  } else if (waited >= voter_timeout() + question_repeat) {
     monitor_.refresh_conditions();
     k_.ctx.reply(c.call, may_stop(monitor_.all_members(), std::nullopt, {}));
     return true;
