@@ -26,6 +26,7 @@ foreach layer : layers
       dependencies: uses + uses_privately,
       gnu_symbol_visibility: 'hidden',
       pic: true,
+      cpp_pch: layer in ['kernel', 'services', 'node'] and not get_option('merged') ? 'kernel/precompiled.hpp' : [],
       override_options: merged,
     )
     layer_libraries += link_with
