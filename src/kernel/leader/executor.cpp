@@ -26,7 +26,7 @@ void executor::on_role() {
   if (!core.leader() || std::exchange(term_, core.leader_term()) == core.leader_term()) return;
   monitor_.on_new_leader();
   damper_.on_new_leader(now);
-  failures_.erase(core.leader());
+  attempts_.erase(core.leader());
   if (core.leader() != k_.ctx.self) return;
   lead_zone_ = k_.replica->machine().globals().lead_zone;
   probe_expires_ = requested_until_ = chosen_until_ = next_vote_report_ = instant::min();
@@ -37,8 +37,7 @@ void executor::on_role() {
 
 void executor::reconcile() {
   const auto now = k_.ctx.now.steady;
-  monitor_.watch_followers();
-  const auto table = monitor_.all_members();
+  const auto table = monitor_.watch();
   if (now >= leads_since_ + first_vote_report && publish_votes(table, now < next_vote_report_, k_))
     next_vote_report_ = now + vote_report_period;
   relieve_disk(table);
@@ -70,9 +69,9 @@ void executor::on_request(node_id to) {
 bool executor::transfer(const member_row& target, motive why) {
   const auto now = k_.ctx.now.steady;
   auto& core = k_.replica->core();
-  std::erase_if(failures_, [&](const auto& earlier) { return !core.conf().is_voter(earlier.first); });
+  std::erase_if(attempts_, [&](const auto& earlier) { return !core.conf().is_voter(earlier.first); });
   if (!target.responds || target.needs_snapshot) return false;
-  auto& last = failures_[target.id];
+  auto& last = attempts_[target.id];
   if (target.stored < last.commit || (why == motive::asked && now < last.retry_at)) return false;
   if (!core.transfer_leadership(target.id, now, static_cast<std::uint8_t>(why))) return false;
   last.commit = core.commit();

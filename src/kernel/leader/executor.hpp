@@ -29,7 +29,7 @@ class executor {
   bool offers_vote() const;
 
  private:
-  struct failed_transfer {
+  struct last_attempt {
     log_index commit;  ///< at the time of the attempt
     duration backoff{};
     instant retry_at = instant::min();
@@ -52,7 +52,7 @@ class executor {
   lead_damper damper_;
   std::vector<lead_candidate> ranking_;
   std::string lead_zone_;
-  std::map<node_id, failed_transfer> failures_;  // It has the voters that have not led since a transfer to them.
+  std::map<node_id, last_attempt> attempts_;  // It has the voters that have not led since a transfer to them.
   instant next_placement_ = instant::min(), next_relief_ = instant::min(), next_vote_report_ = instant::min();
 
   vote_plans plans_;

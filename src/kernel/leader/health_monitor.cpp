@@ -86,10 +86,6 @@ void health_monitor::add_replication(health_table& table) const {
     row.round = follower.round;
     row.silent_for = now - std::max(follower.last_contact, leads_since_);
     row.is_lossy = k_.link_checks.pings_to(row.id).is_lossy(now);
-    if (const auto past = history_.find(row.id); past != history_.end()) {
-      row.behind_for = now - past->second.caught_up_at;
-      row.stalled_for = now - past->second.stored_at;
-    }
   }
 }
 
@@ -200,17 +196,20 @@ void health_monitor::on_report(node_id from, const wire::site_report& content) {
     reports_[from] = {k_.ctx.now.steady, content};
 }
 
-void health_monitor::watch_followers() {
+health_table health_monitor::watch() {
   test_addresses();
   const auto now = k_.ctx.now.steady;
-  health_table table{k_.ctx.self};
-  add_replication(table);
-  std::erase_if(history_, [&](const auto& past) { return !table.members.contains(past.first); });
-  for (const auto& [id, row] : table.members) {
+  auto table = all_members();
+  std::erase_if(history_, [&](const auto& past) { return !table.conf.contains(past.first); });
+  for (const auto id : table.conf.members()) {
+    auto& row = table.members.at(id);
     auto& past = history_.try_emplace(id, progress_history{row.stored, now, now}).first->second;
     if (std::exchange(past.stored, row.stored) != row.stored || row.backlog == 0) past.stored_at = now;
     if (is_caught_up(row)) past.caught_up_at = now;
+    row.stalled_for = now - past.stored_at;
+    row.behind_for = now - past.caught_up_at;
   }
+  return table;
 }
 
 // A member can connect to all others, and yet advertise an address where nobody reaches it. A standby must accept a

@@ -1,5 +1,5 @@
 // Fills the health table from gossip, the replicated state, Raft and the link checks, and keeps the history that these
-// lack. It runs on every node, and decides nothing.
+// lack. It runs on every node, tests addresses, and shares what only this node knows, but decides no role.
 #pragma once
 
 #include <functional>
@@ -25,8 +25,10 @@ class health_monitor {
   health_table replicas(const wire::conditions& current) const { return build(impairments_in(current), false); }
   /// Returns the table for all members, which takes longer in a large cluster.
   health_table all_members() const { return build(impairments_, true); }
+  /// The leader calls this every 100 ms instead. It also tests addresses, and fills in `behind_for` and `stalled_for`.
+  health_table watch();
 
-  /// Returns how long gossip has reported the member as down, or else how long this leader has not seen it.
+  /// Only for the leader: returns how long gossip has reported the member as down, or has not known it.
   duration down_for(node_id) const;
 
   void on_member(const swim::event&);
@@ -37,8 +39,6 @@ class health_monitor {
   void on_new_leader();
   void on_report(node_id from, const wire::site_report&);
   void chore();
-  /// The leader calls this every 100 ms, to test addresses and to record the followers' progress.
-  void watch_followers();
 
  private:
   struct progress_history {

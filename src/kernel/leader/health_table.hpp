@@ -50,10 +50,10 @@ struct member_row {
   std::uint64_t round = 0;                 ///< The latest heartbeat round that it has answered.
   duration silent_for{};
   duration behind_for{};   ///< since it was last caught up with a working disk
-  duration stalled_for{};  ///< since it last stored an entry, or lacked none
+  duration stalled_for{};  ///< since it last stored an entry, or had all of them
   address_state address = address_state::unconfirmed;
 
-  // From the pings, and from the report that each voter and standby sends to the leader every second:
+  // From the UDP pings, and from the report that each voter and standby sends to the leader every second:
   bool is_lossy = false;    ///< It has missed a third of this node's pings in the last minute.
   bool has_report = false;  ///< The report is at most 10 s old. The first release sends none.
   duration usual_sync{}, slow_sync{};
@@ -75,7 +75,7 @@ struct health_table {
   bool are_voters_changing = false;  ///< The configuration is joint, or not committed yet.
   std::string lead_zone{};           ///< The zone that an operator prefers for the leader.
   bool transfers_sole_vote = false;  ///< There is only one voter, and this node has transfer-vote-on-stop.
-  bool is_congested = false;         ///< This node's round trips fluctuate, so they measure load and not distance.
+  bool is_congested = false;         ///< All of this node's round trips fluctuate, which indicates load.
   std::map<node_id, member_row> members{};
   std::map<link_id, duration> round_trips{};  ///< A report omits the members that have not answered a ping for 10 s.
   std::vector<unreliable_link> unreliable_links{};

@@ -21,11 +21,6 @@ std::string_view origin_of_leadership(motive m) {
     return "the previous leader was passive, stopping or unable to store new data, or was cut off from a member";
   return m == motive::asked || m == motive::zone ? "an operator requested the change" : "it was elected";
 }
-
-bool advertises(feature_level level, node_id id, const swim::membership& members) {
-  const auto* m = members.find(id);
-  return m != nullptr && m->info.protocol_max >= level;
-}
 }  // namespace
 
 std::string_view advantage_of_successor(motive m) {
@@ -83,6 +78,11 @@ std::optional<vote_report> votes_reported_by(node_id leader, const swim::members
   return report;
 }
 
+bool advertises(feature_level level, node_id id, const swim::membership& members) {
+  const auto* m = members.find(id);
+  return m != nullptr && m->info.protocol_max >= level;
+}
+
 bool accepts_reports(node_id leader, const swim::membership& members) {
   return advertises(level_with::lead_by_distance, leader, members) || !reason_of(leader, members).empty();
 }
@@ -108,7 +108,7 @@ vote_transfer vote_transfer_of(node_id id, const swim::membership& members) {
 }
 
 bool has_movable_vote(const raft::configuration& conf, const swim::membership& members) {
-  const auto accepts = [&](node_id id) { return vote_transfer_of(id, members) > vote_transfer::only_at_stop; };
+  const auto accepts = [&](node_id id) { return vote_transfer_of(id, members) >= vote_transfer::wants_vote; };
   return conf.voters.size() == 1 && conf.outgoing.size() <= 1 &&
          (accepts(conf.voters.front()) || std::ranges::any_of(conf.outgoing, accepts));
 }

@@ -17,12 +17,14 @@ void publish_reason(const health_table&, const std::vector<lead_candidate>& rank
                     bool is_held, kernel&);
 /// Returns the predicate of a sentence about the voter that takes over for this motive.
 std::string_view advantage_of_successor(motive);
-/// Publishes the spare voters and an unreachable address, and returns true if they have changed.
+/// Publishes the spare voters and an unreachable address, and returns true if they have changed. With `only_if_fewer`,
+/// it does so only if the number has fallen.
 bool publish_votes(const health_table&, bool only_if_fewer, kernel&);
 
 /// These return nothing if that leader has not published it yet, or runs the first release.
 std::string reason_of(node_id leader, const swim::membership&);
 std::optional<vote_report> votes_reported_by(node_id leader, const swim::membership&);
+bool advertises(feature_level, node_id, const swim::membership&);
 /// A leader of the first release closes the connection on a report or on the question whether a node may stop, and
 /// does not move the votes of stopping nodes. A newer leader may advertise that level too, if its operator holds it.
 bool accepts_reports(node_id leader, const swim::membership&);

@@ -136,7 +136,7 @@ std::vector<lead_candidate> rank_leaders(const health_table& table) {
   return ranking;
 }
 
-// The ranking may be a second old, and so may miss that a voter has begun to stop.
+// The ranking may be a second old, so this checks again that a voter `lives`, which a stopping one does not.
 std::vector<node_id> fallback_leaders(const health_table& table, const std::vector<lead_candidate>& ranking,
                                       bool is_stopping) {
   auto voters = table.conf.members();

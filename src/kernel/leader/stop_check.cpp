@@ -26,9 +26,9 @@ duration stop_check::voter_timeout() const {
 void stop_check::settle() {
   for (auto& h : std::exchange(held_, {})) {
     if (k_.ctx.now.steady - h.arrived >= max_voter_timeout) continue;
-    if (const auto has_passed = k_.link_checks.test_large_frame(h.message.other, h.arrived); !has_passed)
+    if (const auto outcome = k_.link_checks.test_large_frame(h.message.other, h.arrived); !outcome.has_value())
       held_.push_back(std::move(h));
-    else if (*has_passed)
+    else if (*outcome)
       forward(std::move(h.message));
   }
   for (auto& q : std::exchange(questions_, {}))
@@ -92,7 +92,7 @@ void stop_check::on_probe(wire::gate_probe p) {
     for (auto& q : questions_)
       if (q.of_voters.round <= p.round) q.untested.erase({p.one, p.other});
   } else if (p.one != k_.ctx.self || p.route.front() != p.other || p.route.size() == max_probe_hops) {
-    // Only a leader of version 0.5.0 uses the longest route, and it would not wait for the test.
+    // Only `one` tests the link. Version 0.5.0 uses the longest route, and would not wait for the test.
     forward(std::move(p));
   } else if (p.other != k_.ctx.self && held_.size() < max_held_probes) {
     k_.link_checks.test_large_frame(p.other, k_.ctx.now.steady);
@@ -116,10 +116,7 @@ void stop_check::on_question(node_id from, const wire::gate_question& asked) {
   const auto now = k_.ctx.now.steady;
   auto& q = questions_.emplace_back(question{from, asked.id, {core.ask_voters(now), core.last_index().next()}, now});
   // Older versions do not forward probes, so their links are assumed to work.
-  const auto forwards = [&](node_id id) {
-    const auto* m = k_.members.find(id);
-    return m != nullptr && m->info.protocol_max >= level_with::link_checks;
-  };
+  const auto forwards = [&](node_id id) { return advertises(level_with::link_checks, id, k_.members); };
   for (const auto one : core.conf().voters)
     for (const auto other : core.conf().voters)
       if (one != other && forwards(one) && forwards(other)) q.untested.emplace(one, other);
@@ -162,7 +159,10 @@ bool stop_check::pursue(question& q) {
   if (!raft::is_quorum(table.conf, has_answered)) return true;
   monitor_.refresh_conditions();
   const wire::gate_report report{q.id, may_stop(monitor_.all_members(), q.of_voters, q.untested)};
-  q.from == k_.ctx.self ? on_report(report) : void(k_.links.send(q.from, report));
+  if (q.from == k_.ctx.self)
+    on_report(report);
+  else
+    k_.links.send(q.from, report);
   return true;
 }
 

@@ -41,7 +41,8 @@ std::string change_under_way(const health_table& table) {
   return {};
 }
 
-bool has_ready_successor(const health_table& table, const probe& p, std::set<link_id> broken) {
+bool has_ready_successor(const health_table& table, const probe& p) {
+  std::set<link_id> broken;
   for (const auto& link : table.unreliable_links) broken.insert(link.ends);
   return std::ranges::any_of(table.conf.learners, [&](node_id id) {
     return may_take_sole_vote(table[id], p) && !is_impaired(table[id]) && !has_link(broken, table.self, id);
@@ -81,12 +82,13 @@ wire::replaceable_info may_stop(const health_table& table, const std::optional<p
   const auto answer = [&](const std::string& why) {
     return wire::replaceable_info{why.empty(), tolerance.may_fail, why};
   };
-  if (const auto change = change_under_way(table); !change.empty() || tolerance.may_fail > 0) return answer(change);
+  if (const auto change = change_under_way(table); !change.empty()) return answer(change);
+  if (tolerance.may_fail > 0) return answer("");
   std::vector<std::string> missing;
   for (const auto id : table.conf.voters)
     if (!is_up(table[id])) missing.push_back(table[id].name);
   if (table.transfers_sole_vote && p)
-    return answer(missing.empty() && has_ready_successor(table, *p, untested)
+    return answer(missing.empty() && has_ready_successor(table, *p)
                       ? ""
                       : table[table.self].name + " is the only voter, and no other member is ready to take its vote");
   const auto voters = table.conf.voters.size();

@@ -48,7 +48,7 @@ class selection {
     const auto wanted = std::clamp(wanted_voters(living, rules_), std::min(fewest_voters, max), max);
     if (voters_.size() > max)
       demote(voters_.size() - max);
-    else if (!pass_to_successor() && !replace() && !grow(wanted) && !demote_dead(wanted) && !make_odd(wanted))
+    else if (!pass_to_successor() && !replace() && !grow(wanted) && !demote_lost(wanted) && !make_odd(wanted))
       rebalance();
     choose_standbys(wanted);
     // If all voters have been removed, they keep their votes until a standby is ready.
@@ -77,13 +77,14 @@ class selection {
   bool is_up(node_id id) const { return of(id).is_registered && (lives(of(id)) || of(id).responds) && !is_useless(id); }
   bool stays_up(node_id id) const { return is_up(id) && !stops_or_has_stopped(of(id)); }
   bool stops_now(node_id id) const { return is_up(id) && stops_or_has_stopped(of(id)); }
+  /// It has been down for the whole grace period. A *dead* member is lost, or has completed a graceful stop.
   bool is_lost(node_id id) const { return is_useless(id) || (!is_up(id) && of(id).silent_for >= rules_.dead_grace); }
   bool is_dead(node_id id) const { return is_lost(id) || (!is_up(id) && stops_or_has_stopped(of(id))); }
   bool is_far_behind(node_id id) const {
     return is_up(id) && !is_caught_up(of(id)) && of(id).behind_for >= rules_.dead_grace;
   }
   bool declines(node_id id) const { return of(id).is_non_voter || (id == table_.self && plans_.offers_vote); }
-  /// A member that is between two sessions does not count as passive.
+  /// A member that is between two sessions does not count as passive, but a stopping one does.
   bool is_passive(node_id id) const { return of(id).has_session && !of(id).is_active; }
   bool is_in_lead_zone(node_id id) const { return !table_.lead_zone.empty() && of(id).zone == table_.lead_zone; }
   bool is_successor(node_id id) const { return std::ranges::count(plans_.successors, id) != 0; }
@@ -197,7 +198,7 @@ class selection {
   }
 
   /// Returns how many voters must go to reach the next lower odd number.
-  std::size_t step_down() const { return voters_.size() % 2 == 0 ? 1 : 2; }
+  std::size_t surplus_to_odd() const { return voters_.size() % 2 == 0 ? 1 : 2; }
 
   bool pass_to_successor() {
     const auto in = std::ranges::find_if(standbys_, [&](node_id id) { return is_successor(id) && is_ready(id); });
@@ -219,7 +220,7 @@ class selection {
       }
     // Three voters that keep running are no majority of seven, but they are one of five.
     if (std::cmp_greater_equal(count(voters_, &selection::stays_up), fewest_voters) && !keeps_majority(voters_) &&
-        demote(step_down()))
+        demote(surplus_to_odd()))
       return true;
     voters_ = voters;
     standbys_ = standbys;
@@ -239,9 +240,9 @@ class selection {
     return voters_.size() > before;
   }
 
-  /// A single dead voter is demoted together with a living one, because it could otherwise never be removed.
-  bool demote_dead(std::size_t wanted) {
-    const auto number = step_down();
+  /// A single lost voter goes with a living one, which keeps the number odd. As a voter, it would never be reaped.
+  bool demote_lost(std::size_t wanted) {
+    const auto number = surplus_to_odd();
     std::vector<node_id> out;
     for (const auto id : voters_)
       if (is_lost(id) && out.size() < number) out.push_back(id);
@@ -324,8 +325,8 @@ class selection {
     const auto lasting_votes = static_cast<std::size_t>(std::ranges::count_if(
         voters_, [&](node_id id) { return !is_dead(id) && !declines(id) && (id == table_.self || !stops_now(id)); }));
     auto awaited = awaited_among(candidates);
-    const auto number = chosen.size() + std::max({rules_.standbys, wanted - std::min(wanted, lasting_votes),
-                                                  std::min<std::size_t>(awaited.size(), 1)});
+    const auto missing_votes = std::max<std::size_t>(wanted - std::min(wanted, lasting_votes), awaited.empty() ? 0 : 1);
+    const auto number = chosen.size() + std::max(rules_.standbys, missing_votes);
     auto votes_in_zone = voters_by_zone(), replicas_in_zone = votes_in_zone;
     const auto rank = [&](node_id id) {
       const auto& m = of(id);
@@ -334,7 +335,7 @@ class selection {
           has_three_zones_ && !m.zone.empty() && votes >= 2 && 2 * votes >= std::ssize(voters_);
       return std::tuple(is_dead(id), hurries && !is_up(id),        // It could not take a vote.
                         !is_successor(id), !awaited.contains(id),  // A vote is waiting for it.
-                        is_zone_crowded,                           // Its zone has half of the votes already.
+                        is_zone_crowded,                           // Its zone has too many votes.
                         !is_standby(id),                           // The rest never displaces a standby.
                         is_impaired(m), !m.is_active, replicas_in_zone[m.zone], distance_rank(id), -m.alive_for, id);
     };

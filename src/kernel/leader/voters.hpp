@@ -30,8 +30,8 @@ inline constexpr std::size_t fewest_voters = 3;
 /// 1. Surplus voters become standbys, if there are more than `wanted_voters` allows for the registered members.
 /// 2. The only voter passes its vote to a successor.
 /// 3. Standbys replace voters that are stopping, dead, non-voters or far behind. The leader replaces itself only if it
-///    is a non-voter or offers its vote.
-/// 4. The voters grow by two, up to the largest odd number of living members.
+///    is a non-voter or offers its vote. If so many stop that no majority would remain, two are demoted instead.
+/// 4. The voters grow to a higher odd number, up to the number of living members.
 /// 5. Two voters are demoted, of which one or both are dead, or one is demoted to make their number odd.
 /// 6. One vote moves if that strictly improves the placement: toward the preferred zone, away from a crowded zone, or
 ///    away from a passive majority.
