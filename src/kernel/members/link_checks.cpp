@@ -49,8 +49,8 @@ void link_checks::ping() {
     return !chosen.contains(p.first) || !members_.lives(p.first) || members_.find(p.first)->inc.epoch != p.second.boot;
   });
   for (const auto id : chosen) {
-    pings_[id].on_sent(now);
-    members_.sound(id, ctx_.now);
+    // A stopping node sends no pings, so it misses none. A member that is down gets none, and misses them all.
+    if (members_.sound(id, ctx_.now) || !members_.lives(id)) pings_[id].on_sent(now);
     if (peers_.contains(id) || !members_.lives(id)) continue;
     // The ids spread the links' connections over the period.
     const auto first = now + 1s + 9ms * static_cast<int>(hash64(ctx_.self.str() + id.str()) % 1'000);

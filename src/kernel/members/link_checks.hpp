@@ -26,7 +26,7 @@ class link_checks {
   link_checks(context& c, links& l, swim::membership& m, const std::optional<replica>& r)
       : ctx_(c), links_(l), members_(m), replica_(r) {}
 
-  /// Sends the next pings. It must be called once per second, even while the node is stopping.
+  /// Sends the next pings. It must be called once per second.
   void ping();
   /// Continues the other tests after ping(), and adds all results to the report.
   void run(health_report&);

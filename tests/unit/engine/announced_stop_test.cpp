@@ -186,3 +186,16 @@ TEST_CASE("status names every outdated node, and how long a node has lacked a qu
   w.run(20s);
   CHECK(w.status(1).without_quorum_ms / 5'000 == 3);
 }
+
+TEST_CASE("repeated announcements of a stop are not mistaken for packet loss") {
+  reloading_nodes w(3);
+  const auto leader = *w.leader(), reloading = (leader + 1) % 3;
+  for (int i = 0; i < 5; ++i) {
+    w.announce(reloading, true);
+    w.run(1500ms);
+    w.announce(reloading, false);
+    w.run(3s);
+  }
+  CHECK(w.warnings(leader).empty());
+  CHECK(w.status(leader).may_fail == 1u);
+}
