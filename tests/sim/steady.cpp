@@ -2,6 +2,7 @@
 // stay there (side_worlds.hpp). The rules are in docs/services/failure-modes.md and docs/how-to/multi-region.md.
 #include <algorithm>
 #include <array>
+#include <map>
 #include <numeric>
 
 #include <fmt/format.h>
@@ -156,11 +157,32 @@ class steady_run {
     }
     const auto standbys = cluster_.nodes_of(before.learners);
     for (const auto chosen : standbys)
-      for (const auto other : standbys)
-        if (contains(new_voters, chosen) && contains(full_, chosen) && !contains(new_voters, other) &&
-            !contains(full_, other) && other != lost_)
-          cluster_.report(fmt::format("the nearly full standby {} gets a vote instead of the healthy standby {}",
-                                      cluster_.name(chosen), cluster_.name(other)));
+      for (const auto other : standbys) {
+        if (!contains(new_voters, chosen) || contains(new_voters, other) || other == lost_) continue;
+        if (contains(full_, chosen) == contains(full_, other)) continue;
+        auto alternative = new_voters;
+        std::ranges::replace(alternative, chosen, other);
+        // The zones decide first, and then the disks.
+        if (std::pair(misplaced(alternative), contains(full_, other)) <
+            std::pair(misplaced(new_voters), contains(full_, chosen)))
+          cluster_.report(fmt::format("the {} standby {} gets a vote instead of {}",
+                                      contains(full_, chosen) ? "nearly full" : "healthy", cluster_.name(chosen),
+                                      cluster_.name(other)));
+      }
+  }
+
+  /// Returns how many votes the preferred zone lacks, and how many one of three zones has beyond a minority.
+  std::pair<std::size_t, std::size_t> misplaced(const nodes& voters) const {
+    const auto& layout = cluster_.layout();
+    if (layout.zones.empty() || case_ == steady_case::growth) return {};
+    std::map<std::string, std::size_t> votes;
+    for (const auto& zone : layout.zones) votes[zone] = 0;
+    std::size_t most = 0;
+    for (const auto node : voters) most = std::max(most, ++votes[layout.zones[node]]);
+    const auto minority = voters.size() / 2;
+    const bool spreads = votes.size() >= 3;
+    const std::size_t needed = layout.lead_zone.empty() ? 0 : spreads ? 1 : minority + 1;
+    return {needed - std::min(needed, votes[layout.lead_zone]), spreads ? most - std::min(most, minority) : 0};
   }
 
   /// A link counts as down after 10 s, and the move then waits for the backoff. Each leader gets that much time.

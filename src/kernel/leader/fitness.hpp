@@ -14,8 +14,8 @@ inline bool stops_or_has_stopped(const member_row& m) { return m.is_stopping || 
 
 inline bool can_store(const member_row& m) { return !m.is_disk_full && !m.is_disk_failing; }
 
-/// An impaired member does not count towards the fault tolerance, and ranks last for a vote and for the leadership.
-/// Only the two conditions of `can_store` also exclude it from some roles, as the rules below say.
+/// An impaired member does not count towards the fault tolerance, and ranks last for a vote and for the leadership,
+/// as far as the zones allow. Only the two conditions of `can_store` also exclude it from some roles.
 inline bool is_impaired(const member_row& m) { return !m.impairment.empty(); }
 
 /// The member responds to the leader, and has nearly the whole log.

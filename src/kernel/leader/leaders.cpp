@@ -131,7 +131,7 @@ std::vector<lead_candidate> rank_leaders(const health_table& table) {
   for (auto& c : ranking) c.is_eligible = c.is_eligible && links.voters_cut_off(c.id) == fewest_cut_off;
   std::ranges::sort(ranking, {}, [&](const lead_candidate& c) {
     const bool ranks_last = c.id != table.self && is_impaired(table[c.id]);
-    return std::tuple(!c.is_eligible, ranks_last, !c.is_in_lead_zone, c.latency.value_or(duration::max()), c.id);
+    return std::tuple(!c.is_eligible, !c.is_in_lead_zone, ranks_last, c.latency.value_or(duration::max()), c.id);
   });
   return ranking;
 }

@@ -16,8 +16,8 @@ struct lead_candidate {
   bool is_eligible = false, is_in_lead_zone = false;
 };
 
-/// Ranks this leader and the living voters: eligible ones first. Among those, impaired followers come last, and
-/// otherwise the preferred zone and then the latency decide.
+/// Ranks this leader and the living voters: eligible ones first, then those in the preferred zone, then by latency,
+/// except that impaired followers come last within each of these groups.
 ///
 /// A voter is eligible if it `may_lead`, and no other such voter would leave fewer voters cut off. Unless it leads
 /// already, it must also report its links, reach a majority, and have no much slower disk than the leader.

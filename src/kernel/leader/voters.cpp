@@ -125,6 +125,13 @@ class selection {
     return count(voters, &selection::stays_up) > std::ssize(voters) / 2;
   }
 
+  std::vector<node_id> voters_with(node_id in, const std::vector<node_id>& out) const {
+    auto voters = voters_;
+    for (const auto id : out) std::erase(voters, id);
+    if (in) voters.push_back(in);
+    return voters;
+  }
+
   zone_counts voters_by_zone(node_id except = {}) const {
     zone_counts counts;
     for (const auto id : voters_)
@@ -140,7 +147,9 @@ class selection {
     return missing;
   }
 
-  misplaced_votes misplaced(const std::vector<node_id>& voters) const {
+  /// Rates the voters as they would be after that change. Either id may be zero.
+  misplaced_votes misplaced_with(node_id in = {}, node_id out = {}) const {
+    const auto voters = voters_with(in, {out});
     const auto minority = std::max<std::ptrdiff_t>((std::ssize(voters) - 1) / 2, 1);
     misplaced_votes found{missing_in_lead_zone(voters), 0, 0};
     zone_counts in_zone;
@@ -158,21 +167,24 @@ class selection {
     const bool needs_lead_zone = missing_in_lead_zone(voters_, instead_of) > 0;
     const auto rank = [&](node_id id) {
       const auto& m = of(id);
-      return std::tuple(is_impaired(m), !is_stable(id), !m.is_active, !(needs_lead_zone && is_in_lead_zone(id)),
-                        in_zone[m.zone], distance_rank(id), -m.alive_for, id);
+      return std::tuple(!is_stable(id), !m.is_active, !(needs_lead_zone && is_in_lead_zone(id)), in_zone[m.zone],
+                        distance_rank(id), -m.alive_for, id);
     };
-    node_id best;
-    for (const auto id : standbys_)
-      if (is_ready(id) && (is_stable(id) || is_urgent()) && (!best || rank(id) < rank(best))) best = id;
-    return best;
+    auto ready = standbys_;
+    std::erase_if(ready, [&](node_id id) { return !is_ready(id) || !(is_stable(id) || is_urgent()); });
+    if (ready.empty()) return {};
+    std::ranges::sort(ready, {}, rank);
+    // An impaired standby yields only to one that places the votes as well, or rebalance() would undo the choice.
+    const auto healthy = std::ranges::find_if(ready, [&](node_id id) {
+      return !is_impaired(of(id)) && misplaced_with(id, instead_of) <= misplaced_with(ready.front(), instead_of);
+    });
+    return healthy == ready.end() ? ready.front() : *healthy;
   }
 
   // ---- the rules. Each returns true if it has changed the voters. ----
 
   bool change(const std::vector<node_id>& out, node_id in = {}) {
-    auto voters = voters_;
-    for (const auto id : out) std::erase(voters, id);
-    if (in) voters.push_back(in);
+    auto voters = voters_with(in, out);
     if (!can_agree() || !keeps_majority(voters)) return false;
     voters_ = std::move(voters);
     standbys_.insert(standbys_.end(), out.begin(), out.end());
@@ -263,7 +275,7 @@ class selection {
 
   /// Returns the move of a vote to that member that improves the placement most, or nothing if none improves it.
   std::optional<vote_move> best_move(node_id to, bool may_spread) const {
-    const auto now = misplaced(voters_);
+    const auto now = misplaced_with();
     if (now == misplaced_votes{}) return std::nullopt;
     auto in_zone = voters_by_zone();
     const auto rank = [&](const vote_move& m) {
@@ -271,9 +283,7 @@ class selection {
     };
     std::optional<vote_move> best;
     for (const auto from : voters_) {
-      auto voters = voters_;
-      std::ranges::replace(voters, from, to);
-      const vote_move m{misplaced(voters), from, to};
+      const vote_move m{misplaced_with(to, from), from, to};
       const bool is_due =
           may_spread || m.after.missing_in_lead_zone < now.missing_in_lead_zone || m.after.passive < now.passive;
       if (from != table_.self && m.after < now && is_due && (!best || rank(m) < rank(*best))) best = m;
@@ -285,7 +295,7 @@ class selection {
     auto in_zone = voters_by_zone();
     const auto rank = [&](const vote_move& m) {
       const auto& to = of(m.to);
-      return std::tuple(is_impaired(to), m.after, is_passive(m.to), in_zone[to.zone], distance_rank(m.to),
+      return std::tuple(m.after, is_impaired(to), is_passive(m.to), in_zone[to.zone], distance_rank(m.to),
                         -to.alive_for, m.to);
     };
     std::optional<vote_move> best;

@@ -36,8 +36,8 @@ inline constexpr std::size_t fewest_voters = 3;
 /// 6. One vote moves if that strictly improves the placement: toward the preferred zone, away from a crowded zone, or
 ///    away from a passive majority.
 ///
-/// An impaired standby gets a vote only if no other one qualifies. Each change leaves a living majority among both the
-/// old and the new voters. The standbys are chosen last.
+/// An impaired standby gets a vote only if no other one would place the votes as well. Each change leaves a living
+/// majority among both the old and the new voters. The standbys are chosen last.
 std::optional<raft::configuration> choose_voters(const health_table&, const vote_plans&, const voter_rules&);
 
 /// If the only voter's machine is passive, returns the members on active machines that want its vote.

@@ -143,6 +143,8 @@ TEST_CASE("an impaired voter ranks last unless it leads, and stays eligible") {
   CHECK(ranked(table, e).back().id == a);
   CHECK(rated(table, a).is_eligible);
   CHECK(ranked(table, a).front().id == a);
+  table.lead_zone = table.members[a].zone = "x";
+  CHECK(ranked(table, e).front().id == a);
 }
 
 TEST_CASE("a leader's own disk counts in what it costs") {

@@ -336,6 +336,13 @@ TEST_CASE("an impaired member ranks last for a vote, but is neither excluded nor
   CHECK(next_voters() == ids({1, 3, 5}));
   members[4].is_impaired = true;
   CHECK(next_voters() == ids({1, 3, 4}));
+
+  // The healthy standby must not give its zone the majority.
+  members = {fit(1, "x"), fit(2, "y"), dead(3, 1min, "z"), fit(4, "z"), fit(5, "x")};
+  members[3].is_impaired = true;
+  CHECK(next_voters() == ids({1, 2, 4}));
+  members[4].zone = "w";
+  CHECK(next_voters() == ids({1, 2, 5}));
 }
 
 TEST_CASE("two are kept ready, the others observe") {
