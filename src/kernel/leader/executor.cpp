@@ -12,7 +12,7 @@ namespace coterie::engine {
 
 namespace {
 constexpr duration placement_period = 1s, relief_delay = 1s, vote_report_period = 1s;
-constexpr duration first_vote_report = 250ms;  // The followers need a moment to answer a new leader.
+constexpr duration first_answers = 250ms;  // The followers need a moment to answer and report to a new leader.
 constexpr duration min_request_backoff = 1s, max_request_backoff = 16s;
 constexpr duration request_lifetime = 1500ms;  // A request is repeated three times as often.
 // In this time, a new sole voter learns whether an operator has chosen it, and whether its partner has announced a
@@ -29,19 +29,20 @@ void executor::on_role() {
   attempts_.erase(core.leader());
   if (core.leader() != k_.ctx.self) return;
   lead_zone_ = k_.replica->machine().globals().lead_zone;
-  probe_expires_ = requested_until_ = chosen_until_ = next_vote_report_ = instant::min();
   leads_since_ = now;
   if (motive(core.motive()) == motive::asked) damper_.hold(now);
   place_leader(monitor_.all_members());
+  probe_expires_ = requested_until_ = chosen_until_ = next_vote_report_ = next_placement_ = instant::min();
 }
 
 void executor::reconcile() {
   const auto now = k_.ctx.now.steady;
   const auto table = monitor_.watch();
-  if (now >= leads_since_ + first_vote_report && publish_votes(table, now < next_vote_report_, k_))
-    next_vote_report_ = now + vote_report_period;
-  relieve_disk(table);
-  if (now >= next_placement_) place_leader(table);
+  if (now >= leads_since_ + first_answers) {
+    if (publish_votes(table, now < next_vote_report_, k_)) next_vote_report_ = now + vote_report_period;
+    if (now >= next_placement_) place_leader(table);
+    relieve_disk(table);
+  }
   if (!table.are_voters_changing) change_voters(table);
 }
 

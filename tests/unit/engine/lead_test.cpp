@@ -122,6 +122,18 @@ TEST_CASE("a leader whose disk is nearly full lets a voter lead that has room, a
   REQUIRE(w.run_until([&] { return w.nodes::leader() == w.third; }, 5s));
 }
 
+TEST_CASE("a transfer to a nearly full voter happens once, and that voter hands over to an active one") {
+  led_world w;
+  const auto passive = GENERATE(true, false) ? w.leader : w.third, active = w.leader + w.third - passive;
+  w.tell(w.other, engine::disk_space{true});
+  REQUIRE(is<wire::done>(w.ask(passive, wire::passivate_node{})));
+  w.run(3s);
+  CHECK(is<wire::done>(w.ask(w.third, wire::transfer_leadership{w.name(w.other)})));
+  w.run(3s);
+  CHECK(w.counted(w.other, "disk.handed_over") == 1);
+  CHECK(w.nodes::leader() == active);
+}
+
 TEST_CASE("two voters with nearly full disks do not pass the leadership back and forth while the third one hangs") {
   led_world w;
   w.hold_disk(w.other);
