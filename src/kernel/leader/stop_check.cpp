@@ -31,8 +31,12 @@ void stop_check::settle() {
     else if (*outcome)
       forward(std::move(h.message));
   }
-  for (auto& q : std::exchange(questions_, {}))
-    if (!pursue(q)) questions_.push_back(std::move(q));
+  if (!k_.replica || !k_.replica->leading()) questions_.clear();
+  if (!questions_.empty()) {
+    const auto table = monitor_.replicas();
+    for (auto& q : std::exchange(questions_, {}))
+      if (!pursue(q, table)) questions_.push_back(std::move(q));
+  }
   for (auto& c : std::exchange(callers_, {}))
     if (!pursue(c)) callers_.push_back(c);
 }
@@ -134,15 +138,13 @@ void stop_check::send_link_probes(question& q) {
   }
 }
 
-bool stop_check::pursue(question& q) {
-  if (!k_.replica || !k_.replica->leading()) return true;
+bool stop_check::pursue(question& q, const health_table& table) {
   const auto now = k_.ctx.now.steady;
   if (now >= q.next_link_probes) send_link_probes(q);
   auto& core = k_.replica->core();
   // An idle log gets an empty entry. Only one is uncommitted at a time, and all waiting questions share it.
   if (core.last_index() < q.of_voters.entry && core.commit() == core.last_index())
     std::ignore = core.propose({shared_bytes()}, now, raft::entry_kind::noop);
-  const auto table = monitor_.replicas();
   const auto has_answered = [&](node_id id) {
     return table.members.contains(id) && table[id].round >= q.of_voters.round;
   };

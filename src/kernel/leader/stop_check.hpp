@@ -49,7 +49,7 @@ class stop_check {
 
   /// These return true once they are done.
   bool pursue(caller&);
-  bool pursue(question&);
+  bool pursue(question&, const health_table&);
   void send_link_probes(question&);
   void forward(wire::gate_probe);
   duration voter_timeout() const;
