@@ -77,6 +77,7 @@ void health_monitor::add_replication(health_table& table) const {
   own.stored = core.synced_index();
   own.backlog = 0;  // Raft itself deposes a leader whose disk stalls.
   own.round = std::numeric_limits<std::uint64_t>::max();
+  table.is_congested = true;
   for (const auto& follower : core.progress()) {
     auto& row = add_row(table, follower.id);
     row.responds = follower.recently_active;
@@ -85,7 +86,9 @@ void health_monitor::add_replication(health_table& table) const {
     if (follower.match) row.backlog = distance(follower.match, core.last_index());
     row.round = follower.round;
     row.silent_for = now - std::max(follower.last_contact, leads_since_);
-    row.is_lossy = k_.link_checks.pings_to(row.id).is_lossy(now);
+    const auto& pings = k_.link_checks.pings_to(row.id);
+    row.is_lossy = pings.is_lossy(now);
+    table.is_congested = table.is_congested && (pings.is_unsteady() || !pings.round_trip(now));
   }
 }
 
@@ -95,12 +98,7 @@ health_table health_monitor::build(const impairments& impaired, bool has_all_mem
   table.are_voters_changing = table.conf.joint() || !k_.replica->core().conf_committed();
   table.lead_zone = state.globals().lead_zone;
   table.transfers_sole_vote = k_.opt.transfer_vote_on_stop && table.conf.voters.size() == 1;
-  table.is_congested = true;
-  for (const auto id : table.conf.members()) {
-    add_row(table, id);
-    const auto& pings = k_.link_checks.pings_to(id);
-    table.is_congested = table.is_congested && (pings.is_unsteady() || !pings.round_trip(k_.ctx.now.steady));
-  }
+  for (const auto id : table.conf.members()) add_row(table, id);
   add_replication(table);
   if (has_all_members) {
     for (const auto& [id, record] : state.members())
@@ -115,13 +113,12 @@ health_table health_monitor::build(const impairments& impaired, bool has_all_mem
         ++(client.active ? row->second.active_instances : row->second.passive_instances);
   for (auto& [id, row] : table.members) {
     if (const auto summary = impaired.find(row.name); summary != impaired.end()) row.impairment = summary->second;
-    const auto latest = reports_.find(id);
-    row.has_report = latest != reports_.end() && k_.ctx.now.steady - latest->second.received <= report_lifetime;
+    const auto past = history_.find(id);
+    row.has_report = past != history_.end() && past->second.reported_at >= k_.ctx.now.steady - report_lifetime;
     if (!row.has_report) continue;
-    const auto& content = latest->second.content;
-    row.usual_sync = content.usual_sync_us * 1us;
-    row.slow_sync = content.slow_sync_us * 1us;
-    for (const auto& link : content.ways) table.round_trips[{id, link.to}] = link.takes_us * 1us;
+    row.usual_sync = past->second.report.usual_sync_us * 1us;
+    row.slow_sync = past->second.report.slow_sync_us * 1us;
+    for (const auto& link : past->second.report.ways) table.round_trips[{id, link.to}] = link.takes_us * 1us;
   }
   // Consensus does not need UDP.
   for (const auto& link : faulty_links(k_.members, &table.conf))
@@ -157,7 +154,6 @@ void health_monitor::on_announcement(bool is_stopping) {
 void health_monitor::on_new_leader() {
   if (k_.replica->core().leader() == k_.ctx.self) leads_since_ = k_.ctx.now.steady;
   history_.clear();
-  reports_.clear();
   unconfirmed_since_.clear();
   share_report();
 }
@@ -168,7 +164,6 @@ void health_monitor::chore() {
     publish_vote_transfer(k_.ctx.now.steady < announced_until_ ? has_announced_stop : wants_vote, k_);
   if (!k_.replica || k_.ctx.now.steady < next_report_) return;
   next_report_ = k_.ctx.now.steady + report_period;
-  std::erase_if(reports_, [&](const auto& r) { return !k_.replica->core().conf().contains(r.first); });
   share_report();
 }
 
@@ -184,16 +179,18 @@ void health_monitor::share_report() {
       own.ways.push_back({id, in_us(*round_trip)});
   if (core.leader() == k_.ctx.self)
     on_report(k_.ctx.self, own);
-  else if (accepts_reports(core.leader(), k_.members) && k_.links.up(core.leader()))
+  else if (!runs_first_release(core.leader(), k_.members) && k_.links.up(core.leader()))
     k_.links.send(core.leader(), std::move(own));
 }
 
 // ---- the leader ----------------------------------------------------------------------------------------------------
 
-void health_monitor::on_report(node_id from, const wire::site_report& content) {
-  if (k_.replica && k_.replica->leader() == k_.ctx.self && k_.replica->core().conf().contains(from) &&
-      content.ways.size() <= max_reported_links)
-    reports_[from] = {k_.ctx.now.steady, content};
+void health_monitor::on_report(node_id from, const wire::site_report& report) {
+  if (!k_.replica || k_.replica->leader() != k_.ctx.self || !k_.replica->core().conf().contains(from)) return;
+  if (report.ways.size() > max_reported_links) return;
+  auto& past = history_.try_emplace(from, history{k_.ctx.now.steady, k_.ctx.now.steady}).first->second;
+  past.reported_at = k_.ctx.now.steady;
+  past.report = report;
 }
 
 health_table health_monitor::watch() {
@@ -203,7 +200,7 @@ health_table health_monitor::watch() {
   std::erase_if(history_, [&](const auto& past) { return !table.conf.contains(past.first); });
   for (const auto id : table.conf.members()) {
     auto& row = table.members.at(id);
-    auto& past = history_.try_emplace(id, progress_history{row.stored, now, now}).first->second;
+    auto& past = history_.try_emplace(id, history{now, now}).first->second;
     if (std::exchange(past.stored, row.stored) != row.stored || row.backlog == 0) past.stored_at = now;
     if (is_caught_up(row)) past.caught_up_at = now;
     row.stalled_for = now - past.stored_at;

@@ -41,15 +41,11 @@ class health_monitor {
   void chore();
 
  private:
-  struct progress_history {
-    log_index stored;
-    instant stored_at, caught_up_at;
+  struct history {
+    instant stored_at, caught_up_at, reported_at = instant::min();
+    log_index stored{};
+    wire::site_report report{};
   };
-  struct report {
-    instant received;
-    wire::site_report content;
-  };
-
   using impairments = std::map<std::string, std::string>;  ///< a summary for each name
 
   static impairments impairments_in(const wire::conditions&);
@@ -65,8 +61,7 @@ class health_monitor {
   instant next_report_ = instant::min(), announced_until_ = instant::min();
   // Only the leader keeps these.
   instant leads_since_ = instant::min();
-  std::map<node_id, progress_history> history_;
-  std::map<node_id, report> reports_;
+  std::map<node_id, history> history_;            // of the voters and standbys
   std::map<node_id, instant> unconfirmed_since_;  // the members whose addresses are being tested
 };
 

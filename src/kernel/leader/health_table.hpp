@@ -75,7 +75,7 @@ struct health_table {
   bool are_voters_changing = false;  ///< The configuration is joint, or not committed yet.
   std::string lead_zone{};           ///< The zone that an operator prefers for the leader.
   bool transfers_sole_vote = false;  ///< There is only one voter, and this node has transfer-vote-on-stop.
-  bool is_congested = false;         ///< All of this node's round trips fluctuate, which indicates load.
+  bool is_congested = false;         ///< All of the leader's round trips fluctuate, which indicates load.
   std::map<node_id, member_row> members{};
   std::map<link_id, duration> round_trips{};  ///< A report omits the members that have not answered a ping for 10 s.
   std::vector<unreliable_link> unreliable_links{};

@@ -83,12 +83,9 @@ bool advertises(feature_level level, node_id id, const swim::membership& members
   return m != nullptr && m->info.protocol_max >= level;
 }
 
-bool accepts_reports(node_id leader, const swim::membership& members) {
-  return advertises(level_with::lead_by_distance, leader, members) || !reason_of(leader, members).empty();
-}
-
-bool moves_votes(node_id leader, const swim::membership& members) {
-  return advertises(level_with::moving_votes, leader, members) || votes_reported_by(leader, members);
+bool runs_first_release(node_id leader, const swim::membership& members) {
+  return !advertises(level_with::moving_votes, leader, members) && reason_of(leader, members).empty() &&
+         !votes_reported_by(leader, members);
 }
 
 void publish_vote_transfer(vote_transfer state, kernel& k) {

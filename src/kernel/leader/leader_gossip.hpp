@@ -25,10 +25,9 @@ bool publish_votes(const health_table&, bool only_if_fewer, kernel&);
 std::string reason_of(node_id leader, const swim::membership&);
 std::optional<vote_report> votes_reported_by(node_id leader, const swim::membership&);
 bool advertises(feature_level, node_id, const swim::membership&);
-/// A leader of the first release closes the connection on a report or on the question whether a node may stop, and
-/// does not move the votes of stopping nodes. A newer leader may advertise that level too, if its operator holds it.
-bool accepts_reports(node_id leader, const swim::membership&);
-bool moves_votes(node_id leader, const swim::membership&);
+/// Such a leader closes the connection on a report or on the question whether a node may stop, and does not move the
+/// votes of stopping nodes. A newer one advertises the same level if its operator holds it, but has the keys above.
+bool runs_first_release(node_id leader, const swim::membership&);
 
 /// A member with transfer-vote-on-stop gossips one of the last three. Version 0.6.0 transfers its vote only at a stop.
 enum class vote_transfer : std::uint8_t { off, only_at_stop, wants_vote, has_announced_stop };

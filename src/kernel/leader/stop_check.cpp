@@ -72,7 +72,7 @@ bool stop_check::pursue(caller& c) {
   // A leader that seems to run the first release is asked only twice, because it closes the connection each time.
   if (c.leader == k_.ctx.self) {
     on_question(k_.ctx.self, {c.id});
-  } else if (moves_votes(c.leader, k_.members) || waited < 2 * question_repeat) {
+  } else if (!runs_first_release(c.leader, k_.members) || waited < 2 * question_repeat) {
     k_.links.send(c.leader, wire::gate_question{c.id});
   } else if (waited >= voter_timeout() + question_repeat) {
     monitor_.refresh_conditions();
