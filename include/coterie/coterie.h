@@ -125,8 +125,8 @@ int coterie_options_plugin(coterie_options*, const char* name, const char* versi
  * to standard error. */
 int coterie_node_start(const coterie_options*, coterie_node** node);
 /* Stops and frees the node. Pending calls complete with COTERIE_CLOSED. Calls, leases and subscriptions must still be
- * freed, before or after the node is closed. Inside a callback, this function does nothing and returns
- * COTERIE_IN_CALLBACK. */
+ * freed, before or after the node is closed. A callback that outlasts the close may use the node until it returns, and
+ * its calls fail with COTERIE_CLOSED. Inside a callback, this function does nothing and returns COTERIE_IN_CALLBACK. */
 int coterie_node_close(coterie_node*);
 /* Completes with the result number 1 when the node is ready, or with 0 if `timeout` elapses first. */
 coterie_call* coterie_node_wait_ready(coterie_node*, int64_t timeout);

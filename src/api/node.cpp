@@ -60,6 +60,7 @@ struct node::impl {
         messages(detail::made<messenger>(core)),
         kv(detail::made<kv_store>(core)) {}
   ~impl() {
+    if (core->has_finished()) return;  // A callback that outlasted the stop may be the last owner.
     if (!core->host->is_callback_thread() && !core->calls.on_loop_thread() && core->stop(ms(5'000))) return;
     std::fputs(
         "coterie: a node was destroyed in one of its own callbacks, e.g. because a completion handler held the last "

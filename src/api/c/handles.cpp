@@ -47,6 +47,7 @@ void need(bool is_there, const char* what) {
 
 node& node_of(coterie_node* n) {
   need(n != nullptr, "the node");
+  if (n->is_closed) runtime::raise(detail::node_closed(true));
   return n->node;
 }
 
@@ -65,7 +66,7 @@ coterie_call* new_call(coterie_node* n,
   std::shared_ptr<coterie_call> call;
   const int code = guarded([&] {
     call = std::make_shared<coterie_call>();
-    if (n != nullptr) call->callbacks = n->callbacks;
+    if (n != nullptr) call->node = n->shared_from_this();
     call->pending = begin(call);
   });
   if (!call || (code != COTERIE_OK && guarded([&] { call->end(code, coterie_why(), {}); }) != COTERIE_OK))
@@ -84,8 +85,8 @@ T when_over(coterie_call* call, F f) {
 }
 
 void call_back(const coterie_call& call, std::function<void()> f) {
-  if (call.callbacks)
-    call.callbacks->call_surely(std::move(f));
+  if (call.node)
+    call.node->callbacks->call_surely(std::move(f));
   else
     f();
 }

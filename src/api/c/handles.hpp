@@ -35,13 +35,21 @@ struct gift {
 
 }  // namespace coterie::c
 
-struct coterie_node {
-  std::shared_ptr<coterie::detail::host_calls> callbacks;
+/// It owns itself until the program closes it. Its calls, subscriptions and running callbacks share it, because a
+/// callback can outlast the close.
+struct coterie_node : std::enable_shared_from_this<coterie_node> {
+  coterie_node(std::shared_ptr<coterie::detail::host_calls> c, coterie::node n)
+      : callbacks(std::move(c)), node(std::move(n)) {}
+
+  std::shared_ptr<coterie_node> self;
+  const std::shared_ptr<coterie::detail::host_calls> callbacks;
   coterie::node node;
+  std::atomic<bool> is_closed = false;
   std::mutex paths_mutex{};
   std::set<std::string> paths{};  ///< The strings that coterie_node_directory() has returned.
 };
 struct coterie_subscription {
+  std::shared_ptr<coterie_node> node{};
   /// For a callback that makes several calls, of which one may free this.
   const std::shared_ptr<std::atomic<bool>> is_freed = std::make_shared<std::atomic<bool>>(false);
   coterie::subscription is{};
@@ -57,7 +65,7 @@ struct coterie_lease {
 /// It owns itself until the program frees it; so do the call under way, and a callback that is due.
 struct coterie_call {
   std::shared_ptr<coterie_call> self;
-  std::shared_ptr<coterie::detail::host_calls> callbacks;  ///< null when there is no node
+  std::shared_ptr<coterie_node> node;  ///< It is null if the program passed no node.
   coterie::pending_call pending;
 
   std::mutex mutex;
@@ -92,9 +100,21 @@ int guarded(F f) noexcept {
 
 /// These throw bad_argument for a NULL.
 void need(bool is_there, const char* what);
-node& node_of(coterie_node*);
 std::string_view text_of(const char*);
 std::string_view bytes_of(const void*, std::size_t size);
+/// Throws bad_argument for a NULL, and closed once the program has closed the node.
+node& node_of(coterie_node*);
+
+/// Marks a callback that has its own thread, and so can outlast the close of its node. The callback cannot close the
+/// node, and may use its handle even after it has freed its own subscription.
+class running_callback {
+ public:
+  explicit running_callback(coterie_node* n) : node_(n->shared_from_this()), scope_(n->callbacks.get(), true) {}
+
+ private:
+  const std::shared_ptr<coterie_node> node_;
+  const runtime::callback_scope scope_;
+};
 
 /// A new call. `begin` gets it, and what it throws is its end.
 coterie_call* new_call(coterie_node*,
@@ -133,7 +153,9 @@ int subscribe(coterie_node* n, bool has_function, coterie_subscription** to, Mak
     *to = nullptr;
     need(has_function, "the callback function");
     auto s = std::make_unique<coterie_subscription>();
-    s->is = make(node_of(n), s->is_freed);
+    auto& x = node_of(n);
+    s->node = n->shared_from_this();
+    s->is = make(x, s->is_freed);
     *to = s.release();
   });
 }

@@ -247,8 +247,8 @@ int coterie_job_runner(coterie_node* n, const char* runner, coterie::c::runner_f
                        coterie_subscription** to) {
   using namespace coterie;
   return c::subscribe(n, f != nullptr, to, [&](node& x, const auto&) {
-    return x.jobs().register_runner(c::text_of(runner), [f, user, of = n->callbacks](const job_run& run) {
-      const runtime::callback_scope here(of.get(), true);
+    return x.jobs().register_runner(c::text_of(runner), [f, user, n](const job_run& run) {
+      const c::running_callback here(n);
       return c::call_runner(f, user, run);
     });
   });

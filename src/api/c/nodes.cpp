@@ -142,7 +142,9 @@ int coterie_node_start(const coterie_options* o, coterie_node** to) {
     const auto callbacks = std::make_shared<detail::host_calls>(detail::host_calls::options{.name = values.name});
     values.callbacks = [callbacks](std::function<void()> f) { callbacks->call(std::move(f)); };
     values.names_of_the_command = true;
-    *to = new coterie_node{callbacks, node::start(settings::to_public(std::move(values)))};
+    const auto n = std::make_shared<coterie_node>(callbacks, node::start(settings::to_public(std::move(values))));
+    n->self = n;
+    *to = n.get();
   });
 }
 
@@ -154,7 +156,8 @@ int coterie_node_close(coterie_node* n) {
   return coterie::c::guarded([&] {
     n->node.stop();
     n->callbacks->close();
-    delete n;
+    n->is_closed = true;
+    const auto released = std::move(n->self);
   });
 }
 

@@ -122,12 +122,11 @@ int coterie_campaign(coterie_node* n, const char* name, void (*f)(void*, std::ui
                      void* user, coterie_subscription** to) {
   using namespace coterie;
   return c::subscribe(n, f != nullptr, to, [&](node& x, const auto&) {
-    return x.election(c::text_of(name))
-        .campaign([f, user, of = n->callbacks](const held_lock& lock, std::stop_token token) {
-          const runtime::callback_scope here(of.get(), true);
-          const coterie_stop stop{std::move(token)};
-          f(user, lock.fence, &stop);
-        });
+    return x.election(c::text_of(name)).campaign([f, user, n](const held_lock& lock, std::stop_token token) {
+      const c::running_callback here(n);
+      const coterie_stop stop{std::move(token)};
+      f(user, lock.fence, &stop);
+    });
   });
 }
 
@@ -166,7 +165,8 @@ int coterie_queue_work(coterie_node* n, const char* queue, std::uint32_t at_a_ti
                        int (*f)(void*, const coterie_item*, const coterie_stop*, char*), void* user,
                        coterie_subscription** to) {
   using namespace coterie;
-  const auto handler = [f, user](const queue_entry& e, std::stop_token token, const progress&) {
+  const auto handler = [f, user, n](const queue_entry& e, std::stop_token token, const progress&) {
+    const c::running_callback here(n);
     const auto item = c::item_of(e.type, e.message, e.id, e.fence);
     const coterie_stop stop{std::move(token)};
     std::array<char, 1'001> why{};

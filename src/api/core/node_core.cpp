@@ -230,6 +230,7 @@ void node_core::finish(ms patience) {
   }
   for (const auto& f : closers) f();
   host->close();
+  finished_ = true;
 }
 
 void node_core::on_close(std::function<void()> f) {

@@ -78,6 +78,8 @@ class node_core : public std::enable_shared_from_this<node_core> {
   void on_close(std::function<void()> f);
   result<void> stop(ms timeout);
   result<void> leave(ms timeout);
+  /// Returns true once stop() or leave() has completed. Only callbacks that ignored it may still be running.
+  bool has_finished() const noexcept { return finished_; }
   /// It can't be destroyed: this is a child, or the process exits inside a callback.
   bool abandoned() const noexcept { return abandoned_ || !calls.here(); }
 
@@ -100,7 +102,7 @@ class node_core : public std::enable_shared_from_this<node_core> {
   std::optional<runtime::exit_call> at_exit_;
   std::mutex end_mutex_;                   // held while the node ends
   std::recursive_mutex driver_end_mutex_;  // makes exit() wait while another thread closes the database
-  std::atomic<bool> ended_ = false, abandoned_ = false;
+  std::atomic<bool> ended_ = false, finished_ = false, abandoned_ = false;
   std::mutex lists_mutex_;
   std::vector<std::function<void()>> closers_;
   std::set<std::string, std::less<>> marks_;
