@@ -51,6 +51,10 @@ enum coterie_code {
 /* Returns the message of the last error code that a function returned on this thread. The string is valid until the
  * next error on this thread. */
 const char* coterie_why(void);
+/* Returns the name of a coterie_code as a static string, such as "ok" or "no_quorum", or "unknown". */
+const char* coterie_code_name(int code);
+/* Returns the version of the loaded library as a static string, such as "1.3.0". */
+const char* coterie_version(void);
 
 /* One element of a call's result, or one event for a callback. Each function documents what the members mean. `name`
  * and `value` are both NUL-terminated. */
@@ -124,9 +128,14 @@ int coterie_options_plugin(coterie_options*, const char* name, const char* versi
 /* Starts a node and stores its handle in `*node`, or NULL on failure. By default, the node logs warnings and errors
  * to standard error. */
 int coterie_node_start(const coterie_options*, coterie_node** node);
-/* Stops and frees the node. Pending calls complete with COTERIE_CLOSED. Calls, leases and subscriptions must still be
- * freed, before or after the node is closed. A callback that outlasts the close may use the node until it returns, and
- * its calls fail with COTERIE_CLOSED. Inside a callback, this function does nothing and returns COTERIE_IN_CALLBACK. */
+/* Stops the node gracefully without freeing it, and aborts any step that exceeds `timeout`; see node::stop() in
+ * coterie/node.hpp. Other threads may keep using the node, and their calls fail with COTERIE_CLOSED. No listener is
+ * called after this function has returned. Inside a callback, it does nothing and returns COTERIE_IN_CALLBACK. */
+int coterie_node_stop(coterie_node*, int64_t timeout);
+/* Stops the node with a timeout of 5 s unless it has already stopped, and frees it. Pending calls complete with
+ * COTERIE_CLOSED. Calls, leases and subscriptions must still be freed, before or after the node is closed. A callback
+ * that outlasts the close may use the node until it returns, and its calls fail with COTERIE_CLOSED. Inside a callback,
+ * this function does nothing and returns COTERIE_IN_CALLBACK. */
 int coterie_node_close(coterie_node*);
 /* Completes with the result number 1 when the node is ready, or with 0 if `timeout` elapses first. */
 coterie_call* coterie_node_wait_ready(coterie_node*, int64_t timeout);
@@ -166,6 +175,34 @@ void coterie_subscription_free(coterie_subscription*);
 /* Returns 1 if the work has been asked to stop, and otherwise 0. Waits up to `wait` milliseconds for a stop request; 0
  * checks without blocking. A token that was passed to a callback is valid until that callback returns. */
 int coterie_stop_requested(const coterie_stop*, int64_t wait);
+
+/* ---- The node's state */
+
+/* The states of coterie::node_state in coterie/node.hpp. Later versions may add states, but no final ones. */
+enum coterie_lifecycle {
+  COTERIE_NODE_STARTING = 0,
+  COTERIE_NODE_FORMING = 1, /* The initial members have not formed the cluster yet. */
+  COTERIE_NODE_JOINING = 2, /* The node is waiting for a session, at its start or after a partition. */
+  COTERIE_NODE_ACTIVE = 3,
+  COTERIE_NODE_STOPPING = 4,
+  COTERIE_NODE_LEAVING = 5,
+  COTERIE_NODE_STOPPED = 6, /* This state and the next two are final: close the node. */
+  COTERIE_NODE_LEFT = 7,
+  COTERIE_NODE_FAILED = 8, /* The node had a disk failure or an internal error, or was rejected. */
+  COTERIE_NODE_PASSIVE = 9,
+  COTERIE_NODE_ACTIVATING = 10,
+  COTERIE_NODE_PASSIVATING = 11
+};
+/* Returns the node's state as a coterie_lifecycle, or COTERIE_NODE_STOPPED for NULL. Never blocks. */
+int coterie_node_state(coterie_node*);
+/* Returns the name of a coterie_lifecycle as a static string, such as "active". */
+const char* coterie_node_state_name(int state);
+/* Returns a message that explains why the node has ended and what to do, or an empty string while it is running. The
+ * string is valid until the node is closed. Never blocks. */
+const char* coterie_node_end_reason(coterie_node*);
+/* Calls `f` on the node's callback thread with the current state, and then with every change, in order. It may miss the
+ * changes that coterie_node_stop() or coterie_node_close() causes. */
+int coterie_node_watch_state(coterie_node*, void (*f)(void* user, int state), void* user, coterie_subscription**);
 
 /* ---- Membership
  *

@@ -1,4 +1,5 @@
-// The end of a node of coterie.h.
+// The state and the end of a node of coterie.h.
+#include <mutex>
 #include <string>
 #include <utility>
 
@@ -50,6 +51,7 @@ TEST_CASE("the calls of a C callback that outlasts the close of its node fail") 
     REQUIRE(coterie_campaign(w.n, "boss", f, &s, &s.subscription) == COTERIE_OK);
   }
   s.started.take();
+  REQUIRE(coterie_node_stop(w.n, 0) == COTERIE_OK);
   REQUIRE(coterie_node_close(std::exchange(w.n, nullptr)) == COTERIE_OK);
   s.frees_itself.put(frees_itself);
   if (!frees_itself) coterie_subscription_free(s.subscription);
@@ -69,4 +71,48 @@ TEST_CASE("a completion that C registers after the close may use its node") {
   };
   REQUIRE(coterie_call_then(call.get(), then, &s) == COTERIE_OK);
   CHECK(s.codes.take() == COTERIE_CLOSED);
+}
+
+TEST_CASE("a C node that is stopped fails its calls, and frees its data directory before it is closed") {
+  two_languages w;
+  auto mutex = w.other.n.locks().get("l");
+  const std::scoped_lock held(mutex);
+  const c_call waiting(coterie_lock(w.n, "l", -1));
+  const auto stop = [](void* self, int) {
+    auto& x = *static_cast<two_languages*>(self);
+    x.heard.put(coterie_code_name(coterie_node_stop(x.n, 0)));
+  };
+  REQUIRE(coterie_node_watch_state(w.n, stop, &w, w.place()) == COTERIE_OK);
+  CHECK(w.heard.take() == "in_callback");
+  CHECK(coterie_node_stop(nullptr, 0) == COTERIE_BAD_ARGUMENT);
+
+  REQUIRE(coterie_node_stop(w.n, 60'000) == COTERIE_OK);
+  CHECK(coterie_node_state(w.n) == COTERIE_NODE_STOPPED);
+  CHECK(coterie_call_wait(waiting.get()) != COTERIE_OK);
+  CHECK(end_of(coterie_kv_get(w.n, "k")) == COTERIE_CLOSED);
+  CHECK(coterie_node_stop(w.n, 0) == COTERIE_OK);
+  CHECK(start_node("c", w.other.home, {w.other.n.address()}).wait_ready(patience));
+}
+
+TEST_CASE("a state watch in C reports each change") {
+  two_languages w;
+  const auto hear = [](void* self, int state) {
+    static_cast<two_languages*>(self)->heard.put(coterie_node_state_name(state));
+  };
+  CHECK(coterie_node_watch_state(w.n, nullptr, nullptr, w.place()) == COTERIE_BAD_ARGUMENT);
+  REQUIRE(coterie_node_watch_state(w.n, hear, &w, w.place()) == COTERIE_OK);
+  CHECK(w.heard.take() == "active");
+  succeeds(coterie_node_passivate(w.n, 0));
+  CHECK(w.heard.take() == "passivating");
+  CHECK(w.heard.take() == "passive");
+  CHECK(coterie_node_state(w.n) == COTERIE_NODE_PASSIVE);
+  CHECK(std::string(coterie_node_end_reason(w.n)).empty());
+  CHECK(coterie_node_state(nullptr) == COTERIE_NODE_STOPPED);
+}
+
+TEST_CASE("C has the library's version and the names of codes") {
+  CHECK(std::string(::coterie_version()) == COTERIE_VERSION_STRING);
+  std::string names;
+  for (const int code : {0, 1, 19, 20, 100, 101, -1}) names += std::string(coterie_code_name(code)) + " ";
+  CHECK(names == "ok no_quorum unavailable unknown cancelled failed unknown ");
 }

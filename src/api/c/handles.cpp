@@ -113,6 +113,14 @@ void coterie_call::end(int how, std::string text, coterie::c::gift g) {
 
 const char* coterie_why() { return coterie::c::last_why.data(); }
 
+const char* coterie_code_name(int code) {
+  if (code == COTERIE_OK) return "ok";
+  if (code == COTERIE_CANCELLED) return "cancelled";
+  return code == COTERIE_FAILED ? "failed" : to_string(static_cast<coterie::errc>(code));
+}
+
+const char* coterie_version() { return COTERIE_VERSION_STRING; }
+
 int coterie_call_wait(coterie_call* call) {
   if (call == nullptr) return coterie::c::refuse(COTERIE_FAILED, "there was not enough memory for the call");
   std::unique_lock lock(call->mutex);

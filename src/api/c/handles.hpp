@@ -45,8 +45,16 @@ struct coterie_node : std::enable_shared_from_this<coterie_node> {
   const std::shared_ptr<coterie::detail::host_calls> callbacks;
   coterie::node node;
   std::atomic<bool> is_closed = false;
-  std::mutex paths_mutex{};
-  std::set<std::string> paths{};  ///< The strings that coterie_node_directory() has returned.
+
+  /// Returns a copy that lives as long as the handle. Use it only for the few distinct strings that describe a node.
+  const char* keep(std::string text) {
+    const std::scoped_lock lock(strings_mutex_);
+    return strings_.insert(std::move(text)).first->c_str();
+  }
+
+ private:
+  std::mutex strings_mutex_;
+  std::set<std::string> strings_;
 };
 struct coterie_subscription {
   std::shared_ptr<coterie_node> node{};

@@ -36,6 +36,17 @@ int change_setting(coterie_options* o, const char* name, F f) noexcept {
 static_assert(COTERIE_LOCAL_CACHES - COTERIE_LOCAL_LOGS == static_cast<int>(local_folder::caches) &&
               COTERIE_SHARED_PLUGINS - COTERIE_SHARED_DATA == static_cast<int>(shared_folder::plugins));
 
+static_assert(COTERIE_NODE_ACTIVE == static_cast<int>(node_state::active) &&
+              COTERIE_NODE_FAILED == static_cast<int>(node_state::failed) &&
+              COTERIE_NODE_PASSIVATING == static_cast<int>(node_state::passivating));
+
+void refuse_in_callback(const coterie_node& n, std::string_view ended) {
+  if (n.callbacks->is_calling())
+    runtime::raise(
+        {errc::in_callback,
+         fmt::format("a node cannot be {} from one of its own callbacks: make the call on another thread", ended)});
+}
+
 std::filesystem::path directory_of(const node& n, int which) {
   if (which >= COTERIE_LOCAL_LOGS && which <= COTERIE_LOCAL_CACHES)
     return n.data_directory(static_cast<local_folder>(which - COTERIE_LOCAL_LOGS));
@@ -148,16 +159,42 @@ int coterie_node_start(const coterie_options* o, coterie_node** to) {
   });
 }
 
+int coterie_node_stop(coterie_node* n, std::int64_t timeout) {
+  using namespace coterie;
+  return c::guarded([&] {
+    auto& x = c::node_of(n);
+    c::refuse_in_callback(*n, "stopped");
+    x.stop(ms(timeout));
+  });
+}
+
 int coterie_node_close(coterie_node* n) {
   if (n == nullptr) return COTERIE_OK;
-  if (n->callbacks->is_calling())
-    return coterie::c::refuse(COTERIE_IN_CALLBACK,
-                              "a node cannot be closed from one of its own callbacks: close it on another thread");
   return coterie::c::guarded([&] {
+    coterie::c::refuse_in_callback(*n, "closed");
     n->node.stop();
     n->callbacks->close();
     n->is_closed = true;
     const auto released = std::move(n->self);
+  });
+}
+
+int coterie_node_state(coterie_node* n) {
+  return static_cast<int>(n == nullptr ? coterie::node_state::stopped : n->node.state());
+}
+
+const char* coterie_node_state_name(int state) { return to_string(static_cast<coterie::node_state>(state)); }
+
+const char* coterie_node_end_reason(coterie_node* n) {
+  const char* reason = "";
+  if (n != nullptr) coterie::c::guarded([&] { reason = n->keep(n->node.end_reason()); });
+  return reason;
+}
+
+int coterie_node_watch_state(coterie_node* n, void (*f)(void*, int), void* user, coterie_subscription** to) {
+  using namespace coterie;
+  return c::subscribe(n, f != nullptr, to, [&](node& x, const auto&) {
+    return x.on_state([f, user](node_state s) { f(user, static_cast<int>(s)); });
   });
 }
 
@@ -189,7 +226,6 @@ int coterie_node_directory(coterie_node* n, int directory, const char** path) {
     c::need(path != nullptr, "the output pointer for the path");
     *path = nullptr;
     const auto found = c::directory_of(c::node_of(n), directory);
-    const std::scoped_lock lock(n->paths_mutex);
-    *path = n->paths.insert(found.string()).first->c_str();
+    *path = n->keep(found.string());
   });
 }
