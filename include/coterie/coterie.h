@@ -5,9 +5,9 @@
  * handle while it is being freed. No function throws, and callbacks must not throw. Functions that return int return a
  * coterie_code unless documented otherwise.
  *
- * Names and keys are NUL-terminated strings. Values have an explicit size and may contain any bytes. Arguments are
- * copied, and durations are in milliseconds. A NULL handle or name causes COTERIE_BAD_ARGUMENT, except that freeing
- * NULL does nothing. */
+ * Names and keys are NUL-terminated strings. Values have an explicit size and may contain any bytes, except that the
+ * messages of queues and journals must be UTF-8. Arguments are copied, and durations are in milliseconds. A NULL handle
+ * or name causes COTERIE_BAD_ARGUMENT, except that freeing NULL does nothing. */
 #ifndef COTERIE_COTERIE_H
 #define COTERIE_COTERIE_H
 
@@ -366,9 +366,37 @@ int coterie_queue_work(coterie_node*, const char* queue, uint32_t concurrency,
 coterie_call* coterie_journal_append(coterie_node*, const char* journal, const char* type, const char* message,
                                      size_t size, const char* key);
 /* Calls the listener for each existing and future entry after the id `after`; 0 starts at the oldest entry. The item's
- * `more` is 1 if entries before it were missed because they are no longer retained. */
+ * `more` is 1 if entries before it were missed because they are no longer retained. A gap is thus reported only with
+ * the next entry, so use an index feed to maintain data that must be complete. */
 int coterie_journal_follow(coterie_node*, const char* journal, uint64_t after, coterie_listener, void* user,
                            coterie_subscription**);
+/* Sets how long all nodes retain the journal's entries, from 1 s to 10 years. The default is 48 hours. */
+coterie_call* coterie_journal_set_retention(coterie_node*, const char* journal, int64_t retention);
+
+/* A journal entry. `type` and `message` are NUL-terminated. The layout of this struct never changes. */
+typedef struct coterie_entry {
+  uint64_t id;
+  int64_t created; /* The time of the append by the cluster's clock, as a Unix time in milliseconds. */
+  const char* type;
+  const char* message;
+  size_t size; /* The size of `message` in bytes, without the terminating NUL. */
+} coterie_entry;
+/* The result of coterie_journal_read(). Later versions may append members. */
+typedef struct coterie_page {
+  const coterie_entry* entries;
+  size_t count;
+  uint64_t next;   /* Pass this as `after` to read the next page. */
+  uint64_t behind; /* The number of entries that followed this page when it was read. */
+  int gap;         /* 1 if entries after `after` have expired or were lost in a restore, even if `count` is 0. */
+} coterie_page;
+/* Reads up to `max` entries (1 to 10,000) and up to 8 MiB after the id `after`; 0 starts at the oldest entry. It reads
+ * this node's replica, so it needs no quorum and can lag. coterie_call_page() returns the result. */
+coterie_call* coterie_journal_read(coterie_node*, const char* journal, uint64_t after, size_t max);
+/* Returns the page of a successful coterie_journal_read(), and otherwise NULL. It is valid until the call is freed. */
+const coterie_page* coterie_call_page(coterie_call*);
+/* Completes with the result number 1 once this node can read every entry that any node appended before this call, or
+ * with 0 if `timeout` elapses first. Needs a quorum. */
+coterie_call* coterie_journal_wait_visible(coterie_node*, const char* journal, int64_t timeout);
 
 /* ---- Fenced writes
  *

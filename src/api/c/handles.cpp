@@ -61,6 +61,20 @@ std::string_view bytes_of(const void* at, std::size_t size) {
   return size == 0 ? std::string_view() : std::string_view(static_cast<const char*>(at), size);
 }
 
+std::vector<coterie_entry> entries_of(std::span<const journal_entry> all) {
+  std::vector<coterie_entry> entries;
+  entries.reserve(all.size());
+  for (const auto& e : all)
+    entries.push_back(
+        {e.id, e.created.time_since_epoch().count(), e.type.c_str(), e.message.c_str(), e.message.size()});
+  return entries;
+}
+
+stored_page::stored_page(journal_page p)
+    : source(std::move(p)),
+      entries(entries_of(source.entries)),
+      view{entries.data(), entries.size(), source.next, source.behind, source.gap ? 1 : 0} {}
+
 coterie_call* new_call(coterie_node* n,
                        const std::function<pending_call(const std::shared_ptr<coterie_call>&)>& begin) noexcept {
   std::shared_ptr<coterie_call> call;
@@ -164,6 +178,11 @@ std::size_t coterie_call_count(coterie_call* call) {
 const coterie_item* coterie_call_item(coterie_call* call, std::size_t index) {
   return coterie::c::when_over<const coterie_item*>(
       call, [&] { return index < call->items.size() ? &call->items[index] : nullptr; });
+}
+
+const coterie_page* coterie_call_page(coterie_call* call) {
+  return coterie::c::when_over<const coterie_page*>(call,
+                                                    [&] { return call->gift.page ? &call->gift.page->view : nullptr; });
 }
 
 coterie_lease* coterie_call_take_lease(coterie_call* call) {

@@ -9,6 +9,7 @@
 #include <mutex>
 #include <optional>
 #include <set>
+#include <span>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -26,11 +27,25 @@ struct row {
   std::uint64_t number = 0, more = 0;
 };
 
+/// Refers to the strings of its argument.
+std::vector<coterie_entry> entries_of(std::span<const journal_entry>);
+
+/// A journal's page with its C form, which points into it.
+struct stored_page {
+  explicit stored_page(journal_page);
+  stored_page(const stored_page&) = delete;
+
+  const journal_page source;
+  const std::vector<coterie_entry> entries;
+  const coterie_page view;
+};
+
 /// What a call gives.
 struct gift {
   std::uint64_t number = 0;
   std::vector<row> rows{};
   std::optional<lock_lease> lease{};
+  std::unique_ptr<const stored_page> page{};
 };
 
 }  // namespace coterie::c

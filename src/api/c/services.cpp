@@ -203,6 +203,24 @@ int coterie_journal_follow(coterie_node* n, const char* journal, std::uint64_t a
   });
 }
 
+coterie_call* coterie_journal_set_retention(coterie_node* n, const char* journal, std::int64_t retention) {
+  using namespace coterie;
+  return c::begin_call(n,
+                       [&](node& x) { return x.open_journal(c::text_of(journal)).async_set_retention(ms(retention)); });
+}
+
+coterie_call* coterie_journal_read(coterie_node* n, const char* journal, std::uint64_t after, std::size_t max) {
+  using namespace coterie;
+  return c::begin_call(
+      n, [&](node& x) { return x.open_journal(c::text_of(journal)).async_read(after, max); },
+      [](journal_page p) { return c::gift{.page = std::make_unique<const c::stored_page>(std::move(p))}; });
+}
+
+coterie_call* coterie_journal_wait_visible(coterie_node* n, const char* journal, std::int64_t timeout) {
+  using namespace coterie;
+  return c::begin_call(n, [&](node& x) { return x.open_journal(c::text_of(journal)).async_wait_visible(ms(timeout)); });
+}
+
 // ---- messages ------------------------------------------------------------------------------------------------------
 
 int coterie_publish(coterie_node* n, const char* channel, const void* body, std::size_t size) {
