@@ -179,6 +179,10 @@ void index_feed::impl::run() {
     } catch (const std::exception& e) {
       why = e.what();
     } catch (...) {
+      if (!std::current_exception()) {  // pthread_exit() is unwinding the thread, which must not be interrupted.
+        end("the feed's thread exited inside a callback");
+        throw;
+      }
       why = runtime::describe_thrown_object() + " was thrown";
     }
     if (node->life.over()) return end("the node has stopped");

@@ -11,6 +11,8 @@
 #include <string>
 #include <vector>
 
+#include <pthread.h>
+
 #include "catch.hpp"
 #include "coterie/backup.hpp"
 #include "unit/api/nodes.hpp"
@@ -123,6 +125,15 @@ TEST_CASE("every node's index has all that was acknowledged, and goes on from it
   CHECK(eventually([&] { return index.words(); }, all));
   CHECK(index.rebuilds == 1);
   CHECK_FALSE(index.out_of_order);
+}
+
+TEST_CASE("a feed whose callback terminates its thread stops") {
+  one_node w;
+  const index_feed feed(w.n.open_journal("docs"), {.position = []() -> std::uint64_t { ::pthread_exit(nullptr); },
+                                                   .add = [](auto) {},
+                                                   .rebuild = [](const auto&) {}});
+  REQUIRE(eventually([&] { return feed.progress().state == index_state::stopped; }));
+  CHECK(feed.progress().error == "the feed's thread exited inside a callback");
 }
 
 TEST_CASE("an index that has what a restore took back is made anew") {
