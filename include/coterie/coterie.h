@@ -75,6 +75,7 @@ typedef struct coterie_subscription coterie_subscription;
 typedef struct coterie_stop coterie_stop;
 typedef struct coterie_txn coterie_txn;
 typedef struct coterie_job coterie_job;
+typedef struct coterie_index_feed coterie_index_feed;
 
 /* ---- Asynchronous calls
  *
@@ -397,6 +398,60 @@ const coterie_page* coterie_call_page(coterie_call*);
 /* Completes with the result number 1 once this node can read every entry that any node appended before this call, or
  * with 0 if `timeout` elapses first. Needs a quorum. */
 coterie_call* coterie_journal_wait_visible(coterie_node*, const char* journal, int64_t timeout);
+
+/* ---- Index feeds
+ *
+ * A feed keeps the application's local index up to date with a journal. See docs/services/journals.md. */
+
+/* The callbacks and options of a feed. The layout of this struct never changes.
+ *
+ * The callbacks run one at a time on the feed's own thread, and may block. Each returns 0 on success. Otherwise, it may
+ * write an error message to `why`, which holds 1,000 bytes including the terminating NUL. The feed then logs the
+ * message, backs off, and resumes at what `position` reports. */
+typedef struct coterie_index {
+  /* Stores the position that was saved with the index in `*position`, or 0 if there is no index. */
+  int (*position)(void* user, uint64_t* position, char* why);
+  /* Adds one or more entries to the index, and atomically saves the id of the last one as the position. An entry may be
+   * delivered more than once. The entries are valid until the callback returns. */
+  int (*add)(void* user, const coterie_entry* entries, size_t count, char* why);
+  /* Replaces the index with one that is built from the application's own data, and atomically saves `position` with it.
+   * To replay the retained entries instead, it clears the index and saves 0. The feed calls it if there is no index, if
+   * entries have expired before they were added, and after a restore or a change of the cluster. */
+  int (*rebuild)(void* user, uint64_t position, const coterie_stop*, char* why);
+  size_t batch;        /* The maximum `count`, up to 10,000. 0 means 100. */
+  int64_t backoff;     /* The delay after an error, which doubles with each consecutive one. 0 means 1 s. */
+  int64_t max_backoff; /* 0 means 1 min. */
+} coterie_index;
+/* Starts a feed, even if the node is not ready yet, and stores its handle in `*feed`, or NULL on failure. */
+int coterie_index_feed_start(coterie_node*, const char* journal, const coterie_index*, void* user,
+                             coterie_index_feed** feed);
+/* Stops and frees the feed, before or after the node is closed. It triggers the stop token of a rebuild, and blocks
+ * until a callback that is running on another thread has returned. */
+void coterie_index_feed_free(coterie_index_feed*);
+/* Requests a rebuild of the index, without blocking. */
+int coterie_index_feed_rebuild(coterie_index_feed*);
+/* Blocks until the index contains every entry that any node appended before this call. Needs a quorum. Returns
+ * COTERIE_TIMEOUT if `timeout` elapses first, COTERIE_CLOSED if the node has ended, and COTERIE_IN_CALLBACK inside one
+ * of the feed's callbacks. */
+int coterie_index_feed_wait_current(coterie_index_feed*, int64_t timeout);
+
+enum coterie_index_state {
+  COTERIE_INDEX_REBUILDING = 0,
+  COTERIE_INDEX_CATCHING_UP = 1,
+  COTERIE_INDEX_CURRENT = 2,  /* The index contains every entry that this node has received. */
+  COTERIE_INDEX_RETRYING = 3, /* The feed is backing off after an error. */
+  COTERIE_INDEX_STOPPED = 4   /* The node has ended. */
+};
+/* The status of a feed. The layout of this struct never changes. */
+typedef struct coterie_index_progress {
+  int state;         /* A coterie_index_state. */
+  uint64_t position; /* The position of the index. */
+  uint64_t behind;   /* The number of entries on this node that are not indexed yet. */
+  uint64_t failures; /* The number of consecutive failures. */
+  char error[1000];  /* The latest error message, or an empty string once the feed has recovered. */
+} coterie_index_progress;
+/* Stores the feed's status in `*progress`. Never blocks. */
+int coterie_index_feed_progress(coterie_index_feed*, coterie_index_progress* progress);
 
 /* ---- Fenced writes
  *

@@ -1,6 +1,7 @@
 sources = files(
   'backup.cpp',
   'c/handles.cpp',
+  'c/index_feeds.cpp',
   'c/jobs.cpp',
   'c/members.cpp',
   'c/nodes.cpp',

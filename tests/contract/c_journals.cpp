@@ -1,10 +1,61 @@
-// Reading journals through coterie.h.
+// Journal reads and index feeds through coterie.h.
+#include <atomic>
 #include <cstdint>
+#include <memory>
+#include <span>
 #include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
 
 #include "contract/c_nodes.hpp"
 
 using namespace coterie::test;
+
+namespace {
+
+using c_feed = std::unique_ptr<coterie_index_feed, freed_by<coterie_index_feed_free>>;
+
+/// An index that reports its changes, and refuses entries while it is full.
+struct recording_index {
+  std::atomic<std::uint64_t> position = 0;
+  std::atomic<bool> is_full = false;
+  mailbox<std::string> changes;
+
+  static int stored(void* user, std::uint64_t* to, char*) {
+    *to = static_cast<recording_index*>(user)->position;
+    return 0;
+  }
+  static int add(void* user, const coterie_entry* entries, std::size_t count, char* why) {
+    auto& self = *static_cast<recording_index*>(user);
+    if (self.is_full) return static_cast<int>(std::string_view("the disk is full").copy(why, 999));
+    std::string batch;
+    for (const auto& e : std::span(entries, count)) batch += e.message;
+    self.position = entries[count - 1].id;
+    self.changes.put(batch);
+    return 0;
+  }
+  static int rebuild(void* user, std::uint64_t position, const coterie_stop*, char*) {
+    auto& self = *static_cast<recording_index*>(user);
+    self.position = position;
+    self.changes.put("rebuilt");
+    return 0;
+  }
+  c_feed feed_from(coterie_node* n) {
+    const coterie_index index{stored, add, rebuild, 2, 10, 10};
+    coterie_index_feed* feed = nullptr;
+    REQUIRE(coterie_index_feed_start(n, "j", &index, this, &feed) == COTERIE_OK);
+    return c_feed(feed);
+  }
+};
+
+coterie_index_progress progress_of(const c_feed& feed) {
+  coterie_index_progress progress;
+  REQUIRE(coterie_index_feed_progress(feed.get(), &progress) == COTERIE_OK);
+  return progress;
+}
+
+}  // namespace
 
 TEST_CASE("C reads a journal in pages, and learns of a gap that no entry follows") {
   two_languages w;
@@ -33,4 +84,53 @@ TEST_CASE("C reads a journal in pages, and learns of a gap that no entry follows
   const c_call refused(coterie_journal_read(w.n, "j", 0, 0));
   CHECK(coterie_call_wait(refused.get()) == COTERIE_LIMIT);
   CHECK(coterie_call_page(refused.get()) == nullptr);
+}
+
+TEST_CASE("a C index receives batches, is retried after an error, and is rebuilt without waiting for an entry") {
+  two_languages w;
+  auto journal = w.other.n.open_journal("j");
+  recording_index index;
+  auto feed = index.feed_from(w.n);
+  REQUIRE(coterie_index_feed_wait_current(feed.get(), 60'000) == COTERIE_OK);
+  CHECK(index.changes.take() == "rebuilt");
+
+  index.is_full = true;
+  const std::vector<coterie::journal_item> items{{"t", "1"}, {"t", "2"}, {"t", "3"}};
+  const auto last = journal.append(items).back();
+  CHECK(eventually([&] { return progress_of(feed).failures >= 2 && progress_of(feed).behind == 3; }));
+  CHECK(progress_of(feed).state == COTERIE_INDEX_RETRYING);
+  CHECK(progress_of(feed).error == std::string("the disk is full"));
+  CHECK(coterie_index_feed_wait_current(feed.get(), 50) == COTERIE_TIMEOUT);
+  index.is_full = false;
+  REQUIRE(coterie_index_feed_wait_current(feed.get(), 60'000) == COTERIE_OK);
+  CHECK(index.changes.take() == "12");
+  CHECK(index.changes.take() == "3");
+  CHECK((progress_of(feed).state == COTERIE_INDEX_CURRENT && progress_of(feed).position == last));
+
+  REQUIRE(coterie_index_feed_rebuild(feed.get()) == COTERIE_OK);
+  CHECK(index.changes.take() == "rebuilt");
+  feed.reset();
+  journal.append({.type = "t", .message = "4"});
+  journal.set_retention(1s);
+  REQUIRE(
+      eventually([&] { return coterie_call_page(succeeds(coterie_journal_read(w.n, "j", last, 9)).get())->gap == 1; }));
+  feed = index.feed_from(w.n);
+  CHECK(index.changes.take() == "rebuilt");
+
+  REQUIRE(coterie_node_close(std::exchange(w.n, nullptr)) == COTERIE_OK);
+  CHECK(coterie_index_feed_wait_current(feed.get(), 60'000) == COTERIE_CLOSED);
+  CHECK(eventually([&] { return progress_of(feed).state; }, COTERIE_INDEX_STOPPED));
+}
+
+TEST_CASE("an invalid C index is refused") {
+  two_languages w;
+  coterie_index index{recording_index::stored, recording_index::add, nullptr, 10'001, 0, 0};
+  coterie_index_feed* feed = nullptr;
+  CHECK((coterie_index_feed_start(w.n, "j", &index, nullptr, &feed) == COTERIE_BAD_ARGUMENT && is_told("callbacks")));
+  index.rebuild = recording_index::rebuild;
+  CHECK((coterie_index_feed_start(w.n, "j", &index, nullptr, &feed) == COTERIE_BAD_ARGUMENT && is_told("batch size")));
+  CHECK(coterie_index_feed_start(w.n, "No Journal", &index, nullptr, &feed) == COTERIE_BAD_NAME);
+  CHECK(coterie_index_feed_start(w.n, "j", nullptr, nullptr, &feed) == COTERIE_BAD_ARGUMENT);
+  CHECK(coterie_index_feed_wait_current(feed, 0) == COTERIE_BAD_ARGUMENT);
+  coterie_index_feed_free(feed);
 }

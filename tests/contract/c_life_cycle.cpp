@@ -13,13 +13,18 @@ namespace {
 struct straggler {
   coterie_node* node;
   coterie_subscription* subscription = nullptr;
+  coterie_index_feed* feed = nullptr;
   mailbox<bool> started{}, frees_itself{};
   mailbox<int> codes{};
 
+  void free() const {
+    coterie_subscription_free(subscription);
+    coterie_index_feed_free(feed);
+  }
   static int run(void* user) {
     auto& s = *static_cast<straggler*>(user);
     s.started.put(true);
-    if (s.frees_itself.take()) coterie_subscription_free(s.subscription);
+    if (s.frees_itself.take()) s.free();
     coterie_subscription* none = nullptr;
     s.codes.put(end_of(coterie_kv_put(s.node, "k", "v", 1, 0)));
     s.codes.put(coterie_listen(s.node, "news", two_languages::hear, nullptr, &none));
@@ -31,9 +36,9 @@ struct straggler {
 }  // namespace
 
 TEST_CASE("the calls of a C callback that outlasts the close of its node fail") {
-  const std::string kind = GENERATE("runner", "handler", "leader");
+  const std::string kind = GENERATE("runner", "handler", "index", "leader");
   const bool frees_itself = GENERATE(false, true);
-  INFO(kind << (frees_itself ? " that frees its subscription" : ""));
+  INFO(kind << (frees_itself ? " that frees itself" : ""));
   two_languages w;
   straggler s{w.n};
   if (kind == "runner") {
@@ -46,6 +51,14 @@ TEST_CASE("the calls of a C callback that outlasts the close of its node fail") 
     const auto f = [](void* user, const coterie_item*, const coterie_stop*, char*) { return straggler::run(user); };
     REQUIRE(coterie_queue_work(w.n, "q", 1, f, &s, &s.subscription) == COTERIE_OK);
     succeeds(coterie_queue_add(w.n, "q", "t", "m", 1, nullptr, nullptr, 0));
+  } else if (kind == "index") {
+    const coterie_index index{[](void* user, std::uint64_t*, char*) { return straggler::run(user); },
+                              [](void*, const coterie_entry*, std::size_t, char*) { return 0; },
+                              [](void*, std::uint64_t, const coterie_stop*, char*) { return 0; },
+                              0,
+                              0,
+                              0};
+    REQUIRE(coterie_index_feed_start(w.n, "j", &index, &s, &s.feed) == COTERIE_OK);
   } else {
     const auto f = [](void* user, std::uint64_t, const coterie_stop*) { straggler::run(user); };
     REQUIRE(coterie_campaign(w.n, "boss", f, &s, &s.subscription) == COTERIE_OK);
@@ -54,7 +67,7 @@ TEST_CASE("the calls of a C callback that outlasts the close of its node fail") 
   REQUIRE(coterie_node_stop(w.n, 0) == COTERIE_OK);
   REQUIRE(coterie_node_close(std::exchange(w.n, nullptr)) == COTERIE_OK);
   s.frees_itself.put(frees_itself);
-  if (!frees_itself) coterie_subscription_free(s.subscription);
+  if (!frees_itself) s.free();
   CHECK(s.codes.take() == COTERIE_CLOSED);
   CHECK(s.codes.take() == COTERIE_CLOSED);
   CHECK(s.codes.take() == COTERIE_IN_CALLBACK);

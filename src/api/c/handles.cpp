@@ -17,10 +17,14 @@ static_assert(COTERIE_NO_QUORUM == static_cast<int>(errc::no_quorum) &&
 thread_local std::array<char, 1'024> last_why{};
 }  // namespace
 
+void copy_text(std::string_view text, std::span<char> to) noexcept {
+  auto size = std::min(text.size(), to.size() - 1);
+  while (size > 0 && size < text.size() && (static_cast<unsigned char>(text[size]) & 0xc0U) == 0x80U) --size;
+  *std::copy_n(text.begin(), size, to.begin()) = '\0';
+}
+
 int refuse(int code, std::string_view why) noexcept {
-  auto size = std::min(why.size(), last_why.size() - 1);
-  while (size > 0 && size < why.size() && (static_cast<unsigned char>(why[size]) & 0xc0U) == 0x80U) --size;  // UTF-8
-  *std::copy_n(why.begin(), size, last_why.begin()) = '\0';
+  copy_text(why, last_why);
   return code;
 }
 

@@ -50,8 +50,8 @@ struct gift {
 
 }  // namespace coterie::c
 
-/// It owns itself until the program closes it. Its calls, subscriptions and running callbacks share it, because a
-/// callback can outlast the close.
+/// It owns itself until the program closes it. Its calls, subscriptions, feeds and running callbacks share it, because
+/// a callback can outlast the close.
 struct coterie_node : std::enable_shared_from_this<coterie_node> {
   coterie_node(std::shared_ptr<coterie::detail::host_calls> c, coterie::node n)
       : callbacks(std::move(c)), node(std::move(n)) {}
@@ -105,6 +105,8 @@ struct coterie_call {
 
 namespace coterie::c {
 
+/// Copies as many whole UTF-8 characters as fit, and a terminating NUL.
+void copy_text(std::string_view, std::span<char> to) noexcept;
 /// Keeps the text for coterie_why, and gives the code.
 int refuse(int code, std::string_view why) noexcept;
 int code_of(std::error_code) noexcept;
