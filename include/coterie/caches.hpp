@@ -99,6 +99,30 @@ struct cache_event {
   bool remote = false;   ///< True if another node caused the change.
 };
 
+/// The entries of a cache that an invalidation applies to.
+struct cache_selection {
+  /// How the entries are selected.
+  enum class kind { all, key, tag };
+  kind what = kind::all;
+  std::string name{};  ///< The serialized key or the tag. It is ignored if all entries are selected.
+  /// Selects all entries.
+  static cache_selection all() { return {}; }
+  /// Selects one key, which may contain any bytes.
+  static cache_selection key(std::string serialized) { return {kind::key, std::move(serialized)}; }
+  /// Selects the entries that have the tag, which must be 1 to 255 bytes of printable UTF-8.
+  static cache_selection tag(std::string tag) { return {kind::tag, std::move(tag)}; }
+};
+
+/// An event of cache_manager::watch().
+struct cache_invalidation {
+  /// Discard these entries, and do not store the result of any load of them that is in progress. If you do not track
+  /// tags, treat a tag as all entries.
+  cache_selection entries{};
+  /// If false, invalidations may be missing, so store nothing until an event says true again. Every event that changes
+  /// this member selects all entries.
+  bool verified = false;
+};
+
 namespace detail {
 
 /// Moves the object at `source` into a shared value. The value's deleter is code of the *module*, the program or shared
@@ -662,6 +686,31 @@ class [[gnu::visibility("default")]] cache_manager {
   void flush_all();
   /// Returns the names of this node's caches.
   std::vector<std::string> names() const;
+
+  /// Calls `f` with every invalidation of the named cache, including this node's own, for an application that stores
+  /// the values itself. Store nothing before the first event, which selects all entries. If `f` falls 1,024
+  /// invalidations or 256 KiB behind, one that selects all entries replaces them. No invalidation waits for `f`.
+  ///
+  /// The cache becomes unverified after `max_staleness` (see cache_settings::max_staleness), and when the node ends.
+  /// Needs no quorum, and may be called from a callback. Fails with errc::bad_name, errc::bad_argument or errc::closed,
+  /// or with errc::limit if the node has 1,024 non-local caches.
+  subscription watch(std::string_view name, std::function<void(const cache_invalidation&)> f,
+                     any_duration max_staleness = ms(2'000), executor = {});
+  /// Invalidates entries of the named cache on all nodes, without blocking. The cache need not be open on this node.
+  /// Unlike cache::remove(), the call is asynchronous on this node too. Fails with errc::bad_name or errc::closed, or
+  /// with errc::limit if the key is too long.
+  void invalidate(std::string_view name, const cache_selection&);
+  void invalidate(std::string_view name, const cache_selection&, std::error_code&);
+  /// Invalidates entries as invalidate() does, and blocks until every live node has applied the invalidation. See
+  /// cache::invalidate_and_wait() for further errors.
+  void invalidate_and_wait(std::string_view name, const cache_selection&, any_duration timeout = ms(5'000));
+  void invalidate_and_wait(std::string_view name, const cache_selection&, any_duration timeout, std::error_code&);
+  /// The asynchronous form of invalidate_and_wait(). The overload that takes a completion token requires
+  /// coterie/asio.hpp.
+  async_call<void> async_invalidate(std::string_view name, const cache_selection&, any_duration timeout);
+  auto async_invalidate(std::string_view name, const cache_selection& entries, any_duration timeout, auto token) {
+    return async_invalidate(name, entries, timeout)(std::move(token));
+  }
 
  private:
   friend struct detail::maker;

@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "api/cache_copies.hpp"
+#include "api/cache_invalidations.hpp"
 #include "api/cache_platform.hpp"
 #include "api/core/callback_owner.hpp"
 #include "api/core/under_way.hpp"
@@ -28,7 +29,6 @@ namespace {
 using local::cache_contents;
 using cache_use = runtime::callback_gate::pass;
 using clock_reading = cache_contents::time (*)();
-constexpr ms least_staleness{500};
 
 /// A cache whose entries do not expire, and that goes by nobody's word, needs no clock. One whose entries live for a
 /// second or longer has the kernel's of a few milliseconds' steps: reading it takes a sixth of the time.
@@ -46,10 +46,7 @@ result<void> check(std::string_view name, const cache_types& t, const cache_sett
   for (const auto& span : {s.expire_after_access, s.expire_after_write, s.refresh_after_write})
     if (span.value_or(ms(0)) < ms(0))
       return fail(errc::bad_argument, fmt::format("cache {}: an expiry time must not be negative", name));
-  if (!s.local && s.max_staleness < least_staleness)
-    return fail(errc::bad_argument, fmt::format("cache {}: max_staleness is {} ms, but must be at least {} ms because "
-                                                "nodes do not exchange updates more often",
-                                                name, s.max_staleness.count(), least_staleness.count()));
+  if (auto ok = check_max_staleness(name, s.max_staleness); !ok && !s.local) return ok;
   if (s.max_weight && (s.max_entries || !t.weigh))
     return fail(errc::bad_argument,
                 fmt::format("cache {}: max_weight requires a weigher and cannot be combined with max_entries", name));
@@ -256,10 +253,7 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
     if (auto ok = check_not_removed(); !ok) return ok;
     if (node->life.over())
       return fail(errc::closed, "the node has stopped: its caches are not kept up to date any more");
-    if (!settings.local && key.size() > node->max_cached)
-      return fail(errc::limit,
-                  fmt::format("the key has {} bytes, at most {} are allowed", key.size(), node->max_cached));
-    return {};
+    return settings.local ? result<void>() : check_cache_key(*node, key);
   }
 
   /// The others forget it too, or take the copy; this cache has done so already.
@@ -279,18 +273,7 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   }
   detail::errand<void> until_told(wire::invalidate_cache request) {
     ++invalidations_out;
-    auto first = request;
-    return detail::reading<void>(
-        std::move(first),
-        [n = node, request = std::move(request)](const result<wire::done>& r) mutable -> result<void> {
-          if (r) return {};
-          if (r.error().code == errc::limit) {  // too many wait: then it is done without
-            request.wait = false;
-            if (request.copy) request.copy->value.reset();
-            n->calls.submit(std::move(request));
-          }
-          return tl::unexpected(n->calls.as_headers_say(r.error()));
-        });
+    return until_invalidated(node, std::move(request));
   }
 
   /// Does something here and tells the others if it changed anything. `source` is the key's new value, or null.
@@ -748,6 +731,30 @@ std::vector<std::string> cache_manager::names() const {
   std::vector<std::string> r;
   for (const auto& c : impl_->all()) r.push_back(c->name);
   return r;
+}
+
+subscription cache_manager::watch(std::string_view name, std::function<void(const cache_invalidation&)> f,
+                                  any_duration max_staleness, executor e) {
+  return detail::watch_cache(impl_->node, name, std::move(f), max_staleness, std::move(e));
+}
+void cache_manager::invalidate(std::string_view name, const cache_selection& entries) {
+  runtime::or_throw(detail::invalidate_entries(*impl_->node, name, entries));
+}
+void cache_manager::invalidate(std::string_view name, const cache_selection& entries, std::error_code& ec) {
+  runtime::or_code(detail::invalidate_entries(*impl_->node, name, entries), ec);
+}
+void cache_manager::invalidate_and_wait(std::string_view name, const cache_selection& entries, any_duration timeout) {
+  runtime::or_throw(
+      impl_->node->calls.wait_for(detail::invalidate_entries_within(impl_->node, name, entries, timeout)));
+}
+void cache_manager::invalidate_and_wait(std::string_view name, const cache_selection& entries, any_duration timeout,
+                                        std::error_code& ec) {
+  runtime::or_code(impl_->node->calls.wait_for(detail::invalidate_entries_within(impl_->node, name, entries, timeout)),
+                   ec);
+}
+async_call<void> cache_manager::async_invalidate(std::string_view name, const cache_selection& entries,
+                                                 any_duration timeout) {
+  return not_waiting(impl_->node, detail::invalidate_entries_within(impl_->node, name, entries, timeout));
 }
 
 namespace detail {

@@ -8,6 +8,7 @@ sources = files(
   'c/services.cpp',
   'c/transactions.cpp',
   'cache_copies.cpp',
+  'cache_invalidations.cpp',
   'cache_platform.cpp',
   'caches.cpp',
   'core/callback_owner.cpp',

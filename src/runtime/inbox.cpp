@@ -106,7 +106,7 @@ bool inbox::has_room(bool message, std::size_t size) const {
 /// True when what is queued already says the same. One key, or mark, too many becomes all keys.
 bool inbox::join(wire::invalidate_cache& i, std::optional<std::string>& unsaid) {
   auto& queued = removals_[i.cache];
-  if (queued.all) return true;
+  if (queued.all && (queued.except == 0 || queued.except == i.except)) return true;
   if (const auto* name = name_in(i);
       name != nullptr && (queued.keys >= limits_.max_keys || queued.bytes + name->size() > limits_.max_key_bytes)) {
     i.key.swap(unsaid);
@@ -117,6 +117,7 @@ bool inbox::join(wire::invalidate_cache& i, std::optional<std::string>& unsaid) 
     queued.bytes += name->size();
   } else {
     queued.all = true;
+    queued.except = i.except;
   }
   return false;
 }

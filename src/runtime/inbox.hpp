@@ -95,6 +95,7 @@ class inbox {
   struct removals {
     std::size_t keys = 0, bytes = 0;
     bool all = false;
+    std::uint64_t except = 0;  ///< The subscriber that the queued removal of all keys does not reach, or 0.
   };
 
   bool has_room(bool message, std::size_t size) const;

@@ -15,7 +15,7 @@ contracts = {
     'uses': [api_dep, asio_dep],
     'tag': 'timing',
     'cases': ['async', 'c_interface', 'c_journals', 'c_life_cycle',
-      'cache_removal', 'caches', 'call_limits', 'callbacks', 'config', 'elections', 'health', 'index_feed',
+      'cache_removal', 'cache_watch', 'caches', 'call_limits', 'callbacks', 'config', 'elections', 'health', 'index_feed',
       'logged_exceptions', 'membership', 'messages', 'node_settings', 'outcomes'],
     'apart': ['cache_options', 'instances', 'standard_names'], # One specializes a template; the others include Asio.
   },

@@ -190,6 +190,7 @@ void standard_forms(""" + ARGUMENTS + """, Duration d, Time t) {
   n.locks().stale_list(d), n.locks().stale_list(d, ec), n.locks().async_stale_list(d);
   n.messages().ask("n", "c", "", d), n.messages().ask("n", "c", "", d, ec), n.messages().ask_all("c", "", d), n.messages().ask_all("c", "", d, ec);
   c.invalidate_and_wait(1, d), c.invalidate_and_wait(1, d, ec), c.invalidate_and_wait(m.guard(), 1, d), c.async_invalidate(1, d);
+  std::ignore = n.caches().watch("c", {}, d), n.caches().invalidate_and_wait("c", {}, d), n.caches().async_invalidate("c", {}, d);
 }
 void standard_forms(""" + ARGUMENTS + """) {
   standard_forms(n, m, j, q, feed, c, ec, 1s, wall_time());

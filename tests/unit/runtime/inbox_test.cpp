@@ -164,6 +164,13 @@ TEST_CASE("large keys of one cache become all of it sooner") {
   CHECK(b.give() == "1234567890*");
 }
 
+TEST_CASE("a removal is not joined with one that omits a subscriber which it must reach") {
+  box b({.max_keys = 1});
+  const wire::invalidate_cache own{.cache = "x", .key = {}, .except = 7};
+  for (const auto& r : {own, own, removal("1"), removal("2"), removal("3"), own}) b.tell(r);
+  CHECK(b.give() == "*1*");
+}
+
 TEST_CASE("removals that somebody waits for are neither joined nor kept from their order") {
   box b({.max_calls = 4, .max_keys = 1});
   auto waits = removal("w");

@@ -1,0 +1,147 @@
+#include "api/cache_invalidations.hpp"
+
+#include <deque>
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "api/core/callback_owner.hpp"
+#include "machine/check.hpp"
+
+namespace coterie::detail {
+
+namespace {
+
+/// Passes the engine's invalidations to a callback, one call each. If too many are waiting, one for all entries
+/// replaces them.
+class cache_watch : public std::enable_shared_from_this<cache_watch> {
+ public:
+  cache_watch(std::shared_ptr<runtime::strand> s, std::function<void(const cache_invalidation&)> f)
+      : strand_(std::move(s)), handler_(std::move(f)) {}
+
+  /// Takes a response that follows the registration. Any other than an invalidation changes the verification.
+  void add(const wire::response& r) {
+    {
+      const std::scoped_lock lock(mutex_);
+      if (const auto* i = get_if<wire::invalidation_out>(&r)) {
+        enqueue(i->key            ? cache_selection::key(*i->key)
+                : i->mark.empty() ? cache_selection::all()
+                                  : cache_selection::tag(i->mark));
+      } else {
+        const auto* verdict = get_if<wire::cache_verified>(&r);
+        is_verified_ = verdict != nullptr && verdict->is;
+        enqueue(cache_selection::all());
+      }
+    }
+    schedule();
+  }
+
+  void schedule() {
+    strand_->post_once([self = shared_from_this()] { self->deliver_next(); });
+  }
+
+ private:
+  static constexpr std::size_t max_waiting = 1'024, max_waiting_bytes = 256u << 10;
+
+  void enqueue(cache_selection entries) {
+    if (!waiting_.empty() && waiting_.front().what == cache_selection::kind::all) return;
+    bytes_ += entries.name.size();
+    if (entries.what != cache_selection::kind::all && waiting_.size() < max_waiting && bytes_ <= max_waiting_bytes)
+      return waiting_.push_back(std::move(entries));
+    waiting_.assign(1, cache_selection::all());
+    bytes_ = 0;
+  }
+
+  void deliver_next() {
+    std::unique_lock lock(mutex_);
+    if (waiting_.empty()) return;
+    const cache_invalidation next{std::move(waiting_.front()), is_verified_};
+    waiting_.pop_front();
+    bytes_ -= next.entries.name.size();
+    const bool has_more = !waiting_.empty();
+    lock.unlock();
+    if (has_more) schedule();  // This comes first, because the handler may throw.
+    handler_(next);
+  }
+
+  const std::shared_ptr<runtime::strand> strand_;
+  const std::function<void(const cache_invalidation&)> handler_;
+  std::mutex mutex_;
+  std::deque<cache_selection> waiting_{cache_selection::all()};  // A selection of all entries always waits alone.
+  std::size_t bytes_ = 0;
+  bool is_verified_ = true;  // The engine reports only changes, and starts from this value.
+};
+
+/// Validates the request here, because the engine's refusal reaches only a caller that waits.
+result<wire::invalidate_cache> invalidation_of(const node_core& n, std::string_view cache,
+                                               const cache_selection& entries) {
+  if (n.life.over()) return tl::unexpected(node_closed(n.calls.here()));
+  wire::invalidate_cache request{std::string(cache), {}};
+  auto ok = machine::check_name("cache", cache);
+  if (ok && entries.what == cache_selection::kind::key) ok = check_cache_key(n, request.key.emplace(entries.name));
+  if (ok && entries.what == cache_selection::kind::tag) ok = machine::check_name("tag", request.mark = entries.name);
+  if (!ok) return tl::unexpected(ok.error());
+  return request;
+}
+
+}  // namespace
+
+result<void> check_max_staleness(std::string_view cache, ms max_staleness) {
+  constexpr ms least{500};
+  if (max_staleness >= least) return {};
+  return fail(errc::bad_argument, fmt::format("cache {}: max_staleness is {} ms, but must be at least {} ms because "
+                                              "nodes do not exchange updates more often",
+                                              cache, max_staleness.count(), least.count()));
+}
+
+result<void> check_cache_key(const node_core& n, std::string_view key) {
+  if (key.size() <= n.max_cached) return {};
+  return fail(errc::limit, fmt::format("the key has {} bytes, at most {} are allowed", key.size(), n.max_cached));
+}
+
+errand<void> until_invalidated(std::shared_ptr<node_core> node, wire::invalidate_cache request) {
+  auto first = request;
+  return reading<void>(
+      std::move(first),
+      [n = std::move(node), request = std::move(request)](const result<wire::done>& r) mutable -> result<void> {
+        if (r) return {};
+        if (r.error().code == errc::limit) {
+          request.wait = false;
+          if (request.copy) request.copy->value.reset();
+          n->calls.submit(std::move(request));
+        }
+        return tl::unexpected(n->calls.as_headers_say(r.error()));
+      });
+}
+
+result<void> invalidate_entries(node_core& n, std::string_view cache, const cache_selection& entries) {
+  auto request = invalidation_of(n, cache, entries);
+  if (!request) return tl::unexpected(request.error());
+  return n.calls.tell(std::move(*request));
+}
+
+errand<void> invalidate_entries_within(std::shared_ptr<node_core> n, std::string_view cache,
+                                       const cache_selection& entries, ms timeout) {
+  auto request = invalidation_of(*n, cache, entries);
+  if (!request) return tl::unexpected(request.error());
+  request->wait = true;
+  return until_invalidated(std::move(n), std::move(*request)).with_patience(timeout);
+}
+
+subscription watch_cache(const std::shared_ptr<node_core>& core, std::string_view cache,
+                         std::function<void(const cache_invalidation&)> f, ms max_staleness, executor e) {
+  runtime::or_throw(check_max_staleness(cache, max_staleness));
+  callback_owner owner(f, e);
+  const auto strand = core->host->make_strand(std::move(e), fmt::format("watch of cache '{}'", cache));
+  const auto watch = std::make_shared<cache_watch>(strand, std::move(f));
+  const wire::register_cache request{.cache = std::string(cache), .max_staleness = max_staleness};
+  const auto on_response = [watch](const wire::response& r, bool) { watch->add(r); };
+  const auto id = runtime::or_throw(core->calls.open_anywhere(request, on_response)).id;
+  watch->schedule();  // The first event follows the registration, so that later loads miss no invalidation.
+  return owner.subscribe(
+      std::make_shared<runtime::strand_subscription>(strand, [core, id] { core->calls.cancel(id); }));
+}
+
+}  // namespace coterie::detail
