@@ -527,6 +527,40 @@ int coterie_job_runner(coterie_node*, const char* runner,
                        int (*f)(void* user, const coterie_run*, const coterie_stop*, char* message), void* user,
                        coterie_subscription**);
 
+/* ---- Cache invalidation
+ *
+ * The application stores the values, and coterie tells every node when to discard them. See docs/services/caches.md. */
+
+/* The entries that an invalidation selects. Its `name` is a key of any bytes, a tag of 1 to 255 bytes of printable
+ * UTF-8, or unused. */
+enum coterie_cache_scope { COTERIE_CACHE_ALL = 0, COTERIE_CACHE_KEY = 1, COTERIE_CACHE_TAG = 2 };
+/* Invalidates the entries that a coterie_cache_scope selects on all nodes, without blocking. Call it after you have
+ * committed the change to your database. This node's watches also receive it asynchronously. */
+int coterie_cache_invalidate(coterie_node*, const char* cache, int scope, const void* name, size_t size);
+/* Invalidates entries, and completes when every live node has applied the invalidation. It does not wait for the
+ * listeners of coterie_cache_watch(). After `timeout`, it fails with COTERIE_INDETERMINATE, and the invalidation
+ * continues in the background. */
+coterie_call* coterie_cache_invalidate_and_wait(coterie_node*, const char* cache, int scope, const void* name,
+                                                size_t size, int64_t timeout);
+
+/* An event of a cache watch. It is valid until the listener returns. Later versions may append members. */
+typedef struct coterie_invalidation {
+  /* Discard the entries that this coterie_cache_scope selects, and do not store the result of any load of them that is
+   * in progress. If you do not track tags, treat a tag as all entries. */
+  int scope;
+  const char* name; /* The key or tag, or an empty string. It is NUL-terminated. */
+  size_t size;      /* The size of `name` in bytes, without the terminating NUL. */
+  /* If 0, invalidations may be missing, so store nothing until an event has 1 again. Every event that changes this
+   * member selects all entries. */
+  int verified;
+} coterie_invalidation;
+/* Calls `f` on the node's callback thread with every invalidation of the cache. Store nothing before the first event,
+ * which selects all entries. If `f` falls 1,024 invalidations or 256 KiB behind, one that selects all entries replaces
+ * them. The cache becomes unverified if the node fails, or has had no quorum or has lacked an invalidation for
+ * `max_staleness`, which is at least 500, or 0 for 2 s. Stop using your values before you stop or close the node. */
+int coterie_cache_watch(coterie_node*, const char* cache, int64_t max_staleness,
+                        void (*f)(void* user, const coterie_invalidation*), void* user, coterie_subscription**);
+
 /* ---- Publish/subscribe */
 
 /* Sends a message to all other live nodes, at most once and without blocking. */

@@ -1,5 +1,6 @@
 sources = files(
   'backup.cpp',
+  'c/caches.cpp',
   'c/handles.cpp',
   'c/index_feeds.cpp',
   'c/jobs.cpp',

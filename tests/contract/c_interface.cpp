@@ -87,6 +87,34 @@ TEST_CASE("a subscriber in C learns of the messages that it was too slow for") {
   }));
 }
 
+TEST_CASE("cache invalidations from and to C") {
+  two_languages w;
+  const auto hear = [](void* self, const coterie_invalidation* i) {
+    static_cast<two_languages*>(self)->heard.put(std::to_string(i->scope) + std::string(i->name, i->size) +
+                                                 (i->verified != 0 ? "" : " unverified"));
+  };
+  REQUIRE(coterie_cache_watch(w.n, "prices", 60'000, hear, &w, w.place()) == COTERIE_OK);
+  CHECK(w.heard.take() == "0");
+  auto prices = w.other.n.caches().get<std::string, int>(
+      "prices", [](const auto&) { return 1; }, patient_cache);
+  prices.remove_tagged("sale");
+  CHECK(w.heard.take() == "2sale");
+
+  const std::string any("a\0\xff", 3);
+  for (const auto& key : {any, std::string("kept")}) prices.get(key);
+  succeeds(coterie_cache_invalidate_and_wait(w.n, "prices", COTERIE_CACHE_KEY, any.data(), any.size(), 60'000));
+  CHECK(prices.keys() == std::vector<std::string>{"kept"});
+  CHECK(w.heard.take() == "1" + any);
+  REQUIRE(coterie_cache_invalidate(w.n, "prices", COTERIE_CACHE_ALL, nullptr, 0) == COTERIE_OK);
+  CHECK(w.heard.take() == "0");
+  CHECK(eventually([&] { return prices.keys().empty(); }));
+
+  CHECK(coterie_cache_invalidate(w.n, "prices", 3, "k", 1) == COTERIE_BAD_ARGUMENT);
+  CHECK(coterie_cache_invalidate(w.n, "prices", COTERIE_CACHE_KEY, nullptr, 1) == COTERIE_BAD_ARGUMENT);
+  CHECK(end_of(coterie_cache_invalidate_and_wait(w.n, "prices", COTERIE_CACHE_TAG, "", 0, 1)) == COTERIE_BAD_NAME);
+  CHECK(coterie_cache_watch(w.n, "prices", 499, hear, &w, w.place()) == COTERIE_BAD_ARGUMENT);
+}
+
 TEST_CASE("locks, elections and queues from C") {
   two_languages w;
   const auto got = succeeds(coterie_lock(w.n, "l", -1));
