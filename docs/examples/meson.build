@@ -24,6 +24,11 @@ if have_libcoterie
     c_host = executable('example_c_host', 'c_host.c', dependencies: [example_dep, dependency('threads')], override_options: 'c_std=c11')
     in_a_new_home = 'home=$(mktemp -d) && "$0" "$home" | grep -x "welcome: ann" && rm -r "$home"'
     test('example_c_host', find_program('sh'), args: ['-c', in_a_new_home, c_host], suite: 'examples', timeout: 60)
+    c_service = executable('example_c_service', 'c_service.c', dependencies: [example_dep, dependency('threads')], override_options: 'c_std=gnu11')
+    if is_variable('coterie_command')
+      test('example_c_service', files('../../tests/chaos/c_service.py'), args: c_service, suite: 'chaos',
+        env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300)
+    endif
   endif
   # tests/chaos/exceptions.py runs this one, and makes its node fail.
   restarting_host = executable('example_restarting_host', 'restarting_host.cpp', dependencies: example_dep, override_options: hardly_run)
