@@ -30,13 +30,6 @@ json run(const machine::job_run_record& r, const std::string& node) {
   return with_instance(std::move(j), r.instance);
 }
 
-json journal(const wire::journal_info& j) {
-  const auto cursor = [](const wire::node_cursor& c) {
-    return json{{"node", c.node}, {"cursor", c.id}, {"behind", c.behind}};
-  };
-  return {{"name", j.name}, {"retained", j.retained}, {"last", j.last}, {"nodes", array_of(j.cursors, cursor)}};
-}
-
 json caches(const std::vector<wire::node_cache>& all) {
   std::map<std::string_view, json> by_name;
   for (const auto& [node, c] : all)
@@ -70,6 +63,13 @@ json part(std::uint64_t total, json shown) { return {{"total", total}, {"shown",
 
 }  // namespace
 
+json to_json(const wire::journal_info& j) {
+  const auto cursor = [](const wire::node_cursor& c) {
+    return json{{"node", c.node}, {"cursor", c.id}, {"behind", c.behind}};
+  };
+  return {{"name", j.name}, {"retained", j.retained}, {"last", j.last}, {"nodes", array_of(j.cursors, cursor)}};
+}
+
 json cluster(const wire::status_info& s, const wire::member_list& all, const wire::services_info& x) {
   auto j = to_json(s);
   j.erase("counters");
@@ -88,7 +88,8 @@ json cluster(const wire::status_info& s, const wire::member_list& all, const wir
   j["runs"] = array_of(x.last_runs, [](const wire::run_out& r) { return run(r.run, r.node); });
   j["locks"] = part(x.locks, array_of(x.top_locks, [](const wire::lock_info& l) { return to_json(l); }));
   j["queues"] = part(x.queues.size(), queues(x.queues));
-  j["journals"] = part(x.journals, array_of(x.first_journals, journal));
+  j["journals"] =
+      part(x.journals, array_of(x.first_journals, [](const wire::journal_info& one) { return to_json(one); }));
   j["caches"] = part(x.caches, caches(x.first_caches));
   j["instances"] = part(x.clients, array_of(x.oldest_clients, [](const wire::client_info& c) { return to_json(c); }));
   j["heard"] = x.heard;

@@ -4,9 +4,15 @@
 
 #include "render/documents.hpp"
 
+namespace coterie::wire {
+struct journal_info;
+}
+
 namespace coterie::render {
 
 json cluster(const wire::status_info&, const wire::member_list&, const wire::services_info&);
+/// Returns one of that document's journals.
+json to_json(const wire::journal_info&);
 
 /// The page: HTML with all that it needs in it.
 extern const std::string_view page;

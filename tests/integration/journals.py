@@ -7,7 +7,8 @@ import json
 import subprocess
 import threading
 
-from nodes import TIMEOUT, check, cluster, eventually, finish, workspace
+from api import door
+from nodes import TIMEOUT, check, cluster, eventually, finish, same, workspace
 
 LONG = 1 << 20
 
@@ -126,6 +127,33 @@ def long_messages(c):
     check("and goes to a command", status == 0 and int(out) > LONG, out)
 
 
+def listing(c):
+    def rows(name):
+        return [line.split(maxsplit=3) for line in c.must(name, "journal", "list").splitlines()]
+
+    ids = [c.must("a", "journal", "append", "audit", "t", message).strip() for message in "123"]
+    for name, count in (("a", "3"), ("c", "1")):
+        eventually(lambda: c.must(name, "journal", "count", "audit") == "3\n")
+        c.must(name, "journal", "process", "audit", "--max", count, "--", "cat")
+    check("list shows each node's lag, the largest first", eventually(lambda: rows("b")[1] == ["audit", ids[-1], "3", "c: 2, a: 0"]))
+    listed = c.json("b", "journal", "list")
+    same("also in JSON", [listed["total"], [j["name"] for j in listed["journals"]], sorted(n["behind"] for n in listed["journals"][0]["nodes"])],
+         [2, ["audit", "orders"], [0, 2]])
+
+    for words, status in ((["audit"], 2), (["audit", "--retention", "7"], 2), (["audit", "--retention", "999ms"], 1), (["Bad", "--retention", "1d"], 1)):
+        same(f"set {' '.join(words)} is refused", c.run("b", "journal", "set", *words)[0], status)
+    same("set accepts the longest retention", c.json("b", "journal", "set", "audit", "--retention", "3650d"),
+         {"journal": "audit", "retention_ms": 3650 * 86_400_000})
+    c.must("b", "journal", "set", "audit", "--retention", "1s")
+    check("a short retention removes the entries on every node", eventually(lambda: rows("c")[1][2] == "0"))
+
+    api = door(c.folder / "a" / "api.sock")
+    for number in range(199):
+        assert api("POST", f"journals/more{number}", "m", type="t").status < 300
+    status, out, errors = c.run("a", "journal", "list")
+    check("list says when it omits journals", (status, len(out.splitlines())) == (0, 201) and "first 200 of 201" in errors, errors)
+
+
 def main():
     with workspace() as folder:
         c = cluster(folder)
@@ -138,6 +166,7 @@ def main():
             follow(c)
             consumers(c)
             long_messages(c)
+            listing(c)
         finally:
             c.end()
     finish()

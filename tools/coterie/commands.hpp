@@ -318,6 +318,8 @@ int journal_follow(const common&, const std::string& name, std::uint64_t after);
 /// Lists them, or forgets one.
 int journal_consumers(const common&, const std::string& name, const std::string& remove);
 int journal_allow(const common&, const std::string& name, std::uint32_t characters);
+int journal_list(const common&);
+int journal_set(const common&, const std::string& name, ms retention);
 int journal_process(const common&, const journal_process_options&);
 
 // ---- queues and keys: see commands/queue.hpp, commands/queue_entries.hpp and commands/kv.hpp

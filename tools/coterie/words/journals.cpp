@@ -74,11 +74,27 @@ class journal_words : word_group {
     o->add_option("--remove", consumer_, "Delete this consumer's saved read position")
         ->type_name("CONSUMER")
         ->check(not_empty());
+    add(g, "list", "List the journals, with their retained entries and the nodes' lag",
+        [this] { return journal_list(c); });
+    auto* s = add(g, "set", "Set how long all nodes retain a journal's entries",
+                  [this] { return journal_set(c, name_, retention_); });
+    s->add_option("NAME", name_, "The name of the journal")->required();
+    add_duration(
+        s, "--retention", [this](ms d) { retention_ = d; },
+        "Delete entries that are older than this, from 1s to 3650d. A new journal retains them for 48h")
+        ->check(has_unit)
+        ->required();
     auto* l = add(g, "allow", "Set a journal's maximum message length, which is 2047 characters by default",
                   [this] { return journal_allow(c, name_, characters_); });
     l->add_option("NAME", name_, "The name of the journal")->required();
     l->add_option("CHARACTERS", characters_, "The maximum length of a message, from 2047 to 1048576 characters")
         ->required();
+  }
+
+  /// A number alone would mean seconds, which deletes the entries of an operator who meant days.
+  static std::string has_unit(const std::string& duration) {
+    const bool is_number = duration.find_first_not_of("0123456789.") == std::string::npos;
+    return is_number ? "'" + duration + "' has no unit: write e.g. 90s, 12h or 7d" : "";
   }
 
   static void add_consumer(CLI::App* to, std::string& name) {
@@ -92,6 +108,7 @@ class journal_words : word_group {
   std::uint64_t fence_ = 0, after_ = wire::from_now;
   journal_process_options process_;
   std::uint32_t characters_ = 0, max_ = 10;
+  ms retention_{0};
   bool all_ = false;
 };
 
@@ -104,6 +121,12 @@ void add_journal_words(grammar& g) {
              "The command reads one JSON object per line from standard input. Entries are delivered again after a "
              "failure or a crash, so the command must be idempotent.");
   g.add_example("journal process", "coterie journal process orders --consumer mail --follow -- ./send.py");
+  g.add_note(
+      "journal list",
+      "LAG is the number of entries that a node has not processed, for the three nodes with the most; --json has "
+      "all nodes. It omits named consumers, and nodes that have never processed the journal. Only the first 200 "
+      "journals are listed. The command needs no quorum.");
+  g.add_example("journal set", "coterie journal set orders --retention 7d");
   g.add_example("journal follow", "coterie journal follow orders --all");
 }
 
