@@ -40,6 +40,7 @@ def help_pages() -> None:
         same(f"help {' '.join(path)} is the same as --help", output(COTERIE, "help", *path), output(COTERIE, *path, "--help"))
     examples = [example for command, _ in found for example in command.examples]
     check("long examples stay whole", "coterie kv txn --if owner/ann 0 --put owner/ann 17 --put account/17 ann --add accounts 1" in examples)
+    check("an example lists crashed members", "coterie members --state unreachable,failed" in examples)
     same("all subcommands are completed", [c.path for c, _ in found if c.commands and set(completions(*c.path, "")) != set(c.commands)], [])
     same("and all options", [c.path for c, _ in found if not {o.name for o in c.options} <= set(completions(*c.path, "--"))], [])
     same("version is the same as --version", output(COTERIE, "version"), output(COTERIE, "--version"))
@@ -52,7 +53,13 @@ def mistakes() -> None:
         "help nothing": "has no command 'nothing'", "run --seed a": "did you mean --seeds?", "run --seds=a": "did you mean --seeds?",
         "kv get k --jsn": "did you mean --json?", "--nod a status": "did you mean --node?", "kv step --frobnicate": "has no option --frobnicate",
         "run --join a": "did you mean --seeds?", "run --peers=a,b": "did you mean --seeds?", "run --data-dir a": "did you mean --data?",
-        "completion csh": "bash,zsh,fish",
+        "completion csh": "bash,zsh,fish", "journal add j t m": "'coterie journal append'",
+        "force-leave c": "did you mean 'coterie remove NODE'?", "join 10.0.0.1": "'coterie run --seeds HOST:PORT'", "info": "'coterie status'",
+        "health": "'coterie status'", "cluster status": "'coterie status'", "monitor": "'coterie events'", "keygen": "'coterie key generate'",
+        "snapshot save f": "'coterie cluster snapshot'", "help keygen": "'coterie key generate'", "kv info k": "did you mean get?",
+        "members --format json": "did you mean --json?", "members -status=alive": "has no option -status: did you mean --state?",
+        "-rpc-addr 10.0.0.1 members": "did you mean --node?", "run -bind=a": "did you mean --bind?", "run -encrypt=x": "did you mean --key?",
+        "kv get -recurse k": "has no option -recurse", "kv add k -50 more": "not expected: more",
     }.items():
         done = subprocess.run([COTERIE, *words.split()], capture_output=True, text=True, timeout=60)
         check(f"{words}: {message}", done.returncode == 2 and message in done.stderr, done.stderr)

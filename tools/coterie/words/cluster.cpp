@@ -274,14 +274,17 @@ class cluster_words : word_group {
 
 void add_cluster_words(grammar& g) {
   g.groups.push_back(std::make_shared<cluster_words>(g));
-  g.add_note("members",
-             "LAG is the number of committed log entries that a member lacks. A member that was stopped gracefully is "
-             "shown as stopped. It also matches --state unreachable, which is its state in JSON.");
+  g.add_note(
+      "members",
+      "LAG is the number of committed log entries that a member lacks. A member that was stopped gracefully is "
+      "shown as stopped. It also matches --state unreachable, which is its state in JSON. A member that has crashed "
+      "is first unreachable and then failed, so filter by both states.");
   for (const char* command : {"members", "status", "events"})
     g.add_note(command,
                "From another machine, pass --node https://HOST:PORT and --token-file with a read-only token. If no "
                "local node is running, COTERIE_API, COTERIE_TOKEN and COTERIE_CA also work.");
   g.add_example("members", "coterie members --wait 3 --timeout 30s");
+  g.add_example("members", "coterie members --state unreachable,failed");
   g.add_example("members", "coterie members --role voter --tag zone=frankfurt --watch");
   g.add_example("members", "coterie members --node https://node1:7420 --token-file ops.token");
   g.add_example("status", "coterie status");

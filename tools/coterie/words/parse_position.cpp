@@ -7,6 +7,15 @@
 
 namespace coterie::command {
 
+namespace {
+
+/// Returns true for an option in the style of Go programs, such as -format.
+bool has_single_dash(const std::string& name) {
+  return name.size() > 2 && name[0] == '-' && name[1] >= 'a' && name[1] <= 'z';
+}
+
+}  // namespace
+
 void parse_position::advance(const std::string& word) {
   if (!unknown_command.empty()) return;
   const auto name = word.substr(0, word.find('='));
@@ -20,6 +29,7 @@ void parse_position::advance(const std::string& word) {
     is_after_separator = word == "--";
     if (!is_after_separator && unknown_option.empty()) unknown_option = name;
   } else if (is_after_separator || below.empty() || word.starts_with('-')) {
+    if (!is_after_separator && unknown_option.empty() && has_single_dash(name)) unknown_option = name;
     ++arguments;
   } else if (const auto found = std::ranges::find_if(below, [&](const CLI::App* s) { return s->check_name(word); });
              found != below.end()) {

@@ -23,8 +23,43 @@ constexpr std::array<std::string_view, 9> command_synonyms{
     "add create new",       "get show info read",   "run start agent server serve",
     "members nodes member", "passivate drain",      "send publish"};
 
-constexpr std::array<std::string_view, 3> option_synonyms{"seeds join retry-join peers peer initial-cluster",
-                                                          "data data-dir datadir data-directory", "name node-name"};
+constexpr std::array<std::string_view, 12> option_synonyms{"seeds join retry-join peers peer initial-cluster",
+                                                           "data data-dir datadir data-directory",
+                                                           "name node-name",
+                                                           "json format output",
+                                                           "state status",
+                                                           "node rpc-addr http-addr",
+                                                           "verbose detailed",
+                                                           "key encrypt keyring-file",
+                                                           "config config-file config-dir",
+                                                           "log log-level",
+                                                           "tag node-meta",
+                                                           "cluster datacenter"};
+
+/// Commands that users of Serf and Consul try, separated by commas, and the command that they are looking for.
+struct equivalent {
+  std::string_view guesses, command;
+};
+constexpr std::array equivalents{
+    equivalent{"info,health,reachability,cluster status,cluster info,cluster health", "status"},
+    equivalent{"catalog,peers,cluster members,cluster nodes,cluster list", "members"},
+    equivalent{"operator,raft", "cluster voters"},
+    equivalent{"join,cluster join", "run --seeds HOST:PORT"},
+    equivalent{"cluster leave", "leave"},
+    equivalent{"force-leave,cluster remove", "remove NODE"},
+    equivalent{"maint", "passivate"},
+    equivalent{"monitor,watch,logs", "events"},
+    equivalent{"query", "ask"},
+    equivalent{"keygen", "key generate"},
+    equivalent{"keyring", "key list"},
+    equivalent{"acl", "token"},
+    equivalent{"snapshot,backup", "cluster snapshot"},
+    equivalent{"restore", "cluster restore"},
+    equivalent{"validate", "config"},
+    equivalent{"session,sessions,services", "instances"},
+    equivalent{"ui", "dashboard"},
+    equivalent{"journal add,journal put,journal write", "journal append"},
+    equivalent{"journal retention,journal retain,journal keep", "journal set NAME --retention DURATION"}};
 
 constexpr ms completion_timeout{500};
 
@@ -53,6 +88,11 @@ std::optional<std::string> known_synonym(std::span<const std::string_view> lines
 }
 
 std::optional<std::string> command_meant(const CLI::App* parent, const std::string& word) {
+  const auto path = path_of_command(parent) + " " + word;
+  const auto typed = path.substr(path.find(' ') + 1);
+  for (const auto& [guesses, command] : equivalents)
+    if (std::ranges::count(CLI::detail::split(std::string(guesses), ','), typed) > 0)
+      return fmt::format("'coterie {}'", command);
   std::vector<std::string> known;
   for (const auto* s : parent->get_subcommands(nullptr)) known.push_back(s->get_name());
   if (auto synonym = known_synonym(command_synonyms, word, known)) return synonym;
@@ -61,7 +101,7 @@ std::optional<std::string> command_meant(const CLI::App* parent, const std::stri
 
 std::optional<std::string> option_meant(const CLI::App* command, const std::string& word) {
   std::vector<std::string> known, longer;
-  const auto typed = word.substr(2);
+  const auto typed = word.substr(word.starts_with("--") ? 2 : 1);
   for (const auto* o : options_at(command)) {
     if (o->get_lnames().empty()) continue;
     known.push_back(o->get_lnames().front());
