@@ -128,27 +128,29 @@ static int index_rebuild(void* user, uint64_t position, const coterie_stop* stop
 
 static pthread_mutex_t cache_mutex = PTHREAD_MUTEX_INITIALIZER;
 static table cache;
-static int is_cache_verified;
+static coterie_subscription* invalidations;
 static uint64_t invalidation_count;
+
+/* Discards one product, or all of them if `name` is NULL. */
+static void discard(const char* name) {
+  pthread_mutex_lock(&cache_mutex);
+  ++invalidation_count;
+  product* p = name != NULL ? find(&cache, name) : NULL;
+  if (name == NULL) cache.count = 0;
+  if (p != NULL) *p = cache.rows[--cache.count];
+  pthread_mutex_unlock(&cache_mutex);
+}
 
 static void on_invalidation(void* user, const coterie_invalidation* event) {
   (void)user;
-  pthread_mutex_lock(&cache_mutex);
-  ++invalidation_count;
-  is_cache_verified = event->verified;
-  product* p = find(&cache, event->name);
-  if (event->scope != COTERIE_CACHE_KEY)
-    cache.count = 0;
-  else if (p != NULL)
-    *p = cache.rows[--cache.count];
-  pthread_mutex_unlock(&cache_mutex);
+  discard(event->scope == COTERIE_CACHE_KEY ? event->name : NULL);
 }
 
 /* ---- Commands */
 
 static int get_price(const char* name, const char* key) {
   pthread_mutex_lock(&cache_mutex);
-  const product* hit = find(&cache, name);
+  const product* hit = coterie_cache_is_fresh(invalidations) ? find(&cache, name) : NULL;
   const product cached = hit != NULL ? *hit : (product){"", ""};
   const uint64_t count_before_load = invalidation_count;
   pthread_mutex_unlock(&cache_mutex);
@@ -163,7 +165,7 @@ static int get_price(const char* name, const char* key) {
     const char* price = coterie_call_count(call) == 1 ? coterie_call_item(call, 0)->value : "none";
     pthread_mutex_lock(&cache_mutex);
     /* An invalidation during the load may concern the value that was just read. */
-    if (is_cache_verified && invalidation_count == count_before_load) store(&cache, name, price);
+    if (invalidation_count == count_before_load) store(&cache, name, price);
     pthread_mutex_unlock(&cache_mutex);
     puts(price);
   }
@@ -177,6 +179,7 @@ static int set_price(const char* name, const char* key, const char* price) {
   int code = coterie_call_wait(lock);
   const uint64_t fence = coterie_call_number(lock);
   if (code == COTERIE_OK) code = finish(coterie_kv_put_fenced(node, PRICES, fence, key, price, strlen(price), 0));
+  discard(name); /* The next `get` must not depend on when this instance receives the invalidation. */
   if (code == COTERIE_OK) code = coterie_cache_invalidate(node, PRICES, COTERIE_CACHE_KEY, name, strlen(name));
   if (code == COTERIE_OK)
     code = finish(coterie_journal_append_fenced(node, PRICES, fence, PRICES, name, price, strlen(price), NULL));
@@ -271,7 +274,7 @@ int main(int argc, char** argv) {
   must(coterie_node_start(options, &node));
   coterie_options_free(options);
 
-  coterie_subscription *states, *members, *invalidations, *runner;
+  coterie_subscription *states, *members, *runner;
   must(coterie_node_watch_state(node, on_state, NULL, &states));
   must(coterie_node_watch_members(node, on_members, NULL, &members));
   must(coterie_cache_watch(node, PRICES, 0, on_invalidation, NULL, &invalidations));

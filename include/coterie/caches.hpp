@@ -118,9 +118,32 @@ struct cache_invalidation {
   /// Discard these entries, and do not store the result of any load of them that is in progress. If you do not track
   /// tags, treat a tag as all entries.
   cache_selection entries{};
-  /// If false, invalidations may be missing, so store nothing until an event says true again. Every event that changes
-  /// this member selects all entries.
+  /// If false, invalidations may be missing, and cache_watch::is_fresh() is false too. Every event that changes this
+  /// member selects all entries. It starts as true, so it does not imply that the node has a quorum.
   bool verified = false;
+};
+
+/// The subscription of cache_manager::watch(). Its destructor unregisters the callback, and blocks until a running call
+/// has returned, unless the callback itself is the caller. Move-only. It may outlive its node.
+class [[gnu::visibility("default"), nodiscard("discarding the watch cancels it")]] cache_watch {
+ public:
+  struct impl;
+  /// Creates an empty watch, which is never fresh.
+  cache_watch() noexcept = default;
+  cache_watch(cache_watch &&) noexcept = default;
+  cache_watch& operator=(cache_watch&&) noexcept = default;
+
+  /// Returns true if the application may use its stored values. Call it before each lookup, and bypass the cache if it
+  /// returns false. It is true only if the node is running and verified, has had contact with a quorum within
+  /// `max_staleness`, and the callback has returned from every event that preceded that contact and from every change
+  /// of `verified`. This also holds after a pause of the process and while the callback is blocked. Thread-safe. It
+  /// reads a clock and takes no lock.
+  [[nodiscard("false means that the values may be stale")]] bool is_fresh() const noexcept;
+
+ private:
+  friend struct detail::maker;
+  explicit cache_watch(std::shared_ptr<impl> i) noexcept : impl_(std::move(i)) {}
+  std::shared_ptr<impl> impl_;
 };
 
 namespace detail {
@@ -688,14 +711,15 @@ class [[gnu::visibility("default")]] cache_manager {
   std::vector<std::string> names() const;
 
   /// Calls `f` with every invalidation of the named cache, including this node's own, for an application that stores
-  /// the values itself. Store nothing before the first event, which selects all entries. If `f` falls 1,024
-  /// invalidations or 256 KiB behind, one that selects all entries replaces them. No invalidation waits for `f`.
+  /// the values itself and checks cache_watch::is_fresh() before it reads them. No invalidation waits for `f`. The
+  /// first event selects all entries. So does the next one after `f` has thrown an exception, or has fallen 1,024
+  /// invalidations or 256 KiB behind.
   ///
   /// The cache becomes unverified after `max_staleness` (see cache_settings::max_staleness), and when the node ends.
   /// Needs no quorum, and may be called from a callback. Fails with errc::bad_name, errc::bad_argument or errc::closed,
   /// or with errc::limit if the node has 1,024 non-local caches.
-  subscription watch(std::string_view name, std::function<void(const cache_invalidation&)> f,
-                     any_duration max_staleness = ms(2'000), executor = {});
+  cache_watch watch(std::string_view name, std::function<void(const cache_invalidation&)> f,
+                    any_duration max_staleness = ms(2'000), executor = {});
   /// Invalidates entries of the named cache on all nodes, without blocking. The cache need not be open on this node.
   /// Unlike cache::remove(), the call is asynchronous on this node too. Fails with errc::bad_name or errc::closed, or
   /// with errc::limit if the key is too long.

@@ -550,16 +550,22 @@ typedef struct coterie_invalidation {
   int scope;
   const char* name; /* The key or tag, or an empty string. It is NUL-terminated. */
   size_t size;      /* The size of `name` in bytes, without the terminating NUL. */
-  /* If 0, invalidations may be missing, so store nothing until an event has 1 again. Every event that changes this
-   * member selects all entries. */
+  /* If 0, invalidations may be missing, and coterie_cache_is_fresh() returns 0. Every event that changes this member
+   * selects all entries. It starts as 1, so it does not imply that the node has a quorum. */
   int verified;
 } coterie_invalidation;
-/* Calls `f` on the node's callback thread with every invalidation of the cache. Store nothing before the first event,
- * which selects all entries. If `f` falls 1,024 invalidations or 256 KiB behind, one that selects all entries replaces
- * them. The cache becomes unverified if the node fails, or has had no quorum or has lacked an invalidation for
- * `max_staleness`, which is at least 500, or 0 for 2 s. Stop using your values before you stop or close the node. */
+/* Calls `f` on the node's callback thread with every invalidation of the cache. The first event selects all entries. If
+ * `f` falls 1,024 invalidations or 256 KiB behind, one that selects all entries replaces them. The cache becomes
+ * unverified if the node fails, or has had no quorum or has lacked an invalidation for `max_staleness`, which is at
+ * least 500, or 0 for 2 s. */
 int coterie_cache_watch(coterie_node*, const char* cache, int64_t max_staleness,
                         void (*f)(void* user, const coterie_invalidation*), void* user, coterie_subscription**);
+/* Returns 1 if you may use the values that this subscription of coterie_cache_watch() invalidates, and otherwise 0.
+ * Call it before each lookup, and bypass your cache if it returns 0. It returns 1 only if the node is running and
+ * verified, has had contact with a quorum within `max_staleness`, and `f` has returned from every event that preceded
+ * that contact and from every change of `verified`. This also holds after a pause of the process and while the callback
+ * thread is blocked. It reads a clock and takes no lock. */
+int coterie_cache_is_fresh(const coterie_subscription*);
 
 /* ---- Publish/subscribe */
 

@@ -22,7 +22,7 @@ errand<void> until_invalidated(std::shared_ptr<node_core>, wire::invalidate_cach
 result<void> invalidate_entries(node_core&, std::string_view cache, const cache_selection&);
 errand<void> invalidate_entries_within(std::shared_ptr<node_core>, std::string_view cache, const cache_selection&,
                                        ms timeout);
-subscription watch_cache(const std::shared_ptr<node_core>&, std::string_view cache,
-                         std::function<void(const cache_invalidation&)>, ms max_staleness, executor);
+cache_watch watch_cache(const std::shared_ptr<node_core>&, std::string_view cache,
+                        std::function<void(const cache_invalidation&)>, ms max_staleness, executor);
 
 }  // namespace coterie::detail

@@ -733,8 +733,8 @@ std::vector<std::string> cache_manager::names() const {
   return r;
 }
 
-subscription cache_manager::watch(std::string_view name, std::function<void(const cache_invalidation&)> f,
-                                  any_duration max_staleness, executor e) {
+cache_watch cache_manager::watch(std::string_view name, std::function<void(const cache_invalidation&)> f,
+                                 any_duration max_staleness, executor e) {
   return detail::watch_cache(impl_->node, name, std::move(f), max_staleness, std::move(e));
 }
 void cache_manager::invalidate(std::string_view name, const cache_selection& entries) {

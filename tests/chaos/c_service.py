@@ -1,14 +1,17 @@
 #!/usr/bin/env python3
-"""Takes three instances of docs/examples/c_service.c through a crash, a partition, a long absence and a restore.
+"""Takes three instances of docs/examples/c_service.c through a crash, a partition, pauses, a long absence and a restore.
 
 usage: COTERIE=path/to/coterie c_service.py path/to/example_c_service"""
 
+import contextlib
 import os
 import pathlib
 import select
 import shutil
+import signal
 import subprocess
 import sys
+import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
 
@@ -39,6 +42,9 @@ class shop(cluster):
 
     def ask(self, name, line):
         print(line, file=self.nodes[name].stdin, flush=True)
+        return self.answer(name, line)
+
+    def answer(self, name, line):
         assert select.select([self.nodes[name].stdout], [], [], TIMEOUT)[0], f"{name} did not answer '{line}'"
         return self.nodes[name].stdout.readline().strip()
 
@@ -102,6 +108,32 @@ def partition(s):
     check("the instance catches up after the partition", s.agrees())
 
 
+def favor_main_thread(pid):
+    """Makes the node's callback threads wait whenever the process's main thread can run."""
+    cpu = {min(os.sched_getaffinity(pid))}
+    os.sched_setaffinity(pid, cpu)
+    for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            if (task / "comm").read_text().strip() == "coterie-calls":
+                os.sched_setaffinity(int(task.name), cpu)
+                os.sched_setscheduler(int(task.name), os.SCHED_IDLE, os.sched_param(0))
+
+
+def pauses(s):
+    """A request waits for each paused instance, which serves it before the cache's callback has run."""
+    for name, other in ("ab", "bc", "ca"):
+        old = s.prices["tea"]
+        s.signal(name, signal.SIGSTOP)
+        s.set(other, "tea", old + 10)
+        time.sleep(2)  # The pause must outlast the change by the cache's max_staleness.
+        favor_main_thread(s.nodes[name].pid)
+        print("get tea", file=s.nodes[name].stdin, flush=True)
+        s.signal(name, signal.SIGCONT)
+        answer = s.answer(name, "get tea")
+        check(f"{name} does not serve its cached price after a pause", answer != f"{old} (cached)", answer)
+        check("and then uses its cache again", s.agrees())
+
+
 def absence(s):
     s.nodes["c"].stdin.close()
     same("an instance stops at the end of its input", s.nodes["c"].wait(TIMEOUT), 0)
@@ -139,7 +171,7 @@ def leave(s):
 
 def main():
     with workspace() as folder, network.ended_in_any_case(lambda: shop(folder), folder) as s:
-        for step in (start, crash, partition, absence, restore, leave):
+        for step in (start, crash, partition, pauses, absence, restore, leave):
             step(s)
     finish()
 

@@ -93,8 +93,11 @@ TEST_CASE("cache invalidations from and to C") {
     static_cast<two_languages*>(self)->heard.put(std::to_string(i->scope) + std::string(i->name, i->size) +
                                                  (i->verified != 0 ? "" : " unverified"));
   };
-  REQUIRE(coterie_cache_watch(w.n, "prices", 60'000, hear, &w, w.place()) == COTERIE_OK);
+  auto** const place = w.place();
+  REQUIRE(coterie_cache_watch(w.n, "prices", 60'000, hear, &w, place) == COTERIE_OK);
+  const auto* const watch = *place;
   CHECK(w.heard.take() == "0");
+  CHECK(eventually([&] { return coterie_cache_is_fresh(watch) == 1; }));
   auto prices = w.other.n.caches().get<std::string, int>(
       "prices", [](const auto&) { return 1; }, patient_cache);
   prices.remove_tagged("sale");
@@ -113,6 +116,9 @@ TEST_CASE("cache invalidations from and to C") {
   CHECK(coterie_cache_invalidate(w.n, "prices", COTERIE_CACHE_KEY, nullptr, 1) == COTERIE_BAD_ARGUMENT);
   CHECK(end_of(coterie_cache_invalidate_and_wait(w.n, "prices", COTERIE_CACHE_TAG, "", 0, 1)) == COTERIE_BAD_NAME);
   CHECK(coterie_cache_watch(w.n, "prices", 499, hear, &w, w.place()) == COTERIE_BAD_ARGUMENT);
+  CHECK(coterie_cache_is_fresh(nullptr) == 0);
+  REQUIRE(coterie_node_close(std::exchange(w.n, nullptr)) == COTERIE_OK);
+  CHECK(coterie_cache_is_fresh(watch) == 0);
 }
 
 TEST_CASE("locks, elections and queues from C") {

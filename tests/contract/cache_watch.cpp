@@ -1,6 +1,9 @@
 // Invalidations for an application that stores its values itself (docs/services/caches.md).
 #include <array>
+#include <chrono>
 #include <functional>
+#include <mutex>
+#include <stdexcept>
 #include <string>
 #include <system_error>
 #include <tuple>
@@ -16,7 +19,7 @@ namespace {
 /// Watches the cache "prices".
 struct watcher {
   mailbox<std::string> events;
-  subscription watch;
+  cache_watch watch;
 
   explicit watcher(node& n, ms max_staleness = patience, executor on = {}) {
     const auto describe = [this](const cache_invalidation& i) {
@@ -78,6 +81,55 @@ TEST_CASE("a cache watch that falls behind receives one invalidation of all entr
   CHECK(events_after(1) == "k");
 }
 
+TEST_CASE("a cache watch is fresh after its first event, and tolerates a backlog within max_staleness") {
+  one_node w;
+  mailbox<std::function<void()>> tasks;
+  watcher slow(w.n, patience, [&](std::function<void()> f) { tasks.put(std::move(f)); });
+  CHECK_FALSE(slow.watch.is_fresh());
+  tasks.take()();
+  CHECK(eventually([&] { return slow.watch.is_fresh(); }));
+  w.n.caches().invalidate_and_wait("prices", cache_selection::key("k"), patience);
+  CHECK(slow.watch.is_fresh());
+  slow.watch = {};
+  CHECK_FALSE(slow.watch.is_fresh());
+}
+
+TEST_CASE("a cache watch is not fresh while its callback has been blocked for max_staleness") {
+  one_node w;
+  std::mutex blocker;
+  const auto block = [&](const cache_invalidation&) { const std::scoped_lock blocked(blocker); };
+  const auto watch = w.n.caches().watch("prices", block, 500ms);
+  const auto behind = w.n.caches().watch("others", block, 500ms);  // It shares the blocked thread.
+  const auto are_fresh = [&] { return watch.is_fresh() && behind.is_fresh(); };
+  REQUIRE(eventually(are_fresh));
+  {
+    const std::scoped_lock blocking(blocker);
+    for (const auto* cache : {"prices", "others"})
+      w.n.caches().invalidate_and_wait(cache, cache_selection::key("k"), patience);
+    const auto received = std::chrono::steady_clock::now();
+    CHECK(eventually([&] {
+      w.n.caches().invalidate("others", cache_selection::all());   // This replaces the waiting event.
+      return std::chrono::steady_clock::now() - received > 550ms;  // The check's clock is coarse.
+    }));
+    CHECK_FALSE(watch.is_fresh());
+    CHECK_FALSE(behind.is_fresh());
+  }
+  CHECK(eventually(are_fresh));
+}
+
+TEST_CASE("a cache watch whose callback has thrown is stale until it has discarded all entries") {
+  one_node w;
+  const auto refuse_keys = [](const cache_invalidation& i) {
+    if (i.entries.what == cache_selection::kind::key) throw std::runtime_error("the key was not discarded");
+  };
+  const auto watch = w.n.caches().watch("prices", refuse_keys, 500ms);
+  REQUIRE(eventually([&] { return watch.is_fresh(); }));
+  w.n.caches().invalidate("prices", cache_selection::key("k"));
+  CHECK(eventually([&] { return !watch.is_fresh(); }));
+  w.n.caches().invalidate("prices", cache_selection::key("k"));
+  CHECK(eventually([&] { return watch.is_fresh(); }));
+}
+
 TEST_CASE("a cache watch is unverified while its node has no quorum, and after the node has ended") {
   three_nodes w;
   const auto address = w[1].address();
@@ -94,9 +146,12 @@ TEST_CASE("a cache watch is unverified while its node has no quorum, and after t
   CHECK(wait_for("all, unverified"));
   w[0].caches().invalidate("prices", cache_selection::key("k"));
   CHECK(wait_for("key k, unverified"));
+  CHECK_FALSE(watching.watch.is_fresh());
   w[1] = start_node("b", w.home, {w[0].address()}, {.bind = address});
   CHECK(wait_for("all"));
+  CHECK(eventually([&] { return watching.watch.is_fresh(); }));
   w[0].stop(0ms);
+  CHECK_FALSE(watching.watch.is_fresh());
   CHECK(wait_for("all, unverified"));
 }
 

@@ -39,6 +39,8 @@ IGNORED = {
     'j.consumer("x");': "only the returned handle uses the consumer",
     "j.wait_visible(1s);": "false means that the wait timed out",
     "feed.wait_current(1s);": "false means that the wait timed out",
+    'n.caches().watch("c", {});': "discarding the watch cancels it",
+    "cache_watch().is_fresh();": "false means that the values may be stale",
     "index_feed(j, index_functions());": "discarding the feed stops it",
     'n.kv().compare_and_set("k", 1, "v");': "check whether the value was written",
     'n.kv().compare_and_remove("k", 1);': "check whether the key was removed",

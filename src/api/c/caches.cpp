@@ -45,3 +45,8 @@ int coterie_cache_watch(coterie_node* n, const char* cache, std::int64_t max_sta
                             max_staleness == 0 ? cache_settings().max_staleness : ms(max_staleness));
   });
 }
+
+int coterie_cache_is_fresh(const coterie_subscription* s) {
+  const auto* watch = s == nullptr ? nullptr : std::get_if<coterie::cache_watch>(&s->is);
+  return watch != nullptr && watch->is_fresh() ? 1 : 0;
+}

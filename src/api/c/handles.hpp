@@ -14,6 +14,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "api/core/host_calls.hpp"
@@ -75,7 +76,7 @@ struct coterie_subscription {
   std::shared_ptr<coterie_node> node{};
   /// For a callback that makes several calls, of which one may free this.
   const std::shared_ptr<std::atomic<bool>> is_freed = std::make_shared<std::atomic<bool>>(false);
-  coterie::subscription is{};
+  std::variant<coterie::subscription, coterie::cache_watch> is{};
 };
 struct coterie_stop {
   std::stop_token token;
@@ -170,7 +171,7 @@ coterie_call* begin_call(coterie_node* n, Make make) noexcept {
   });
 }
 
-/// `make` takes the node and `is_freed`, and gives a subscription.
+/// `make` takes the node and `is_freed`, and returns a subscription or a cache watch.
 template <class Make>
 int subscribe(coterie_node* n, bool has_function, coterie_subscription** to, Make make) noexcept {
   return guarded([&] {
