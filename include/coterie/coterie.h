@@ -189,7 +189,7 @@ enum coterie_lifecycle {
   COTERIE_NODE_LEAVING = 5,
   COTERIE_NODE_STOPPED = 6, /* This state and the next two are final: close the node. */
   COTERIE_NODE_LEFT = 7,
-  COTERIE_NODE_FAILED = 8, /* The node had a disk failure or an internal error, or was rejected. */
+  COTERIE_NODE_FAILED = 8, /* The node had a disk failure or an internal error, or was rejected or removed. */
   COTERIE_NODE_PASSIVE = 9,
   COTERIE_NODE_ACTIVATING = 10,
   COTERIE_NODE_PASSIVATING = 11

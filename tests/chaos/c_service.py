@@ -166,7 +166,7 @@ def restore(s):
 def leave(s):
     eventually(lambda: s.run("c", "leave")[0] == 0 or s.nodes["c"].poll() is not None)
     same("an instance exits when its node has ended", s.nodes["c"].wait(TIMEOUT), 1)
-    check("and logs the reason", any(line.partition("the node has ended (left): ")[2] for line in s.log("c").splitlines()), s.log("c"))
+    check("and logs what to do", any("rejoin" in line.partition("the node has ended (left): ")[2] for line in s.log("c").splitlines()), s.log("c"))
 
 
 def main():

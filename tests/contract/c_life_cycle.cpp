@@ -121,6 +121,8 @@ TEST_CASE("a state watch in C reports each change") {
   CHECK(coterie_node_state(w.n) == COTERIE_NODE_PASSIVE);
   CHECK(std::string(coterie_node_end_reason(w.n)).empty());
   CHECK(coterie_node_state(nullptr) == COTERIE_NODE_STOPPED);
+  REQUIRE(coterie_node_stop(w.n, GENERATE(0, 60'000)) == COTERIE_OK);
+  CHECK(std::string(coterie_node_end_reason(w.n)).starts_with("the node was asked to stop: "));
 }
 
 TEST_CASE("C has the library's version and the names of codes") {

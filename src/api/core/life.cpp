@@ -106,7 +106,10 @@ subscription life::on_state(const std::shared_ptr<life>& self, std::function<voi
 std::string life::end_reason() const {
   if (!here()) return node_closed(false).message;
   const std::scoped_lock lock(state_mutex_);
-  return end_reason_;
+  if (state_ == node_state::stopped) return "the node was asked to stop: start it again to resume";
+  if (state_ == node_state::left)
+    return "the node has left its cluster: to join as a new member, start it once with the setting 'rejoin'";
+  return state_ == node_state::failed ? end_reason_ : "";
 }
 
 void life::set_state(node_state s) {
