@@ -7,7 +7,8 @@
  *
  * Names and keys are NUL-terminated strings. Values have an explicit size and may contain any bytes, except that the
  * messages of queues and journals must be UTF-8. Arguments are copied, and durations are in milliseconds. A NULL handle
- * or name causes COTERIE_BAD_ARGUMENT, except that freeing NULL does nothing. */
+ * or name causes COTERIE_BAD_ARGUMENT, except that freeing NULL does nothing. In both directions, a pointer to an array
+ * may be NULL if its count is 0. */
 #ifndef COTERIE_COTERIE_H
 #define COTERIE_COTERIE_H
 
@@ -107,15 +108,16 @@ const coterie_item* coterie_call_item(coterie_call*, size_t index);
 coterie_options* coterie_options_new(void);
 /* Frees the options. A node that was started with them is not affected. */
 void coterie_options_free(coterie_options*);
-/* Replaces the value of any setting, named as in the configuration file. `text` is written as in an environment
- * variable: "5", "true", "1m30s", "a,b" or "zone=a,rack=1". The setting `key-data` takes the contents of a key file.
- * Returns COTERIE_BAD_ARGUMENT, and changes nothing, if the name is unknown or the value is invalid. */
+/* Replaces the value of a setting, named as in the configuration file; `coterie config --sample` lists them. `text` is
+ * written as in an environment variable: "5", "true", "1m30s", "a,b" or "zone=a,rack=1". The setting `key-data` takes
+ * the contents of a key file. Returns COTERIE_BAD_ARGUMENT, and changes nothing, if the name is unknown, the value is
+ * invalid, or the setting applies only to the CLI (`log`, `log-format` and `job-concurrency`). */
 int coterie_options_set(coterie_options*, const char* name, const char* text);
 /* Applies the process's COTERIE_NODE_... environment variables, which replace the values that were set before. Returns
  * COTERIE_BAD_ARGUMENT, and changes nothing, if a value is invalid or a name is misspelled. */
 int coterie_options_read_environment(coterie_options*);
-/* Passes the node's log lines to `f`, one at a time, on a dedicated thread. A line is valid until `f` returns. It
- * starts with its severity, which is "debug", "info", "warn" or "error", padded with spaces to six characters. */
+/* Passes the node's log lines of all severities to `f`, one at a time, on a dedicated thread. A line is valid until `f`
+ * returns. It starts with "debug", "info", "warn" or "error", padded with spaces to six characters. */
 int coterie_options_on_log(coterie_options*, void (*f)(void* user, const char* line), void* user);
 /* Sets a string option, named as for `coterie run` (`data`, `bind`, `seeds`, ...). For a list, each call appends one
  * element. `tag` takes KEY=VALUE. Returns COTERIE_BAD_ARGUMENT if the option is unknown or is not a string. */
@@ -138,7 +140,8 @@ int coterie_node_stop(coterie_node*, int64_t timeout);
  * that outlasts the close may use the node until it returns, and its calls fail with COTERIE_CLOSED. Inside a callback,
  * this function does nothing and returns COTERIE_IN_CALLBACK. */
 int coterie_node_close(coterie_node*);
-/* Completes with the result number 1 when the node is ready, or with 0 if `timeout` elapses first. */
+/* Completes with the result number 1 when the node is ready, which means that it is active, can reach a quorum and has
+ * caught up with the replicated log. The number is 0 if `timeout` elapses or the node ends first. */
 coterie_call* coterie_node_wait_ready(coterie_node*, int64_t timeout);
 /* Activates a passive node so that it takes work again. */
 coterie_call* coterie_node_activate(coterie_node*, int64_t timeout);
@@ -207,7 +210,9 @@ int coterie_node_watch_state(coterie_node*, void (*f)(void* user, int state), vo
 
 /* ---- Membership
  *
- * docs/services/membership.md describes the states, roles and events. Later versions may add values. */
+ * docs/services/membership.md describes the states, roles and events. Later versions may add values. A graceful stop
+ * and a crash both cause COTERIE_MEMBER_FAILED, usually after an update to the state stopping or suspect, and only a
+ * leave or a removal causes COTERIE_MEMBER_LEFT. Identify members by `id`, because a new member can reuse a name. */
 
 enum coterie_member_state {
   COTERIE_STATE_UNKNOWN = 0,
@@ -342,7 +347,8 @@ coterie_call* coterie_leader(coterie_node*, const char* name);
 
 /* ---- Queues and journals
  *
- * In each item, `name` is the entry's type, `value` is its message and `number` is its id. */
+ * In each item, `name` is the entry's type, `value` is its message and `number` is its id. A journal's ids are opaque
+ * 64-bit numbers that increase, but not necessarily by 1. */
 
 /* Adds an entry that becomes ready after `delay`. The idempotency key `key` and the ordering group `group` may be NULL.
  * The result number is the entry's id. */
@@ -416,7 +422,8 @@ typedef struct coterie_index {
   int (*add)(void* user, const coterie_entry* entries, size_t count, char* why);
   /* Replaces the index with one that is built from the application's own data, and atomically saves `position` with it.
    * To replay the retained entries instead, it clears the index and saves 0. The feed calls it if there is no index, if
-   * entries have expired before they were added, and after a restore or a change of the cluster. */
+   * entries have expired before they were added, and after a restore or a change of the cluster. `position` can be 0
+   * if the journal has had no entry yet; save it like any other. */
   int (*rebuild)(void* user, uint64_t position, const coterie_stop*, char* why);
   size_t batch;        /* The maximum `count`, up to 10,000. 0 means 100. */
   int64_t backoff;     /* The delay after an error, which doubles with each consecutive one. 0 means 1 s. */
