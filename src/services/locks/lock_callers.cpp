@@ -102,13 +102,16 @@ void lock_callers::hand_over(call_id id, waiter w, std::uint64_t fence, bool kee
                                 d.boot.time_since_epoch().count(), keep},
              false);
   auto& mine = holds_.emplace(id, std::move(h)).first->second;
-  if (keep) arm(id, mine, ctx_.now.steady + ctx_.opt->keep_locks / 2);
+  if (!keep) return;
+  keepers_.insert(id);
+  arm(id, mine, ctx_.now.steady + ctx_.opt->keep_locks / 2);
 }
 
 void lock_callers::end(holds::const_iterator h, wire::response last) {
   if (!h->second.gone) ctx_.reply(h->first, std::move(last));
   due_.erase({h->second.due, h->first});
   delayed_.erase(h->first);
+  keepers_.erase(h->first);
   holds_.erase(h);
 }
 
@@ -122,6 +125,7 @@ bool lock_callers::cancel(call_id id) {
 /// which the process that the node is in reads itself.
 void lock_callers::let_go(call_id id, hold& h) {
   if (std::exchange(h.gone, true)) return;
+  keepers_.erase(id);
   due_.erase({std::exchange(h.due, never), id});
   arm(id, h, renewing_ && id >= *renewing_ ? session_.validity().steady : h.told);
 }
@@ -136,7 +140,12 @@ bool lock_callers::begin_delay(call_id id) {
 void lock_callers::want(call_id id) { want(id, holds_.at(id)); }
 
 void lock_callers::want(call_id id, hold& h) {
+  keepers_.erase(id);
   if (h.keep && !h.gone && !std::exchange(h.wanted, true)) ctx_.reply(id, wire::lock_wanted{}, false);
+}
+
+const lock_callers::holds::value_type* lock_callers::oldest_keeper() const {
+  return keepers_.empty() ? nullptr : &*holds_.find(*keepers_.begin());
 }
 
 std::uint64_t lock_callers::ask(call_id id) {
@@ -178,6 +187,7 @@ void lock_callers::on_lapsed() {
   lost_.merge(holds_);
   holds_.clear();
   delayed_.clear();
+  keepers_.clear();
 }
 
 bool lock_callers::tell(std::size_t& budget) { return tell_lost(budget) && tell_renewed(budget); }

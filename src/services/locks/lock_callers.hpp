@@ -81,6 +81,8 @@ class lock_callers {
   bool idle() const { return holds_.size() == delayed_.size(); }
   /// Somebody else waits: a client that may keep the grant is told once that it may not any more.
   void want(call_id);
+  /// Returns the oldest hold whose client may still cache the grant, or null.
+  const holds::value_type* oldest_keeper() const;
   /// Asks a client that keeps a grant whether it is used; the number of this question.
   std::uint64_t ask(call_id);
   /// The same from time to time, for what is idle is wanted back.
@@ -114,6 +116,7 @@ class lock_callers {
   waiters waiters_;
   holds holds_, lost_;         // lost_: to be told so
   std::set<call_id> delayed_;  // the holds whose lock delay is running
+  std::set<call_id> keepers_;  // the holds whose clients may still cache their grants
   std::map<inquiry_id, call_id> asked_;
   std::set<std::pair<instant, call_id>> due_;
   std::optional<call_id> renewing_;  // where telling all of a renewal goes on

@@ -11,6 +11,9 @@ namespace {
 
 constexpr duration turn = 2ms;  // callers here may overtake those of other nodes for so long
 constexpr std::uint64_t owners_a_grant = 1ull << fence_sequence_bits;
+// An eviction can cause one more miss. It takes this many misses, so that a set of locks that is larger than the cache
+// does not keep evicting the grants that it needs next.
+constexpr unsigned misses_per_eviction = 16;
 
 }  // namespace
 
@@ -22,6 +25,7 @@ void lock_grants::take(lock_lines::iterator it, grant_id g, const lock_places::p
   const bool known = r && r->holder && r->holder->grant == g;
   if (known ? places_.others_wait(*r) : p.last.has_value())
     l.wanted = {p.last.value_or(callers_.last_order()), ctx_.now.steady};
+  if (is_full() && is_worth_keeping(l)) on_miss(it);
 }
 
 bool lock_grants::look_behind(lock_lines::iterator it, const machine::lock_record& r) {
@@ -53,12 +57,17 @@ bool lock_grants::must_pass_on(const lock_lines::line& l) const {
   return l.waiting.begin()->first > l.wanted->before && ctx_.now.steady - l.wanted->since >= turn;
 }
 
-// Nobody keeps what he does not need while half of the locks that there may be are taken.
 bool lock_grants::may_keep(const lock_lines::line& l) const {
-  return !l.wanted && l.not_kept_until <= ctx_.now.steady &&
-         (lines_.size() <= ctx_.opt->max_kept_locks || !idle_.empty()) && replica_ &&
+  return is_worth_keeping(l) && (l.held->has_room || !is_full());
+}
+
+// No grant is cached while the cluster uses more than half of its maximum number of locks.
+bool lock_grants::is_worth_keeping(const lock_lines::line& l) const {
+  return !l.wanted && l.not_kept_until <= ctx_.now.steady && replica_ &&
          locks_in(replica_->machine()).all().size() <= ctx_.opt->limits.locks / 2;
 }
+
+bool lock_grants::is_full() const { return lines_.size() > ctx_.opt->max_kept_locks && idle_.empty(); }
 
 std::uint64_t lock_grants::use(lock_lines::iterator it, call_id user, bool keep) {
   auto& g = *it->second.held;
@@ -87,6 +96,17 @@ void lock_grants::keep(lock_lines::iterator it) {
 
 void lock_grants::make_room() {
   if (lines_.size() > ctx_.opt->max_kept_locks) give_back_longest();
+}
+
+void lock_grants::on_miss(lock_lines::iterator it) {
+  const auto* oldest = callers_.oldest_keeper();
+  if (oldest == nullptr) return;
+  if (misses_.size() >= ctx_.opt->max_kept_locks && !misses_.contains(it->first)) misses_.clear();
+  if (++misses_[it->first] < misses_per_eviction) return;
+  misses_.erase(it->first);
+  lines_.find(oldest->second.name)->second.held->has_room = false;
+  callers_.want(oldest->first);
+  it->second.held->has_room = true;
 }
 
 // ---- its end -------------------------------------------------------------------------------------------------------

@@ -1,5 +1,6 @@
 // The grants that this node has, one of a name, and how long it keeps each: for the next caller, here or in the client
 // that used it last, until somebody else waits for it. Unused, the one that was not used for longest makes room.
+// The node does not see the uses of a grant that a client caches, so such a grant makes room only for a frequent lock.
 #pragma once
 
 #include <cstdint>
@@ -53,7 +54,10 @@ class lock_grants {
 
  private:
   bool must_pass_on(const lock_lines::line&) const;
+  bool is_worth_keeping(const lock_lines::line&) const;
+  bool is_full() const;
   void make_room();
+  void on_miss(lock_lines::iterator);
 
   context& ctx_;
   outbox& outbox_;
@@ -63,6 +67,7 @@ class lock_grants {
   const lock_places& places_;
   std::map<std::uint64_t, std::string> idle_;  // kept and unused, the longest first
   std::uint64_t last_idle_ = 0;
+  std::map<std::string, unsigned> misses_;  // how often each lock found the cache full; at most max_kept_locks names
 };
 
 }  // namespace coterie::engine

@@ -34,7 +34,8 @@ class lock_lines {
     std::uint64_t idle = 0;  // its place among those that nobody uses
     wall_time used;
     std::chrono::milliseconds delay{0};
-    bool last = false;  // its owner is the last one
+    bool last = false;      // its owner is the last one
+    bool has_room = false;  // It has replaced another grant in a full cache.
   };
   /// Somebody of another node waits, behind the callers that came before it.
   struct demand {

@@ -1,6 +1,8 @@
 // Grants that a node keeps for its next caller (docs/internals/consensus.md 2): what they save, and when they go to
 // others.
 #include <algorithm>
+#include <map>
+#include <string>
 
 #include "catch.hpp"
 #include "services/locks/locks.hpp"
@@ -321,6 +323,62 @@ TEST_CASE("a node keeps only so many: what it used last") {
   w.use(1, "d");
   REQUIRE(!w.kept("d"));
   REQUIRE((w.granted(a) && w.granted(c)));
+}
+
+namespace {
+
+/// Node 1 has an application that caches its grants, and returns them when it is asked to.
+struct caching_world : kept_world {
+  explicit caching_world(std::size_t room) : kept_world(3, with_room(room)) {}
+  static engine::options with_room(std::size_t room) {
+    engine::options o;
+    o.max_kept_locks = room;
+    o.keep_locks = 1h;
+    return o;
+  }
+  void lock_and_unlock(const std::string& name) {
+    if (cached.contains(name)) return;
+    ++misses;
+    const auto id = call(1, wire::acquire_lock{name, "", {}, true});
+    REQUIRE(run_until([&] { return granted(id); }));
+    cached.emplace(name, id);
+    std::erase_if(cached, [&](const auto& c) {
+      if (get<wire::lock_granted>(answers(c.second).list.front()).keep && told<wire::lock_wanted>(c.second) == 0)
+        return false;
+      expect<wire::done>(ask(1, wire::release_lock{c.first, fence(c.second)}));
+      return true;
+    });
+  }
+  std::map<std::string, engine::call_id> cached;
+  int misses = 0;
+};
+
+}  // namespace
+
+TEST_CASE("a frequent lock replaces the oldest grant that the application caches") {
+  caching_world w(4);
+  for (int i = 0; i < 20; ++i) w.lock_and_unlock("order." + std::to_string(i));
+  REQUIRE(w.cached.contains("order.0"));
+  w.misses = 0;
+  for (int i = 0; i < 100; ++i) w.lock_and_unlock("hot");
+  CHECK(w.misses == 16);
+  CHECK(!w.kept("order.0"));
+  // Names that are used once evict nothing.
+  for (int i = 20; i < 100; ++i) w.lock_and_unlock("order." + std::to_string(i));
+  CHECK(w.cached.contains("hot"));
+  // A grant that has replaced another one can be replaced in turn, so the cache keeps its size.
+  for (int i = 0; i < 10 * 16; ++i) w.lock_and_unlock("hot." + std::to_string(i / 16));
+  w.run(50ms);
+  CHECK(!w.cached.contains("hot"));
+  CHECK(w.cached.size() == 4);
+  CHECK(locks_in(*w[0].look().machine).all().size() == 4);
+}
+
+TEST_CASE("locks that are used in turn and do not all fit in the cache mostly stay cached") {
+  caching_world w(10);
+  constexpr int rounds = 100;
+  for (int i = 0; i < 12 * rounds; ++i) w.lock_and_unlock(std::to_string(i % 12));
+  CHECK(w.misses <= 10 + 2 * rounds * 17 / 16);
 }
 
 TEST_CASE("nobody keeps what he does not use while half of all locks that may be are taken") {
