@@ -67,9 +67,9 @@ errand<T> append(wire::append_journal what, Make make) {
 
 errand<std::uint64_t> append_one(const std::string& journal, std::string_view type, std::string_view message,
                                  std::string_view key, std::optional<machine::lock_guard> guard = {}) {
-  return append<std::uint64_t>(
-      {journal, std::string(key), {{std::string(type), std::string(message)}}, std::move(guard)},
-      [](const std::vector<std::uint64_t>& ids) { return ids.at(0); });
+  wire::append_journal what{journal, std::string(key), {}, std::move(guard)};
+  what.items.push_back({std::string(type), std::string(message)});  // An initializer list would copy the message.
+  return append<std::uint64_t>(std::move(what), [](const std::vector<std::uint64_t>& ids) { return ids.at(0); });
 }
 
 errand<std::vector<std::uint64_t>> append_all(const std::string& name, journal::items items, std::string_view key) {

@@ -75,14 +75,19 @@ void host_calls::retry_later(std::function<void()> f) {
   retry_thread_->post_after(executor_retry_delay, std::move(f));
 }
 
+// Every asynchronous call ends here, so the error log, which allocates, is created only when something has thrown.
 void host_calls::call(std::function<void()> f) {
-  runtime::guarded(completion_log(), "an executor", [&] {
+  const auto weak = weak_from_this();  // An executor that runs the handler at once may destroy the node.
+  const auto report = [&weak](const std::string& message) {
+    if (const auto self = weak.lock()) self->completion_log()(message);
+  };
+  runtime::guarded(report, "an executor", [&] {
     executor_([self = shared_from_this(), shared = std::make_shared<std::function<void()>>(std::move(f))] {
       const runtime::callback_gate::pass running(self->completions);
       // The executor may keep copies of this task. The handler is destroyed outside the scope, as it may own the node.
       const auto handler = std::exchange(*shared, nullptr);
       const runtime::callback_scope scope(self.get(), self->opt_.callbacks != nullptr);
-      runtime::guarded(self->completion_log(), "a callback", handler);
+      runtime::guarded([&self](const std::string& message) { self->completion_log()(message); }, "a callback", handler);
     });
   });
 }
