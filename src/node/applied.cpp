@@ -150,11 +150,13 @@ void node::on_read_state(const raft::read_state& r) {
 // ---- the own session -----------------------------------------------------------------------------------------------
 
 // A node that cannot store the log does not learn of the locks and the work that its session is given, so it would
-// block them. A hung disk may recover, so the session lasts for as long as the application holds anything with it.
+// block them. A hung or full disk may recover, so the session lasts for as long as the application holds anything with
+// it.
 bool node::lets_session_expire() {
   constexpr duration longest_hang = 40s;
   if (ctx.is_data_deleted) return true;
-  if (!disk_watch.is_hung() || disk.write_lag() < longest_hang) return false;
+  const bool has_hung = disk_watch.is_hung() && disk.write_lag() >= longest_hang;
+  if (!has_hung && replica->stuck_for() < longest_hang) return false;
   if (!session.epoch()) return true;
   return !pending(work_stage::stopping).leased && !jobs.calls.is_running() &&
          !kv_in(replica->machine()).owns(session.epoch());

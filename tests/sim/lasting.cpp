@@ -50,7 +50,9 @@ class lasting_phase {
     // A node that reaches one peer may well take the leadership.
     if (!unable_to_lead_.empty()) check_steady_writes(any_of(unable_to_lead_));
     check_caches();
-    // A node whose disk hangs keeps its session for its ephemeral keys, and thus any lock that it is granted.
+    // A node that cannot store the log keeps its session for its ephemeral keys, and thus any lock that it is granted.
+    for (const auto node : faulty)
+      if (world_.up(node) && world_.node(node).look().stats->get("snapshot.no_room") > 0) hung_.push_back(node);
     for (const auto node : hung_)
       if (world_.up(node) && kv_in(*world_.node(node).look().machine).owns(world_.node(node).look().session))
         world_.kill(node, false);

@@ -121,6 +121,10 @@ class replica final : public disk_reader {
   bool installing() const { return receiving_ && receiving_->committing; }
   /// Returns the node that sent the last snapshot which this replica has installed, or zero.
   node_id snapshot_source() const { return snapshot_source_; }
+  /// Returns how long this replica has been stuck, because it needs a snapshot and its disk has no room for one.
+  duration stuck_for() const {
+    return ctx_.low_disk && refused_at_ == core_.commit() ? ctx_.now.steady - refused_since_ : duration();
+  }
   /// Starts to send the state to a node that asked for entries before the log's start; false when too many transfers
   /// are under way. True when one to it is already.
   bool offer_state(node_id);
@@ -236,6 +240,8 @@ class replica final : public disk_reader {
   std::string beyond_;
   std::optional<comparison_marker> marker_;
   node_id snapshot_source_;
+  std::optional<log_index> refused_at_;  // the commit index at which it last had no room for a snapshot
+  instant refused_since_;
   bool used_;
   bool installed_ = false, role_changed_ = false;
 };

@@ -163,6 +163,7 @@ void replica::on_chunk(node_id from, const wire::snapshot_chunk& c, bool expecte
   if (ctx_.low_disk) {
     if (std::exchange(receiving_, std::nullopt)) ctx_.emit(install_begin{});
     ctx_.stats.add("snapshot.no_room");
+    if (std::exchange(refused_at_, core_.commit()) != core_.commit()) refused_since_ = ctx_.now.steady;
     return answer(false);
   }
   switch (receive(receiving_, from, c, ctx_, disk_)) {

@@ -129,6 +129,19 @@ TEST_CASE("a transfer whose stream breaks goes on with the chunk that was lost")
   REQUIRE(w.run_until([&] { return w.same(); }));
 }
 
+TEST_CASE("a node without room for the snapshot that it needs gives up its session after 40 s, until it has room") {
+  transfer_world w;
+  const auto has_session = [&] { return w[w.leader].look().machine->has_session(w.id(w.behind)); };
+  w.tell(w.behind, engine::disk_space{true});
+  w.cut(w.behind, false);
+  CHECK(!w.run_until([&] { return !has_session(); }, 35s));
+  REQUIRE(w.counted(w.behind, "snapshot.no_room") > 0);
+  REQUIRE(w.run_until([&] { return !has_session(); }, 20s));
+  CHECK(!w.run_until(has_session, 20s));
+  w.tell(w.behind, engine::disk_space{false});
+  CHECK(w.run_until([&] { return w.met() && w.active(w.behind); }));
+}
+
 TEST_CASE("a cut that lasts ends a transfer") {
   transfer_world w;
   w.lose_chunk = [](const auto& c) { return c.number == 2; };
