@@ -3,6 +3,7 @@
 #include <cstdlib>
 #include <exception>
 #include <new>
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -158,10 +159,18 @@ void callback_thread::take_due() {
   }
 }
 
+// Consecutive callbacks share one change of the signal mask, whose system calls cost more than a short callback.
 void callback_thread::run() {
+  std::optional<signals_of_host> as_the_host;
   std::unique_lock lock(mutex_);
   for (;;) {
     if (!later_.empty() && !ending_) take_due();
+    if (queue_.empty() && as_the_host) {
+      lock.unlock();
+      as_the_host.reset();
+      lock.lock();
+      continue;
+    }
     if (queue_.empty()) {
       if (ending_) return;
       const auto next = later_.empty() ? time::max() : later_.begin()->first;
@@ -171,8 +180,9 @@ void callback_thread::run() {
     auto f = std::move(queue_.front());
     queue_.pop_front();
     lock.unlock();
+    if (!as_the_host) as_the_host.emplace();
+    signals_of_host::renew();
     {
-      const signals_of_host as_the_host;
       const callback_scope scope(this);
       f();
       f = nullptr;
@@ -254,6 +264,7 @@ void strand::run() {
     if (first_ == std::thread::id{}) first_ = running_;
     several_ = several_ || first_ != running_;
     lock.unlock();
+    signals_of_host::renew();
     try {
       guarded(opt_.report, "a callback", f);
     } catch (...) {  // The thread is exiting. No further call is scheduled, and close() must not wait for this one.

@@ -32,29 +32,46 @@ std::uint64_t blocked_by_first_thread() noexcept {
   return set;
 }
 
+struct host_mask {
+  std::uint64_t set;
+  std::chrono::steady_clock::time_point stale_at;
+};
+
 /// Reading it takes as long as many a callback, and hosts change it at their start.
-std::uint64_t blocked_by_host() noexcept {
+host_mask blocked_by_host() noexcept {
   using clock = std::chrono::steady_clock;
   constexpr auto believed = std::chrono::milliseconds(50);
-  static std::atomic<clock::rep> read{clock::duration::min().count()};
+  static std::atomic<clock::time_point> stale_at{clock::time_point::min()};
   static std::atomic<std::uint64_t> set{unknown};
-  const auto now = clock::now().time_since_epoch();
-  if (const auto last = read.load(); last > 0 && now < clock::duration(last) + believed) return set;
+  const auto now = clock::now();
+  if (const auto until = stale_at.load(); now < until) return {set, until};
   set = blocked_by_first_thread();
-  read = now.count();
-  return set;
+  stale_at = now + believed;
+  return {set, now + believed};
 }
-}  // namespace
 
-signals_of_host::signals_of_host() noexcept {
-  ::pthread_sigmask(SIG_SETMASK, nullptr, &before_);
-  const auto set = blocked_by_host();
-  if (set == unknown) return;  // without /proc
+thread_local auto renew_at = std::chrono::steady_clock::time_point::max();
+
+void set_mask_of_host(sigset_t* before) noexcept {
+  const auto host = blocked_by_host();
+  renew_at = host.stale_at;
   sigset_t now;
   ::sigemptyset(&now);
   for (int s = 1; s <= 64; ++s)
-    if ((set >> (s - 1) & 1) != 0) ::sigaddset(&now, s);
-  ::pthread_sigmask(SIG_SETMASK, &now, nullptr);
+    if ((host.set >> (s - 1) & 1) != 0) ::sigaddset(&now, s);
+  ::pthread_sigmask(SIG_SETMASK, host.set == unknown ? nullptr : &now, before);  // It is unknown without /proc.
+}
+}  // namespace
+
+signals_of_host::signals_of_host() noexcept { set_mask_of_host(&before_); }
+
+signals_of_host::~signals_of_host() {
+  renew_at = std::chrono::steady_clock::time_point::max();
+  ::pthread_sigmask(SIG_SETMASK, &before_, nullptr);
+}
+
+void signals_of_host::renew() noexcept {
+  if (std::chrono::steady_clock::now() >= renew_at) set_mask_of_host(nullptr);
 }
 
 }  // namespace coterie::runtime

@@ -33,8 +33,10 @@ class signals_blocked {
 class signals_of_host {
  public:
   signals_of_host() noexcept;
-  ~signals_of_host() { ::pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
+  ~signals_of_host();
   signals_of_host(const signals_of_host&) = delete;
+  /// Sets this thread's mask again if an object of this class has set it, and it was read more than 50 ms ago.
+  static void renew() noexcept;
 
  private:
   sigset_t before_;

@@ -2,11 +2,16 @@
 #include "threads/callbacks.hpp"
 
 #include <atomic>
+#include <csignal>
+#include <fstream>
 #include <future>
 #include <latch>
 #include <optional>
 #include <stdexcept>
+#include <string>
 #include <thread>
+
+#include <unistd.h>
 
 #include "api/edge.hpp"
 #include "catch.hpp"
@@ -37,6 +42,58 @@ struct manual_executor {
     while (!tasks.empty()) std::exchange(tasks, {}).front()();
   }
 };
+
+/// Blocks SIGUSR2 on this thread, and returns whether it was blocked before.
+bool block_signal() {
+  sigset_t one, before;
+  ::sigemptyset(&one);
+  ::sigaddset(&one, SIGUSR2);
+  ::pthread_sigmask(SIG_BLOCK, &one, &before);
+  return ::sigismember(&before, SIGUSR2) == 1;
+}
+
+bool is_blocked_by(pid_t thread, int signal) {
+  std::ifstream status("/proc/self/task/" + std::to_string(thread) + "/status");
+  std::string word;
+  while (status >> word && word != "SigBlk:") continue;
+  std::uint64_t set = 0;
+  status >> std::hex >> set;
+  return (set >> (signal - 1) & 1) != 0;
+}
+
+TEST_CASE("consecutive callbacks share a signal mask, which is renewed although they never pause", "[native]") {
+  std::atomic<int> shared = 0, renewed = 0;
+  std::atomic<bool> over = false;
+  std::atomic<pid_t> id = 0;
+  std::function<void()> again;
+  callback_thread t;
+  again = [&] {
+    id = ::gettid();
+    ++(block_signal() ? shared : renewed);
+    if (!over) t.post(again);
+  };
+  t.post(again);
+  CHECK_NOTHROW(coterie::test::eventually([&] { return shared > 0 && renewed > 2; }));
+  over = true;
+  // An idle thread takes no signals.
+  coterie::test::eventually([&] { return is_blocked_by(id, SIGUSR1); });
+}
+
+TEST_CASE("the signal mask is renewed between the calls of one subscription", "[native]") {
+  callback_thread t;
+  std::optional<bool> was_blocked;
+  std::latch posted(1);
+  t.post([&] { posted.wait(); });
+  const auto calls = std::make_shared<strand>(strand::options{.run = [&](auto f) { t.post(std::move(f)); }});
+  calls->post([] {
+    block_signal();
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  });
+  calls->post([&] { was_blocked = block_signal(); });
+  posted.count_down();
+  t.stop();
+  CHECK(was_blocked == false);
+}
 
 TEST_CASE("what is to come later comes then, and not behind the end") {
   std::vector<int> seen;
