@@ -346,6 +346,13 @@ bool replica::encode_changes(std::size_t most) {
   return encoded.size() == changes.size();
 }
 
+void replica::log_commit_index(write_waiter who) {
+  const auto index = core_.applied();
+  const bool keeps =
+      machine_.globals().level >= level_with::shared_promises && ctx_.opt->bug != planted_bug::short_memory;
+  disk_.write({keeps ? mark_committed(index, promises_.all()) : mark_committed(index)}, false, std::move(who));
+}
+
 // The state follows from the log, so it is written now and then, behind the entries that made it: applied never exceeds
 // the log, whatever a crash leaves of both (docs/internals/consensus.md 1.6). That they are committed is logged, so
 // that a start makes it again without asking anybody.
@@ -355,9 +362,7 @@ void replica::save_state() {
   save_by_ = never;
   if (!moved && !tells) return;
   saved_ = core_.applied();
-  const bool keeps =
-      machine_.globals().level >= level_with::shared_promises && ctx_.opt->bug != planted_bug::short_memory;
-  disk_.write({keeps ? mark_committed(*saved_, promises_.all()) : mark_committed(*saved_)}, false, nobody{});
+  log_commit_index(nobody{});
   promises_.on_stored();
   if (!moved) return;
   unsaved_ = unsaved_appended_bytes_ = 0;

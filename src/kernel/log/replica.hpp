@@ -131,6 +131,9 @@ class replica final : public disk_reader {
   bool sends_state(node_id to) const { return transfers_.contains(to); }
   /// The disk is told the applied state: before anything of it is read there.
   void save_state();
+  /// Logs that the applied entries are committed, so that the next start applies them again without a quorum. The
+  /// write is not synced: once it is complete, only a power loss can undo it.
+  void log_commit_index(write_waiter);
   /// A view of the disk that holds exactly the applied state.
   void freeze(std::uint64_t view);
 

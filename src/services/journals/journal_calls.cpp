@@ -92,14 +92,31 @@ bool journal_calls::is_ahead(const wire::read_journal& r, const machine::machine
 // ---- reading -------------------------------------------------------------------------------------------------------
 
 void journal_calls::read_entries(reading r, replica& rep) {
+  const auto* j = record_of(r.journal, rep.machine());
   // The oldest block may hold entries that were removed.
-  if (const auto* j = record_of(r.journal, rep.machine())) {
+  if (j != nullptr) {
     r.trimmed = j->trimmed;
     r.from = std::max(r.from, j->trimmed + 1);
   }
   r.max = std::clamp<std::size_t>(r.max, 1, 10'000);
+  if (j != nullptr && read_from_memory(r, *j, rep)) return;
   rep.save_state();
   read_on(std::move(r));
+}
+
+bool journal_calls::read_from_memory(reading& r, const machine::journal_record& j, replica& rep) {
+  // Other readers rely on finding the same entries after a power loss, even without a quorum.
+  const bool is_consumer = r.asked ? r.asked->wait && !r.asked->for_index : !r.place.empty();
+  if (!is_consumer || rep.installing()) return false;
+  auto found = journals_in(rep.machine()).recent().read(j, r.from, r.max);
+  if (!found || exceeds_max_bytes(r, *found)) return false;
+  r.found = std::move(*found);
+  rep.log_commit_index([this, r = std::move(r)]() mutable { answer(std::move(r), *replica_); });
+  return true;
+}
+
+bool journal_calls::exceeds_max_bytes(const reading& r, const std::vector<machine::journal_entry>& found) {
+  return r.asked && r.asked->max_bytes != 0 && wire::response_size(found) > r.asked->max_bytes;
 }
 
 void journal_calls::read_on(reading r) {
@@ -288,7 +305,7 @@ void journal_calls::on_read(const read_done& d) {
       if (!r.place.empty()) next(r.place, rep);
       return;
     }
-  if (r.asked && r.asked->max_bytes != 0 && wire::response_size(r.found) > r.asked->max_bytes)
+  if (exceeds_max_bytes(r, r.found))
     return ctx_.reply(r.call,
                       limit_failure(limit_kind::response_too_large,
                                     "the entries exceed the response size limit (max_bytes): request fewer entries"));

@@ -1,6 +1,6 @@
-// Journals as this node reads them: its places in them, one `process` at a time for each, reads from the disk. Cursors
-// are local and durable; they are synced before `process` is answered (docs/services/journals.md, "At least once per
-// node").
+// Journals as this node reads them: its places in them, one `process` at a time for each, and reads. Cursors are local
+// and durable; they are synced before `process` is answered (docs/services/journals.md, "At least once per node").
+// docs/internals/storage.md, "Reading journals", explains which reads are served from memory.
 //
 // A place is "orders", the node's own, or "orders/search", that of a named consumer: as its cursor is stored, which the
 // first release reads and keeps.
@@ -88,6 +88,9 @@ class journal_calls final : public disk_reader {
 
   void start(const std::string& place, call_id, std::uint32_t max, replica&);
   void read_entries(reading, replica&);
+  /// Returns false, and leaves the reading unchanged, if it needs the disk.
+  bool read_from_memory(reading&, const machine::journal_record&, replica&);
+  static bool exceeds_max_bytes(const reading&, const std::vector<machine::journal_entry>&);
   void read_on(reading);
   /// Whether a block of what is read was taken in.
   static bool take(reading&, const disk::item&);

@@ -124,13 +124,13 @@ answer journal_table::append(turn& t, journal_append&& c, std::uint64_t& last_id
     if (d.block.empty()) d.block.reserve(std::min(c.items.size(), full_block / size + 1));
     d.block_bytes += size;
     d.block.push_back({++last_id, ++j->total, created, std::move(item.type), std::move(item.message)});
+    recent_.add(d.block.back(), std::exchange(j->last, last_id));
     if (d.block_bytes >= full_block) write_block(t.data, c.journal, d);
   }
   // Only of the newest age class does anything change.
   const bool due_changes = d.buckets.empty() || (d.buckets.size() == 1 && d.buckets.begin()->second.newest != t.lived);
   if (due_changes) unlink(*j, d);
   if (j->count == 0) j->first = first;
-  j->last = last_id;
   j->count += c.items.size();
   j->last_created = created;
   add_to_bucket(t, *j, d, first, last_id, t.lived);

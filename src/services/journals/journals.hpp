@@ -1,6 +1,6 @@
 // Journals: what apply must know of them (bounds, counts, ages, idempotency keys). Entries themselves go out as writes,
-// many in a block, and are not kept. Ids come from one counter of the whole state (docs/services/journals.md, "One
-// order"); removal is by age alone.
+// many in a block, and only the newest are kept. Ids come from one counter of the whole state
+// (docs/services/journals.md, "One order"); removal is by age alone.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "machine/machine.hpp"
+#include "services/journals/recent_entries.hpp"
 #include "services/journals/types.hpp"
 
 namespace coterie::machine {
@@ -25,6 +26,7 @@ class journal_table final : public service_state {
 
   using map = std::map<std::string, journal_record, std::less<>>;
   const map& all() const { return journals_; }
+  const recent_entries& recent() const { return recent_; }
   /// Returns the number of journals that cannot be freed to make room for new ones.
   std::size_t quota_used(feature_level level) const {
     return journals_.size() - (level >= level_with::freed_journals ? freeable_.size() : 0);
@@ -108,6 +110,7 @@ class journal_table final : public service_state {
   dirty_keys<std::string> changed_;
   dirty_keys<std::pair<std::string, std::uint64_t>> changed_buckets_;
   dirty_keys<std::pair<std::string, std::string>> changed_keys_;
+  recent_entries recent_;
 };
 
 inline const journal_table& journals_in(const machine& m) { return m.state<journal_table>(); }

@@ -221,7 +221,8 @@ TEST_CASE("a reset skips what is there, also while a batch is processed") {
 TEST_CASE("an entry that does not decode ends the call that wanted it, not the node") {
   journal_world w;
   const auto id = w.append();
-  w.run(1100ms);  // the disk has it
+  w.run(1100ms);      // the disk has it
+  w.append("other");  // This removes the entry from memory.
   w.disk(0).write({disk::put(disk::space::state, machine::entry_key("orders", id), to_bytes("rot"))}, true);
   REQUIRE(refusal(w.ask(0, wire::peek_journal{"orders"})) == errc::closed);
   w.hold_disk(0);

@@ -27,6 +27,7 @@ sources = files(
   'job_intake_test.cpp',
   'job_outage_test.cpp',
   'journal_calls_test.cpp',
+  'journal_memory_test.cpp',
   'key_changes_test.cpp',
   'key_ranges_test.cpp',
   'kv_watches_test.cpp',

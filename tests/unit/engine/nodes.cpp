@@ -326,6 +326,7 @@ void nodes::perform(std::size_t i, engine::action& action) {
                    disk_done(i, engine::written{x.sequence});
                  },
                  [&](const engine::read& x) {
+                   ++n.disk_reads;
                    auto page = n.disk.range(x);
                    disk_done(i, engine::read_done{x.id, std::move(page.items), page.more});
                  },

@@ -71,6 +71,7 @@ class nodes {
   std::size_t logged(std::size_t i, std::string_view part) const;
   const std::optional<engine::halted>& end_of(std::size_t i) const { return list_[i].end; }
   disk::image image(std::size_t i) const;
+  std::size_t disk_reads(std::size_t i) const { return list_[i].disk_reads; }
   const times& now() const { return now_; }
 
   // ---- time --------------------------------------------------------------------------------------------------------
@@ -174,6 +175,7 @@ class nodes {
     std::optional<feature_level> level{};  // that of all others, if it is not said
     std::optional<wire::plugin_map> plugins{};
     std::chrono::milliseconds ahead{0};  // its wall clock
+    std::size_t disk_reads = 0;
     std::string probe_error{};
     bool over = false, cut = false, held = false;
   };
