@@ -27,6 +27,14 @@ benchmark('log_bench', executable('log_bench', 'log_bench.cpp',
   build_by_default: false,
 ), timeout: 300)
 
+# A journal's delay and CPU time in embedded nodes. It forks, and takes a directory: see its first lines.
+if is_variable('coterie_dep')
+  executable('embedded_journal', 'embedded_journal.cpp',
+    dependencies: [coterie_dep, dependency('threads')],
+    build_by_default: false,
+  )
+endif
+
 subdir('peers')
 
 # What a leader sends to thousands of members, most of which are simulated.

@@ -1,5 +1,4 @@
 // Publishes to a JetStream stream with three file replicas, each acknowledged by itself, at the server that leads it.
-// (JetStream does not sync each message to the disk: what it acknowledges is in the memory of a majority.)
 // As `queue` and `handler` the stream is a work queue, and the same client consumes it.
 // Or, as `invalidate`, plain messages from a client of one server to a client of another.
 #include <map>

@@ -103,7 +103,7 @@ def nats(folder):
         # Names may hold anything without blanks; the driver finds the leader by it.
         config.write_text(
             f'server_name: "{names[i]}"\nlisten: "{names[i]}"\n'
-            f'jetstream {{ store_dir: "{folder / f"n{i}"}" }}\n'
+            f'jetstream {{ store_dir: "{folder / f"n{i}"}", sync_interval: always }}\n'
             f'cluster {{ name: bench, listen: "127.0.0.1:{routes[i]}", routes: ['
             + ", ".join(f'"nats://127.0.0.1:{r}"' for r in routes) + "] }\n")
         commands.append(["nats-server", "-c", str(config)])
