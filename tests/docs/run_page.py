@@ -5,9 +5,12 @@ usage: COTERIE=build/tools/coterie/coterie [LIBCOTERIE=build/src/libcoterie.so] 
 
 - The `sh` blocks run in one Bash session, with free ports in place of the page's, and must succeed.
 - A `text` block is the whole standard output of the block before it. `...` matches any text within a line.
-- In a row of `coterie members`, the id, the leader's identity and the measurements may differ from the page.
+- In a row of `coterie members`, the id, the port, the leader's identity and the measurements may differ from the page.
 - A block that is introduced by "as `NAME`:" is saved under that name.
-- A block that starts with `tools/up` is not run, because the programs are built already.
+- A block that starts with `tools/up` builds nothing, because the programs are built already. Without `--once`, it starts the
+  demo, which runs until the page says "Stop the demo".
+- Each command of a `console` block is repeated until it prints the page's words, apart from the leader's name. If its
+  comment ends with "after COMMAND", that command runs first.
 """
 
 import contextlib
@@ -26,8 +29,13 @@ from nodes import COTERIE, check, finish, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 PORT = re.compile(r"(?<=127\.0\.0\.1:)[1-9]\d+")
-BLOCK = re.compile(r"(?:\bas\s`(?P<file>[\w.]+)`:\n\n)?^```(?P<language>\w+)\n(?P<body>.*?)^```", re.M | re.S)
-MEMBER = re.compile(r"^(\w+) \w+…\w+ (\S+ alive) (?:leader|voter) (?:-|\d+) (?:-|[\d.]+ ms) [\d.]+ \w+(?: \d+ s)? ", re.M)
+BLOCK = re.compile(r"(?:\bas\s`(?P<file>[\w.]+)`:\n\n)?^```(?P<language>\w+)\n(?P<body>.*?)^```|Stop the demo", re.M | re.S)
+MEMBER = re.compile(r"^(\w+) \w+…\w+ [\d.:]+ (alive) (?:leader|voter) (?:-|\d+) (?:-|[\d.]+ ms) [\d.]+ \w+(?: \d+ s)? ", re.M)
+PROMPT = re.compile(r"^\$ (?P<command>[^#\n]*)(?:#.*\bafter (?P<before>.*))?\n(?P<output>(?:(?!\$ ).*\n)*)", re.M)
+START_DEMO = """build/tools/coterie/coterie dev >../demo.log 2>&1 & demo=$!
+until grep -qs ' formed: ' ../demo.log; do kill -0 $demo || { cat ../demo.log; exit 1; }; sleep 0.2; done
+"""
+STOP_DEMO = "kill $demo && wait $demo\n"
 TIMEOUT = 300
 
 
@@ -44,14 +52,30 @@ def with_free_ports(text: str) -> str:
     return PORT.sub(lambda found: str(ports[found[0]]), text)
 
 
+def console_steps(line: int, body: str) -> list[Step]:
+    """Compares words, because a terminal wraps lines."""
+    words = r"sed -E 's/^(Leader: +)\w+$/\1/' | tr -s ' \n' ' '"
+    return [Step(line + 1 + body.count("\n", 0, prompt.start()), f"""{prompt["before"] or ""}
+expected=$(printf %s {shlex.quote(prompt["output"])} | {words})
+until shown=$({prompt["command"]} | {words}); [ "$shown" = "$expected" ]; do echo "$shown"; sleep 0.5; done
+""") for prompt in PROMPT.finditer(body)]
+
+
 def steps_of(text: str) -> list[Step]:
     steps = []
     for block in BLOCK.finditer(text):
+        if not block["language"]:
+            steps.append(Step(text.count("\n", 0, block.start()) + 1, STOP_DEMO))
+            continue
         line, body = text.count("\n", 0, block.start("body")), block["body"]
         if block["file"]:
             steps.append(Step(line, f"printf %s {shlex.quote(body)} >{block['file']}\n"))
         elif block["language"] == "sh" and not body.startswith("tools/up"):
             steps.append(Step(line, body))
+        elif block["language"] == "sh" and "--once" not in body:
+            steps.append(Step(line, START_DEMO))
+        elif block["language"] == "console":
+            steps += console_steps(line, body)
         elif block["language"] == "text":
             steps[-1].expected = body
     return steps
