@@ -70,6 +70,9 @@ nav:
       - HTTP API: reference/http-api.md
       - Client libraries: reference/clients.md
       - Queues: reference/queues.md
+      - Jobs: reference/jobs.md
+      - Journals: reference/journals.md
+      - Caches: reference/caches.md
       - Managed nodes: reference/managed-node.md
       - Session protocol: reference/session-protocol.md
       - What each interface lacks: reference/interfaces.md

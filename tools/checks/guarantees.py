@@ -1,6 +1,7 @@
-"""The check `guarantees` of tools/check: every guarantee of the manual has a test that CI runs.
+"""The check `guarantees` of tools/check: every guarantee and edge case of the manual has a test that CI runs.
 
-tests/guarantees.txt ties the statements to their tests, and describes its own format.
+tests/guarantees.txt ties the statements to their tests, and describes its own format. A service's page may have at most
+seven guarantees.
 """
 
 import dataclasses
@@ -11,8 +12,10 @@ from collections.abc import Callable, Iterator
 Say = Callable[[pathlib.Path, int, str], None]
 
 TABLE = "tests/guarantees.txt"
-PAGES = ("README.md", "docs/services/*.md")
-FAILURE_MODES = "failure-modes.md"  # Each of its sections counts as a section "Guarantees".
+SERVICES = "docs/services"
+GUARANTEES, EDGE_CASES = "Guarantees", "Edge cases"
+FAILURE_MODES = "failure-modes.md"  # Each of its sections and subsections is checked like a section "Guarantees".
+MAX_GUARANTEES = 7
 
 # Directory -> how its files declare the test NAME, and how its meson.build lists the file STEM for `tools/test --ci`.
 # Catch2 skips cases with a tag such as [.slow]. The directories without a second pattern run all their files.
@@ -34,6 +37,7 @@ SUITES: dict[str, tuple[str, str | None]] = {
 class Statement:
     page: pathlib.Path
     line: int
+    section: str
     opening: str  # Its first line, without markup.
 
 
@@ -52,22 +56,30 @@ def plain(line: str) -> str:
     return re.sub(r"^[-#|] *#* *|\]\([^)]*\)|[\[*`]", "", line)
 
 
+def pages(root: pathlib.Path) -> list[pathlib.Path]:
+    """Returns the README, the services' pages, and the reference pages that are named after a service."""
+    services = sorted((root / SERVICES).glob("*.md"))
+    references = [root / "docs/reference" / page.name for page in services]
+    return [page for page in (root / "README.md", *services, *references) if page.is_file()]
+
+
 def statements(page: pathlib.Path) -> Iterator[Statement]:
-    """Yields the list items, table rows, paragraphs and subsections of the page's sections "Guarantees"."""
+    """Yields the list items, table rows, paragraphs and subsections of the page's sections "Guarantees" and "Edge cases"."""
     lines = page.read_text(encoding="utf-8").splitlines()
-    level, in_subsection, in_code = 0, False, False  # Outside of such a section, the level is 0.
+    section, level, in_subsection, in_code = "", 0, False, False  # Outside of such a section, the level is 0.
     for number, (previous, line, following) in enumerate(zip(["", *lines], lines, [*lines[1:], ""]), 1):
         heading = None if in_code else re.match(r"(#+) ", line)
-        if heading and (not level or len(heading[1]) <= level):
-            has_guarantees = plain(line) == "Guarantees" or (page.name == FAILURE_MODES and heading[1] == "##")
-            level, in_subsection = len(heading[1]) if has_guarantees else 0, False
+        if heading and (not level or len(heading[1]) <= level or page.name == FAILURE_MODES):
+            section = plain(line)
+            is_checked = section in (GUARANTEES, EDGE_CASES) or (page.name == FAILURE_MODES and heading[1] != "#")
+            level, in_subsection = len(heading[1]) if is_checked else 0, False
         elif heading:
             in_subsection = True
-            yield Statement(page, number, plain(line))
+            yield Statement(page, number, section, plain(line))
         elif level and not in_subsection and not in_code and line[:1].strip():
             is_table_head = line.startswith("|-") or following.startswith("|-")
             if not is_table_head and (line.startswith(("- ", "|")) or not previous or previous.startswith(("#", "|"))):
-                yield Statement(page, number, plain(line))
+                yield Statement(page, number, section, plain(line))
         in_code ^= line.startswith("```")
 
 
@@ -108,10 +120,14 @@ def read_table(root: pathlib.Path, say: Say) -> list[Entry]:
 
 def check_guarantees(root: pathlib.Path, say: Say) -> None:
     entries = read_table(root, say)
-    found = [statement for pattern in PAGES for page in sorted(root.glob(pattern)) for statement in statements(page)]
+    found = [statement for page in pages(root) for statement in statements(page)]
     for entry in entries:
         if (count := sum(map(entry.names, found))) != 1:
             say(root / TABLE, entry.line, f"{count} guarantees of {entry.page.name} begin with '{entry.name}': name exactly one")
     for statement in found:
         if not any(entry.tests and entry.names(statement) for entry in entries):
-            say(statement.page, statement.line, f"no test is tied to '{statement.opening[:40]}': add one to {TABLE}, or move the text out of Guarantees")
+            say(statement.page, statement.line, f"no test is tied to '{statement.opening[:40]}': add one to {TABLE}, or move the text out of {statement.section}")
+    for page in sorted((root / SERVICES).glob("*.md")):
+        guarantees = [statement for statement in found if statement.page == page and statement.section == GUARANTEES]
+        if len(guarantees) > MAX_GUARANTEES:
+            say(page, guarantees[MAX_GUARANTEES].line, f"has {len(guarantees)} guarantees: keep {MAX_GUARANTEES}, and move the rest to {EDGE_CASES}")
