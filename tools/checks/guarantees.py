@@ -126,7 +126,7 @@ def check_guarantees(root: pathlib.Path, say: Say) -> None:
             say(root / TABLE, entry.line, f"{count} guarantees of {entry.page.name} begin with '{entry.name}': name exactly one")
     for statement in found:
         if not any(entry.tests and entry.names(statement) for entry in entries):
-            say(statement.page, statement.line, f"no test is tied to '{statement.opening[:40]}': add one to {TABLE}, or move the text out of {statement.section}")
+            say(statement.page, statement.line, f"no test is tied to '{statement.opening[:40]}': add one to {TABLE}, or move it out of {statement.section}")
     for page in sorted((root / SERVICES).glob("*.md")):
         guarantees = [statement for statement in found if statement.page == page and statement.section == GUARANTEES]
         if len(guarantees) > MAX_GUARANTEES:
