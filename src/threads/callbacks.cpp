@@ -16,6 +16,9 @@ namespace coterie {
 
 namespace {
 thread_local bool exits_in_stop_callback = false;
+/// The signal mask that consecutive callbacks share on a callback thread. Only that thread's loop may renew it, because
+/// a strand can also run inside a callback that has set its own mask.
+thread_local const runtime::signals_of_host* shared_mask = nullptr;
 
 /// Leaks the subscription where closing it could block forever. A forked child has none of its threads. During exit()
 /// in a stop callback, the function that registered that callback cannot return.
@@ -180,13 +183,14 @@ void callback_thread::run() {
     auto f = std::move(queue_.front());
     queue_.pop_front();
     lock.unlock();
-    if (!as_the_host) as_the_host.emplace();
-    signals_of_host::renew();
+    if (!as_the_host || as_the_host->is_stale()) as_the_host.emplace();
+    shared_mask = &*as_the_host;
     {
       const callback_scope scope(this);
       f();
       f = nullptr;
     }
+    shared_mask = nullptr;
     lock.lock();
   }
 }
@@ -264,7 +268,6 @@ void strand::run() {
     if (first_ == std::thread::id{}) first_ = running_;
     several_ = several_ || first_ != running_;
     lock.unlock();
-    signals_of_host::renew();
     try {
       guarded(opt_.report, "a callback", f);
     } catch (...) {  // The thread is exiting. No further call is scheduled, and close() must not wait for this one.
@@ -277,6 +280,7 @@ void strand::run() {
     lock.lock();
     running_ = {};
     if (closed_) idle_.notify_all();
+    if (shared_mask != nullptr && shared_mask->is_stale()) break;
   }
   if (queue_.empty()) {
     scheduled_ = false;

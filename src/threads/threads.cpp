@@ -49,29 +49,16 @@ host_mask blocked_by_host() noexcept {
   stale_at = now + believed;
   return {set, now + believed};
 }
+}  // namespace
 
-thread_local auto renew_at = std::chrono::steady_clock::time_point::max();
-
-void set_mask_of_host(sigset_t* before) noexcept {
+signals_of_host::signals_of_host() noexcept {
   const auto host = blocked_by_host();
-  renew_at = host.stale_at;
+  stale_at_ = host.stale_at;
   sigset_t now;
   ::sigemptyset(&now);
   for (int s = 1; s <= 64; ++s)
     if ((host.set >> (s - 1) & 1) != 0) ::sigaddset(&now, s);
-  ::pthread_sigmask(SIG_SETMASK, host.set == unknown ? nullptr : &now, before);  // It is unknown without /proc.
-}
-}  // namespace
-
-signals_of_host::signals_of_host() noexcept { set_mask_of_host(&before_); }
-
-signals_of_host::~signals_of_host() {
-  renew_at = std::chrono::steady_clock::time_point::max();
-  ::pthread_sigmask(SIG_SETMASK, &before_, nullptr);
-}
-
-void signals_of_host::renew() noexcept {
-  if (std::chrono::steady_clock::now() >= renew_at) set_mask_of_host(nullptr);
+  ::pthread_sigmask(SIG_SETMASK, host.set == unknown ? nullptr : &now, &before_);  // It is unknown without /proc.
 }
 
 }  // namespace coterie::runtime

@@ -2,6 +2,7 @@
 // run code of the host they take them as these do.
 #pragma once
 
+#include <chrono>
 #include <csignal>
 #include <thread>
 #include <utility>
@@ -33,13 +34,14 @@ class signals_blocked {
 class signals_of_host {
  public:
   signals_of_host() noexcept;
-  ~signals_of_host();
+  ~signals_of_host() { ::pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
   signals_of_host(const signals_of_host&) = delete;
-  /// Sets this thread's mask again if an object of this class has set it, and it was read more than 50 ms ago.
-  static void renew() noexcept;
+  /// Returns true once the mask that this object has set is 50 ms old, counted from when it was read.
+  bool is_stale() const noexcept { return std::chrono::steady_clock::now() >= stale_at_; }
 
  private:
   sigset_t before_;
+  std::chrono::steady_clock::time_point stale_at_;
 };
 
 /// `name` has at most 15 characters. Throws std::system_error when there are no more threads.

@@ -95,6 +95,19 @@ TEST_CASE("the signal mask is renewed between the calls of one subscription", "[
   CHECK(was_blocked == false);
 }
 
+TEST_CASE("a callback keeps its own signal mask while it runs an executor", "[native]") {
+  callback_thread t;
+  int blocked = 0;
+  t.post([&] {
+    block_signal();
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    std::make_shared<strand>(strand::options{.run = [](auto f) { f(); }})->post([&] { blocked += block_signal(); });
+    blocked += block_signal();
+  });
+  t.stop();
+  CHECK(blocked == 2);
+}
+
 TEST_CASE("what is to come later comes then, and not behind the end") {
   std::vector<int> seen;
   std::latch done(3);
