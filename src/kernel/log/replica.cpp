@@ -346,11 +346,16 @@ bool replica::encode_changes(std::size_t most) {
   return encoded.size() == changes.size();
 }
 
-void replica::log_commit_index(write_waiter who) {
-  const auto index = core_.applied();
+void replica::log_commit_index() {
+  const auto index = logged_commit_ = core_.applied();
   const bool keeps =
       machine_.globals().level >= level_with::shared_promises && ctx_.opt->bug != planted_bug::short_memory;
-  disk_.write({keeps ? mark_committed(index, promises_.all()) : mark_committed(index)}, false, std::move(who));
+  disk_.write({keeps ? mark_committed(index, promises_.all()) : mark_committed(index)}, false, nobody{});
+}
+
+void replica::after_commit_is_logged(std::function<void()> f) {
+  if (logged_commit_ != core_.applied()) log_commit_index();
+  disk_.write({}, false, std::move(f));
 }
 
 // The state follows from the log, so it is written now and then, behind the entries that made it: applied never exceeds
@@ -362,7 +367,7 @@ void replica::save_state() {
   save_by_ = never;
   if (!moved && !tells) return;
   saved_ = core_.applied();
-  log_commit_index(nobody{});
+  log_commit_index();
   promises_.on_stored();
   if (!moved) return;
   unsaved_ = unsaved_appended_bytes_ = 0;

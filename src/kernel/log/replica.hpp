@@ -131,9 +131,9 @@ class replica final : public disk_reader {
   bool sends_state(node_id to) const { return transfers_.contains(to); }
   /// The disk is told the applied state: before anything of it is read there.
   void save_state();
-  /// Logs that the applied entries are committed, so that the next start applies them again without a quorum. The
-  /// write is not synced: once it is complete, only a power loss can undo it.
-  void log_commit_index(write_waiter);
+  /// Calls `f` once the log says that the applied entries are committed, so that the next start applies them again
+  /// without a quorum. That write is not synced, so a power loss can undo it.
+  void after_commit_is_logged(std::function<void()> f);
   /// A view of the disk that holds exactly the applied state.
   void freeze(std::uint64_t view);
 
@@ -155,6 +155,7 @@ class replica final : public disk_reader {
   void begin_to_lead();
   void note_promises();
   void save_promises();
+  void log_commit_index();
   result<log_time::reading> correct_time();
   result<log_index> append(std::span<machine::command>, wall_time stamp);
   bool has_budget() const;
@@ -235,8 +236,9 @@ class replica final : public disk_reader {
   };
   timed_entry ending_;                   ///< the last command that this leader has appended for held reads
   std::deque<timed_entry> coming_ends_;  ///< in entries that it has not applied; the first is the earliest
-  std::optional<log_index> saved_;       ///< index of the state that the disk was told; none: the disk may have less
-  std::size_t unsaved_ = 0;              ///< about so many bytes were applied since
+  log_index logged_commit_;
+  std::optional<log_index> saved_;  ///< index of the state that the disk was told; none: the disk may have less
+  std::size_t unsaved_ = 0;         ///< about so many bytes were applied since
   std::size_t unsaved_appended_bytes_ = 0;
   unsigned short_saves_ = 0;  ///< so many follow before it waits for many records again
   instant save_by_ = never;

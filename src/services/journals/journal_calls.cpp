@@ -111,7 +111,16 @@ bool journal_calls::read_from_memory(reading& r, const machine::journal_record& 
   auto found = journals_in(rep.machine()).recent().read(j, r.from, r.max);
   if (!found || exceeds_max_bytes(r, *found)) return false;
   r.found = std::move(*found);
-  rep.log_commit_index([this, r = std::move(r)]() mutable { answer(std::move(r), *replica_); });
+  from_memory_.push_back(std::move(r));
+  rep.after_commit_is_logged([this] { answer_from_memory(); });
+  return true;
+}
+
+bool journal_calls::answer_from_memory() {
+  if (from_memory_.empty()) return false;
+  auto r = std::move(from_memory_.front());
+  from_memory_.pop_front();
+  answer(std::move(r), *replica_);
   return true;
 }
 

@@ -51,6 +51,8 @@ class journal_calls final : public disk_reader {
   void next(const std::string& place, replica&);
   /// Who waits for his turn to process is refused; whose turn it is may say how far he came.
   void begin_stop();
+  /// Answers the oldest read that waits for the commit index to be logged. Returns false if there is none.
+  bool answer_from_memory();
   /// No batch is being processed.
   bool idle() const;
   /// The node's own, of the first so many journals.
@@ -117,6 +119,7 @@ class journal_calls final : public disk_reader {
   std::size_t named_ = 0;  // how many of cursors_ are named
   std::map<std::string, queue> queues_;
   std::map<read_id, reading> reads_;
+  std::deque<reading> from_memory_;
   std::map<call_id, std::string> watchers_;
   std::map<call_id, wire::read_journal> readers_;  // that wait for an entry
   std::uint64_t next_token_ = 0;

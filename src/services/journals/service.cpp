@@ -104,6 +104,13 @@ void journal_service::announce(const machine::happening& h) {
            });
 }
 
+// The store completes no write after its files were deleted, but the node may have the last copy of these entries.
+bool journal_service::settle() {
+  bool has_answered = false;
+  while (k.ctx.is_data_deleted && calls.answer_from_memory()) has_answered = true;
+  return has_answered;
+}
+
 // A batch may have thousands of appends, so consumers are notified once per journal.
 void journal_service::on_log_settled() {
   history.on_log_settled();

@@ -27,6 +27,7 @@ struct journal_service final : service {
   void enter(work_stage) override;
   pending_work pending(work_stage) const override;
   void on_log_settled() override;
+  bool settle() override;
   void append(const admitted_call&, machine::journal_append);
   void serve_read(const admitted_call&, const wire::read_journal&);
 

@@ -194,6 +194,29 @@ TEST_CASE("a killed node delivers the same entries again without a quorum") {
   CHECK(ids_of(w.read(request).first) == id_list{second});
 }
 
+TEST_CASE("all followers of an entry share one write of the commit index") {
+  memory_world w;
+  const auto first = w.append();
+  const auto written_for = [&](std::size_t followers, std::uint64_t after) {
+    w.calls(0, std::vector<wire::request>(followers, follow(after)));
+    const auto before = w.written_rows(0);
+    w.append();
+    return w.written_rows(0) - before;
+  };
+  const auto for_one = written_for(1, first);
+  CHECK(written_for(100, w.last()) == for_one);
+}
+
+TEST_CASE("a follower gets the entries of a node whose files were deleted") {
+  memory_world w;
+  const auto id = w.append();
+  w.hold_disk(0);
+  const auto earlier = w.call(0, follow(0));
+  w.tell(0, engine::data_deleted{});
+  const auto later = w.call(0, follow(0));
+  for (const auto call : {earlier, later}) CHECK(ids_of(expect<wire::entries>(w.take_answer(call))) == id_list{id});
+}
+
 TEST_CASE("after a power loss, a follower's position is no gap") {
   memory_world w(3);
   const auto first = w.append();

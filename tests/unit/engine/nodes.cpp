@@ -322,6 +322,7 @@ void nodes::perform(std::size_t i, engine::action& action) {
                    tell(s.mapped().to, engine::stream_down{s.mapped().there, false, "closed"});
                  },
                  [&](const engine::write& x) {
+                   n.written_rows += x.what.size();
                    x.derived ? n.disk.write_derived(x.what) : n.disk.write(x.what, x.sync);
                    disk_done(i, engine::written{x.sequence});
                  },

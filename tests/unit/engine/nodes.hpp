@@ -72,6 +72,7 @@ class nodes {
   const std::optional<engine::halted>& end_of(std::size_t i) const { return list_[i].end; }
   disk::image image(std::size_t i) const;
   std::size_t disk_reads(std::size_t i) const { return list_[i].disk_reads; }
+  std::size_t written_rows(std::size_t i) const { return list_[i].written_rows; }
   const times& now() const { return now_; }
 
   // ---- time --------------------------------------------------------------------------------------------------------
@@ -175,7 +176,7 @@ class nodes {
     std::optional<feature_level> level{};  // that of all others, if it is not said
     std::optional<wire::plugin_map> plugins{};
     std::chrono::milliseconds ahead{0};  // its wall clock
-    std::size_t disk_reads = 0;
+    std::size_t disk_reads = 0, written_rows = 0;
     std::string probe_error{};
     bool over = false, cut = false, held = false;
   };
