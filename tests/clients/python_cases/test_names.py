@@ -51,6 +51,7 @@ OWN_CALLS = {
     "queue remove": {"dead-letters": Queue.purge, "release-key": Queue.release_key,
                      "whole-queue": Queue.drop},
     "journal consumers": {"remove": Journal.remove_consumer},
+    "journal set": {"retention": Journal.set_retention},
     "kv remove": {"prefix": coterie.RemovePrefix}, "kv watch": {"exact": Values.watch_key},
     "kv list": {"values": Values.items},
     "kv txn": {"put": coterie.Put, "remove": coterie.Remove, "remove-prefix": coterie.RemovePrefix,

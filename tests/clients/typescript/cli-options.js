@@ -44,7 +44,7 @@ const OTHERWISE = Object.values({
   "the client has a method, a type or timeoutMs for it": [
     "max-wait", "queue add --wait", "queue add --binary", "queue work --result", "job add --local",
     "queue remove --dead-letters", "queue remove --release-key", "queue remove --whole-queue",
-    "journal consumers --remove", "kv list --values", "kv watch --exact",
+    "journal consumers --remove", "journal set --retention", "kv list --values", "kv watch --exact",
   ],
   "the client lacks it": [
     "token add --from", "journal peek --stale", "journal peek --max-age", "journal count --stale",
