@@ -25,6 +25,7 @@ disk::image used() {
   for (const auto* text : {"1", "2", "3"}) REQUIRE(w.ask(0, wire::append_journal{"orders", "", {{"t", text}}}));
   const auto batch = get<wire::entries>(*w.ask(0, wire::begin_process{"orders", 10}));
   REQUIRE(holds_alternative<wire::done>(*w.ask(0, wire::end_process{"orders", batch.token, batch.list.front().id})));
+  REQUIRE(w.ask(0, wire::peek_journal{"orders"}));  // This saves the state.
   return w.image(0);
 }
 
