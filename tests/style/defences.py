@@ -35,7 +35,7 @@ DEFENCES = [
     # Who gets in
     Defence("a node without a key is for loopback", "src/runtime/start.cpp", "!o.insecure && !o.has_key() &&", "false &&",
             *unit("runtime", "start refuses what can't work*")),
-    Defence("a key file is for its owner", "src/secure/safe_file.cpp", "(about.st_mode & 077) == 0 || is_handed_over(about)", "true",
+    Defence("a key file is for its owner", "src/secure/safe_file.cpp", "(about.st_mode & 077) == 0 ||", "true ||",
             *unit("secure", "a key file is for its owner*")),
     Defence("datagrams are authenticated", "src/secure/datagram_guard.cpp",
             "return ok && EVP_DecryptFinal_ex(context_->evp, chars(out) + size, &n) == 1;", "return ok;",
@@ -73,7 +73,7 @@ DEFENCES = [
     Defence("slow web clients are cut off", "src/gateway/connection.cpp", "time_to_send = 10s", "time_to_send = 1000s",
             COMMAND, ["http_pages.py"]),
     # What a stranger can cost
-    Defence("frames have a length", "src/wire/frame.cpp", 'if (h.body_size() > max_body_of(h.kind)) return too_long(h);', "",
+    Defence("frames have a length", "src/wire/frame.cpp", "if (h.body_size() > max_body_of(h.kind))", "if (false)",
             *unit("wire", "a frame over its kind's limit*")),
     Defence("silent connections are few", "src/net/transport.cpp", "if (silent_count_ >= opt_.max_silent)", "if (silent_count_ >= opt_.max_silent + 1'000)",
             *unit("net", "connections that say nothing*")),
