@@ -13,7 +13,7 @@ namespace coterie::engine {
 struct current_work {
   call_id call{};             ///< The call that is being served, or zero.
   bool is_committed = false;  ///< The call's write has been applied, and only its response is being built.
-  log_index entry{};          ///< The log entry that is being applied, or zero.
+  log_index entry{};          ///< The log entry that is being read or applied, or zero.
   term_number term{};         ///< The term of that entry.
 };
 

@@ -152,10 +152,14 @@ def failing_entry(c):
     said = c.last_message("c")
     entry = re.search(r"log entry (\d+) of term (\d+) .*restart.*upgrade.*Only if .* no node that has applied.*recover --before \1", said)
     assert check("the last message names the entry, and advises a restart and an upgrade first", entry, said) and entry
+    c.kill("a")  # Only c can win the election, because b lacks the entry.
     c.start("b")
     c.start("c")
-    check("a restart fails at the same entry", entry[0] in c.last_message("c"), c.last_message("c"))
+    check("a newly elected leader names the entry too", entry[0] in c.last_message("c"), c.last_message("c"))
+    c.start("a")
     c.all_ready("ab")
+    c.start("c")
+    check("a restart fails at the same entry", entry[0] in c.last_message("c"), c.last_message("c"))
     return int(entry[1]), int(entry[2]), numbers(c, "a")
 
 

@@ -129,10 +129,12 @@ void replica::begin_to_lead() {
   for (auto i = core_.applied().next(); i <= core_.last_index(); ++i) {
     const auto* e = core_.entry_at(i);
     if (e == nullptr || !is_command(e->kind)) continue;
-    const auto commands = wire::decode_commands(e->payload.view());
-    if (!commands) continue;
-    for (const auto& c : *commands) machine::foresee(g, c);
-    removals_.note(*commands, i, machine_);
+    ctx_.work_on({.entry = i, .term = e->term}, [&] {
+      const auto commands = wire::decode_commands(e->payload.view());
+      if (!commands) return;
+      for (const auto& c : *commands) machine::foresee(g, c);
+      removals_.note(*commands, i, machine_);
+    });
   }
   time_.on_lead(core_.last_index(), g, ctx_.now);
 }
