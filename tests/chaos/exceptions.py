@@ -150,8 +150,8 @@ def failing_entry(c):
     c.plant("c")
     c.must("a", "kv", "put", "omitted", VICTIM)
     said = c.last_message("c")
-    entry = re.search(r"log entry (\d+) of term (\d+) .*restart.*upgrade.*Only if .* no node that has applied.*recover --before \1", said)
-    assert check("the last message names the entry, and advises a restart and an upgrade first", entry, said) and entry
+    entry = re.search(r"log entry (\d+) of term (\d+) .*restart.*upgrade.*Only if .* no node that has applied.*recover\. .*recover --before \1", said)
+    assert check("the last message names the entry, and advises a restart, an upgrade and a plain recovery first", entry, said) and entry
     c.kill("a")  # Only c can win the election, because b lacks the entry.
     c.start("b")
     c.start("c")
@@ -168,6 +168,8 @@ def recovery(c, index, term, issued):
         return subprocess.run([COTERIE, "cluster", "recover", "--from", c.folder / old, "--data", c.folder / new, "--name", "z", "--bind", c.seeds,
                                *map(str, more)], env=c.environment("z"), capture_output=True, text=True, timeout=TIMEOUT)
 
+    kept = json.loads(recover("--json", new="whole").stdout)["index"]
+    check("a plain recovery keeps an entry that failed only for lack of memory", kept >= index, kept)
     c.plant("z", thread="coterie")
     done = recover()
     check("a plain recovery fails too, and names the entry", done.returncode == 1 and f"--before {index}" in done.stderr, done)
