@@ -322,7 +322,8 @@ def count_objects() -> dict[str, int]:
     counts: collections.Counter[str] = collections.Counter()
     seen = {id(Log.lines), id(async_ids), id(pending), id(counts)}
     for timer in pending:
-        if type(timer) is asyncio.TimerHandle and timer.cancelled():  # An event loop discards these in batches.
+        # An event loop discards cancelled timers in batches. A timer that another thread is still constructing lacks the attribute.
+        if type(timer) is asyncio.TimerHandle and getattr(timer, "_cancelled", False):
             seen.update(map(id, [timer, *gc.get_referents(timer)]))
     while pending:
         if id(found := pending.pop()) not in seen:
