@@ -1,5 +1,5 @@
 project('coterie', 'cpp',
-  version: '1.3.0',
+  version: '2.0.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: [

@@ -11,7 +11,7 @@ namespace coterie {
 /// Also the protocol version that nodes tell each other (docs/internals/protocol.md, Versions).
 using feature_level = std::uint16_t;
 
-inline constexpr feature_level first_level = 1, newest_level = 9;
+inline constexpr feature_level first_level = 1, newest_level = 10;
 
 /// The first level that has each feature. Code compares with these names, never with a number.
 namespace level_with {
@@ -164,6 +164,11 @@ inline constexpr feature_level ordered_removals = 9;
 inline constexpr feature_level pruned_instances = 9;
 /// A leader raises no level while a member that leaves still runs.
 inline constexpr feature_level awaited_leaves = 9;
+
+/// Data directories have stored format 13.
+inline constexpr feature_level format_13 = 10;
+/// A job run deletes the output of outdated runs by their keys.
+inline constexpr feature_level keyed_output_removal = 10;
 }  // namespace level_with
 
 }  // namespace coterie

@@ -29,7 +29,7 @@ sys.path.insert(0, str(HERE.parent / "integration"))
 from nodes import TIMING, workspace  # noqa: E402
 from released import COMMITS, released  # noqa: E402
 
-RELEASES = {version: COMMITS[version] for version in ("0.4.0", "0.5.0", "0.6.0", "1.0.0", "1.1.0", "1.2.0")}
+RELEASES = {version: COMMITS[version] for version in ("0.4.0", "0.5.0", "0.6.0", "1.0.0", "1.1.0", "1.2.0", "1.3.0")}
 
 
 def has_pytest(python):
