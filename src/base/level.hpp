@@ -167,8 +167,6 @@ inline constexpr feature_level awaited_leaves = 9;
 
 /// Data directories have stored format 13.
 inline constexpr feature_level format_13 = 10;
-/// A job run deletes the output of outdated runs by their keys.
-inline constexpr feature_level keyed_output_removal = 10;
 }  // namespace level_with
 
 }  // namespace coterie

@@ -218,7 +218,6 @@ cycle_body retried_run(quiet_node& n) {
   };
 }
 
-/// A job with more than four runs is deleted by ranges, and a smaller one row by row.
 template <int Runs, bool IsLocal = false>
 cycle_body short_lived_job(quiet_node& n) {
   return [&n](const std::string& name) {

@@ -197,6 +197,7 @@ void put(JobRecord::Builder b, const machine::job_record& v) {
   b.setByHand(put_time(v.by_hand));
   b.setSucceeded(put_time(v.succeeded));
   b.setRecorded(put_time(v.recorded));
+  b.setOutputsFirst(v.outputs_first);
 }
 
 machine::job_record get(JobRecord::Reader r) {
@@ -220,6 +221,7 @@ machine::job_record get(JobRecord::Reader r) {
   v.by_hand = get_time(r.getByHand());
   v.succeeded = get_time(r.getSucceeded());
   v.recorded = get_time(r.getRecorded());
+  v.outputs_first = r.getOutputsFirst();
   return v;
 }
 

@@ -331,12 +331,25 @@ answer job_table::finish(turn& t, const finish_run& c) {
   }
   if (!c.output.empty()) {
     run.output = static_cast<std::uint32_t>(c.output.size());
-    t.data.emplace_back(put{job_output_record{c.id, run.number, c.output}});
-    const auto first = run.number - std::min<std::uint64_t>(run.number, t.max.outputs_per_job - 1);
-    t.data.emplace_back(erase_range{output_key(c.id, 0), output_key(c.id, first)});
+    store_output(t, it->second, run.number, c.output);  // end_run() marks the job as changed.
   }
   end_run(t, it, std::move(run));
   return done();
+}
+
+// Only a run with output deletes older output. A run that ends late keeps its own until the next such run.
+void job_table::store_output(turn& t, job_record& job, std::uint64_t number, const std::string& text) {
+  t.data.emplace_back(put{job_output_record{job.id, number, text}});
+  const auto first = number - std::min<std::uint64_t>(number, t.max.outputs_per_job - 1);
+  erase_runs(t, output_key, job.id, job.outputs_first, first);
+  job.outputs_first = std::min(std::max(job.outputs_first, first), number);
+}
+
+// A range costs the store a read, so it is used only in place of many keys.
+void job_table::erase_runs(turn& t, run_key key, std::string_view job, std::uint64_t first, std::uint64_t end) {
+  constexpr std::uint64_t max_keys = 32;
+  if (end > first + max_keys) return void(t.data.emplace_back(erase_range{key(job, first), key(job, end)}));
+  for (auto number = first; number < end; ++number) t.data.emplace_back(erase{key(job, number)});
 }
 
 // A run that was told to stop may have come to its end all the same.

@@ -277,6 +277,7 @@ struct JobRecord $C.custom {  # j, id
   byHand @19 :Int64;
   recorded @20 :Int64;  # when its history got a line, the last time
   succeeded @21 :Int64;  # 0 = never, or not known
+  outputsFirst @22 :UInt64;  # No run with a lower number has stored output.
 }
 
 struct JobSuccess {

@@ -262,23 +262,15 @@ answer job_table::unschedule(turn& t, const unschedule_job& c) {
   return done();
 }
 
-// Ranges cost a disk more than some rows do, and very many jobs may come and go.
 void job_table::remove(turn& t, map::iterator it) {
-  constexpr std::uint64_t few = 4;
   const auto id = it->first;
   const auto& job = it->second;
   unlink(it);
   on_lost_job(job.owner, job.config.runner);
   for (const auto& run : job.running) remove_run(run);
-  if (job.history_count <= few) {
-    for (auto n = job.history_first; n < job.history_first + job.history_count; ++n) {
-      t.data.emplace_back(erase{history_key(id, n)});
-      if (t.level >= level_with::job_orders) t.data.emplace_back(erase{output_key(id, n)});
-    }
-  } else {
-    t.data.emplace_back(erase_range{history_key(id, 0), history_key(id, ~0ull)});
-    if (t.level >= level_with::job_orders) t.data.emplace_back(erase_range{output_key(id, 0), output_key(id, ~0ull)});
-  }
+  const auto end = job.history_first + job.history_count;
+  erase_runs(t, history_key, id, job.history_first, end);
+  erase_runs(t, output_key, id, std::max<std::uint64_t>(job.outputs_first, 1), end);  // Run numbers begin with 1.
   jobs_.erase(it);
   changed_.mark(id);
   t.happened.emplace_back(job_changed{id, true});

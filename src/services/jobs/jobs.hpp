@@ -183,6 +183,10 @@ class job_table final : public service_state {
   void pass_over(turn&, job_record&, job_run_record, const std::string& why);
   void end_run(turn&, map::iterator, job_run_record ended);
   void add_to_history(turn&, job_record&, job_run_record&);
+  static void store_output(turn&, job_record&, std::uint64_t number, const std::string& text);
+  using run_key = bytes (*)(std::string_view job, std::uint64_t number);
+  /// Erases the rows that `key` names for the run numbers from `first` to before `end`.
+  static void erase_runs(turn&, run_key key, std::string_view job, std::uint64_t first, std::uint64_t end);
   // ---- job_outcomes.cpp ----
   std::vector<std::string_view> followers_of(std::string_view id) const;
   std::optional<answer> may_not_follow(const turn&, const schedule_job&) const;

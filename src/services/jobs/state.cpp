@@ -147,7 +147,7 @@ void add_fields(digest_builder& d, const job_record& r) {
   for (const auto& run : r.running) d.add(run);
   for (const auto& run : r.owed) d.add(run);
   for (const auto& range : r.claimed) d.add('t', range.first, range.last);
-  d.add(milliseconds(r.offset), r.rules, r.paused, r.by_hand, r.recorded, r.succeeded);
+  d.add(milliseconds(r.offset), r.rules, r.paused, r.by_hand, r.recorded, r.succeeded, r.outputs_first);
 }
 
 }  // namespace coterie::machine

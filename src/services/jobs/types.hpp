@@ -294,6 +294,9 @@ struct job_record {
   wall_time by_hand;               ///< `scheduled` of the last one that was
   wall_time recorded;              ///< by turn::lived: when its history got a line, the last time; from level 4 on
   wall_time succeeded{};           ///< when the log was told of its last success; from level 4 on
+  /// No run with a lower number has stored output. This decides only how rows are deleted, and never which, so it needs
+  /// no feature level: a node of 1.3.0 resets it to zero whenever it stores output.
+  std::uint64_t outputs_first = 0;
 
   static constexpr std::string_view key_classes = "j";
   bytes storage_key() const { return name_key('j', id); }

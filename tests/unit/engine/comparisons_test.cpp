@@ -322,6 +322,7 @@ TEST_CASE("comparisons: the hash ignores how and by which version a replica was 
   CHECK(hash({session(errc::limit, "")}) != hash({session(errc::not_found, "")}));
   CHECK(hash({queue_record{}}) == hash({record_with<queue_record>([](auto& q) { q.failure_streak = 3; })}));
   CHECK(hash({job_record{}}) == hash({record_with<job_record>([](auto& j) { j.owner = session_epoch(7); })}));
+  CHECK(hash({job_record{}}) == hash({record_with<job_record>([](auto& j) { j.outputs_first = 7; })}));
 }
 
 TEST_CASE("comparisons: any gossiped bytes are either a report or refused") {

@@ -1,7 +1,9 @@
 // What the schedule does not say: runs that wait, that are cancelled, repeated or asked for, and jobs that pause
 // (docs/services/jobs.md).
 #include <algorithm>
+#include <set>
 
+#include "base/random.hpp"
 #include "catch.hpp"
 #include "world.hpp"
 
@@ -435,6 +437,42 @@ TEST_CASE("what runs print is kept of the newest ones") {
   CHECK(w.ask(w.a, f).code == errc::limit);
   CHECK(w.duty(unschedule_job{"j"}).ok());
   CHECK(w.disk.all<job_output_record>().empty());
+}
+
+TEST_CASE("a job that always prints deletes its outdated output by keys") {
+  job_world w;
+  for (int i = 0; i < 200; ++i) {
+    w.fire();
+    REQUIRE(w.ask(w.a, finish_run{"j", w.j().running.front().fence, outcome::success, "", w.now, 1ms, "text"}).ok());
+  }
+  CHECK(w.disk.all<job_output_record>().size() == limits().outputs_per_job);
+  CHECK(w.disk.ranges == 0);
+}
+
+TEST_CASE("a run with output deletes exactly that of runs which are 20 older, also after late and silent runs") {
+  const auto seed = GENERATE(1u, 2u, 3u);
+  CAPTURE(seed);
+  rng random(seed);
+  job_world w(overlap_policy::allow);
+  std::set<std::uint64_t> expected;
+  for (int step = 0; step < 600; ++step) {
+    w.fire();
+    if (random.chance(0.05)) continue;
+    const auto run = random.chance(0.05) ? w.j().running.front() : w.j().running.back();
+    const bool prints = random.chance(step / 100 % 2 == 0 ? 0.8 : 0.03);
+    REQUIRE(w.ask(w.a, finish_run{"j", run.fence, outcome::success, "", w.now, 1ms, prints ? "text" : ""}).ok());
+    if (prints) {
+      expected.insert(run.number);
+      std::erase_if(expected, [&](auto number) { return number + limits().outputs_per_job <= run.number; });
+    }
+    std::set<std::uint64_t> stored;
+    for (const auto& output : w.disk.all<job_output_record>()) stored.insert(output.number);
+    REQUIRE(stored == expected);
+  }
+  w.pass(1s);
+  REQUIRE(w.duty(unschedule_job{"j"}).ok());
+  CHECK(w.disk.all<job_output_record>().empty());
+  CHECK(w.disk.all<job_run_record>().empty());
 }
 
 TEST_CASE("before the second level none of it is in the log") {

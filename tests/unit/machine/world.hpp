@@ -26,12 +26,15 @@ inline wall_time at(std::int64_t ms) { return wall_time(milliseconds(ms)); }
 /// Stored records, as a disk would keep them.
 struct disk_image {
   std::map<std::string, record> records;  ///< by key
+  std::size_t ranges = 0;                 ///< The number of range deletions so far.
   void carry_out(const std::vector<write>& writes) {
     for (const auto& w : writes) {
       if (const auto* p = std::get_if<put>(&w)) records.insert_or_assign(to_text(key_of(p->value)), p->value);
       if (const auto* e = std::get_if<erase>(&w)) records.erase(to_text(e->key));
-      if (const auto* r = std::get_if<erase_range>(&w))
+      if (const auto* r = std::get_if<erase_range>(&w)) {
         records.erase(records.lower_bound(to_text(r->from)), records.lower_bound(to_text(r->to)));
+        ++ranges;
+      }
     }
   }
   std::vector<record> in_memory_part() const {
