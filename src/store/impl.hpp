@@ -81,7 +81,7 @@ struct store::impl {
         rows(no_rows()),
         flush_at(opts.max_log),
         repeat_at(longest_log * opts.max_log),
-        erased(opts.max_table_ranges / 4) {}
+        erased(opts.max_erased_ranges) {}
 
   const spare_descriptors spares{};        ///< before anything is opened
   std::optional<descriptor_wait> waiting;  ///< outlives the database and its threads
@@ -137,7 +137,9 @@ struct store::impl {
   /// Adds all batches of the next write. `derived`: the cut of a log is noted in the tables, since the log may lose
   /// those rows only when the tables are as durable as the state that replaces them.
   void add(std::span<const disk::batch* const>, std::uint64_t of_generation, bool derived = false);
-  void add(const disk::op&, const region&, const range_parts&);
+  void add(const disk::op&, const region&);
+  /// With `may_read`, the tables must be up to date, and a small range is deleted row by row.
+  void delete_range(disk::space, std::string from, std::string to, bool may_read);
   /// Writes what `pending` has collected to the log; the tables get it by settle().
   result<void> commit(bool sync);
   /// The same, and the tables at once.

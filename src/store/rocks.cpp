@@ -12,7 +12,6 @@
 
 #include "store/background_threads.hpp"
 #include "store/giving_way.hpp"
-#include "store/range_deletions.hpp"
 #include "store/rocksdb_log.hpp"
 
 namespace coterie {
@@ -92,7 +91,6 @@ std::vector<rocksdb::ColumnFamilyDescriptor> families_of(const store::options& o
     f.max_write_buffer_number = 3;  // one slow flush holds up no write
     f.target_file_size_base = 16 << 20;
     f.max_bytes_for_level_base = 64 << 20;
-    f.table_properties_collector_factories = {compact_range_deletions(o.max_table_ranges)};
     if (name == "state") {
       // Most of it is journals, which only grow at their end. If their entries shared tables with records that change
       // all the time, each merge would write them again, and writes would cost more the longer a node runs. So a table

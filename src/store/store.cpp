@@ -29,7 +29,15 @@ void store::impl::put_own(std::string_view key, std::string_view value) {
 }
 
 void store::impl::add(std::span<const disk::batch* const> batches, std::uint64_t of, bool derived) {
-  const auto parts = disjoint_deletions(batches);
+  const joined_deletions deletions(batches);
+  // A derived write reaches the tables directly after the rows that it has read. A logged one may be replayed over
+  // other rows, because a crash can lose the derived writes before it.
+  const bool may_read = derived && !deletions.in(disk::space::state).empty() && up_to_date();
+  for (const auto in : {disk::space::meta, disk::space::state, disk::space::local})
+    for (const auto& [from, to] : deletions.in(in)) {
+      const region r(in, of);
+      delete_range(in, r.prefix + to_text(from), to.empty() ? r.end : r.prefix + to_text(to), may_read);
+    }
   std::optional<region> where;
   auto last = disk::space::log;
   for (const auto* b : batches)
@@ -40,15 +48,26 @@ void store::impl::add(std::span<const disk::batch* const> batches, std::uint64_t
                 log_cut{log->next() - 1, to_text(op.end)}.encode());
       } else if (op.in == disk::space::log) {
         rows.add(op);
-      } else {
+      } else if (!deletions.covers(op)) {
         if (op.in != last) where.emplace(op.in, of);
         last = op.in;
-        add(op, *where, parts);
+        add(op, *where);
       }
     }
 }
 
-void store::impl::add(const disk::op& op, const region& in, const range_parts& parts) {
+void store::impl::delete_range(disk::space in, std::string from, std::string to, bool may_read) {
+  auto* family = database[in];
+  const bool reads = may_read && !unflushed_ranges.overlap(from, to);
+  if (const auto keys = reads ? keys_of_small_range(*database.db, family, from, to, o.small_range) : std::nullopt) {
+    for (const auto& key : *keys) with_room(key.size()).Delete(family, key);
+  } else {
+    with_room(from.size() + to.size()).DeleteRange(family, from, to);
+  }
+  if (in == disk::space::state) erased.add(std::move(from), std::move(to));
+}
+
+void store::impl::add(const disk::op& op, const region& in) {
   auto* family = database[op.in];
   const rocksdb::Slice key[] = {in.prefix, slice(op.key)};
   switch (op.what) {
@@ -65,12 +84,7 @@ void store::impl::add(const disk::op& op, const region& in, const range_parts& p
       with_room(key[0].size() + key[1].size()).Delete(family, rocksdb::SliceParts(key, 2));
       if (op.in == disk::space::state && op.frees > 0) erased_singly.add(in.prefix + to_text(op.key), op.frees);
       break;
-    case disk::op::kind::erase_range:
-      for (const auto& part : parts.at(&op)) {
-        auto from = in.prefix + to_text(part.from), to = part.to.empty() ? in.end : in.prefix + to_text(part.to);
-        with_room(from.size() + to.size()).DeleteRange(family, from, to);
-        if (op.in == disk::space::state) erased.add(std::move(from), std::move(to));
-      }
+    case disk::op::kind::erase_range:  // The joined ranges were added first.
       break;
   }
 }
@@ -166,7 +180,11 @@ result<void> store::impl::flush_tables(bool wait) {
   unflushed_ranges = {};
   erased.flushed();
   erased_singly.flushed();
-  return checked(database.db->Flush(f, {database.families.begin(), database.families.end()}));
+  const auto flush = [&] { return database.db->Flush(f, {database.families.begin(), database.families.end()}); };
+  const auto status = flush();
+  if (!status.IsTryAgain()) return checked(status);
+  f.wait = true;  // While RocksDB has stopped writes, it accepts only a flush that waits (rocksdb#10001).
+  return checked(flush());
 }
 
 /// Drops the part of the log that the flushed tables have and in which no row of `log` is needed.

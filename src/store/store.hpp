@@ -38,7 +38,8 @@ class store {
     std::uint64_t much_erased = 64 << 20;  ///< so much is worth to be given back; a sixteenth when space is scarce
     /// The store flushes after this many writes with one range deletion each, and sooner if they have several.
     std::uint64_t max_unflushed_ranges = 250;
-    std::size_t max_table_ranges = 4'000;  ///< A table with more range deletions is compacted.
+    std::size_t small_range = 1 << 20;      ///< A derived write deletes a range with fewer bytes row by row.
+    std::size_t max_erased_ranges = 1'000;  ///< The store remembers this many ranges whose space it may free.
     int max_open_files = 256;
     std::size_t max_views = 128;  ///< open_view fails with errc::limit above it
   };
@@ -96,7 +97,7 @@ class store {
   /// newest of them, synced or not, but none from before the last install_commit. Only these batches may remove the
   /// beginning of a log in `log`. A write returns when it is in the write-ahead log, and the next call brings it into
   /// the tables. This call does so at once, for callers that have something to tell before. Long batches go in on
-  /// another thread, and only calls that read wait for them.
+  /// another thread, and only calls that read wait for them. A batch that deletes a range of the state is such a call.
   result<void> write_derived(std::span<const disk::batch* const>);
 
   /// Sees every write before it, or the view. An unknown view: errc::not_found.

@@ -533,12 +533,16 @@ TEST_CASE("what was erased gives its place back, also where nothing more is writ
     }
     must(s->write(b, false));
   }
-  const bool as_a_range = GENERATE(true, false);
+  const auto rows_per_erasure = GENERATE(20'000, 500, 1);
+  const bool as_a_range = rows_per_erasure > 1;
+  const auto key = [](int i) { return fmt::format("j{:08}", i); };
   disk::batch last{put(space::state, "k", "stays")};
-  if (as_a_range) last.push_back(erase_range(space::state, "j", "k"));
-  for (int i = 0; i < 20'000 && !as_a_range; ++i)
-    if (i % 10 != 0) last.push_back(disk::erase(space::state, to_bytes(fmt::format("j{:08}", i)), 1'000));
-  must(s->write(last, true));
+  for (int i = 0; i < 20'000; i += rows_per_erasure) {
+    if (as_a_range) last.push_back(erase_range(space::state, key(i), key(i + rows_per_erasure)));
+    if (!as_a_range && i % 10 != 0) last.push_back(disk::erase(space::state, to_bytes(key(i)), 1'000));
+  }
+  const disk::batch* one[] = {&last};
+  must(s->write_derived(one));
   const auto before = tables();
   REQUIRE(before > 10'000'000);
   const auto free_and_measure = [&] {

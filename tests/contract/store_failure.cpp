@@ -2,9 +2,11 @@
 // be used are refused with a sentence that helps.
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <csignal>
 #include <filesystem>
 #include <fstream>
+#include <thread>
 #include <vector>
 
 #include <fcntl.h>
@@ -23,8 +25,9 @@ namespace {
 std::atomic<int> failing_syncs{0};  // so many fdatasync calls fail
 std::atomic<int> sound_syncs{0};    // before that
 std::atomic<int> all_syncs{0};
-std::atomic<off_t> largest_file{0};  // syncs of larger ones fail; 0 = none does
-thread_local int own_syncs = 0;      // of this thread: what RocksDB had begun in the background may still end
+std::atomic<off_t> largest_file{0};         // syncs of larger ones fail; 0 = none does
+std::atomic<int> slow_background_syncs{0};  // This many syncs of other threads than the test's are slow.
+thread_local int own_syncs = 0;             // of this thread: what RocksDB had begun in the background may still end
 
 }  // namespace
 
@@ -32,6 +35,8 @@ thread_local int own_syncs = 0;      // of this thread: what RocksDB had begun i
 extern "C" int fdatasync(int fd) {
   ++all_syncs;
   ++own_syncs;
+  if (::gettid() != ::getpid() && slow_background_syncs > 0 && slow_background_syncs-- > 0)
+    std::this_thread::sleep_for(std::chrono::milliseconds(500));
   struct stat file {};
   const bool too_large = largest_file > 0 && ::fstat(fd, &file) == 0 && file.st_size > largest_file;
   if (too_large || (failing_syncs > 0 && sound_syncs-- <= 0)) {
@@ -227,6 +232,20 @@ TEST_CASE("a failed flush in the background is noticed", "[store]") {
   for (int i = 0; ok && i < 20'000; ++i) ok = s->write(some(fmt::format("{:06}", i), 1'000), false).has_value();
   CHECK_FALSE(ok);
   expect_latched(*s, "Is a directory");
+}
+
+TEST_CASE("a flush that begins while RocksDB has stopped writes is no failure (rocksdb#10001)", "[store][lesson]") {
+  temporary_directory t;
+  auto o = small_options();
+  o.max_unflushed_ranges = 1;
+  auto s = must(store::open(t.path(), o));
+  slow_background_syncs = 1;
+  // Each write begins a flush. The last one also fills the third memtable, which stops RocksDB's writes.
+  for (const auto size : {std::size_t{1}, std::size_t{1}, o.write_buffer}) {
+    must(s->write({erase_range(space::state, "a", "b"), put(space::state, "c", std::string(size, 'x'))}, false));
+    must(s->write_derived({}));
+  }
+  CHECK(must(s->range(whole(space::state))).items.at(0).second.size() == o.write_buffer);
 }
 
 TEST_CASE("a view open at the failure does no harm", "[store]") {

@@ -1,8 +1,8 @@
 // Range deletions delete exactly their rows, and leave a bounded cost behind however often they are repeated.
-#include <algorithm>
 #include <cstdint>
 #include <filesystem>
 #include <map>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -58,6 +58,13 @@ std::vector<std::uint64_t> ranges_in_tables(const temporary_directory& directory
   return counts;
 }
 
+void write_derived(store& s, const disk::batch& b) {
+  const disk::batch* one[] = {&b};
+  must(s.write_derived(one));
+}
+
+std::string numbered(int number) { return fmt::format("k{:06}", number); }
+
 }  // namespace
 
 TEST_CASE("overlapping range deletions leave the same rows as in a map", "[store]") {
@@ -67,7 +74,7 @@ TEST_CASE("overlapping range deletions leave the same rows as in a map", "[store
   const temporary_directory directory;
   auto options = small_options();
   options.max_unflushed_ranges = 40;
-  options.max_table_ranges = 10;
+  options.small_range = 100;  // This is about seven rows, so both forms of deletion occur.
   auto s = must(store::open(directory.path(), options));
   model expected, viewed;
   must(s->open_view(1));
@@ -78,8 +85,10 @@ TEST_CASE("overlapping range deletions leave the same rows as in a map", "[store
       for (auto n = random.below(20); n > 0; --n) apply_op(b.emplace_back(random_op(random)), expected);
       all.push_back(&b);
     }
-    // A restart may lose derived writes, so they come last.
-    must(step <= 600 ? s->write(all, false) : s->write_derived(all));
+    // A restart may lose derived writes, so they come last. Some follow a write that is not in the tables yet.
+    const auto logged = step <= 600 ? all.size() : random.below(all.size());
+    must(s->write(std::span(all).first(logged), false));
+    must(s->write_derived(std::span(all).subspan(logged)));
     compare(*s, expected);
     if (step % 50 != 0) continue;
     compare(*s, viewed, 1);
@@ -94,48 +103,53 @@ TEST_CASE("overlapping range deletions leave the same rows as in a map", "[store
   }
 }
 
-TEST_CASE("nested range deletions are flushed early, and do not pile up in tables (rocksdb#11407)", "[store][lesson]") {
+TEST_CASE("only a range of at least 1 MiB leaves a range deletion in the tables", "[store]") {
+  const temporary_directory directory;
+  store::options options;
+  options.reserve = 0;
+  options.max_unflushed_ranges = 1;
+  const auto s = must(store::open(directory.path(), options));
+  disk::batch rows;
+  for (int row = 0; row < 4'000; ++row) rows.push_back(put(space::state, numbered(row), std::string(1'000, 'x')));
+  write_derived(*s, rows);
+  for (int row = 0; row < 1'000; row += 10)
+    write_derived(*s, {erase_range(space::state, numbered(row), numbered(row + 10))});
+  write_derived(*s, {erase_range(space::state, numbered(1'000), numbered(2'000))});
+  write_derived(*s, {erase_range(space::state, numbered(2'000), numbered(3'100))});
+  CHECK(eventually([&] { return ranges_in_tables(directory); }, std::vector<std::uint64_t>{1}));
+  const auto left = must(s->range(whole(space::state))).items;
+  REQUIRE(left.size() == 900);
+  CHECK(to_text(left.front().first) == numbered(3'100));
+}
+
+TEST_CASE("a logged range deletion also deletes the rows that a crash brings back", "[store]") {
+  real_disk d;
+  write(d, {put(space::state, "a", "1"), put(space::state, "b", "2")}, true);
+  d.write_derived({erase(space::state, "a")});
+  write(d, {erase_range(space::state, "a", "c")}, true);
+  d.restart();
+  CHECK(text(d, space::state).empty());
+}
+
+// A queue that is created and dropped again and again causes such deletions.
+TEST_CASE("a range that is deleted repeatedly is read only while that is cheap, and then flushed (rocksdb#11407)",
+          "[store][lesson]") {
   const temporary_directory directory;
   store::options options;
   options.reserve = 0;
   options.max_unflushed_ranges = 100;
-  options.max_table_ranges = 500;
   const auto s = must(store::open(directory.path(), options));
-  const auto key = [](int run) { return fmt::format("k{:06}", run); };
-  int runs = 0;
-  const auto run_until = [&](int last) {
-    while (runs < last) {
-      ++runs;
-      const disk::batch b{put(space::state, key(runs), "output"), erase_range(space::state, key(0), key(runs))};
-      const disk::batch* one[] = {&b};
-      must(s->write_derived(one));
-    }
-  };
-  run_until(101);
-  CHECK(eventually([&] { return ranges_in_tables(directory); }, std::vector<std::uint64_t>{100}));
-
-  // RocksDB keeps range deletions while a lower level has a table around them. These rows fill the first level several
-  // times.
-  rng random(1);
-  for (int round = 0; round < 10; ++round) {
-    disk::batch noise;
-    for (int row = 0; row < 40'000; ++row) {
-      std::string value(100, ' ');
-      for (auto& c : value) c = static_cast<char>(random.next());
-      noise.push_back(put(space::state, fmt::format("k{}{}", "!~"[row % 2], random.next()), value));
-    }
-    must(s->write(noise, false));
-    run_until(runs + 100);
+  // Each round leaves 50 rows and their deletions, so the reads give up after about 100 rounds.
+  constexpr int rows = 250 * 50;
+  for (int end = 50; end <= rows; end += 50) {
+    disk::batch b{erase_range(space::state, "k", "l")};
+    for (int row = end - 50; row < end; ++row) b.push_back(put(space::state, numbered(row), "entry"));
+    write_derived(*s, b);
   }
-  run_until(10'000);
-  const auto is_bounded = [&](const auto& counts) {
-    return std::ranges::all_of(counts, [&](auto count) { return count <= options.max_table_ranges; });
-  };
-  CHECK(eventually([&] { return ranges_in_tables(directory); }, is_bounded));
-  auto outputs = whole(space::state);
-  outputs.from = to_bytes(key(0));
-  outputs.to = to_bytes("k1");
-  CHECK(text(must(s->range(outputs)).items) == key(runs) + "=output");
+  CHECK(eventually([&] { return ranges_in_tables(directory).size(); }, 1));
+  const auto left = must(s->range(whole(space::state))).items;
+  REQUIRE(left.size() == 50);
+  CHECK(to_text(left.front().first) == numbered(rows - 50));
 }
 
 }  // namespace coterie::test

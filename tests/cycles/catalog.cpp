@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/hash.hpp"
+#include "base/random.hpp"
 #include "catch.hpp"
 #include "node/services.hpp"
 
@@ -549,6 +550,24 @@ std::map<std::string_view, std::string_view> requests_without_cycle() {
       {"leave_cluster", "it ends the node's process and its membership"},
       {"remove_node", "each one needs a new member, and leaves a record that keeps that member from returning"},
   };
+}
+
+void store_unchanged_data(quiet_node& n, std::size_t size) {
+  constexpr std::size_t text_size = 2'000, kinds = 3;
+  const std::string names[] = {"archive", "ledger", "warehouse"};
+  rng random(1);
+  const auto noise = [&] {
+    std::string text(text_size, ' ');
+    for (auto& c : text) c = static_cast<char>('!' + random.below('~' - '!'));
+    return text;
+  };
+  for (std::size_t i = 0; i < size / text_size / kinds; ++i) {
+    const auto& name = names[i % std::size(names)];
+    n.ask(wire::append_journal{name, "", {{"type", noise()}}});
+    n.ask(wire::add_entries{name, {{"type", noise()}}});
+    n.ask(wire::set_kv{{name + std::to_string(i), noise()}});
+  }
+  n.rest();
 }
 
 void shorten_histories(engine::options& o) {

@@ -2,6 +2,7 @@
 // writes. They must not depend on how often they are repeated or on what is measured.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -30,6 +31,10 @@ std::vector<cycle> all_cycles();
 
 /// Maps each type of request that writes but has no cycle to the reason.
 std::map<std::string_view, std::string_view> requests_without_cycle();
+
+/// Stores about this many bytes that do not compress, in journals, queues and keys that no cycle changes. Their names
+/// sort before, between and after those of the cycles.
+void store_unchanged_data(quiet_node&, std::size_t size);
 
 /// Scales down the histories that the cycles fill, such as the Raft log and a job's runs.
 void shorten_histories(engine::options&);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <filesystem>
+#include <functional>
 #include <set>
 #include <string_view>
 #include <utility>
@@ -10,6 +12,7 @@
 
 #include "catch.hpp"
 #include "cycles/catalog.hpp"
+#include "cycles/disk_meter.hpp"
 #include "cycles/repetition.hpp"
 #include "node/services.hpp"
 
@@ -22,8 +25,7 @@ constexpr std::int64_t few_cycles = 64, many_cycles = 10 * few_cycles;
 quiet_node::options with_long_log() {
   quiet_node::options o;
   shorten_histories(o.engine);
-  o.store.max_unflushed_ranges = few_cycles / 4;
-  o.store.max_table_ranges = few_cycles;
+  o.store.max_unflushed_ranges = o.store.max_erased_ranges = few_cycles / 4;
   // These only save the time of writing zeros.
   o.store.reserve = 0;
   o.store.log_segment = 64 << 10;
@@ -44,7 +46,7 @@ quiet_node::options with_short_log(const cycle& c, bool uses_new_names) {
   return o;
 }
 
-void for_each_cycle(void (*test)(const cycle&, bool uses_new_names)) {
+void for_each_cycle(const std::function<void(const cycle&, bool uses_new_names)>& test) {
   for (const auto& c : all_cycles()) {
     DYNAMIC_SECTION(c.title) { test(c, false); }
     if (!c.has_names) continue;
@@ -133,6 +135,42 @@ TEST_CASE("below the limit of the log, no cost grows faster than the number of c
       INFO(f.name << ": " << f.early << " after N cycles, and " << f.late << " after 10 N");
       CHECK(f.late <= f.early * (many_cycles / few_cycles));
     }
+  });
+}
+
+/// A directory whose tables have this much data.
+struct unchanged_data {
+  explicit unchanged_data(std::size_t size) {
+    auto o = with_long_log();
+    {
+      quiet_node node(directory, o, repetition::start);
+      store_unchanged_data(node, size);
+    }
+    o.store.max_log = 1;  // This start flushes.
+    quiet_node(directory, o, repetition::start).rest();
+  }
+
+  temporary_directory directory;
+};
+
+TEST_CASE("the bytes that cycles write, and their peak of disk space, do not depend on the data beside them") {
+  constexpr std::int64_t little = 64 << 10, much = 24 << 20;
+  static const unchanged_data small_store(little), large_store(much);
+  for_each_cycle([](const cycle& c, bool uses_new_names) {
+    if (c.title == std::string_view("comparison")) return;  // Each one reads all data, which would take too long.
+    const auto written_and_peak = [&](const unchanged_data& data) {
+      auto o = with_long_log();
+      o.engine.limits.journals *= 2;  // The unchanged journals need room too.
+      repetition r(c, uses_new_names, o, data.directory);
+      disk_meter meter(r.directory());
+      r.run_until(many_cycles / 2);
+      return std::pair(meter.written(), meter.peak_growth());
+    };
+    const auto [written_beside_little, peak_beside_little] = written_and_peak(small_store);
+    const auto [written_beside_much, peak_beside_much] = written_and_peak(large_store);
+    constexpr std::int64_t noise = much / 100;
+    CHECK(written_beside_much <= written_beside_little + noise);
+    CHECK(peak_beside_much <= peak_beside_little + noise);
   });
 }
 

@@ -15,13 +15,18 @@ work mean(const work& total, std::int64_t count) {
   return {total.allocations / count, total.allocated_bytes / count, total.steps / count};
 }
 
+const std::filesystem::path& filled(const std::filesystem::path& directory, const std::filesystem::path& data) {
+  if (!data.empty()) std::filesystem::copy(data, directory, std::filesystem::copy_options::recursive);
+  return directory;
+}
+
 }  // namespace
 
-repetition::repetition(const cycle& c, bool uses_new_names, quiet_node::options o)
+repetition::repetition(const cycle& c, bool uses_new_names, quiet_node::options o, const std::filesystem::path& data)
     : cycle_(c),
       uses_new_names_(uses_new_names),
       options_(std::move(o)),
-      node_(directory_, options_, wall_time(1'790'000'000s)),
+      node_(filled(directory_, data), options_, start),
       body_(c.prepare(node_)) {}
 
 // All names have the same length, at which a copy needs an allocation.
@@ -68,7 +73,7 @@ costs repetition::measure(std::int64_t cycles) {
 // It restarts a copy, because a restart of the node itself would free whatever the node has accumulated.
 std::int64_t repetition::restart_bytes() {
   const temporary_directory copy;
-  std::filesystem::copy(directory_, copy, std::filesystem::copy_options::recursive);
+  filled(copy, directory_);
   auto flushing = options_;
   flushing.store.max_log = 1;
   const auto before = heap_bytes();

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <filesystem>
 #include <string>
 
 #include "cycles/catalog.hpp"
@@ -22,7 +23,10 @@ struct costs {
 
 class repetition {
  public:
-  repetition(const cycle&, bool uses_new_names, quiet_node::options);
+  static constexpr wall_time start{1'790'000'000s};
+
+  /// The node starts with a copy of the directory `data`, if there is one.
+  repetition(const cycle&, bool uses_new_names, quiet_node::options, const std::filesystem::path& data = {});
 
   /// Fills the histories of cycle::warm_up. These cycles do not count for run_until().
   void warm_up();
@@ -33,6 +37,7 @@ class repetition {
   costs measure(std::int64_t cycles);
 
   quiet_node& node() { return node_; }
+  const std::filesystem::path& directory() const { return directory_; }
 
  private:
   std::string next_name();

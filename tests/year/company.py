@@ -1,8 +1,10 @@
 """A small company's processes, and what they do in a day. Nobody cleans up, and no retention is shortened."""
 
+import base64
 import contextlib
 import os
 import pathlib
+import random
 import shutil
 import signal
 import subprocess
@@ -27,6 +29,8 @@ SERVERS, CRASHING_SERVER = ["a", "b", "c"], "c"
 NODES = [*SERVERS, "host", "managed"]
 RUNS_PER_DAY = {"report": 144, "backup": 6}  # `host` runs the reports, and the servers run the backups as commands.
 ORDERS_PER_DAY = 10  # host.cpp has the same value.
+ARCHIVE_MIB = 48  # This much of the journal `ledger` never changes.
+TENANTS = [f"{kind}.{number}" for kind in ("audit", "tenant") for number in range(500)]  # These journals sort around the ledger.
 CLIENT_TIMERS = {"timeout": int(TIMEOUT) - 10, "session_ttl": 60}
 CONFIGURATION = """
 [runner.backup]
@@ -141,6 +145,7 @@ class Company(cluster):
         self.await_value(lambda: self.get("status")["voters"], len(NODES))
         self.must("a", "kv", "put", "licence", "valid", "--ttl", f"{LICENCE_DAYS}d")
         self.must("a", "queue", "set", "bills", "--result-ttl", "24h")
+        self.fill_archive()
         for job, runs in RUNS_PER_DAY.items():
             self.schedule(job, runner=job, every_ms=DAY * 1000 // runs, on_misfire="fire_all", on_overlap="allow",
                           catch_up_ms=2 * DAY * 1000)
@@ -193,6 +198,20 @@ class Company(cluster):
     def schedule(self, job: str, **order: object) -> None:
         eventually(lambda: self.api("PUT", f"jobs/{job}", order), lambda got: got.status < 400)
 
+    def fill_archive(self) -> None:
+        """Appends entries that do not compress, in batches of 1 MiB."""
+        self.must("a", "journal", "set", "ledger", "--retention", f"{LICENCE_DAYS}d")
+        noise = random.Random(1)
+        for batch in range(ARCHIVE_MIB):
+            entries = [{"type": "booked", "message": base64.b64encode(noise.randbytes(1500)).decode()} for _ in range(512)]
+            headers = {"Idempotency-Key": str(batch)}
+            eventually(lambda: self.api("POST", "journal-batches/ledger", {"entries": entries}, headers), lambda got: got.status < 400)
+
+    def audit_tenants(self) -> None:
+        """Appends a tiny entry to each tenant's journal, which also loses one to its retention each day."""
+        appends = [{"journal": tenant, "type": "seen", "message": "yes"} for tenant in TENANTS]
+        eventually(lambda: self.api("POST", "transactions", {"then": [], "append": appends}), lambda got: got.status < 400)
+
     def hurry(self) -> None:
         """Moves the clocks by five seconds. The steps are shorter than an election timeout, and wait for the nodes' writes."""
         for node in NODES * 5:
@@ -224,6 +243,7 @@ class Company(cluster):
         eventually(self.pass_night, lambda age: age == self.day)
         self.start(f"web-{self.day}", "--non-voter", "--tag", "coterie.transient=true")
         print(self.day, file=self.host.stdin, flush=True)
+        self.audit_tenants()
         self.each_application(lambda application: application.take_orders(self.day))
         equal(self.host.stdout.readline(), f"{self.day * ORDERS_PER_DAY}\n")
         self.deploy()

@@ -4,6 +4,7 @@ import contextlib
 import os
 import pathlib
 import re
+import threading
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -90,6 +91,40 @@ def of_directory(data: pathlib.Path) -> Iterator[tuple[str, float]]:
     yield "other files, KiB", sum(others.values()) / KIB
     yield "table files", sum(path.suffix == ".sst" for path in tables)
     yield "other files", len(others)
+
+
+class DiskUse:
+    """Watches what the nodes write, and the peak size of their tables, until it is closed. It omits the server that crashes."""
+
+    def __init__(self, company: Company) -> None:
+        self.folders = {node: company.folder / node for node in NODES if node != CRASHING_SERVER}
+        self.written_before = {node: self.written_since_start(node) for node in self.folders}
+        self.peaks = dict.fromkeys(self.folders, 0.0)
+        self.is_closed = threading.Event()
+        self.sampler = threading.Thread(target=self.sample)
+        self.sampler.start()
+
+    def written_since_start(self, node: str) -> int:
+        return int(re.findall(r"wchar: (\d+)", pathlib.Path(f"/proc/{node_pid(self.folders[node])}/io").read_text())[0])
+
+    def written_mib(self, node: str) -> float:
+        return (self.written_since_start(node) - self.written_before[node]) / MIB
+
+    def tables_mib(self, node: str) -> float:
+        size = 0
+        for table in self.folders[node].glob("db/*.sst"):
+            with contextlib.suppress(FileNotFoundError):
+                size += table.stat().st_size
+        return size / MIB
+
+    def sample(self) -> None:
+        while not self.is_closed.wait(0.1):
+            for node, peak in self.peaks.items():
+                self.peaks[node] = max(peak, self.tables_mib(node))
+
+    def close(self) -> None:
+        self.is_closed.set()
+        self.sampler.join()
 
 
 def is_counted(series: str) -> bool:

@@ -11,7 +11,8 @@ figures.py, from which the data that the manual promises to keep is subtracted. 
 2. Its maximum in the second half of the measured days exceeds that in the first half by no more than its noise. This applies
    only to a run that is long enough for the buffers to fill in each half, as the year is.
 
-In addition, no node may ever use more memory than the production checklist asks for.
+In addition, no node may ever use more memory than the production checklist asks for. The company also has an archive that never
+changes. In a cycle after FIRST_DAY, a node must write less than the archive's size, and its tables must stay below 1.5 times that size.
 """
 
 import argparse
@@ -25,9 +26,9 @@ sys.dont_write_bytecode = True
 TESTS = pathlib.Path(__file__).resolve().parents[1]
 sys.path += [str(TESTS / folder) for folder in ("integration", "clients", "conformance")]
 
-from company import CYCLE, NODES, ORDERS_PER_DAY, RUNS_PER_DAY, Company  # noqa: E402
+from company import ARCHIVE_MIB, CYCLE, NODES, ORDERS_PER_DAY, RUNS_PER_DAY, Company  # noqa: E402
 from expect import equal  # noqa: E402
-from figures import ALLOWANCES, Figures, measure  # noqa: E402
+from figures import ALLOWANCES, DiskUse, Figures, measure  # noqa: E402
 from nodes import check, eventually, finish, workspace  # noqa: E402
 
 DAYS_TO_FILL_BUFFERS = 180
@@ -83,6 +84,13 @@ def check_replicas(company: Company) -> None:
     equal({company.metrics(node)["coterie_replica_differences_total"] for node in NODES}, {0})
 
 
+def check_disk_use(day: int, use: DiskUse) -> None:
+    written = {node: round(use.written_mib(node)) for node in use.folders}
+    peaks = {node: round(peak) for node, peak in use.peaks.items()}
+    check(f"day {day}: no node has written as much as the archive (MiB: {written})", max(written.values()) < ARCHIVE_MIB)
+    check(f"day {day}: no node's tables have held much more than the archive (MiB: {peaks})", max(peaks.values()) < 1.5 * ARCHIVE_MIB)
+
+
 def rises(history: dict[int, Figures], middle_day: int | None) -> list[str]:
     """Describes the figures of the newest day that are not level."""
     first, today = min(history), max(history)
@@ -114,8 +122,11 @@ def live(company: Company, first_day: int, last_day: int, history: dict[int, Fig
         return rises(history, middle_day)
 
     while company.day < last_day:
-        for _ in range(CYCLE):
-            company.live_a_day()
+        with contextlib.closing(DiskUse(company)) as disk_use:
+            for _ in range(CYCLE):
+                company.live_a_day()
+        if company.day > first_day:
+            check_disk_use(company.day, disk_use)
         check_retentions(company)
         check_work(company)
         check_replicas(company)

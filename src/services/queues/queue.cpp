@@ -352,7 +352,7 @@ void queue::index_deliveries(const limits& max) {
   for (const auto& [fence, d] : record().detached) deliveries_.add(fence, d);
 }
 
-// Each erased range slows down the store's reads until the next flush, so a small queue is erased row by row.
+// Each range costs the store a read, so a small queue whose keys are all in memory is erased by those keys.
 void queue::erase_rows(turn& t) {
   notices_.clear();
   notices_.collect(record().name, t.data);
