@@ -257,7 +257,7 @@ class site {
 
 int main(int count, char** words) try {
   if (count < 5) throw std::runtime_error("usage: web_host NAME ADDRESS HOME SEED...");
-  sigset_t ends;  // These signals are blocked in all threads and received by sigwait() below.
+  sigset_t ends;  // These signals must be blocked before the node starts, so that only sigwait() receives them.
   sigemptyset(&ends);
   sigaddset(&ends, SIGTERM);
   sigaddset(&ends, SIGINT);

@@ -19,7 +19,8 @@ namespace coterie {
 
 /// A function that decides where callbacks run. It must schedule its argument to run once, soon, on any thread. It must
 /// not run the argument inline or block, and it may be called from any thread. If no executor is given, callbacks run
-/// on the node's callback thread.
+/// on the node's callback thread. The node may call an executor with all asynchronous signals blocked, and a thread
+/// that the executor starts inherits that mask.
 using executor = std::function<void(std::function<void()>)>;
 
 /// The result of a read from this node's local replica. Such a read needs no quorum, so the value may be out of date.

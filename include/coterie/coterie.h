@@ -129,7 +129,8 @@ int coterie_options_number(coterie_options*, const char* name, int64_t number);
 int coterie_options_plugin(coterie_options*, const char* name, const char* version, const char* artifact);
 
 /* Starts a node and stores its handle in `*node`, or NULL on failure. By default, the node logs warnings and errors
- * to standard error. */
+ * to standard error. Callbacks run with the signal mask that the calling thread has now, except that they never block
+ * a synchronous signal such as SIGSEGV. Block the signals that you wait for before this call. */
 int coterie_node_start(const coterie_options*, coterie_node** node);
 /* Stops the node gracefully without freeing it, and aborts any step that exceeds `timeout`; see node::stop() in
  * coterie/node.hpp. Other threads may keep using the node, and their calls fail with COTERIE_CLOSED. No listener is

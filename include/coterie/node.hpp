@@ -83,6 +83,9 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// Opens the data directory, starts listening and returns the node. The node forms or joins the cluster in the
   /// background; use wait_ready() to wait for that. Throws coterie::error if an address is in use, the data directory
   /// is in use or corrupt, or the settings do not fit together (errc::bad_argument).
+  ///
+  /// The node's threads run your callbacks with the signal mask that the calling thread has now, except that they never
+  /// block a synchronous signal such as SIGSEGV. Block the signals that you wait for before this call.
   static node start(const std::same_as<node_settings> auto& settings) { return start_with(settings, nullptr); }
   /// Starts a node and reports errors in the error_code. After an error, the returned node may only be destroyed.
   static node start(const std::same_as<node_settings> auto& settings, std::error_code& ec) {

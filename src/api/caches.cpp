@@ -670,11 +670,11 @@ struct cache_manager::impl {
 
   detail::cache_threads threads_for(const cache_settings& s, bool expires) {
     if ((!s.local || expires) && !threads.cleaner) {
-      threads.cleaner = std::make_shared<runtime::callback_thread>("coterie-caches");
+      threads.cleaner = std::make_shared<runtime::callback_thread>(node->host->signals, "coterie-caches");
       node->on_close([t = threads.cleaner] { t->stop(); });
     }
     if (s.refresh_after_write && !threads.refresher) {
-      threads.refresher = std::make_shared<runtime::run_pool>(max_refreshes);
+      threads.refresher = std::make_shared<runtime::run_pool>(node->host->signals, max_refreshes);
       node->on_close([t = threads.refresher] { t->stop(patience_at_end); });
     }
     return threads;

@@ -73,6 +73,7 @@ struct index_feed::impl : std::enable_shared_from_this<impl> {
   template <class F>
   auto logged(const char* callback, const F& f) {
     try {
+      const runtime::signal_mask_scope mask(node->host->signals);
       return f();
     } catch (...) {
       runtime::rethrow_thread_exit();
@@ -242,7 +243,6 @@ void index_feed::impl::take(wire::entries found) {
     std::vector<journal_entry> batch;
     batch.reserve(found.list.size());
     for (auto& e : found.list) batch.push_back({e.id, name, e.created, std::move(e.type), std::move(e.message)});
-    const runtime::signals_of_host as_the_host;
     logged("the callback 'add'", [&] { index.add(batch); });
     emptied = false;
   }
@@ -277,7 +277,6 @@ void index_feed::impl::rebuild() {
     shown.total = total;
   };
   try {
-    const runtime::signals_of_host as_the_host;
     logged("the callback 'rebuild'", [&] { index.rebuild({now->next, ending.get_token(), told}); });
     if (ending.stop_requested()) return;
   } catch (...) {

@@ -5,12 +5,11 @@
 #include <fmt/format.h>
 
 #include "threads/callbacks.hpp"
-#include "threads/threads.hpp"
 
 namespace coterie::runtime {
 
-log_thread::log_thread(sink f, const void* node, std::size_t max_bytes)
-    : sink_(std::move(f)), node_(node), max_bytes_(max_bytes) {
+log_thread::log_thread(const signal_mask& signals, sink f, const void* node, std::size_t max_bytes)
+    : signals_(signals), sink_(std::move(f)), node_(node), max_bytes_(max_bytes) {
   thread_ = start_thread("coterie-log", [this] { run(); });
 }
 
@@ -38,7 +37,10 @@ void log_thread::run() {
     if (due_.empty()) return;
     auto all = std::exchange(due_, {});
     lock.unlock();
-    for (const auto& line : all) call(line);
+    {
+      const signal_mask_scope mask(signals_);
+      for (const auto& line : all) call(line);
+    }
     lock.lock();
     bytes_ = 0;
     for (const auto& line : due_) bytes_ += line.size();

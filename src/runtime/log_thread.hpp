@@ -11,13 +11,16 @@
 #include <string>
 #include <thread>
 
+#include "threads/threads.hpp"
+
 namespace coterie::runtime {
 
 class log_thread {
  public:
   using sink = std::function<void(const std::string& line)>;
   /// `node`: whose callback it is (callback_scope). `max_bytes`: of lines that wait; more are left out, and counted.
-  log_thread(sink, const void* node, std::size_t max_bytes = 1u << 20);
+  /// The thread calls the sink with `signals` blocked.
+  log_thread(const signal_mask& signals, sink, const void* node, std::size_t max_bytes = 1u << 20);
   ~log_thread() { stop(); }
   log_thread(const log_thread&) = delete;
   /// Never waits.
@@ -29,6 +32,7 @@ class log_thread {
   void run();
   void call(const std::string& line);
 
+  const signal_mask signals_;
   const sink sink_;
   const void* const node_;
   const std::size_t max_bytes_;

@@ -10,15 +10,18 @@
 #include <cxxabi.h>
 
 #include "base/assert.hpp"
-#include "threads/threads.hpp"
 
 namespace coterie {
 
 namespace {
 thread_local bool exits_in_stop_callback = false;
-/// The signal mask that consecutive callbacks share on a callback thread. Only that thread's loop may renew it, because
-/// a strand can also run inside a callback that has set its own mask.
-thread_local const runtime::signals_of_host* shared_mask = nullptr;
+
+/// A busy callback thread sets its signal mask again after this time, in case a callback has changed it.
+constexpr std::chrono::milliseconds mask_lifetime{50};
+/// Only a callback thread sets this. Only its loop may renew the mask, because a strand can also run inside a callback
+/// that has set its own.
+thread_local std::optional<std::chrono::steady_clock::time_point> mask_expiry;
+bool has_mask_expired() noexcept { return mask_expiry && std::chrono::steady_clock::now() >= *mask_expiry; }
 
 /// Leaks the subscription where closing it could block forever. A forked child has none of its threads. During exit()
 /// in a stop callback, the function that registered that callback cannot return.
@@ -120,7 +123,7 @@ void guarded(const std::function<void(const std::string&)>& report, const char* 
 
 // ---- callback_thread -----------------------------------------------------------------------------------------------
 
-callback_thread::callback_thread(const char* name) {
+callback_thread::callback_thread(const signal_mask& signals, const char* name) : signals_(signals) {
   thread_ = start_thread(name, [this] { run(); });
 }
 
@@ -164,13 +167,13 @@ void callback_thread::take_due() {
 
 // Consecutive callbacks share one change of the signal mask, whose system calls cost more than a short callback.
 void callback_thread::run() {
-  std::optional<signals_of_host> as_the_host;
+  std::optional<signal_mask_scope> mask;
   std::unique_lock lock(mutex_);
   for (;;) {
     if (!later_.empty() && !ending_) take_due();
-    if (queue_.empty() && as_the_host) {
+    if (queue_.empty() && mask) {
       lock.unlock();
-      as_the_host.reset();
+      mask.reset();
       lock.lock();
       continue;
     }
@@ -183,14 +186,15 @@ void callback_thread::run() {
     auto f = std::move(queue_.front());
     queue_.pop_front();
     lock.unlock();
-    if (!as_the_host || as_the_host->is_stale()) as_the_host.emplace();
-    shared_mask = &*as_the_host;
+    if (!mask || has_mask_expired()) {
+      mask.emplace(signals_);
+      mask_expiry = std::chrono::steady_clock::now() + mask_lifetime;
+    }
     {
       const callback_scope scope(this);
       f();
       f = nullptr;
     }
-    shared_mask = nullptr;
     lock.lock();
   }
 }
@@ -280,7 +284,7 @@ void strand::run() {
     lock.lock();
     running_ = {};
     if (closed_) idle_.notify_all();
-    if (shared_mask != nullptr && shared_mask->is_stale()) break;
+    if (has_mask_expired()) break;
   }
   if (queue_.empty()) {
     scheduled_ = false;

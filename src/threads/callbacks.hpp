@@ -21,6 +21,7 @@
 
 #include "coterie/common.hpp"
 #include "threads/host_process.hpp"
+#include "threads/threads.hpp"
 
 namespace coterie::detail {
 
@@ -60,7 +61,8 @@ class callback_scope {
 /// One thread that runs what it is given, in order, or not before its time.
 class callback_thread {
  public:
-  explicit callback_thread(const char* name = "coterie-calls");
+  /// The functions run with `signals` blocked.
+  explicit callback_thread(const signal_mask& signals, const char* name = "coterie-calls");
   ~callback_thread() { stop(); }
   /// Runs what is there, then ends; later posts are dropped. Not from its own thread. Any number of times.
   void stop();
@@ -73,6 +75,7 @@ class callback_thread {
   using time = std::chrono::steady_clock::time_point;
   void run();
   void take_due();
+  const signal_mask signals_;
   std::mutex mutex_;
   std::condition_variable wake_;
   std::deque<std::function<void()>> queue_;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "threads/callbacks.hpp"
-#include "threads/threads.hpp"
 
 namespace coterie::runtime {
 
@@ -12,7 +11,7 @@ namespace {
 constexpr duration look_again = std::chrono::seconds(1);  // clocks may drift apart
 }
 
-lease_watch::lease_watch(left f) : left_(std::move(f)) {
+lease_watch::lease_watch(const signal_mask& signals, left f) : signals_(signals), left_(std::move(f)) {
   thread_ = start_thread("coterie-lease", [this] { run(); });
 }
 
@@ -97,7 +96,7 @@ void lease_watch::run() {
     }
     lock.unlock();
     {
-      const signals_of_host as_the_host;
+      const signal_mask_scope mask(signals_);
       const callback_scope scope(&callback_scope::stop_requests);
       for (auto& all : over)
         for (auto& [id, f] : all) f();

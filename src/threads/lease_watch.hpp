@@ -13,6 +13,7 @@
 
 #include "base/ids.hpp"
 #include "base/time.hpp"
+#include "threads/threads.hpp"
 
 namespace coterie::runtime {
 
@@ -20,7 +21,8 @@ namespace coterie::runtime {
 class lease_watch {
  public:
   using left = std::function<duration(session_epoch)>;  ///< remaining validity, any thread, quick
-  explicit lease_watch(left);
+  /// The functions that add() receives run with `signals` blocked.
+  lease_watch(const signal_mask& signals, left);
   ~lease_watch() { stop(); }
   /// Ends all entries; nothing is watched from now on. Not from its own thread. Any number of times.
   void stop();
@@ -39,6 +41,7 @@ class lease_watch {
   using entries = std::map<std::uint64_t, std::function<void()>>;  // by number, so in the order in which they came
   std::function<void()> take_out(std::uint64_t);
   void run();
+  const signal_mask signals_;
   const left left_;
   std::mutex mutex_;
   std::condition_variable wake_;

@@ -6,6 +6,5 @@ sources = files(
   'host_process.cpp',
   'lease_watch.cpp',
   'run_pool.cpp',
-  'threads.cpp',
 )
 uses = [base_dep]

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "threads/callbacks.hpp"
-#include "threads/threads.hpp"
 
 namespace coterie::runtime {
 
@@ -59,7 +58,7 @@ void run_pool::work(const std::shared_ptr<state>& p) {
     s.queue.pop_front();
     lock.unlock();
     try {
-      const signals_of_host as_the_host;
+      const signal_mask_scope mask(s.signals);
       const callback_scope scope(&s);
       f();
       f = nullptr;

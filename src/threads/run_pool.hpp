@@ -12,12 +12,16 @@
 #include <thread>
 #include <vector>
 
+#include "threads/threads.hpp"
+
 namespace coterie::runtime {
 
 /// Thread-safe.
 class run_pool {
  public:
-  explicit run_pool(std::size_t max_threads = 16) : state_(std::make_shared<state>(max_threads)) {}
+  /// The functions run with `signals` blocked.
+  explicit run_pool(const signal_mask& signals, std::size_t max_threads = 16)
+      : state_(std::make_shared<state>(signals, max_threads)) {}
   /// stop(0).
   ~run_pool() { stop(std::chrono::milliseconds(0)); }
 
@@ -35,7 +39,8 @@ class run_pool {
 
  private:
   struct state {
-    explicit state(std::size_t n) : max_threads(n) {}
+    state(const signal_mask& mask, std::size_t n) : signals(mask), max_threads(n) {}
+    const signal_mask signals;
     std::size_t max_threads;
     std::mutex mutex;
     std::condition_variable wake, ended;

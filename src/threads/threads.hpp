@@ -1,8 +1,7 @@
-// Threads as this library starts them: named, and deaf to signals, which belong to the host's own threads. Where they
-// run code of the host they take them as these do.
+// Starts the library's threads, and sets their signal masks. A thread blocks all asynchronous signals, except while it
+// runs the application's code. This file must not depend on what the threads do.
 #pragma once
 
-#include <chrono>
 #include <csignal>
 #include <thread>
 #include <utility>
@@ -11,37 +10,49 @@
 
 namespace coterie::runtime {
 
-/// While it lives, threads that are started here are deaf, those of libraries too. Not to what a thread does to itself:
-/// the host's handler for crashes is called.
-class signals_blocked {
+/// A set of signals to block. It never contains a synchronous signal, because Linux kills a process that causes a
+/// blocked one, without calling its handler. Crash reporters, Go and the JVM depend on those handlers.
+class signal_mask {
  public:
-  signals_blocked() noexcept {
-    sigset_t all;
-    ::sigfillset(&all);
-    for (const int own : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS}) ::sigdelset(&all, own);
-    ::pthread_sigmask(SIG_SETMASK, &all, &before_);
+  /// Returns the asynchronous signals that the calling thread blocks.
+  static signal_mask of_this_thread() noexcept {
+    sigset_t set{};
+    ::pthread_sigmask(SIG_SETMASK, nullptr, &set);
+    return signal_mask(set);
   }
-  ~signals_blocked() { ::pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
-  signals_blocked(const signals_blocked&) = delete;
+  /// Returns all asynchronous signals.
+  static signal_mask all() noexcept {
+    sigset_t set{};
+    ::sigfillset(&set);
+    return signal_mask(set);
+  }
+  const sigset_t& native() const noexcept { return set_; }
+
+ private:
+  explicit signal_mask(const sigset_t& set) noexcept : set_(set) {
+    for (const int synchronous : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS}) ::sigdelset(&set_, synchronous);
+  }
+  sigset_t set_;
+};
+
+/// Replaces the calling thread's signal mask for the lifetime of this object.
+class signal_mask_scope {
+ public:
+  explicit signal_mask_scope(const signal_mask& mask) noexcept {
+    ::pthread_sigmask(SIG_SETMASK, &mask.native(), &before_);
+  }
+  ~signal_mask_scope() { ::pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
+  signal_mask_scope(const signal_mask_scope&) = delete;
 
  private:
   sigset_t before_;
 };
 
-/// While it lives, this thread runs code of the host. Programs that this starts inherit which signals are blocked, and
-/// so they get what the process's first thread blocks. That one is also the first to be given what is sent to the
-/// process, so none comes here.
-class signals_of_host {
- public:
-  signals_of_host() noexcept;
-  ~signals_of_host() { ::pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
-  signals_of_host(const signals_of_host&) = delete;
-  /// Returns true once the mask that this object has set is 50 ms old, counted from when it was read.
-  bool is_stale() const noexcept { return std::chrono::steady_clock::now() >= stale_at_; }
-
+/// Blocks all asynchronous signals for the lifetime of this object. Threads that start meanwhile inherit that mask,
+/// including those of other libraries.
+class signals_blocked {
  private:
-  sigset_t before_;
-  std::chrono::steady_clock::time_point stale_at_;
+  const signal_mask_scope scope_{signal_mask::all()};
 };
 
 /// `name` has at most 15 characters. Throws std::system_error when there are no more threads.

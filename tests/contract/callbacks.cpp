@@ -9,7 +9,7 @@ using namespace coterie;
 using namespace coterie::test;
 
 TEST_CASE("a function that answers questions on its own executor reads values and takes locks") {
-  runtime::callback_thread own;
+  runtime::callback_thread own(runtime::signal_mask::all());
   hosts w(GENERATE(as<std::size_t>(), 1, 3, 5));
   auto& n = w.list.back();
   w[0].kv().put("price", "17");
@@ -25,7 +25,7 @@ TEST_CASE("a function that answers questions on its own executor reads values an
 }
 
 TEST_CASE("on the executor of all callbacks a watch writes, and does not end its node") {
-  runtime::callback_thread own;
+  runtime::callback_thread own(runtime::signal_mask::all());
   mailbox<std::error_code> codes;
   hosts w(1, {.callbacks = [&](auto f) { own.post(std::move(f)); }});
   const auto watch = w[0].kv().watch("a", {}, [&](const kv_change& c) {
@@ -41,7 +41,7 @@ TEST_CASE("on the executor of all callbacks a watch writes, and does not end its
 }
 
 TEST_CASE("the end of a node ends a callback that waits for a lock") {
-  runtime::callback_thread own;
+  runtime::callback_thread own(runtime::signal_mask::all());
   mailbox<std::error_code> codes;
   hosts w(3);
   auto taken = w[0].locks().get("l");

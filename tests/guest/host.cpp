@@ -24,7 +24,6 @@
 #include <fcntl.h>
 #include <sys/resource.h>
 #include <sys/select.h>
-#include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -118,34 +117,6 @@ std::string end_of(pid_t child, std::chrono::seconds within = patience) {
 }
 
 // ---- signals -------------------------------------------------------------------------------------------------------
-
-sigset_t only(int s) {
-  sigset_t set;
-  ::sigemptyset(&set);
-  ::sigaddset(&set, s);
-  return set;
-}
-
-void waits_for_a_signal() {
-  const auto node = ready();
-  const auto term = only(SIGTERM);
-  ::pthread_sigmask(SIG_BLOCK, &term, nullptr);
-  for (int i = 0; i < 20; ++i) {
-    ::kill(::getpid(), SIGTERM);
-    int got = 0;
-    ::sigwait(&term, &got);
-  }
-}
-
-void reads_a_signal() {
-  const auto node = ready();
-  const auto term = only(SIGTERM);
-  ::pthread_sigmask(SIG_BLOCK, &term, nullptr);
-  const int fd = ::signalfd(-1, &term, SFD_CLOEXEC);
-  ::kill(::getpid(), SIGTERM);
-  signalfd_siginfo i{};
-  check(::read(fd, &i, sizeof i) == sizeof i && i.ssi_signo == SIGTERM, "another signal came");
-}
 
 /// By a shell that ends itself: it goes on when it takes no signals.
 void check_programs(const char* where) {
@@ -703,9 +674,7 @@ struct one_case {
   bool abandons_memory = false;
 };
 bool ignores_leaks = false;
-constexpr std::array<one_case, 30> cases{{
-    {"waits for a signal", waits_for_a_signal},
-    {"reads a signal", reads_a_signal},
+constexpr std::array<one_case, 28> cases{{
     {"starts programs", starts_programs},
     {"handles crashes", handles_crashes},
     {"forks", forks, true},

@@ -9,6 +9,21 @@ if have_libcoterie
     export_dynamic: true, # its functions come before those of libraries
   )
   test('guest_host', guest_host, args: [plugin], suite: 'contract', timeout: 300, priority: 1)
+  test('guest_signals', files('signals.py'),
+    args: [
+      executable('signal_host', 'signal_host.cpp', dependencies: [coterie_dep, dependency('threads')],
+        override_options: quickly_compiled),
+      libcoterie,
+      meson.project_source_root() / 'include',
+    ],
+    env: {
+      'COTERIE': '',
+      'PYTHONPATH': meson.project_source_root() / 'tests/integration',
+      'SANITIZER': get_option('b_sanitize'),
+    },
+    suite: 'contract',
+    timeout: 300,
+  )
   # An application with the real libraries. Its parts are compiled once, and libraries.py links them in several ways.
   parts = []
   can_link = isolated and get_option('b_sanitize') == 'none'

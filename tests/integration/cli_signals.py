@@ -74,12 +74,28 @@ def reload(c):
     c.signal("second", signal.SIGHUP)
     c.stop("first")
     check("it survives SIGHUP, and leads next", c.nodes["second"].poll() is None and has_started(c.folder / "second"))
+    c.stop("second")
+
+
+def stop_during_job(c):
+    mark = c.folder / "job"
+    c.must("a", "job", "add", "mask", "--every", "1h", "--runner", "mask")
+    c.must("a", "job", "run", "mask")
+    printed = eventually(lambda: c.run("a", "job", "log", "mask")[1].split())
+    check("a job's command blocks no signal, although its node does", printed == ["SigBlk:", "0" * 16], printed)
+    c.must("a", "job", "add", "last", "--every", "1h", "--runner", "wrapped")
+    c.must("a", "job", "run", "last")
+    has_started(mark)
+    c.signal("a", signal.SIGTERM)
+    status = c.nodes["a"].wait(60)
+    check("a node stops gracefully on SIGTERM while a job runs", status == 0, status)
 
 
 def main():
     with workspace("coterie-signals-") as folder:
         config = pathlib.Path(folder) / "node.toml"
-        config.write_text(f'[runner.wrapped]\ngrace = "30s"\ncommand = {json.dumps(wrapped(config.with_name("job")))}\n')
+        config.write_text(f'[runner.wrapped]\ngrace = "30s"\ncommand = {json.dumps(wrapped(config.with_name("job")))}\n'
+                          '[runner.mask]\ncommand = ["grep", "SigBlk", "/proc/self/status"]\n')
         c = cluster(folder, "a", config)
         try:
             c.start("a", "--bootstrap", "single")
@@ -87,6 +103,7 @@ def main():
             wrappers(c)
             second_signal(c)
             reload(c)
+            stop_during_job(c)
         finally:
             c.end()
     finish()

@@ -42,9 +42,9 @@ std::function<void(const std::string&)> with_severity(std::function<void(log_sev
 }
 
 host_calls::host_calls(options o) : opt_(std::move(o)), executor_(opt_.callbacks) {
-  if (opt_.log) log_ = std::make_unique<runtime::log_thread>(opt_.log, this);
+  if (opt_.log) log_ = std::make_unique<runtime::log_thread>(signals, opt_.log, this);
   if (executor_) return;
-  callback_thread_ = std::make_shared<runtime::callback_thread>();
+  callback_thread_ = std::make_shared<runtime::callback_thread>(signals);
   executor_ = [t = callback_thread_](std::function<void()> f) { t->post(std::move(f)); };
 }
 
@@ -71,7 +71,7 @@ void host_calls::retry_later(std::function<void()> f) {
   if (!born_.here()) return;
   const std::scoped_lock lock(mutex_);
   if (is_closed_) return;
-  if (!retry_thread_) retry_thread_ = std::make_unique<runtime::callback_thread>("coterie-retry");
+  if (!retry_thread_) retry_thread_ = std::make_unique<runtime::callback_thread>(signals, "coterie-retry");
   retry_thread_->post_after(executor_retry_delay, std::move(f));
 }
 

@@ -15,6 +15,7 @@
 #include "threads/callback_gate.hpp"
 #include "threads/callbacks.hpp"
 #include "threads/host_process.hpp"
+#include "threads/threads.hpp"
 
 namespace coterie::detail {
 
@@ -65,6 +66,8 @@ class host_calls : public std::enable_shared_from_this<host_calls> {
 
   /// A thread holds a pass while it runs and destroys a completion handler or a task of the application.
   runtime::callback_gate completions;
+  /// The mask of the thread that started the node. The node's threads set it while they run the application's code.
+  const runtime::signal_mask signals = runtime::signal_mask::of_this_thread();
 
  private:
   /// Runs `f` after a short delay, unless the node closes first.

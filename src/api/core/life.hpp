@@ -21,7 +21,8 @@ namespace coterie::detail {
 /// Thread-safe.
 class life {
  public:
-  life(calls& c, host_calls& host, ms gate_delay) : calls_(c), host_(host), gate_delay_(gate_delay) {}
+  life(calls& c, host_calls& host, ms gate_delay)
+      : calls_(c), host_(host), gate_delay_(gate_delay), work_(host.signals) {}
 
   // The loop tells these.
   void on_phase(const engine::phase_changed&);

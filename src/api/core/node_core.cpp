@@ -37,7 +37,11 @@ node_core::node_core(const settings::values& o, bool with_old_headers)
       calls(*host, with_old_headers),
       life(calls, *host, o.gate_delay),
       owners(calls),
-      local_caches_only(o.local_caches_only) {}
+      local_caches_only(o.local_caches_only),
+      runs_(host->signals),
+      local_runs_(host->signals),
+      candidates_(host->signals, max_candidates),
+      workers_(host->signals, 0) {}
 
 node_core::~node_core() = default;
 
@@ -77,7 +81,7 @@ void node_core::begin(std::unique_ptr<runtime::driver> driver) {
   max_cached = o.engine.max_cached;
   page_ = driver->lease();
   contact_ = driver->contact();
-  watch_ = std::make_unique<runtime::lease_watch>([this](session_epoch e) {
+  watch_ = std::make_unique<runtime::lease_watch>(host->signals, [this](session_epoch e) {
     return e ? left(e) : duration(1h);  // what is this node's own depends on no lease
   });
   driver->on_lease([this](const engine::lease&) { watch_->look(); });

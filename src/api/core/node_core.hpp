@@ -95,7 +95,7 @@ class node_core : public std::enable_shared_from_this<node_core> {
   std::shared_ptr<const runtime::contact_page> contact_;  // the same
   std::unique_ptr<runtime::lease_watch> watch_;
   running_terms election_terms_;
-  runtime::run_pool runs_, local_runs_, candidates_{max_candidates}, workers_{0};
+  runtime::run_pool runs_, local_runs_, candidates_, workers_;
   std::unique_ptr<runtime::api_server> http_;     // ends after the driver, which calls it
   std::shared_ptr<runtime::shared_home> shared_;  // null without one; set once
 

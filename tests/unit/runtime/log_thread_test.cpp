@@ -11,12 +11,14 @@
 namespace {
 
 using coterie::runtime::log_thread;
+using coterie::runtime::signal_mask;
 using lines = std::vector<std::string>;
 
 TEST_CASE("who says something does not wait for the log, and what it can't take is counted") {
   lines seen;
   std::latch begun(1), goes_on(1);
   log_thread log(
+      signal_mask::all(),
       [&](const std::string& line) {
         seen.push_back(line);
         if (seen.size() > 1) return;
@@ -36,7 +38,8 @@ TEST_CASE("who says something does not wait for the log, and what it can't take 
 
 TEST_CASE("all that was said is in the log before it ends, and what is said later, too") {
   lines seen;
-  log_thread log([&](const std::string& line) { seen.push_back(line); }, nullptr);
+  log_thread log(
+      signal_mask::all(), [&](const std::string& line) { seen.push_back(line); }, nullptr);
   for (int i = 0; i < 100; ++i) log.say(std::to_string(i));
   log.stop();
   CHECK(seen.size() == 100);

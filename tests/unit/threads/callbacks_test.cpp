@@ -25,6 +25,7 @@ using coterie::subscription;
 using coterie::runtime::callback_scope;
 using coterie::runtime::callback_thread;
 using coterie::runtime::run_pool;
+using coterie::runtime::signal_mask;
 using coterie::runtime::strand;
 using coterie::runtime::strand_subscription;
 
@@ -66,7 +67,7 @@ TEST_CASE("consecutive callbacks share a signal mask, which is renewed although 
   std::atomic<bool> over = false;
   std::atomic<pid_t> id = 0;
   std::function<void()> again;
-  callback_thread t;
+  callback_thread t(signal_mask::of_this_thread());
   again = [&] {
     id = ::gettid();
     ++(block_signal() ? shared : renewed);
@@ -80,7 +81,7 @@ TEST_CASE("consecutive callbacks share a signal mask, which is renewed although 
 }
 
 TEST_CASE("the signal mask is renewed between the calls of one subscription", "[native]") {
-  callback_thread t;
+  callback_thread t(signal_mask::of_this_thread());
   std::optional<bool> was_blocked;
   std::latch posted(1);
   t.post([&] { posted.wait(); });
@@ -96,7 +97,7 @@ TEST_CASE("the signal mask is renewed between the calls of one subscription", "[
 }
 
 TEST_CASE("a callback keeps its own signal mask while it runs an executor", "[native]") {
-  callback_thread t;
+  callback_thread t(signal_mask::of_this_thread());
   int blocked = 0;
   t.post([&] {
     block_signal();
@@ -112,7 +113,7 @@ TEST_CASE("what is to come later comes then, and not behind the end") {
   std::vector<int> seen;
   std::latch done(3);
   {
-    callback_thread t;
+    callback_thread t(signal_mask::of_this_thread());
     const auto say = [&](int i) {
       return [&, i] {
         seen.push_back(i);
@@ -132,7 +133,7 @@ TEST_CASE("what is to come later comes then, and not behind the end") {
 
 TEST_CASE("calls come in order, all of them before the thread ends") {
   std::vector<int> seen;
-  callback_thread t;
+  callback_thread t(signal_mask::of_this_thread());
   const auto s = std::make_shared<strand>(strand::options{.run = on(t)});
   for (int i = 0; i < 1'000; ++i) s->post([&, i] { seen.push_back(i); });
   t.stop();
@@ -142,7 +143,7 @@ TEST_CASE("calls come in order, all of them before the thread ends") {
 
 TEST_CASE("one at a time, even on an executor of many threads") {
   std::atomic<int> inside = 0, most = 0, calls = 0;
-  run_pool pool(4);
+  run_pool pool(signal_mask::of_this_thread(), 4);
   std::latch done(200);
   const auto s =
       std::make_shared<strand>(strand::options{.run = [&](std::function<void()> f) { pool.post(std::move(f)); }});
@@ -239,7 +240,7 @@ TEST_CASE("telling the same twice tells it once") {
 }
 
 TEST_CASE("the end of a subscription waits for the call that runs") {
-  callback_thread t;
+  callback_thread t(signal_mask::of_this_thread());
   std::latch running(1), closing(1), go_on(1);
   std::atomic<bool> returned = false;
   const auto s = std::make_shared<strand>(strand::options{.run = on(t)});
@@ -273,7 +274,7 @@ TEST_CASE("after the end of a subscription nothing is called") {
 }
 
 TEST_CASE("a callback may end its own subscription") {
-  callback_thread t;
+  callback_thread t(signal_mask::of_this_thread());
   const auto s = std::make_shared<strand>(strand::options{.run = on(t)});
   std::optional<subscription> sub(
       coterie::detail::made<subscription>(std::make_shared<strand_subscription>(s, nullptr)));
@@ -318,7 +319,7 @@ TEST_CASE("a thread knows whose callback it is in") {
 }
 
 TEST_CASE("runs do not wait for one another below the limit, and wait above it") {
-  run_pool pool(3);
+  run_pool pool(signal_mask::of_this_thread(), 3);
   std::latch together(3), release(1), last(1);
   std::atomic<int> begun = 0;
   for (int i = 0; i < 3; ++i)
@@ -342,7 +343,7 @@ TEST_CASE("a pool leaves alone who does not end in time") {
   const auto release = std::make_shared<std::latch>(1);
   const auto ended = std::make_shared<std::promise<void>>();
   std::latch begun(1);
-  run_pool pool;
+  run_pool pool(signal_mask::of_this_thread());
   pool.post([&begun, release, ended] {
     begun.count_down();
     release->wait();

@@ -11,11 +11,13 @@ namespace {
 using namespace std::chrono_literals;
 using coterie::session_epoch;
 using coterie::runtime::lease_watch;
+using coterie::runtime::signal_mask;
 
 struct validity {
   std::atomic<coterie::duration> left = coterie::duration(1h);
-  lease_watch watch{
-      [this](session_epoch e) { return e == session_epoch(1) ? left.load() : coterie::duration::zero(); }};
+  lease_watch watch{signal_mask::all(), [this](session_epoch e) {
+                      return e == session_epoch(1) ? left.load() : coterie::duration::zero();
+                    }};
 };
 
 TEST_CASE("an entry is over when its epoch is, and not before") {
@@ -37,7 +39,8 @@ TEST_CASE("the end comes by time alone") {
   std::promise<void> over;
   // Nobody says that the lease has ended: the watch finds out when the time it was told is over.
   std::atomic<int> looks = 0;
-  lease_watch watch([&](session_epoch) { return ++looks == 1 ? coterie::duration(20ms) : coterie::duration::zero(); });
+  lease_watch watch(signal_mask::all(),
+                    [&](session_epoch) { return ++looks == 1 ? coterie::duration(20ms) : coterie::duration::zero(); });
   watch.add(session_epoch(1), [&] { over.set_value(); });
   over.get_future().wait();
   CHECK(looks == 2);
@@ -46,7 +49,7 @@ TEST_CASE("the end comes by time alone") {
 TEST_CASE("the watch asks for the validity of an epoch, and not of each entry") {
   constexpr int entries = 10'000;
   std::atomic<int> questions = 0;
-  lease_watch watch([&](session_epoch) { return ++questions, coterie::duration(1h); });
+  lease_watch watch(signal_mask::all(), [&](session_epoch) { return ++questions, coterie::duration(1h); });
   for (int i = 0; i < entries; ++i) watch.add(session_epoch(1), [] {});
   std::promise<void> first, second;
   watch.end(watch.add(session_epoch(1), [&] { first.set_value(); }));
