@@ -206,7 +206,8 @@ const char* coterie_node_state_name(int state);
  * string is valid until the node is closed. Never blocks. */
 const char* coterie_node_end_reason(coterie_node*);
 /* Calls `f` on the node's callback thread with the current state, and then with every change, in order. It may miss the
- * changes that coterie_node_stop() or coterie_node_close() causes. */
+ * changes that coterie_node_stop() or coterie_node_close() causes, and is never called after they have returned. It
+ * does report a node that has ended by itself, even before this call. */
 int coterie_node_watch_state(coterie_node*, void (*f)(void* user, int state), void* user, coterie_subscription**);
 
 /* ---- Membership

@@ -194,7 +194,9 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// Returns a message that explains why the node has stopped and what to do, or an empty string while it is running.
   /// Never blocks.
   std::string end_reason() const;
-  /// Calls the function with the current state and then with every state change, in order.
+  /// Calls the function with the current state and then with every state change, in order. This includes the final
+  /// state of a node that has ended by itself, even before this call. After stop() or leave() has stopped the node, the
+  /// function is not called at all.
   subscription on_state(std::function<void(node_state)>, executor = {});
   /// Returns true if the node is active, can reach a quorum and has caught up with the replicated log. Blocks briefly
   /// to query the node's event loop. Fails with errc::in_callback if called on the node's callback thread.

@@ -194,6 +194,7 @@ void index_feed::impl::run() {
 
 void index_feed::impl::go_on() {
   if (!position) {
+    if (node->life.over()) throw node_has_ended{detail::node_closed(true).message};
     position = stored_position();
     idle = false;
     if (*position == 0) replaying = emptied;  // Otherwise, a replay continues after an error.

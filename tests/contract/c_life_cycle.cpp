@@ -125,6 +125,31 @@ TEST_CASE("a state watch in C reports each change") {
   CHECK(std::string(coterie_node_end_reason(w.n)).starts_with("the node was asked to stop: "));
 }
 
+TEST_CASE("a state watch in C reports a node that has ended by itself, but nothing after a stop") {
+  one_node other;
+  const temporary_directory home;
+  const c_options o(coterie_options_new());
+  REQUIRE(coterie_options_set(o.get(), "name", other.n.name().c_str()) == COTERIE_OK);
+  REQUIRE(coterie_options_set(o.get(), "bind", "127.0.0.1:0") == COTERIE_OK);
+  REQUIRE(coterie_options_set(o.get(), "data", home.path().c_str()) == COTERIE_OK);
+  REQUIRE(coterie_options_set(o.get(), "seeds", other.n.address().c_str()) == COTERIE_OK);
+  mailbox<int> states;
+  coterie_node* namesake = nullptr;
+  REQUIRE(coterie_node_start(o.get(), &namesake) == COTERIE_OK);
+  c_node owner(namesake);
+  REQUIRE(eventually([&] { return coterie_node_state(namesake); }, COTERIE_NODE_FAILED));
+
+  const auto hear = [](void* to, int state) { static_cast<mailbox<int>*>(to)->put(state); };
+  coterie_subscription *before = nullptr, *after = nullptr;
+  REQUIRE(coterie_node_watch_state(namesake, hear, &states, &before) == COTERIE_OK);
+  CHECK(states.take() == COTERIE_NODE_FAILED);
+  REQUIRE(coterie_node_stop(namesake, 0) == COTERIE_OK);
+  REQUIRE(coterie_node_watch_state(namesake, hear, &states, &after) == COTERIE_OK);
+  owner.reset();  // The close runs all callbacks that are due.
+  CHECK(states.size() == 0);
+  for (auto* s : {before, after}) coterie_subscription_free(s);
+}
+
 TEST_CASE("C has the library's version and the names of codes") {
   CHECK(std::string(::coterie_version()) == COTERIE_VERSION_STRING);
   std::string names;

@@ -85,6 +85,38 @@ TEST_CASE("async_ask completes with closed on a stopped node") {
   CHECK(codes.take() == errc::closed);
 }
 
+TEST_CASE("a state watch that starts after a stop calls nothing, on any executor") {
+  int tasks = 0;
+  const executor counting = [&](const auto&) { ++tasks; };
+  const bool is_default = GENERATE(false, true);
+  const temporary_directory home;
+  auto n = start_node("a", home, {}, {.callbacks = is_default ? counting : executor()});
+  n.stop();
+  const auto watch = n.on_state([](node_state) {}, is_default ? executor() : counting);
+  CHECK(tasks == 0);
+}
+
+TEST_CASE("a state watch reports a node that has ended by itself") {
+  mailbox<node_state> states;
+  hosts w(1);
+  const temporary_directory home;
+  auto namesake = start_node("a", home, {w[0].address()});
+  REQUIRE(eventually([&] { return namesake.state(); }, node_state::failed));
+  const auto watch = namesake.on_state([&](node_state s) { states.put(s); });
+  CHECK(states.take() == node_state::failed);
+}
+
+TEST_CASE("an index feed that starts after a stop calls nothing") {
+  one_node w;
+  const auto edits = w.n.open_journal("edits");
+  w.n.stop();
+  int calls = 0;
+  const auto count = [&](const auto&...) { return ++calls; };
+  const index_feed feed(edits, {count, count, count});
+  REQUIRE(eventually([&] { return feed.progress().state; }, index_state::stopped));
+  CHECK(calls == 0);
+}
+
 TEST_CASE("bound_executor() advises activation only on a passive node") {
   three_nodes cluster;
   const std::vector seeds{cluster[0].address(), cluster[1].address(), cluster[2].address()};

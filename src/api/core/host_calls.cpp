@@ -59,6 +59,10 @@ std::shared_ptr<runtime::strand> host_calls::make_strand(executor e, std::string
                                                                       .may_wait = may_wait,
                                                                       .retry = retry});
   const std::scoped_lock lock(mutex_);
+  if (is_closed_) {
+    s->close();
+    return s;
+  }
   if (strands_.size() >= most_strands_) {
     std::erase_if(strands_, [](const auto& w) { return w.expired(); });
     most_strands_ = std::max(most_strands_, 2 * strands_.size());

@@ -31,9 +31,11 @@ class host_calls : public std::enable_shared_from_this<host_calls> {
     std::string name{};                             ///< the node's, as the host gave it
     settings::reader reader = settings::reader::host;
   };
+  /// Must be called on the thread that starts the node.
   explicit host_calls(options);
 
-  /// A strand on the given executor, or on the node's; closed when the node ends. See error_log() for `subject`.
+  /// Returns a strand on the given executor, or on the node's. It calls nothing after close(), even if it is created
+  /// later. See error_log() for `subject`.
   std::shared_ptr<runtime::strand> make_strand(executor, std::string subject);
   /// One call on the node's executor.
   void call(std::function<void()>);
