@@ -22,6 +22,7 @@
 #include "local/cache_contents.hpp"
 #include "machine/check.hpp"
 #include "threads/callback_gate.hpp"
+#include "threads/lane_pool.hpp"
 
 namespace coterie::detail {
 
@@ -95,7 +96,7 @@ cache_contents::options contents_options(const cache_settings& s) {
 /// All caches of a node share these threads, which start when they are needed.
 struct cache_threads {
   std::shared_ptr<runtime::callback_thread> cleaner;  ///< drops what expired, and what the loop was told to forget
-  std::shared_ptr<runtime::run_pool> refresher;
+  std::shared_ptr<runtime::lane_pool> refresher;      ///< has one lane for each cache
 };
 
 struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
@@ -144,7 +145,7 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
         }
       };
       try {
-        threads.refresher->post(again);
+        threads.refresher->post(this, again);
       } catch (const std::system_error&) {  // there are no more threads
         again();
       }
@@ -554,8 +555,8 @@ namespace coterie {
 using cache_ptr = std::shared_ptr<detail::cache_core::impl>;
 
 namespace {
-constexpr std::size_t max_refreshes = 4;  // at a time, of all caches
-constexpr ms patience_at_end{5'000};      // for those under way
+constexpr std::size_t shared_refresh_slots = 4;  // in addition to one for each cache
+constexpr ms refresh_idle_timeout{1'000}, refresh_stop_timeout{5'000};
 }  // namespace
 
 struct cache_manager::impl {
@@ -674,8 +675,9 @@ struct cache_manager::impl {
       node->on_close([t = threads.cleaner] { t->stop(); });
     }
     if (s.refresh_after_write && !threads.refresher) {
-      threads.refresher = std::make_shared<runtime::run_pool>(node->host->signals, max_refreshes);
-      node->on_close([t = threads.refresher] { t->stop(patience_at_end); });
+      threads.refresher =
+          std::make_shared<runtime::lane_pool>(node->host->signals, shared_refresh_slots, refresh_idle_timeout);
+      node->on_close([t = threads.refresher] { t->stop(refresh_stop_timeout); });
     }
     return threads;
   }

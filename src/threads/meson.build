@@ -4,6 +4,7 @@ sources = files(
   'callbacks.cpp',
   'forked_descriptors.cpp',
   'host_process.cpp',
+  'lane_pool.cpp',
   'lease_watch.cpp',
   'run_pool.cpp',
 )

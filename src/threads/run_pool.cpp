@@ -1,5 +1,6 @@
 #include "threads/run_pool.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "threads/callbacks.hpp"
@@ -51,9 +52,11 @@ void run_pool::work(const std::shared_ptr<state>& p) {
   for (;;) {
     ++s.idle;
     if (s.idle == s.alive && s.queue.empty()) s.ended.notify_all();
-    s.wake.wait(lock, [&] { return s.stopping || !s.queue.empty(); });
+    const auto is_needed = [&] { return s.stopping || !s.queue.empty(); };
+    s.idle_timeout ? void(s.wake.wait_for(lock, *s.idle_timeout, is_needed)) : s.wake.wait(lock, is_needed);
     --s.idle;
     if (s.stopping) break;
+    if (s.queue.empty()) return retire(s, lock);
     auto f = std::move(s.queue.front());
     s.queue.pop_front();
     lock.unlock();
@@ -77,6 +80,15 @@ void run_pool::work(const std::shared_ptr<state>& p) {
   s.ended.notify_all();
 }
 
+void run_pool::retire(state& s, std::unique_lock<std::mutex>& lock) {
+  const auto own = std::ranges::find(s.threads, std::this_thread::get_id(), &std::thread::get_id);
+  auto previous = std::exchange(s.retired, std::move(*own));
+  s.threads.erase(own);
+  --s.alive;
+  lock.unlock();
+  if (previous.joinable()) previous.join();
+}
+
 bool run_pool::wait_idle(std::chrono::steady_clock::time_point until) {
   auto& s = *state_;
   std::unique_lock lock(s.mutex);
@@ -91,6 +103,7 @@ bool run_pool::stop(std::chrono::milliseconds patience) noexcept {
   s.stopping = true;
   dropped.swap(s.queue);
   threads.swap(s.threads);
+  if (s.retired.joinable()) threads.push_back(std::move(s.retired));
   s.wake.notify_all();
   const bool all = s.ended.wait_for(lock, patience, [&] { return s.alive == 0; });
   lock.unlock();

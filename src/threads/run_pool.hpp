@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <vector>
 
@@ -27,6 +28,8 @@ class run_pool {
 
   /// From now on at most so many.
   void limit(std::size_t max_threads);
+  /// Makes each thread end when it has had no work for this long. Call it before the first post().
+  void end_idle_threads(std::chrono::milliseconds after) { state_->idle_timeout = after; }
   /// Runs f soon; it must not throw. Dropped after stop().
   void post(std::function<void()> f);
   /// The same, unless it would have to wait for a thread: then false.
@@ -46,6 +49,8 @@ class run_pool {
     std::condition_variable wake, ended;
     std::deque<std::function<void()>> queue;
     std::vector<std::thread> threads;
+    std::optional<std::chrono::milliseconds> idle_timeout;
+    std::thread retired;  // The last thread that ended for lack of work. The next such thread, or stop(), joins it.
     std::size_t idle = 0, alive = 0;
     std::size_t open = 0;  // posted, and not ended
     bool stopping = false;
@@ -53,6 +58,7 @@ class run_pool {
   bool post(std::function<void()>, bool may_queue);
   void add_thread();  // under the mutex
   static void work(const std::shared_ptr<state>&);
+  static void retire(state&, std::unique_lock<std::mutex>&);
   std::shared_ptr<state> state_;
 };
 

@@ -56,6 +56,30 @@ TEST_CASE("a value that is due is given as it is while a thread of the node load
   CHECK(eventually([&] { return *c.get("a") != "a1"; }));
 }
 
+TEST_CASE("a cache whose refreshes hang does not stop those of another cache") {
+  static std::atomic<int> hanging = 0, rate = 0;  // A refresh can outlive the case.
+  static std::atomic<bool> may_load = false;
+  const cache_settings refreshed{.max_entries = 100, .local = true, .refresh_after_write = 0ms};
+  const auto hang = [](const int& k) {
+    ++hanging;
+    may_load.wait(false);
+    return k;
+  };
+  auto stuck = here().get<int, int>("stuck", hang, refreshed);
+  auto healthy = here().get<int, int>(
+      "healthy", [](const int&) { return ++rate; }, refreshed);
+  for (int k = 0; k < 20; ++k) {
+    stuck.put(k, k);
+    stuck.get(k);
+  }
+  CHECK(eventually([] { return hanging.load(); }, 5));
+  CHECK(eventually([&] { return *healthy.get(0); }, at_least(3)));
+  CHECK(hanging == 5);
+  may_load = true;
+  may_load.notify_all();
+  CHECK(eventually([] { return hanging.load(); }, 20));
+}
+
 TEST_CASE("a single value is refreshed, too") {
   static std::atomic<int> loads = 0;
   auto r = here().reference<int>("one", [&] { return ++loads; }, {.refresh_after_write = 1ms});
