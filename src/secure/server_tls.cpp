@@ -12,6 +12,7 @@
 #include "secure/derive.hpp"
 #include "secure/keyring.hpp"
 #include "secure/safe_file.hpp"
+#include "secure/traffic_keys.hpp"
 
 namespace coterie::secure {
 
@@ -72,6 +73,7 @@ result<std::shared_ptr<const server_certificate>> server_certificate::load(const
 
 struct server_tls::connection {
   std::unique_ptr<SSL, freed_by<SSL_free>> ssl;
+  traffic_keys traffic;
 };
 
 server_tls::server_tls(const server_certificate& c) : ssl_(std::make_unique<connection>()) {
@@ -100,7 +102,10 @@ server_tls::state server_tls::take(std::string_view came, std::string& plain, st
     came.remove_prefix(some.size());
     BIO_write(SSL_get_rbio(s), some.data(), static_cast<int>(some.size()));
     ERR_clear_error();
-    for (std::size_t n = 0; SSL_read_ex(s, part.data(), part.size(), &n) == 1;) plain.append(part.data(), n);
+    for (std::size_t n = 0; SSL_read_ex(s, part.data(), part.size(), &n) == 1;) {
+      plain.append(part.data(), n);
+      ssl_->traffic.on_read(n);
+    }
     const int why = SSL_get_error(s, 0);
     drain(sealed);
     if (why != SSL_ERROR_WANT_READ) return why == SSL_ERROR_ZERO_RETURN ? state::closed : state::failed;
@@ -111,12 +116,15 @@ server_tls::state server_tls::take(std::string_view came, std::string& plain, st
 bool server_tls::write(std::string_view plain, std::string& sealed) {
   for (std::size_t n = 0; !plain.empty(); plain.remove_prefix(n)) {
     const auto some = plain.substr(0, record_bytes);
+    ssl_->traffic.before_write(ssl_->ssl.get(), some.size());
     ERR_clear_error();
     if (SSL_write_ex(ssl_->ssl.get(), some.data(), some.size(), &n) != 1) return false;
     drain(sealed);
   }
   return true;
 }
+
+void server_tls::update_keys_after(std::uint64_t size) { ssl_->traffic.max_bytes = size; }
 
 void server_tls::close(std::string& sealed) {
   ERR_clear_error();

@@ -2,6 +2,7 @@
 // somebody else's.
 #pragma once
 
+#include <cstdint>
 #include <filesystem>
 #include <memory>
 #include <string>
@@ -50,6 +51,8 @@ class server_tls {
   /// False: the connection is of no use any more.
   bool write(std::string_view plain, std::string& sealed);
   void close(std::string& sealed);
+  /// Sets how many bytes one traffic key may encrypt, in place of the default in secure/traffic_keys.hpp.
+  void update_keys_after(std::uint64_t size);
 
  private:
   void drain(std::string& sealed);

@@ -16,6 +16,7 @@
 #include "base/assert.hpp"
 #include "secure/certificate_parts.hpp"
 #include "secure/derive.hpp"
+#include "secure/traffic_keys.hpp"
 
 namespace coterie::secure {
 
@@ -96,6 +97,7 @@ struct tls_end::connection {
   SSL* ssl = nullptr;
   const tls_setup setup;  // with the keys
   std::string identity;
+  traffic_keys traffic;
   explicit connection(const tls_setup& s) : setup(s) {}
   ~connection() { SSL_free(ssl); }
   byte_view secret(std::size_t key) const {
@@ -349,7 +351,10 @@ std::size_t tls_end::read(std::span<std::byte> to) {
   ERR_clear_error();
   std::size_t n = 0;
   const int outcome = SSL_read_ex(ssl_->ssl, to.data(), to.size(), &n);
-  if (outcome == 1) return n;
+  if (outcome == 1) {
+    ssl_->traffic.on_read(n);
+    return n;
+  }
   step(outcome);
   if (state_ != state::open) in_ = {};
   return 0;
@@ -357,12 +362,15 @@ std::size_t tls_end::read(std::span<std::byte> to) {
 
 void tls_end::write(byte_view plain) {
   COTERIE_ASSERT(state_ == state::open);
+  ssl_->traffic.before_write(ssl_->ssl, plain.size());
   ERR_clear_error();
   std::size_t n = 0;
   const int outcome = SSL_write_ex(ssl_->ssl, plain.data(), plain.size(), &n);
   // There is always room. But what the other side says of the connection itself may have come in half.
   if (outcome != 1 || n != plain.size()) fail(fmt::format("sending failed ({})", last_error()));
 }
+
+void tls_end::update_keys_after(std::uint64_t size) { ssl_->traffic.max_bytes = size; }
 
 void tls_end::close() {
   ERR_clear_error();

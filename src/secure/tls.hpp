@@ -63,6 +63,8 @@ class tls_end {
   std::size_t read(std::span<std::byte>);
   /// Only while it is open.
   void write(byte_view);
+  /// Sets how many bytes one traffic key may encrypt, in place of the default in secure/traffic_keys.hpp.
+  void update_keys_after(std::uint64_t size);
   /// Says that nothing follows.
   void close();
   /// To be sent, and then emptied.

@@ -6,5 +6,6 @@ sources = files(
   'node_key_test.cpp',
   'settings_test.cpp',
   'tls_test.cpp',
+  'traffic_keys_test.cpp',
 )
 uses = [openssl_dep]
