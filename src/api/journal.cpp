@@ -43,26 +43,7 @@ std::vector<journal_entry> from_machine(const std::string& journal, std::vector<
 /// `make` takes the ids.
 template <class T, class Make>
 errand<T> append(wire::append_journal what, Make make) {
-  constexpr std::size_t usual = 2'047;
-  if (std::ranges::none_of(what.items, [](const auto& i) { return i.message.size() > usual; }))
-    return detail::asking<T>(std::move(what), [make](wire::appended a) { return make(std::move(a.ids)); });
-  // Another node may have allowed it a moment ago: when it is refused, this one catches up and tries once more.
-  wire::request first = what;
-  return {std::move(first),
-          [make, again = std::optional(std::move(what)),
-           refusal = std::optional<failure>()](result<wire::response> r) mutable -> detail::next_step<T> {
-            if (refusal && again) {
-              if (!r) return tl::unexpected(*refusal);
-              return wire::request(*std::exchange(again, std::nullopt));
-            }
-            if (!r && r.error().code == errc::limit && again) {
-              refusal = std::move(r.error());
-              return wire::request(wire::wait_visible{});
-            }
-            return detail::answer_as<wire::appended>(std::move(r)).map([&](wire::appended a) {
-              return make(std::move(a.ids));
-            });
-          }};
+  return detail::asking<T>(std::move(what), [make](wire::appended a) { return make(std::move(a.ids)); });
 }
 
 errand<std::uint64_t> append_one(const std::string& journal, std::string_view type, std::string_view message,

@@ -7,6 +7,7 @@
 #include "catch.hpp"
 #include "services/journals/journals.hpp"
 #include "services/journals/protocol.hpp"
+#include "services/transactions/protocol.hpp"
 #include "unit/engine/expect.hpp"
 
 using namespace coterie;
@@ -105,6 +106,61 @@ TEST_CASE("a message has 2047 characters, or as many as its journal allows, on a
   CHECK(refusal(w.append(some, std::string(2'048, 'x'))) == errc::limit);
   CHECK(w.read(some, ids.back()).list.at(0).message == text);
   CHECK(w.same_state());
+}
+
+TEST_CASE("a raised limit applies at once at a node that is behind, and later appends keep their order") {
+  journal_nodes w(3);
+  const auto leader = w.leader().value(), behind = (leader + 1) % 3;
+  w.lose = [&](std::size_t, std::size_t to, const auto&) { return to == behind; };
+  REQUIRE(is<wire::done>(w.ask(leader, wire::limit_messages{"orders", 5'000})));
+  REQUIRE_FALSE(journals_in(*w[behind].look().machine).all().contains("orders"));
+
+  const std::string allowed(5'000, 'x');
+  const auto call = [&](std::vector<machine::journal_item> items) {
+    return w.call(behind, wire::append_journal{"orders", "", std::move(items)});
+  };
+  const std::vector accepted{call({{"0", "m"}}), call({{"1", allowed}}), call({{"2", "m"}}),
+                             call({{"3", "m"}, {"4", allowed}}), call({{"5", "m"}})};
+  const auto too_long = call({{"refused", allowed + "x"}});
+  w.cancel(behind, call({{"cancelled", allowed}}));
+  const auto last = call({{"6", "m"}});
+  const auto transaction = w.call(behind, wire::step_kv{{.appends = {{"orders", "T", allowed}}}});
+  w.run(50ms);
+  w.lose = nullptr;
+
+  REQUIRE(w.run_until([&] { return w.answers(last).over && w.answers(transaction).over; }));
+  for (const auto id : accepted) CHECK(is<wire::appended>(w.take_answer(id)));
+  CHECK(is<wire::kv_stepped>(w.take_answer(transaction)));
+  CHECK_THAT(reason(w.take_answer(too_long)), ContainsSubstring("at most 5000"));
+  std::string types;
+  for (const auto& e : w.read(behind, 0).list) types += e.type;
+  CHECK(std::erase(types, 'T') == 1);
+  CHECK(types == "0123456");
+}
+
+TEST_CASE("a raised limit applies at a node that is behind when the leader fails") {
+  journal_nodes w(3);
+  const auto leader = w.leader().value(), behind = (leader + 1) % 3;
+  w.lose = [&](std::size_t, std::size_t to, const auto&) { return to == behind; };
+  REQUIRE(is<wire::done>(w.ask(leader, wire::limit_messages{"orders", 5'000})));
+  w.kill(leader);
+  w.lose = nullptr;
+  w.add(behind, std::string(5'000, 'x'));
+}
+
+TEST_CASE("without a quorum, an append that is too long fails promptly with limit") {
+  journal_nodes w(3);
+  const auto alone = (w.leader().value() + GENERATE(0u, 1u)) % 3;
+  const wire::append_journal too_long{"orders", "", {{"t", std::string(2'048, 'x')}}};
+  w.cut(alone);
+  const auto first = w.call(alone, too_long, 60s), hurried = w.call(alone, too_long, 100ms);
+  const auto later = w.call(alone, wire::append_journal{"orders", "", {{"t", "m"}}}, 100ms);
+  w.run(250ms);
+  CHECK(refusal(w.take_answer(hurried)) == errc::limit);
+  CHECK_THAT(reason(w.take_answer(later)), ContainsSubstring("nothing was done"));
+  REQUIRE(w.run_until([&] { return w.answers(first).over; }, 2s));
+  CHECK(refusal(w.take_answer(first)) == errc::limit);
+  CHECK(refusal(w.take_answer(w.call(alone, too_long))) == errc::limit);  // No time passes.
 }
 
 TEST_CASE("hundreds of long messages at once arrive, also from a node that does not lead") {

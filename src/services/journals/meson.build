@@ -5,6 +5,7 @@ sources += files(
   'index_history.cpp',
   'journal_calls.cpp',
   'journals.cpp',
+  'long_appends.cpp',
   'recent_entries.cpp',
   'service.cpp',
   'shared_cursors.cpp',

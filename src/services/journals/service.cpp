@@ -20,7 +20,7 @@ void journal_service::on_call(const admitted_call& c, wire::request& r) {
   visit_in(requests(), r,
            overloaded{
                [&](wire::append_journal& x) {
-                 append(c, {std::move(x.journal), std::move(x.key), std::move(x.items), x.guard, x.resent_after});
+                 appends.pass(c, {std::move(x.journal), std::move(x.key), std::move(x.items), x.guard, x.resent_after});
                },
                [&](const wire::keep_journal& x) {
                  k.submit(c, machine::journal_retention{x.journal, x.keep}, respond_done());
@@ -104,8 +104,9 @@ void journal_service::announce(const machine::happening& h) {
            });
 }
 
-// The store completes no write after its files were deleted, but the node may have the last copy of these entries.
 bool journal_service::settle() {
+  appends.settle();
+  // The store completes no write after its files were deleted, but the node may have the last copy of these entries.
   bool has_answered = false;
   while (k.ctx.is_data_deleted && calls.answer_from_memory()) has_answered = true;
   return has_answered;

@@ -1,6 +1,7 @@
 // Journals on one node: see kernel/service.hpp.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 
@@ -8,6 +9,7 @@
 #include "services/journals/index_history.hpp"
 #include "services/journals/journal_calls.hpp"
 #include "services/journals/journals.hpp"
+#include "services/journals/long_appends.hpp"
 #include "services/journals/protocol.hpp"
 #include "services/journals/shared_cursors.hpp"
 #include "services/locks/fenced_calls.hpp"
@@ -33,12 +35,13 @@ struct journal_service final : service {
 
   kernel& k;
   fenced_calls& fenced;
+  long_appends appends{k, std::bind_front(&journal_service::append, this)};
   shared_cursors sharing{k.ctx, k.replica};
   index_history history{k};
   journal_calls calls{k.ctx, k.disk, k.replica, history, k.initial.cursors};
   /// The journals that grew in this batch, with the id and the time of their last entries.
   std::map<std::string, std::pair<std::uint64_t, wall_time>> grown;
 };
-COTERIE_COMPONENTS(journal_service, k, fenced, sharing, history, calls, grown)
+COTERIE_COMPONENTS(journal_service, k, fenced, appends, sharing, history, calls, grown)
 
 }  // namespace coterie::engine

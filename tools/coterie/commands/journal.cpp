@@ -26,14 +26,6 @@ namespace coterie::command {
 
 namespace {
 
-std::vector<std::uint64_t> append(client& node, const common& c, wire::append_journal a) {
-  // Another node may have allowed longer messages a moment ago.
-  constexpr std::size_t usual = 2'047;
-  if (std::ranges::any_of(a.items, [](const auto& i) { return i.message.size() > usual; }))
-    node.ask(wire::wait_visible{}, c.patience());
-  return node.ask(std::move(a), c.patience()).ids;
-}
-
 /// An older node would not see whose cursor is meant.
 client connect_for(const common& c, const std::string& what_is_new) {
   return what_is_new.empty() ? c.connect()
@@ -51,7 +43,7 @@ int journal_append(const common& c, const std::string& name, const std::string& 
   if (guard && node.ask(wire::get_status{}, c.patience()).level.now < level_with::lock_guards)
     raise(failure{errc::unavailable, "--lock needs feature level 3: see coterie cluster level"});
   if (message != "-") {
-    const auto ids = append(node, c, {name, key, {{type, message}}, guard});
+    const auto ids = node.ask(wire::append_journal{name, key, {{type, message}}, guard}, c.patience()).ids;
     if (c.as_json)
       print(json{{"id", ids.front()}});
     else
@@ -65,7 +57,7 @@ int journal_append(const common& c, const std::string& name, const std::string& 
   const auto add = [&](const std::vector<std::string>& lines) {
     wire::append_journal batch{name, "", {}, guard};
     for (const auto& line : lines) batch.items.push_back({type, line});
-    return append(node, c, std::move(batch));
+    return node.ask(std::move(batch), c.patience()).ids;
   };
   import_lines(add, c.as_json);
   return ok;
