@@ -56,13 +56,16 @@ subscription messenger::listen_with_gaps(std::string_view channel, std::function
     f(m);
   };
   // From when the node has said that it listens.
-  const auto stream = core_->calls.open_anywhere(
-      request, [calls, deliver, count = std::uint64_t{0}](const wire::response& r, bool) mutable {
+  const auto stream =
+      core_->calls.open_anywhere(request, [calls, deliver, host = core_->host.get(), count = std::uint64_t{0},
+                                           dropped = std::uint64_t{0}](const wire::response& r, bool) mutable {
         if (holds_alternative<wire::message_gap>(r)) calls->post([deliver, n = ++count] { deliver(n, nullptr); });
         const auto* out = get_if<wire::message_out>(&r);
         if (out == nullptr) return;
         message m{out->channel, out->body, out->sender, out->boot, out->seq};
         calls->post([deliver, n = ++count, m = std::move(m)] { deliver(n, &m); }, out->body.size());
+        if (const auto total = calls->dropped(); std::exchange(dropped, total) != total)
+          host->log_slow_subscriber(out->channel);
       });
   if (!stream && stream.error().code == errc::limit) runtime::raise(stream.error());
   const auto id = stream ? stream->id : engine::call_id();  // a node that has stopped hears nothing

@@ -135,4 +135,8 @@ void hub::log_refusal(std::string text) {
   node.log(log_level::warn, std::move(text));
 }
 
+void hub::log_slow_subscriber(std::string_view channel) {
+  if (auto line = slow_subscribers_.on_loss(channel, now())) node.log(log_level::warn, std::move(*line));
+}
+
 }  // namespace coterie::gateway

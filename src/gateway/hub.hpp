@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "base/log.hpp"
+#include "base/slow_subscribers.hpp"
 #include "base/time.hpp"
 #include "gateway/http_date.hpp"
 #include "gateway/monitoring.hpp"
@@ -129,6 +130,8 @@ class hub {
   duration grace() const { return std::min<duration>(1s, options.session_ttl / 5); }
   /// At most some lines a second: who is refused decides how often.
   void log_refusal(std::string);
+  /// Logs that a subscriber has lost a message, within the limits of slow_subscribers.
+  void log_slow_subscriber(std::string_view channel);
 
   /// Counts a refusal, and returns a `limit` with Retry-After.
   problem overloaded_by(std::string detail) const;
@@ -173,6 +176,7 @@ class hub {
   alarm ask_again_{*this, [this] { follow_tokens(); }};
   alarm admit_{*this, [this] { admit_waiting(); }};
   instant logged_{};
+  slow_subscribers slow_subscribers_{"an HTTP subscriber"};
   std::uint64_t token_lists_ = 0;
   bool halted_ = false, passive_ = false;
 };

@@ -336,7 +336,8 @@ result<void> driver::impl::serve_control(const std::shared_ptr<const secure::key
        [this](engine::call_id id) {
          if (calls.cancel(id)) wake_loop();
        },
-       [this](const std::exception_ptr& e) { log_exception("a control connection", e); }});
+       [this](const std::exception_ptr& e) { log_exception("a control connection", e); },
+       [this](const std::string& text) { log(log_level::warn, text); }});
   if (!opened) return tl::unexpected(opened.error());
   control = std::move(*opened);
   if (control->remote())

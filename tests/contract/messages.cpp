@@ -1,9 +1,11 @@
 // Messages and questions as hosts use them (docs/services/pub-sub.md), in clusters of 1, 3 and 5.
 #include <atomic>
+#include <functional>
 #include <future>
 #include <map>
 #include <set>
 #include <string>
+#include <system_error>
 #include <thread>
 #include <tuple>
 #include <vector>
@@ -74,6 +76,28 @@ TEST_CASE("a subscriber's gap callback is called when its node has regained the 
   CHECK(heard.take() == "gap");
   returned.messages().publish("news", "after");
   CHECK(heard.take() == "after");
+}
+
+TEST_CASE("a node logs a subscriber that is too slow for its messages, but not for every message") {
+  mailbox<std::string> lines;
+  hosts w(2, {.log = [&](const std::string& line) {
+            if (line.find("is too slow") != line.npos) lines.put(line);
+          }});
+  // This executor never runs a callback.
+  const auto slow = w[0].messages().listen(
+      "news", [](const message&) {}, [](const std::function<void()>&) {});
+  std::atomic<int> received = 0;
+  const auto quick = w[0].messages().listen("news", [&](const message&) { ++received; });
+  REQUIRE(eventually(
+      [&] {
+        std::error_code ignored;
+        for (int i = 0; i < 1'000; ++i) w[1].messages().publish("news", "m", ignored);
+        return received.load();
+      },
+      at_least(11'000)));
+  w[0].stop();
+  REQUIRE(lines.size() == 1);
+  CHECK(lines.take().starts_with(R"(warn  an embedded subscriber of the channel "news" is too slow)"));
 }
 
 TEST_CASE("nobody answers once the subscription has ended, also where the loop is busy") {

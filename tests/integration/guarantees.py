@@ -169,6 +169,8 @@ def slow_subscriber(c: cluster) -> None:
         node.must("POST", "messages/news", "")
         kept.append(slow.line()["seq"])
     check("a slow HTTP subscriber loses the messages that its buffer has no room for", kept[1] == 1 and count not in kept, kept)
+    log = c.folder / "b.log"
+    same("the node logs a slow HTTP subscriber", eventually(lambda: 'HTTP subscriber of the channel "news" is too slow' in log.read_text()), True)
     slow.close()
     quick.close()
 

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "runtime/clocks.hpp"
 #include "runtime/standard_error.hpp"
 
 namespace coterie::detail {
@@ -131,6 +132,10 @@ void host_calls::log_exception(std::string subject, const char* thrower) {
   if (!born_.here()) return;
   if (const std::scoped_lock lock(mutex_); is_closed_) return;
   runtime::guarded(error_log(std::move(subject)), thrower, [] { throw; });
+}
+
+void host_calls::log_slow_subscriber(std::string_view channel) {
+  if (const auto line = slow_subscribers_.on_loss(channel, runtime::read_steady())) report(log_level::warn, *line);
 }
 
 void host_calls::close() {

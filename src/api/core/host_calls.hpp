@@ -5,10 +5,12 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "api/core/exception_limit.hpp"
 #include "base/log.hpp"
+#include "base/slow_subscribers.hpp"
 #include "coterie/node_settings.hpp"
 #include "runtime/log_thread.hpp"
 #include "settings/words.hpp"
@@ -59,6 +61,8 @@ class host_calls : public std::enable_shared_from_this<host_calls> {
   /// Passes the exception that the caller has caught to error_log(). It does nothing after close(), when a handler that
   /// was left running may have outlived the application's log.
   void log_exception(std::string subject, const char* thrower);
+  /// Logs that a subscriber has lost a message, within the limits of slow_subscribers. Only the event loop may call it.
+  void log_slow_subscriber(std::string_view channel);
   /// A message that names settings as this host knows them.
   std::string worded(std::string message) const { return settings::worded(opt_.reader, std::move(message)); }
   failure worded(failure f) const { return settings::worded(opt_.reader, std::move(f)); }
@@ -83,6 +87,7 @@ class host_calls : public std::enable_shared_from_this<host_calls> {
 
   mutable std::mutex exceptions_mutex_;
   mutable exception_limit exceptions_;
+  slow_subscribers slow_subscribers_{"an embedded subscriber"};
 
   std::mutex mutex_;
   std::vector<std::weak_ptr<runtime::strand>> strands_;

@@ -29,7 +29,7 @@ class message_lines final : public activity {
       if (holds_alternative<wire::message_gap>(r)) return report_gap();
       const auto* m = get_if<wire::message_out>(&r);
       if (m == nullptr) return beat();
-      if (x.is_slow() || !x.has_room_for(m->body.size())) return;
+      if (x.is_slow() || !x.has_room_for(m->body.size())) return x.all.log_slow_subscriber(m->channel);
       if (!ignored.empty() && m->client_id == ignored)
         return x.say({{"type", "omitted"}, {"sender", m->sender}, {"boot", fmt::to_string(m->boot)}, {"seq", m->seq}});
       json line{{"type", "message"},

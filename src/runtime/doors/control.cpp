@@ -14,11 +14,14 @@
 #include <asio/steady_timer.hpp>
 
 #include "base/oldest_first.hpp"
+#include "base/slow_subscribers.hpp"
 #include "net/frame_stream.hpp"
 #include "net/sockets.hpp"
+#include "runtime/clocks.hpp"
 #include "secure/tls.hpp"
 #include "services/journals/protocol.hpp"
 #include "services/kv/protocol.hpp"
+#include "services/messages/protocol.hpp"
 #include "wire/codec.hpp"
 #include "wire/request.hpp"
 
@@ -57,6 +60,7 @@ struct control_server::impl : std::enable_shared_from_this<control_server::impl>
     std::unique_ptr<asio::steady_timer> proof;       // until it has shown a key
     std::shared_ptr<budget_account> account;
     std::map<std::uint64_t, large_read> reads;  // by the client's numbers
+    std::string channel;                        // of its last message, if it is a subscriber
 
     /// As calls.find(): most clients count their calls upwards.
     auto newest_first(std::uint64_t call) {
@@ -89,6 +93,7 @@ struct control_server::impl : std::enable_shared_from_this<control_server::impl>
   void submit(std::uint64_t id, client&, wire::decoded_request&&);
   void flush();
   void on_answer(std::uint64_t id, std::uint64_t call, const wire::response&, bool last);
+  void on_overflow(std::uint64_t id);
   void end(std::uint64_t id, const char* counter);
   void stop();
 
@@ -104,6 +109,7 @@ struct control_server::impl : std::enable_shared_from_this<control_server::impl>
   std::map<std::uint64_t, int> surplus_;         // clients beyond a limit, with their descriptors: who asks is told so
   std::uint64_t last_client_ = 0;
   counters stats_;
+  slow_subscribers slow_subscribers_{"a CLI subscriber"};
   bool stopped_ = false;
 };
 
@@ -178,19 +184,19 @@ void control_server::impl::accepted(std::uint64_t id, local::socket s) {
       net::frame_stream::socket(std::move(s)), group_,
       net::frame_stream::options{
           .max_queued = opt_.max_queued, .kinds = {wire::frame_kind::request, wire::frame_kind::cancel}, .tls = tls_},
-      net::frame_stream::handlers{
-          [weak, id](wire::frame_kind kind, bytes body) {
-            if (const auto self = weak.lock()) self->on_frame(id, kind, body);
-          },
-          [weak, id](const net::stream_end& e) {
-            const bool slow = e.why == net::stream_end::cause::overflow;
-            const bool stranger = e.why == net::stream_end::cause::not_trusted;
-            if (const auto self = weak.lock())
-              self->end(id, slow ? "control.overflow" : stranger ? "control.stranger" : "control.closed");
-          },
-          [weak, id] {
-            if (const auto self = weak.lock()) self->on_trusted(id);
-          }});
+      net::frame_stream::handlers{[weak, id](wire::frame_kind kind, bytes body) {
+                                    if (const auto self = weak.lock()) self->on_frame(id, kind, body);
+                                  },
+                                  [weak, id](const net::stream_end& e) {
+                                    const auto self = weak.lock();
+                                    if (!self) return;
+                                    if (e.why == net::stream_end::cause::overflow) return self->on_overflow(id);
+                                    self->end(id, e.why == net::stream_end::cause::not_trusted ? "control.stranger"
+                                                                                               : "control.closed");
+                                  },
+                                  [weak, id] {
+                                    if (const auto self = weak.lock()) self->on_trusted(id);
+                                  }});
   clients_[id].stream = stream;
   clients_[id].account = std::make_shared<budget_account>(memory_);
   if (tls_) {
@@ -295,6 +301,7 @@ void control_server::impl::on_answer(std::uint64_t id, std::uint64_t call, const
   if (last) calls.erase(open);
   auto& c = it->second;
   if (last) c.reads.erase(call);
+  if (const auto* message = get_if<wire::message_out>(&what)) c.channel = message->channel;
   c.stream->contain([&] {
     c.stream->send(wire::encode(call, what, last));
     if (const auto n = c.stream->unsent(); n > wire::small_payload)
@@ -307,6 +314,12 @@ void control_server::impl::flush() {
   for (auto& [id, memory] : unsent_) memory.resize(clients_.at(id).stream->unsent());
   std::erase_if(unsent_, [](const auto& u) { return u.second.size() == 0; });
   memory_.admit();
+}
+
+void control_server::impl::on_overflow(std::uint64_t id) {
+  if (const auto it = clients_.find(id); it != clients_.end() && !it->second.channel.empty() && on_.warn)
+    if (const auto line = slow_subscribers_.on_loss(it->second.channel, read_steady())) on_.warn(*line);
+  end(id, "control.overflow");
 }
 
 /// The client is gone: so is whatever it holds or waits for.

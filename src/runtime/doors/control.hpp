@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "base/counters.hpp"
 #include "base/memory_budget.hpp"
@@ -42,6 +43,7 @@ class control_server {
     std::function<void(engine::call_id)> cancel;
     /// An exception has ended one connection. Without this handler, it propagates.
     std::function<void(const std::exception_ptr&)> exception{};
+    std::function<void(const std::string&)> warn{};  ///< Logs a warning. It may be empty.
   };
   /// `listening`: a stream socket that listens, Unix or TCP; owned from now on; -1 = none yet.
   control_server(asio::io_context&, int listening, handlers, control_options = {});

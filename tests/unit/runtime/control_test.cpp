@@ -215,6 +215,7 @@ struct served {
   asio::io_context io;
   std::map<std::uint64_t, std::pair<wire::request, on_answer>> calls;
   std::vector<std::uint64_t> cancelled;
+  std::vector<std::string> warnings;
   std::uint64_t last = 100;
   std::unique_ptr<control_names> names;
   std::optional<control_server> server;
@@ -227,7 +228,8 @@ struct served {
                                    calls[++last] = {std::move(r), std::move(f)};
                                    return engine::call_id(last);
                                  },
-                                 [this](engine::call_id id) { cancelled.push_back(id.value); }},
+                                 [this](engine::call_id id) { cancelled.push_back(id.value); }, nullptr,
+                                 [this](const std::string& line) { warnings.push_back(line); }},
         o);
     server->start();
   }
@@ -359,4 +361,6 @@ TEST_CASE("a client that does not read its answers is cut off") {
   }
   REQUIRE(n.cancelled == std::vector<std::uint64_t>{101});
   REQUIRE(n.server->stats().get("control.overflow") == 1);
+  REQUIRE(n.warnings.size() == 1);
+  CHECK(n.warnings[0].starts_with(R"(a CLI subscriber of the channel "c" is too slow)"));
 }
