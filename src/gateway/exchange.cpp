@@ -149,6 +149,8 @@ void exchange::find_route() {
       parameters_ = parameters;
     } else if (route_ == nullptr) {
       other_methods_.append(other_methods_.empty() ? "" : ", ").append(r->method);
+      // A route that has only a stream refuses HEAD.
+      if (r->method == "GET" && (r->lines.empty() || !r->answer.empty())) other_methods_.append(", HEAD");
     }
   }
 }

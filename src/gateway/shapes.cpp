@@ -554,9 +554,6 @@ constexpr auto all_options = std::to_array<option>({
     {"Coterie-Session", "string", "The handle of a client session. The routes below /v1/session require it."},
     {"Coterie-Sequence", "string",
      "The numbers that make a session's write take effect exactly once: see docs/reference/session-protocol.md."},
-    {"Prefer", "(return=minimal)",
-     "Return only `node`, `state`, `ready` and `quorum`, at a cost that does not grow with the node's data. Nodes "
-     "before 1.3.0 return the whole status."},
     {"Idempotency-Key", "string",
      "A key that makes retries safe: a request with the same key adds nothing and returns the original IDs."},
     {"If-Match", "string",

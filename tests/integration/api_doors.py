@@ -111,7 +111,7 @@ def bad_requests(at):
              ("every_ms", at("PUT", "jobs/x", {"runner": "r", "every": 5})), ("UTF-8 JSON", at("POST", "transactions", "{")),
              ("If-Match", at("PUT", "jobs/x", "{}", {"If-Match": "1"})), ("UTF-8", at("POST", "journals/x", b"\xff"))]], [["bad_argument", True]] * 7)
     same("other routes and methods", [at("GET", "nothing").code, at("PUT", "locks/x").headers["Allow"], at("GET", "values/").code],
-         ["not_found", "GET, POST, DELETE", "bad_name"])
+         ["not_found", "GET, HEAD, POST, DELETE", "bad_name"])
     same("limits", [at("PUT", "values/x", b"x" * ((1 << 20) + 1)).code, at("PUT", "values/x", iter([b"x" * 70_000] * 16)).code,
                     at("GET", "status", None, {"X": "x" * 17_000}).code, at("POST", "transactions", "[" * 100_000).code], ["limit"] * 4)
     same("a body of 1 MiB is taken, in chunks too", [at("PUT", "values/x", iter([b"x" * 65_536] * 16)).status, len(at("GET", "values/x").body)], [200, 1 << 20])

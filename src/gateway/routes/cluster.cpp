@@ -208,7 +208,10 @@ std::span<const route> cluster_routes() {
   // clang-format off
   static constexpr route rows[] = {
       {.method = "GET", .path = "status", .needs = role::read, .serve = get_status,
-       .help = "Get the status of this node and its cluster.", .options = "Prefer", .answer = "status"},
+       .help = "Get the status of this node and its cluster. With the header `Prefer: return=minimal`, the response "
+               "has only `node`, `state`, `ready` and `quorum`, at a cost that does not grow with the node's data. "
+               "The schema does not describe that form.",
+       .answer = "status"},
       {.method = "GET", .path = "replaceable", .needs = role::read, .serve = show_replaceable,
        .help = "Check whether the cluster can safely stop one node now.", .answer = "replaceable"},
       {.method = "GET", .path = "directories", .needs = role::read, .serve = show_directories,

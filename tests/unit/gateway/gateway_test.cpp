@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "catch.hpp"
+#include "gateway/problems.hpp"
 #include "gateway/routes.hpp"
 #include "secure/tokens.hpp"
 #include "services/jobs/protocol.hpp"
@@ -229,6 +230,37 @@ TEST_CASE("api: a subscriber receives a gap line on its open stream, and a slow 
   c.talk->on_drained();
   CHECK(c.has(R"({"type":"gap"})"));
   CHECK(s.cancelled.empty());
+}
+
+TEST_CASE("api: a slow subscriber is logged once a minute for each channel, and only for 20 channels") {
+  stage s;
+  player c(s, asking("GET /v1/messages/a"));
+  s.answer<wire::listen>(wire::done{});
+  const auto logged_for = [&](const std::string& channel) {
+    s.answer<wire::listen>(wire::message_out{channel, "m", "b", 1, 1});
+    return std::exchange(s.last_logged, {});
+  };
+  CHECK(logged_for("a").empty());
+  c.behind = 2u << 20;
+  CHECK(logged_for("a").starts_with(R"(an HTTP subscriber of the channel "a" is too slow)"));
+  CHECK(logged_for("a").empty());
+  CHECK(logged_for("b\n\xff").find(R"("b\n\xff")") != std::string::npos);
+  for (int i = 3; i <= 21; ++i) CHECK(logged_for(std::to_string(i)).empty() == (i > 20));
+  s.pass(1min);
+  CHECK_FALSE(logged_for("a").empty());
+}
+
+TEST_CASE("api: Allow lists HEAD unless the route has only a stream") {
+  stage s;
+  CHECK(player(s, asking("PUT /v1/status")).has("Allow: GET, HEAD\r\n"));
+  CHECK(player(s, asking("PUT /v1/members")).has("Allow: GET, HEAD\r\n"));
+  CHECK(player(s, asking("PUT /v1/messages/a")).has("Allow: POST, GET\r\n"));
+}
+
+TEST_CASE("api: OpenAPI offers no header for the minimal status, which would not fit the response's schema") {
+  const auto status = gateway::json::parse(gateway::openapi()).at("paths").at("/v1/status").at("get");
+  for (const auto& parameter : status.at("parameters")) CHECK(parameter.at("name") != "Prefer");
+  CHECK(status.at("responses").at("200").at("content").at("application/json").at("schema").contains("$ref"));
 }
 
 TEST_CASE("api: a minimal status does not compute the health report") {
