@@ -294,6 +294,10 @@ K decode_key(const std::string& key) {
 /// shared. Thread-safe. Calls that can load, store or invalidate values fail with errc::closed after the node has
 /// stopped, and after cache_manager::remove().
 ///
+/// A write or removal that returns without an error takes effect on the other nodes, even if this node is stopping or
+/// leaving. Shortly before the node ends, these calls start to fail with errc::closed, and the other nodes may then
+/// keep the old value. Where you cannot throw, use the std::error_code overload of cache_manager::invalidate().
+///
 /// Each node stores its own entries. Writes and removals also invalidate the key on the other nodes, but wait for those
 /// nodes only if cache_settings::synchronous is set. If too many invalidations are waiting to be sent, the other nodes
 /// clear their whole cache instead of individual keys. Calls still succeed in that case.
@@ -377,7 +381,8 @@ class cache {
   void remove_tagged(std::string_view tag) { core_.remove_marked(tag); }
   /// Invalidates the key and blocks until every live node has applied the invalidation. Fails with errc::indeterminate
   /// after `timeout`, and with errc::limit if 65,536 calls are already pending on this node; in both cases the
-  /// invalidation continues in the background. Fails with errc::in_callback on the node's callback thread.
+  /// invalidation continues in the background. Fails with errc::closed if the node ends before all have confirmed it,
+  /// and with errc::in_callback on the node's callback thread.
   void invalidate_and_wait(const K& key, ms timeout = ms(5'000)) {
     core_.invalidate_and_wait(detail::encode_key(key), timeout);
   }
@@ -721,8 +726,9 @@ class [[gnu::visibility("default")]] cache_manager {
   cache_watch watch(std::string_view name, std::function<void(const cache_invalidation&)> f,
                     any_duration max_staleness = ms(2'000), executor = {});
   /// Invalidates entries of the named cache on all nodes, without blocking. The cache need not be open on this node.
-  /// Unlike cache::remove(), the call is asynchronous on this node too. Fails with errc::bad_name or errc::closed, or
-  /// with errc::limit if the key is too long.
+  /// Unlike cache::remove(), the call is asynchronous on this node too. Fails with errc::bad_name, with errc::limit if
+  /// the key is too long, and with errc::closed from the last step of the node's stop or leave on. Until then, the
+  /// invalidation takes effect.
   void invalidate(std::string_view name, const cache_selection&);
   void invalidate(std::string_view name, const cache_selection&, std::error_code&);
   /// Invalidates entries as invalidate() does, and blocks until every live node has applied the invalidation. See

@@ -544,7 +544,8 @@ int coterie_job_runner(coterie_node*, const char* runner,
  * UTF-8, or unused. */
 enum coterie_cache_scope { COTERIE_CACHE_ALL = 0, COTERIE_CACHE_KEY = 1, COTERIE_CACHE_TAG = 2 };
 /* Invalidates the entries that a coterie_cache_scope selects on all nodes, without blocking. Call it after you have
- * committed the change to your database. This node's watches also receive it asynchronously. */
+ * committed the change to your database. This node's watches also receive it asynchronously. After COTERIE_OK, it takes
+ * effect even if the node is stopping or leaving. From the last step of that on, it returns COTERIE_CLOSED. */
 int coterie_cache_invalidate(coterie_node*, const char* cache, int scope, const void* name, size_t size);
 /* Invalidates entries, and completes when every live node has applied the invalidation. It does not wait for the
  * listeners of coterie_cache_watch(). After `timeout`, it fails with COTERIE_INDETERMINATE, and the invalidation

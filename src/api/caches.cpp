@@ -269,8 +269,7 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
       if (node->calls.tell(request)) return {};
       request.copy->value.reset();  // too much is on its way
     }
-    node->calls.submit(std::move(request));
-    return {};
+    return node->calls.tell(std::move(request));
   }
   detail::errand<void> until_told(wire::invalidate_cache request) {
     ++invalidations_out;

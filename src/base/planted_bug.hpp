@@ -63,9 +63,11 @@ enum class planted_bug : std::uint8_t {
   crowded_values,        ///< swim: departed members keep their values when living ones need the room
   minority_forgets,      ///< engine: a node forgets unreachable members although it hears no majority
   trusted_farewell,      ///< engine: no cache is cleared for a departed member whose last values are missing
+  late_invalidation,     ///< engine: a node accepts invalidations after its farewell
+  trusted_leave,         ///< engine: no cache is cleared for a member that has left, whatever it invalidated last
 };
 
-inline constexpr std::array<std::string_view, 53> planted_bug_names{"none",
+inline constexpr std::array<std::string_view, 55> planted_bug_names{"none",
                                                                     "double_vote",
                                                                     "commit_old_term",
                                                                     "early_ack",
@@ -117,6 +119,8 @@ inline constexpr std::array<std::string_view, 53> planted_bug_names{"none",
                                                                     "underrated_drift",
                                                                     "crowded_values",
                                                                     "minority_forgets",
-                                                                    "trusted_farewell"};
+                                                                    "trusted_farewell",
+                                                                    "late_invalidation",
+                                                                    "trusted_leave"};
 
 }  // namespace coterie

@@ -553,7 +553,7 @@ void exchange::fail(const problem& p) {
 }
 
 void exchange::fail(const failure& f) {
-  const bool changes = is_in_ && route_->method != "GET" && !lasts();
+  const bool changes = is_in_ && has_written_ && route_->method != "GET" && !lasts();
   if (f.code == errc::closed && changes && all.has_halted())
     return fail(problem{"indeterminate",
                         "the node stopped during the request, so the change may or may not have been applied"});

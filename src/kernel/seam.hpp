@@ -157,10 +157,13 @@ struct cancel_call {
   bool unanswered = false;
 };
 
+/// The driver has delivered every cache invalidation that it accepted before accept_invalidations{false}.
+struct invalidations_drained {};
+
 using event =
     std::variant<datagram_in, stream_up, stream_down, seed_resolved, frame_in, unreachable_in, datagrams_dropped, wake,
                  written, read_done, disk_failed, disk_probed, data_deleted, disk_space, disk_pace, shared_home_seen,
-                 keys_in, key_file_changed, zones_in, local_conditions, call, cancel_call>;
+                 keys_in, key_file_changed, zones_in, local_conditions, call, cancel_call, invalidations_drained>;
 
 // ---- actions -------------------------------------------------------------------------------------------------------
 struct send_datagram {
@@ -242,6 +245,11 @@ struct change_key_file {
   wire::key_step step;
 };
 
+/// Makes the driver accept or refuse further cache invalidations. Each refusal is answered by invalidations_drained.
+struct accept_invalidations {
+  bool accepts = true;
+};
+
 /// An answer to a call. `last` = no more answers follow.
 struct answer {
   call_id id;
@@ -277,7 +285,7 @@ struct halted {
 };
 
 using action = std::variant<send_datagram, dial, send_frame, hang_up, write, read, open_view, close_view, install_begin,
-                            install_chunk, install_commit, probe_disk, change_key_file, answer, lease, phase_changed,
-                            log_line, halted>;
+                            install_chunk, install_commit, probe_disk, change_key_file, accept_invalidations, answer,
+                            lease, phase_changed, log_line, halted>;
 
 }  // namespace coterie::engine

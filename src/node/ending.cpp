@@ -112,6 +112,7 @@ void ending::complete_announced_stop(call_id id, duration timeout) {
   if (!now_->done) ctx_.reply(now_->call, wire::done{});
   now_->call = id;
   now_->is_reversible = now_->done = false;
+  now_->lingers_until.reset();
   const auto patience = std::max(timeout, min_timeout);
   now_->deadline = ctx_.now.steady + patience;
   all_.leader.executor.offer_vote_until(ctx_.now.steady + patience / 2);
@@ -128,7 +129,7 @@ void ending::resume(call_id id) {
   ctx_.reply(id, wire::done{});
 }
 
-// Drain, (leave the registry,) close the session, hand over leadership, go.
+// Drain, (leave the registry,) close the session, hand over leadership, say farewell, go.
 bool ending::settle() {
   if (busy_ && !busy_announcement_waits()) answer_busy_announcement();
   // A node that has announced its stop still votes, so it can be elected again.
@@ -190,15 +191,30 @@ bool ending::settle() {
   }
   if (!e.closed && contact && !late) return false;
   if (!leaving && !late && contact && hands_over()) return false;
+  if (!completes_farewell()) return false;
   e.done = true;
   // A member may become ready while this node lingers.
   if (e.is_reversible) all_.leader.executor.offer_vote_until(never);
   ctx_.reply(e.call, wire::done{});
-  if (leaving)
-    all_.members.say_left(ctx_.now);
-  else if (!e.is_reversible)
-    all_.members.say_farewell(ctx_.now);
+  if (leaving) all_.members.say_left(ctx_.now);
   return !e.is_reversible;
+}
+
+// The farewell promises that no invalidation follows, so the gate closes first. An announced stop includes it, because
+// the node may be killed next.
+bool ending::completes_farewell() {
+  auto& bus = all_.services.messages.bus;
+  bus.gate().close();
+  if (!bus.gate().is_closed() && ctx_.opt->bug != planted_bug::late_invalidation) return false;
+  const auto now = ctx_.now.steady;
+  if (!now_->lingers_until) {
+    const bool leaving = ctx_.end == end_wanted::leave;
+    // An invalidation without a digest has no weight, so a farewell would not show that it is missing.
+    if (bus.has_all_digests()) leaving ? all_.members.prepare_to_leave(ctx_.now) : all_.members.say_farewell(ctx_.now);
+    // A peer clears its caches if the leave overtakes the farewell, or the exit overtakes the last invalidations.
+    now_->lingers_until = (leaving ? now : bus.last_sent()) + all_.members.spread_time();
+  }
+  return now >= std::min(*now_->lingers_until, now_->deadline) || !has_peer();
 }
 
 // If all voters have only announced their stops, as during a reload of all machines, the leader stays.
@@ -283,6 +299,7 @@ void ending::keep_running() {
   now_.reset();
   all_.leader.executor.offer_vote_until(instant::min());
   ctx_.end = end_wanted::none;
+  all_.services.messages.bus.gate().open();
   all_.activity.resume();
 }
 

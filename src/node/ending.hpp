@@ -51,6 +51,7 @@ class ending {
     bool is_reversible = false;
     instant deadline, votes_until{}, drain_until{}, next_removal = instant::min();
     instant led_by_others = instant::min();  // at the latest, while it waits to hand its vote on
+    std::optional<instant> lingers_until{};  // It is set at the farewell.
   };
   /// The announcements of a node that keeps serving. They are answered when its leadership or its vote has moved.
   struct busy_announcement {
@@ -66,6 +67,8 @@ class ending {
   void complete_announced_stop(call_id, duration timeout);
   /// Returns why the registry does not let this node leave, or an empty string.
   std::string reason_to_stay() const;
+  /// Takes the next step of the farewell. Returns true once the other members have had the time to receive it.
+  bool completes_farewell();
   void give_up_leaving();
   void keep_running();
   /// Returns true while this node leads and may yet hand that over.

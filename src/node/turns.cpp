@@ -88,6 +88,7 @@ void node::handle(event& e) {
                  [&](const key_file_changed& x) { key_changes.on_changed(x); },
                  [&](call& x) { ctx.work_on({x.id}, [&] { on_call(x); }); },
                  [&](const cancel_call& x) { on_cancel(x); },
+                 [&](const invalidations_drained&) { messages.bus.gate().on_drained(); },
              },
              e);
 }

@@ -93,6 +93,7 @@ struct driver::impl {
   template <class Task>
   void disk(Task&&);
   void answer(engine::answer&);
+  void accept_invalidations(bool accepts);
   void set_lease(const engine::lease&);
   void halt(const engine::halted&);
   void close_calls(const failure&);
@@ -580,6 +581,7 @@ void driver::impl::perform(std::vector<engine::action>& todo) {
       [this](engine::hang_up& a) { network->close(a.id.value); },
       [this](engine::change_key_file& a) { reloader.change_key_file(std::move(a)); },
       [this](engine::probe_disk& a) { prober ? prober->submit(a) : events.push_back(engine::disk_probed{}); },
+      [this](engine::accept_invalidations& a) { accept_invalidations(a.accepts); },
       [this](engine::answer& a) { guarded("an answer", [&] { answer(a); }); },
       [this](engine::lease& a) { set_lease(a); },
       [this](engine::phase_changed& a) {
@@ -627,6 +629,12 @@ void driver::impl::answer(engine::answer& a) {
       for (const auto& [name, n] : c.all()) s->counters[std::string(name)] += n;
   }
   if (const auto f = calls.find(a.id, a.last); f && *f) (*f)(std::move(a.what), a.last);
+}
+
+// The event goes through the inbox, so that it follows the invalidations that are still queued there.
+void driver::impl::accept_invalidations(bool accepts) {
+  calls.accept_invalidations(accepts);
+  if (!accepts && calls.post([this] { events.emplace_back(engine::invalidations_drained{}); })) wake_loop();
 }
 
 void driver::impl::set_lease(const engine::lease& l) {

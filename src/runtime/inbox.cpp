@@ -51,7 +51,7 @@ inbox::added inbox::add(wire::request&& what, on_answer& answer, options o) {
   const bool counted =
       rate_.is_set() && (holds_alternative<wire::publish>(what) || holds_alternative<wire::ask_nodes>(what));
   const auto now = counted ? std::chrono::steady_clock::now() : rate_limit::time{};
-  bool too_fast = false;
+  bool too_fast = false, too_late = false;
   auto next = make(engine::call{{}, std::move(what), o.timeout}, size);
   auto& call = std::get<engine::call>(next.front().what);
   std::shared_ptr<on_answer> mine;
@@ -71,6 +71,8 @@ inbox::added inbox::add(wire::request&& what, on_answer& answer, options o) {
     auto* i = removal(call.what, call.id);
     if (closed_) {
       refused = closed_;
+    } else if (!accepts_invalidations_ && holds_alternative<wire::invalidate_cache>(call.what)) {
+      too_late = true;
     } else if (counted && !rate_.take(now)) {
       too_fast = true;
     } else if (i != nullptr && join(*i, unsaid)) {
@@ -86,6 +88,7 @@ inbox::added inbox::add(wire::request&& what, on_answer& answer, options o) {
     if (!refused && message) ++refused_messages_;
   }
   if (heard) answer = std::move(*mine);
+  if (too_late) refused = failure{errc::closed, "the node is stopping: use another node"};
   if (too_fast)
     refused = failure{errc::limit, "this node sends at most " + std::to_string(limits_.messages_per_second) +
                                        " messages a second (--messages-per-second): this one was not sent"};
@@ -206,6 +209,11 @@ bool inbox::is_write(engine::call_id id) const {
   const std::scoped_lock lock(mutex_);
   const auto it = answers_.find(id.value);
   return it != answers_.end() && it->second.is_write;
+}
+
+void inbox::accept_invalidations(bool accepts) {
+  const std::scoped_lock lock(mutex_);
+  accepts_invalidations_ = accepts;
 }
 
 std::vector<inbox::handler> inbox::close(failure why) {

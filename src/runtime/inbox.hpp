@@ -78,6 +78,8 @@ class inbox {
   bool is_write(engine::call_id) const;
   /// Messages and questions that were refused for being too many.
   std::uint64_t refused_messages() const;
+  /// While `accepts` is false, add() refuses cache invalidations with errc::closed. The queued ones stay.
+  void accept_invalidations(bool accepts);
   /// No call is taken from now on; gives those that were waiting.
   std::vector<handler> close(failure why);
 
@@ -110,6 +112,7 @@ class inbox {
   std::map<std::uint64_t, caller> answers_;
   std::uint64_t last_ = 0, arrived_ = 0;
   std::optional<failure> closed_;
+  bool accepts_invalidations_ = true;
   rate_limit rate_;
   std::uint64_t refused_messages_ = 0;
 };

@@ -347,6 +347,7 @@ void membership::update_user(std::string_view key, std::string_view value, const
 
 result<void> membership::set_user(std::string key, shared_bytes value, const times& now) {
   observe(now);
+  if (is_leaving_) return fail(errc::closed, "the node is leaving the cluster, so its gossip values are final");
   if (key.size() + value.size() > options_.max_user_bytes) {
     return fail(errc::limit, fmt::format("the gossip value has {} bytes: at most {} (max_user_bytes) are allowed",
                                          key.size() + value.size(), options_.max_user_bytes));

@@ -157,6 +157,8 @@ class membership {
   void say_alive(const times& now);
   /// Ends a stop: sends the last values, with a note by which each member can tell whether it has all of them.
   void say_farewell(const times& now);
+  /// Does the same before say_left(), which should follow after spread_time(). No value can be set afterwards.
+  void prepare_to_leave(const times& now);
   /// Forget a removed node.
   void forget(node_id);
   /// Forgets an unreachable member until it proves to be alive, and asks all other members to do the same.
@@ -193,6 +195,12 @@ class membership {
   std::size_t present_count() const { return roster_.ring_size(); }
   /// Returns true if the member has announced a stop, to this node or to another one, and has not returned.
   bool has_stopped(const member&) const;
+  /// Returns true if the member has said farewell, and this node has seen its last values.
+  bool has_last_values(node_id) const;
+  /// Returns false if this node knows nothing of the member, or only that it has left.
+  bool has_met(node_id) const;
+  /// Returns how long gossip takes to bring a new value to all members.
+  duration spread_time() const;
   /// Returns true if most of the members that have neither left nor stopped are alive.
   bool hears_majority() const;
   std::vector<node_id> unreachable_since(instant latest) const;
@@ -316,7 +324,9 @@ class membership {
   std::string blame(const record&, const times&) const;
 
   // membership_departures.cpp: what is kept of departed members
+  void send_last_values(incarnation last, const times&);
   bool is_complete(const record&) const;
+  bool misses_last_values(const record&, const statement& next) const;
   std::uint64_t weight_of(const record&) const;
   bool keep_note(const user_datum&, bool quiet = false);
   void update_notes(record&, member_state before, bool newer);
@@ -401,6 +411,7 @@ class membership {
   instant last_drop_ = instant::min();
   std::size_t long_gone_ = 0;   // as of the last sweep
   bool may_summarize_ = false;  // It is false only if no unreachable member has values.
+  bool is_leaving_ = false;     // Its values are final.
   unsigned stream_only_probes_ = 0;
   std::uint64_t accusations_heard_ = 0;
   bool was_small_ = true, has_news_ = false;

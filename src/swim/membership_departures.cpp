@@ -37,9 +37,22 @@ bool applies(const user_datum& note, const member& m) {
 
 // ---- stops ---------------------------------------------------------------------------------------------------------
 
-void membership::say_farewell(const times& now) {
+void membership::say_farewell(const times& now) { send_last_values(self_incarnation(), now); }
+
+// The note names the incarnation that say_left() will have. A later value could make up for the weight of a lost one.
+void membership::prepare_to_leave(const times& now) {
+  is_leaving_ = true;
+  send_last_values({epoch_, self_incarnation().counter + 1}, now);
+}
+
+duration membership::spread_time() const {
+  const auto fanout = std::max(options_.gossip_fanout, 1u);
+  return options_.gossip_period * ((transmissions() + fanout - 1) / fanout);
+}
+
+void membership::send_last_values(incarnation last, const times& now) {
   observe(now);
-  keep_note(stop_note(self_, self_incarnation(), user_.weight(self_, epoch_)));
+  keep_note(stop_note(self_, last, user_.weight(self_, epoch_)));
   for (std::size_t n = 0; n < min_farewell_rounds || (n < max_farewell_rounds && queue_.has_unsent_data()); ++n)
     gossip(farewell_fanout, now);
   settle(now);
@@ -57,11 +70,31 @@ bool membership::hears_majority() const {
   return alive > silent;
 }
 
-/// Returns true if the member has stopped, and this node has seen its last values.
+bool membership::has_last_values(node_id id) const {
+  const record* r = roster_.find(id);
+  return r != nullptr && is_complete(*r);
+}
+
+bool membership::has_met(node_id id) const {
+  const record* r = roster_.find(id);
+  return r != nullptr ? !r->second_hand : forgotten_.contains(id);
+}
+
 bool membership::is_complete(const record& r) const {
   const auto* stop = datum(r.m.info.id, stop_key);
   const auto final_weight = stop != nullptr ? from_big_endian(stop->value.view()) : std::nullopt;
   return final_weight && *final_weight <= weight_of(r);
+}
+
+/// Returns true if the statement reports a restart or a leave, and this node cannot be sure that it has seen the values
+/// that came before. Gossip drops those values then, so they would never arrive.
+bool membership::misses_last_values(const record& r, const statement& next) const {
+  if (r.m.state == member_state::left) return false;
+  const bool leaves = next.state == member_state::left;
+  if (next.inc.epoch > r.m.inc.epoch)
+    return leaves || next.inc.epoch.value > r.m.inc.epoch.value + 1 || !is_complete(r);
+  if (!leaves || options_.bug == planted_bug::trusted_leave) return false;
+  return !is_complete(r) || datum(r.m.info.id, stop_key)->version / 2 < next.inc.counter;
 }
 
 std::uint64_t membership::weight_of(const record& r) const {

@@ -117,6 +117,7 @@ void membership::raise_own(std::uint64_t above) {
   record& own = *roster_.find(self_);
   own.m.inc.counter = std::max(own.m.inc.counter, above) + 1;
   sign_own(own);
+  update_notes(own, own.m.state, true);
   roster_.changed(own);
   queue_.put(brief(statement_of(own)), lane::urgent);
   next_gossip_ = last_.steady;
@@ -264,6 +265,7 @@ void membership::turn(record& r, statement s, const times& now, const std::strin
   const bool changed = s.info != r.m.info;
   if (s.info.at != r.m.info.at) r.rtt = {};
   if (restarted) restarted_[s.info.id] = now.steady;
+  if (misses_last_values(r, s)) out_.incomplete.push_back(s.info.id);
   r.m.info = s.info;
   r.m.inc = s.inc;
   r.accuser = s.accuser;

@@ -15,8 +15,8 @@ contracts = {
     'uses': [api_dep, asio_dep],
     'tag': 'timing',
     'cases': ['async', 'c_interface', 'c_journals', 'c_life_cycle',
-      'cache_removal', 'cache_watch', 'caches', 'call_limits', 'callbacks', 'config', 'elections', 'health', 'index_feed',
-      'logged_exceptions', 'membership', 'messages', 'node_settings', 'outcomes', 'signal_masks'],
+      'cache_departures', 'cache_removal', 'cache_watch', 'caches', 'call_limits', 'callbacks', 'config', 'elections', 'health',
+      'index_feed', 'logged_exceptions', 'membership', 'messages', 'node_settings', 'outcomes', 'signal_masks'],
     'apart': ['cache_options', 'instances', 'standard_names'], # One specializes a template; the others include Asio.
   },
   'queues': {'uses': api_dep, 'tag': 'timing', 'cases': ['queue_control', 'queue_history', 'queues']},

@@ -102,8 +102,10 @@ if scripts.length() > 0 and is_variable('coterie_command')
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300, priority: 1)
   test('long_job_output', files('job_output.py'), args: '30000', suite: 'long',
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 1200)
-  test('integration_older_caches', files('older_caches.py'), suite: 'integration',
-    env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300)
+  foreach script : ['older_caches.py', 'older_departures.py']
+    test('integration_' + fs.stem(script), files(script), suite: 'integration',
+      env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300)
+  endforeach
   foreach script : ['churn.py', 'route_memory.py']
     test('long_' + fs.stem(script), files(script), suite: 'long', env: {'COTERIE': coterie_command.full_path()},
       depends: coterie_command, is_parallel: false, timeout: 1800)

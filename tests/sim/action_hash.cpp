@@ -54,6 +54,7 @@ std::uint64_t hash_of(const engine::action& action) {
                  [&](const install_commit& x) { add('C', x.sequence, x.what); },
                  [&](const probe_disk&) { add('p'); },
                  [&](const change_key_file& x) { add('K', x.id); },
+                 [&](const accept_invalidations& x) { add('a', x.accepts); },
                  [&](const answer& x) { add('A', wire::encode(x.id.value, x.what, x.last)); },
                  [&](const lease& x) { add('L', x.epoch.value, x.steady.time_since_epoch().count()); },
                  [&](const phase_changed& x) { add('P', x.now, x.takes_work); },

@@ -1,6 +1,7 @@
 // A fleet whose members keep being replaced (side_worlds.hpp). Three machines stay, and each of the others runs one
 // short-lived node after another. Every node caches the keys of one database, and invalidates those that it changes.
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -20,6 +21,7 @@ constexpr std::size_t caches = 8, keys_per_cache = 3;
 constexpr duration forgetting_time = 25s;
 constexpr duration time_to_recover = 35s;  // The caches are cleared 20 s after a crash.
 constexpr duration time_to_notice = 15s;
+constexpr duration longest_queueing = 20ms;  // between an application's invalidation and the engine's turn
 
 /// The other caches have the longest max_staleness, so they keep their contents in a partition.
 constexpr bool is_strict(std::size_t cache) { return cache % 2 == 0; }
@@ -45,6 +47,7 @@ class fleet {
     if (!world_.run_while_not([this] { return all_work(); }, 60s)) complain("the fleet does not form");
     pass(3s);
     if (wrong_.empty() && draw_.chance(0.5)) replace_gracefully();
+    if (wrong_.empty() && draw_.chance(0.5)) replace_during_outage();
     if (wrong_.empty()) replace_with_faults();
     if (wrong_.empty()) check_that_nothing_is_left();
     return {std::move(wrong_), world_.action_hash()};
@@ -138,11 +141,15 @@ class fleet {
           hosts_[i].loaded.try_emplace({cache, k}, writes_[{cache, k}].size());
   }
 
-  /// A crash can come between the change and its invalidation.
+  /// A crash can come between the change and its invalidation. If the node refuses that, the peers may stay stale.
   void change(std::size_t i, key k, bool invalidates = true) {
     world_.trace(i, fmt::format("changes key {} of cache {}", k.second, k.first));
     writes_[k].push_back({i, world_.life(i), world_.now()});
-    if (invalidates) world_.call(i, wire::invalidate_cache{std::to_string(k.first), std::to_string(k.second)});
+    const wire::invalidate_cache request{std::to_string(k.first), std::to_string(k.second)};
+    if (invalidates && !world_.queue_invalidation(i, request, draw_.between(0ms, longest_queueing))) {
+      world_.trace(i, "refuses the invalidation");
+      writes_[k].back().is_owed = false;
+    }
   }
 
   key draw_key() {
@@ -174,9 +181,33 @@ class fleet {
     });
   }
 
+  /// The application still serves a request while its node ends. A node can leave only with a log and a majority.
+  void end_gracefully(std::size_t i) {
+    const auto life = world_.life(i);
+    const auto unless_ended = [this, i, life](duration delay, std::function<void()> f) {
+      world_.after(delay, [this, i, life, then = std::move(f)] {
+        if (world_.life(i) == life) then();
+      });
+    };
+    hosts_[i].is_departing = true;
+    const auto lead = draw_.between(0ms, longest_queueing);
+    if (draw_.chance(0.7)) unless_ended(draw_.between(0ms, 2 * longest_queueing), [this, i] { change(i, draw_key()); });
+    if (has_log_ && !minority_.contains(i) && draw_.chance(0.5)) {
+      unless_ended(lead, [this, i] { world_.call(i, wire::leave_cluster{}); });
+      unless_ended(10s, [this, i] { world_.call(i, wire::stop_node{}); });  // The leave has failed.
+    } else if (draw_.chance(0.2)) {
+      unless_ended(lead, [this, i] { world_.call(i, wire::announce_stop{true}); });
+      unless_ended(7s, [this, i] { world_.kill(i, false); });
+    } else {
+      unless_ended(lead, [this, i] { world_.call(i, wire::stop_node{}); });
+    }
+  }
+
+  std::size_t draw_transient() { return lasting_machines + draw_.below(fleet_size - lasting_machines); }
+
   /// Only a few keys change in each run, so that later writes do not hide a missed invalidation.
   void replace_one(double crash_chance, duration after_last_write) {
-    const auto i = lasting_machines + draw_.below(fleet_size - lasting_machines);
+    const auto i = draw_transient();
     if (!works(i) || world_.now() - hosts_[i].started < 2s) return pass(1s);
     for (std::size_t cache = 0; cache < caches; ++cache)
       world_.call(i, wire::invalidate_cache{std::to_string(cache), std::to_string(keys_per_cache)});
@@ -184,12 +215,11 @@ class fleet {
     const auto life = world_.life(i);
     pass(after_last_write);
     if (world_.life(i) != life) return;
-    hosts_[i].is_departing = true;
     if (draw_.chance(crash_chance)) {
       change(i, draw_key(), false);
       world_.kill(i, draw_.chance(0.5));
     } else {
-      world_.call(i, wire::stop_node{});
+      end_gracefully(i);
     }
     world_.run_while_not([&] { return world_.life(i) > life + 1; }, 20s);
     pass(draw_.between(2s, 4s));
@@ -200,7 +230,26 @@ class fleet {
     for (int n = 0; n < 6; ++n) replace_one(0, 500ms);
     pass(forgetting_time + 5s);
     for (std::size_t i = 0; i < lasting_machines; ++i)
-      if (hosts_[i].clears > 0) complain(fmt::format("announced stops cleared caches on {}", world_.name(i)));
+      if (hosts_[i].clears > 0) complain(fmt::format("graceful stops or leaves cleared caches on {}", world_.name(i)));
+    check_caches();
+  }
+
+  /// One reader loses its network only while a writer invalidates a key and ends.
+  void replace_during_outage() {
+    const auto writer = draw_transient();
+    const std::size_t reader = draw_.below(lasting_machines);
+    const auto life = world_.life(writer);
+    world_.trace(reader, "loses its network");
+    for (std::size_t i = 0; i < fleet_size; ++i)
+      if (i != reader) world_.cut(reader, i), world_.cut(i, reader);
+    change(writer, draw_key());
+    end_gracefully(writer);
+    world_.run_while_not([&] { return world_.life(writer) > life; }, 20s);
+    world_.run_until(world_.now() + draw_.between(0ms, 500ms));
+    world_.trace(reader, "has its network again");
+    for (std::size_t i = 0; i < fleet_size; ++i)
+      if (i != reader) world_.mend(reader, i), world_.mend(i, reader);
+    pass(time_to_recover);
     check_caches();
   }
 

@@ -120,7 +120,7 @@ foreach mode, seeds : {'clients': '5000', 'drift': '1000', 'queues': '1000'}
 endforeach
 test('sim_finds_unchecked_founders', sim, args: ['--founding', '--bug', 'unchecked_founders', '--once', '--seeds', '100'],
   suite: 'sim', timeout: 300)
-foreach bug : ['crowded_values', 'minority_forgets', 'trusted_farewell']
+foreach bug : ['crowded_values', 'minority_forgets', 'trusted_farewell', 'late_invalidation', 'trusted_leave']
   test('sim_finds_' + bug, sim, args: ['--fleet', '--bug', bug, '--once', '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach
 foreach bug : ['open_group', 'eager_worker']

@@ -289,6 +289,7 @@ void world::start(std::size_t i) {
   if (configure) configure(i, o);
   n.paused = 0;
   n.disk_busy = n.look_due = n.read_fails = n.is_probed = false;
+  n.accepts_invalidations = true;
   n.dies.reset();
   n.armed = virtual_time::max();
   n.engine = std::make_unique<engine::engine>(o, std::move(p->state), clocks(i), r.next());
@@ -439,6 +440,25 @@ engine::call_id world::call(std::size_t i, wire::request r, std::optional<std::c
   return id;
 }
 
+bool world::queue_invalidation(std::size_t i, wire::request r, duration delay) {
+  auto& n = *nodes_[i];
+  if (!n.engine || !n.accepts_invalidations) return false;
+  n.last_queued = std::max(n.last_queued, now_ + delay);
+  at(n.last_queued, [this, i, life = n.life, request = std::move(r)] {
+    if (nodes_[i]->life == life) call(i, request);
+  });
+  return true;
+}
+
+void world::accept_invalidations(std::size_t i, bool accepts) {
+  auto& n = *nodes_[i];
+  n.accepts_invalidations = accepts;
+  if (accepts) return;
+  at(n.last_queued, [this, i, life = n.life] {
+    if (nodes_[i]->life == life) deliver(i, engine::invalidations_drained{});
+  });
+}
+
 void world::cancel(std::size_t i, engine::call_id id, bool ends_runs) {
   deliver(i, engine::cancel_call{id, ends_runs});
 }
@@ -559,6 +579,7 @@ void world::perform(std::size_t i, std::vector<engine::action>& actions) {
                    [&](engine::change_key_file& x) {
                      deliver(i, engine::key_file_changed{x.id, wire::key_outcome::refused, "it has no key file"});
                    },
+                   [&](engine::accept_invalidations& x) { accept_invalidations(i, x.accepts); },
                    [&](log_line& x) { trace(i, x.text); },
                    [&](engine::halted& x) {
                      trace(i, "halts: " + x.reason);

@@ -128,6 +128,9 @@ class world {
   std::optional<std::size_t> leader() const;  ///< running, of the highest term
   engine::call_id next_call() const { return engine::call_id(next_call_ + 1); }  ///< of the next call()
   engine::call_id call(std::size_t, wire::request, std::optional<std::chrono::milliseconds> timeout = {});
+  /// Queues a cache invalidation that does not wait, as an application's thread does. The engine receives it after
+  /// `delay`, and after those queued earlier. Returns false if the node refuses it.
+  bool queue_invalidation(std::size_t, wire::request, duration delay);
   void cancel(std::size_t, engine::call_id, bool ends_runs = false);
 
   // ---- clocks ----
@@ -211,6 +214,7 @@ class world {
   void take_turns(std::size_t);              // with all that is queued
   void step(std::size_t, std::span<engine::event>);
   void perform(std::size_t, std::vector<engine::action>&);
+  void accept_invalidations(std::size_t, bool accepts);
   void arm(std::size_t);
   bool dies_at(std::size_t, crash_point);
   void lose_power(std::size_t, rng&, bool observes);
@@ -290,6 +294,8 @@ struct world::simulated_node {
   std::optional<secure::datagram_guard> guard;  // of a life with keys
   std::vector<engine::event> inbox;
   bool turn_due = false, performing = false;
+  bool accepts_invalidations = true;
+  virtual_time last_queued{};  // when the engine receives the last queued invalidation
   virtual_time armed = virtual_time::max();
   int wakes = 0;  // within the ms from wakes_since
   virtual_time wakes_since{};

@@ -70,7 +70,8 @@ void departures::forget_departed() {
 void departures::on_removed(node_id id) {
   links_.forget(id);
   const auto* seen = members_.find(id);
-  if (seen == nullptr && has_just_returned()) missed_ = id;
+  // The member's whole life may have fitted into a short outage. A node that replays its log has had no majority yet.
+  if ((last_majority_ && !members_.has_met(id)) || (seen == nullptr && has_just_returned())) missed_ = id;
   if (seen != nullptr && seen->state == swim::member_state::unreachable) members_.forget(id);
 }
 
@@ -88,6 +89,8 @@ std::optional<node_id> departures::take_missed(const swim::output& out) {
   if (ctx_.opt->bug == planted_bug::trusted_farewell) return std::nullopt;
   if (!out.incomplete.empty()) missed_ = out.incomplete.front();
   if (!out.forgotten.empty() && has_just_returned()) missed_ = out.forgotten.front();
+  for (const auto id : out.changed)
+    if (has_just_returned() && !members_.has_met(id)) missed_ = id;
   for (const auto& u : out.user)
     if (u.key == swim::missed_key || (u.key == swim::forgotten_key && has_just_returned())) missed_ = u.origin;
   return std::exchange(missed_, std::nullopt);

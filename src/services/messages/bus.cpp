@@ -113,6 +113,7 @@ void bus::send(node_id to, const wire::invalidation& v) {
 }
 
 void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadline) {
+  if (gate_.is_closed()) return ctx_.refuse(id, errc::closed, "the node is stopping: use another node");
   if (auto ok = machine::check_name("cache", i.cache); !ok) return ctx_.reply(id, ok.error());
   if (i.key && !i.mark.empty())
     return ctx_.refuse(id, errc::bad_argument, "a cache invalidation must specify a key or a tag, not both");
@@ -139,8 +140,9 @@ void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadli
   if (mine.ring.size() > ctx_.opt->invalidation_ring) mine.ring.pop_front();
   if (const auto c = caches_.find(i.cache); c != caches_.end()) ++c->second.out;
   // The digest lets other nodes notice a lost invalidation.
-  if (!members_.set_user(std::string(digest_prefix) + stream, big_endian(mine.last), ctx_.now))
-    ctx_.stats.add("cache.digest_refused");
+  mine.has_digest = members_.set_user(std::string(digest_prefix) + stream, big_endian(mine.last), ctx_.now).has_value();
+  if (!mine.has_digest) ctx_.stats.add("cache.digest_refused");
+  last_sent_ = ctx_.now.steady;
   const auto& others = live();
   for (const auto n : others) send(n, v);
   deliver(i.cache, i.key, ctx_.self, i.except, v.copy, i.mark);
@@ -183,9 +185,9 @@ bus::progress& bus::of(node_id origin, boot_epoch boot, const std::string& strea
     else if (first_seen > 0)
       pull(origin, stream, it->second);
   } else if (it->second.boot < boot) {
+    // Gossip reports a restart after which digests may be missing, so only a known gap matters here.
     it->second = progress{boot, 0, 0};
-    behind_.erase(key);
-    forget(origin, stream);
+    if (behind_.erase(key) > 0) forget(origin, stream);
   }
   return it->second;
 }
@@ -240,7 +242,7 @@ void bus::on_datum(const swim::user_datum& d) {
   const auto seq = from_big_endian(d.value.view());
   if (!seq) return ctx_.stats.add("cache.bad_digest");
   auto& p = of(d.origin, d.epoch, stream, *seq);
-  if (p.boot != d.epoch) return;
+  if (p.boot != d.epoch) return forget(d.origin, stream);  // The origin has restarted, and cannot fill a gap.
   p.known = std::max(p.known, *seq);
   if (p.applied < p.known) fall_behind({d.origin, stream}, p);
 }
@@ -309,17 +311,12 @@ void bus::on_member(const swim::event& e) {
   // One that had lives before we met it, or is gone already, may have invalidated what was loaded here meanwhile.
   if (first && (boot.value > 1 || is_gone(e.who.state))) forget_all(who, boot);
   if (known.boot < boot) {
-    if (!known.stopped) forget_all(who, boot);
     known = {boot};
     if (!has_returned) repeat_awaited(who);  // It may have restarted before anybody suspected it.
   }
-  if (e.kind == swim::event_kind::stopping || e.kind == swim::event_kind::left) known.stopped = true;
-  if (has_returned) known.stopped = false;
-  const bool is_lost = e.who.state == swim::member_state::unreachable && !known.stopped;
+  const bool is_lost = e.who.state == swim::member_state::unreachable;
   known.clear_at = is_lost ? std::min(known.clear_at, ctx_.now.steady + crash_patience) : never;
   if (e.kind != swim::event_kind::unreachable && e.kind != swim::event_kind::left) return;
-  // Its last words may have been said while there was no way here, and nobody keeps them.
-  if (e.kind == swim::event_kind::left && !links_.up(who)) forget_all(who, boot);
   give_up_on(who);
   if (!grantors_.departed().contains(who)) stop_waiting_for(who);
   if (e.kind != swim::event_kind::left) return;
@@ -338,6 +335,8 @@ void bus::give_up_on(node_id who) {
 // so one clear covers all members that are unreachable at that time.
 void bus::clear_after_crashes() {
   const auto is_due = [this](const auto& member) { return member.second.clear_at <= ctx_.now.steady; };
+  for (auto& member : lives_)
+    if (is_due(member) && members_.has_last_values(member.first)) member.second.clear_at = never;
   const auto crashed = std::ranges::find_if(lives_, is_due);
   if (crashed == lives_.end()) return;
   for (auto& [name, c] : caches_) {

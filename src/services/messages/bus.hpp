@@ -23,6 +23,7 @@
 #include "kernel/links.hpp"
 #include "services/messages/cache_leases.hpp"
 #include "services/messages/cache_trust.hpp"
+#include "services/messages/invalidation_gate.hpp"
 #include "services/messages/lease_grantors.hpp"
 #include "services/messages/older_peers.hpp"
 #include "swim/membership.hpp"
@@ -41,6 +42,7 @@ class bus {
         leases_(c, was_grantor),
         grantors_(c, l, m, d),
         older_(c, l, m),
+        gate_(c),
         to_listeners_(c) {}
 
   // caches
@@ -48,6 +50,13 @@ class bus {
   void invalidate(call_id, const wire::invalidate_cache&, instant deadline);
   void poll_caches(call_id, std::span<const wire::poll_cache>, bool is_list);
   cache_leases& leases() { return leases_; }
+  invalidation_gate& gate() { return gate_; }
+  /// Returns when this node sent its latest invalidation, or instant::min().
+  instant last_sent() const { return last_sent_; }
+  /// Returns false if gossip had no room for the digest of one of this node's streams.
+  bool has_all_digests() const {
+    return std::ranges::all_of(own_, [](const auto& stream) { return stream.second.has_digest; });
+  }
   void on_installed() { leases_.record_gap(); }
   /// The first so many.
   std::vector<wire::cache_info> caches(std::size_t max) const;
@@ -66,8 +75,7 @@ class bus {
   void on_pull(node_id from, const wire::invalidation_pull&);
   void on_gone(node_id from, const wire::invalidation_gone&);
   void on_datum(const swim::user_datum&);
-  /// What gossip has to say of a member: one that is gone can't be asked any more, and the next life of one that died
-  /// may not know what the last one had still to say.
+  /// Handles a change of a member's state. A member that is gone can no longer repeat or confirm invalidations.
   void on_member(const swim::event&);
   void on_forgotten(node_id);
   /// Clears every cache, because this node may have missed invalidations of that member.
@@ -117,6 +125,7 @@ class bus {
   struct own_ring {
     std::uint64_t last = 0;
     std::deque<wire::invalidation> ring;
+    bool has_digest = true;
   };
   struct progress {  // one origin's progress in one stream
     boot_epoch boot;
@@ -125,8 +134,7 @@ class bus {
   };
   struct life {
     boot_epoch boot;
-    bool stopped = false;      // in peace: what it had to say was said
-    instant clear_at = never;  // If it is still unreachable then, it counts as crashed.
+    instant clear_at = never;  // If it is still unreachable then, and its farewell is missing, it counts as crashed.
   };
   using origin_key = std::pair<node_id, std::string>;  // and the stream
   /// Who waits until all live nodes have applied an invalidation.
@@ -202,10 +210,12 @@ class bus {
   cache_leases leases_;
   lease_grantors grantors_;
   older_peers older_;
+  invalidation_gate gate_;
   std::map<std::string, local_cache> caches_;
   std::map<call_id, std::string> cache_of_;  // the cache of each caller in caches_
   std::map<std::string, own_ring> own_;      // by stream
   bool has_all_streams_ = false;             // No further cache gets a stream of its own.
+  instant last_sent_ = instant::min();
   std::map<origin_key, progress> progress_;
   std::set<origin_key> behind_;  // the keys of progress_ that are behind
   std::map<node_id, life> lives_;

@@ -157,7 +157,7 @@ struct register_cache {
   }
 };
 
-/// Invalidates a key, a tag or a whole cache on all nodes.
+/// Invalidates a key, a tag or a whole cache on all nodes. A node that stops or leaves accepts it until its farewell.
 struct invalidate_cache {
   std::string cache;
   std::optional<std::string> key;  ///< nullopt = the whole cache
@@ -172,7 +172,7 @@ struct invalidate_cache {
 
   using response_type = done;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::none, first_level, admitted::normally};
+    return {access_mode::write, prerequisite::none, first_level, admitted::while_stopping};
   }
   std::size_t payload_size() const { return (key ? key->size() : 0) + (copy && copy->value ? copy->value->size() : 0); }
 };

@@ -47,6 +47,13 @@ struct departure_world : nodes {
       return holds_alternative<wire::invalidation_out>(r) && !get<wire::invalidation_out>(r).key;
     });
   }
+  /// Returns the keys that this cache was told to invalidate one by one.
+  std::vector<std::string> keys(engine::call_id id) {
+    std::vector<std::string> all;
+    for (const auto& r : answers(id).list)
+      if (const auto* i = get_if<wire::invalidation_out>(&r); i != nullptr && i->key) all.push_back(*i->key);
+    return all;
+  }
   bool is_verified(std::size_t i) {
     return !expect<wire::cache_list>(ask(i, wire::list_caches{})).caches.at(0).unverified;
   }
@@ -210,6 +217,121 @@ TEST_CASE("removing a stopped member clears only the caches that may lack its la
   CHECK(!w.knows(0, w.id(pod)));
   CHECK(w.clears(near) == 0);
   CHECK((w.clears(far) > 0) == has_missed);
+}
+
+// ---- the farewell --------------------------------------------------------------------------------------------------
+
+TEST_CASE("a node accepts invalidations until its farewell, and its stop or leave clears nothing") {
+  const auto [gossip_only, leaves] = GENERATE(table<bool, bool>({{false, false}, {false, true}, {true, false}}));
+  CAPTURE(gossip_only, leaves);
+  departure_world w(3, forgetting_soon(gossip_only));
+  const auto pod = w.join("pod");
+  const auto cache = w.patient_cache(0);
+  const auto end = leaves ? wire::request(wire::leave_cluster{}) : wire::request(wire::stop_node{});
+  const auto calls = w.calls(pod, {end, wire::invalidate_cache{"c", "1"}, wire::invalidate_cache{"c", "2", true}});
+  expect<wire::done>(w.answers(calls[1]).list.at(0));
+  expect<wire::done>(w.answers(calls[2]).list.at(0));
+  REQUIRE(w.run_until([&] { return w.gossip(0).has_last_values(w.id(pod)); }));
+  CHECK(refusal(w.ask(pod, wire::invalidate_cache{"c", "3"})) == errc::closed);
+  w.run(2 * forgetting_time);
+  CHECK(w.end_of(pod));
+  CHECK(w.keys(cache) == std::vector<std::string>{"1", "2"});
+  CHECK(w.clears(cache) == 0);
+}
+
+TEST_CASE("a leave clears nothing in a cluster that is too large for the farewell to reach each member directly") {
+  departure_world w(3, {});
+  for (int n = 0; n < 21; ++n) w.add("p" + std::to_string(n));
+  REQUIRE(w.run_until_active());
+  w.run(10s);
+  const auto pod = w.size() - 1;
+  std::vector<engine::call_id> caches;
+  for (std::size_t i = 0; i < pod; ++i) caches.push_back(w.patient_cache(i));
+  w.calls(pod, {wire::invalidate_cache{"c", "k"}, wire::leave_cluster{}});
+  w.run(10s);
+  REQUIRE(w.end_of(pod));
+  for (const auto cache : caches) CHECK(w.clears(cache) == 0);
+}
+
+TEST_CASE("a node that misses a member's farewell clears its caches when it learns of the leave") {
+  departure_world w(3, {});
+  const auto pod = w.join("pod");
+  const std::size_t reader = w.leader() == 0 ? 1 : 0;
+  const auto cache = w.patient_cache(reader), control = w.patient_cache(2);
+  // The streams stay open, as in a short outage.
+  w.lose = [&](std::size_t from, std::size_t to, const auto&) { return from == reader || to == reader; };
+  w.way = [&](std::size_t, std::size_t to) { return to == reader ? duration(1h) : duration::zero(); };
+  expect<wire::done>(w.ask(pod, wire::invalidate_cache{"c", "k"}));
+  expect<wire::done>(w.ask(pod, wire::leave_cluster{}));
+  w.lose = nullptr;
+  w.way = nullptr;
+  w.run(2s);
+  CHECK(w.keys(cache).empty());
+  CHECK(w.clears(cache) == 1);
+  CHECK(w.clears(control) == 0);
+}
+
+TEST_CASE("a node clears its caches if a member has joined and left during a short outage") {
+  departure_world w(3, {});
+  w.run(3s);
+  const std::size_t reader = w.leader() == 2 ? 1 : 2;
+  const auto cache = w.patient_cache(reader);
+  w.cut(reader);
+  const auto pod = w.add("pod");
+  REQUIRE(w.run_until([&] { return w.active(pod); }, 3s));
+  expect<wire::done>(w.ask(pod, wire::invalidate_cache{"c", "k"}));
+  expect<wire::done>(w.ask(pod, wire::leave_cluster{}));
+  w.cut(reader, false);
+  w.run(3s);
+  CHECK(w.clears(cache) > 0);
+}
+
+TEST_CASE("a node that is killed during its stop counts as crashed, unless it has said farewell") {
+  departure_world w(3, {});
+  const auto pod = w.join("pod");
+  const auto cache = w.patient_cache(0);
+  const bool has_said_farewell = GENERATE(false, true), restarts = GENERATE(false, true);
+  CAPTURE(has_said_farewell, restarts);
+  expect<wire::done>(w.ask(pod, wire::invalidate_cache{"c", "1"}));
+  // The node cannot close its session while its frames are lost.
+  if (!has_said_farewell) w.lose = [&](std::size_t from, std::size_t, const auto&) { return from == pod; };
+  w.call(pod, wire::announce_stop{true});
+  w.run(500ms);
+  REQUIRE(w.gossip(0).find(w.id(pod))->state == swim::member_state::stopping);
+  w.kill(pod);
+  w.lose = nullptr;
+  if (restarts) {
+    w.restart(pod);
+    REQUIRE(w.run_until_active());
+    expect<wire::done>(w.ask(pod, wire::invalidate_cache{"c", "2"}));
+  }
+  w.run(30s);
+  CHECK(w.clears(cache) == (has_said_farewell ? 0 : 1));
+}
+
+TEST_CASE("a node that reverses its announced stop withdraws its farewell") {
+  departure_world w(3, {});
+  const auto id = w.id(2);
+  const auto cache = w.patient_cache(0);
+  expect<wire::done>(w.ask(2, wire::announce_stop{true}));
+  CHECK(w.gossip(0).has_last_values(id));
+  CHECK(refusal(w.ask(2, wire::invalidate_cache{"c", "1"})) == errc::closed);
+  expect<wire::done>(w.ask(2, wire::announce_stop{false}));
+  expect<wire::done>(w.ask(2, wire::invalidate_cache{"c", "2", true}));
+  CHECK(w.keys(cache) == std::vector<std::string>{"2"});
+  for (std::size_t i = 0; i < w.size(); ++i) CHECK(!w.gossip(i).has_last_values(id));
+}
+
+TEST_CASE("a node omits its farewell if gossip had no room for one of its digests") {
+  auto o = forgetting_soon(true);
+  o.swim.max_user_data = 0;
+  departure_world w(3, o);
+  const auto cache = w.patient_cache(0);
+  expect<wire::done>(w.ask(2, wire::invalidate_cache{"c", "k"}));
+  REQUIRE(w.counted(2, "cache.digest_refused") == 1);
+  w.stop(2);
+  w.run(30s);
+  CHECK(w.clears(cache) == 1);
 }
 
 // ---- with a log ----------------------------------------------------------------------------------------------------

@@ -354,6 +354,9 @@ void nodes::perform(std::size_t i, engine::action& action) {
                  },
                  [&](const engine::probe_disk&) { disk_done(i, engine::disk_probed{n.probe_error}); },
                  [&](const engine::change_key_file& x) { tell(i, changes_keys(i, x)); },
+                 [&](const engine::accept_invalidations& x) {
+                   if (!x.accepts) tell(i, engine::invalidations_drained{});
+                 },
                  [](const engine::lease&) {},
                  [](const engine::phase_changed&) {},
              },

@@ -117,6 +117,15 @@ TEST_CASE("api: a change that is under way when the node halts may have been mad
   CHECK(read.has(R"("repeat":"safe")"));
 }
 
+TEST_CASE("api: an invalidation that is under way when the node halts is safe to repeat") {
+  stage s;
+  player invalidation(s, asking("DELETE /v1/caches/c"));
+  s.hub->on_halted();
+  s.answer<wire::invalidate_cache>(failure{errc::closed, "the node has stopped"}, true);
+  CHECK(invalidation.has(R"("code":"closed")"));
+  CHECK(invalidation.has(R"("repeat":"safe")"));
+}
+
 TEST_CASE("api: a request has 10 s, however it trickles, and an idle connection 2 minutes") {
   stage s;
   player head(s, "GET /v1/st"), body(s, "PUT /v1/values/a HTTP/1.1\r\nContent-Length: 20\r\n\r\n"), idle(s);

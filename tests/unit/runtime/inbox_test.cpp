@@ -183,6 +183,20 @@ TEST_CASE("removals that somebody waits for are neither joined nor kept from the
   CHECK(b.give() == "1w*w");
 }
 
+TEST_CASE("the inbox refuses only new invalidations while it accepts none") {
+  box b;
+  const wire::invalidate_cache all{"x", {}};
+  CHECK_FALSE(b.tell(all));
+  b.accept_invalidations(false);
+  for (const auto& refused : {b.tell(all), b.tell(removal("1")), b.ask(removal("2"), {.own = true})})
+    CHECK(refused.value_or(failure{}).code == errc::closed);
+  CHECK_FALSE(b.ask(wire::get_status{}));
+  CHECK(b.give() == "*?");
+  b.accept_invalidations(true);
+  CHECK_FALSE(b.tell(removal("3")));
+  CHECK(b.give() == "3");
+}
+
 TEST_CASE("when it is over nothing is taken, and those that wait are known") {
   box b;
   b.ask(wire::get_status{});
