@@ -24,3 +24,4 @@ jobs:
     with:
       name: ${{ matrix.name }}
       command: ${{ matrix.command }}
+      micromamba: ${{ matrix.name == 'integration' }} # Eager tasks need a newer Python than Debian's.

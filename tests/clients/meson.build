@@ -11,4 +11,6 @@ if is_variable('coterie_command')
     test('timing_client_' + language, files(language + '.py'), args: '--timing', suite: 'timing',
       env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, kwargs: alone)
   endforeach
+  test('client_python_eager', files('python.py'), args: '--eager', suite: 'integration',
+    env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 900)
 endif

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Builds, installs, lints and type-checks the Python client's wheel, and tests it with pytest.
 
-usage: COTERIE=path/to/coterie python.py [--timing] [PYTEST_OPTION...]
+usage: COTERIE=path/to/coterie python.py [--timing | --eager] [PYTEST_OPTION...]
 
---timing runs only the cases that depend on real time, from a copy of the sources. Any option, such
-as -k caches, skips linting.
+--timing runs only the cases that depend on real time, from a copy of the sources. --eager runs the
+cases that use asyncio with eager tasks. Unless Python 3.12 or later is installed with pytest, it
+installs both temporarily from conda-forge. Any option, such as -k caches, skips linting.
 python_cases covers what is specific to Python. tests/conformance covers what all clients share.
 """
 
@@ -27,6 +28,7 @@ from nodes import COTERIE, TIMING, check, finish, skip, workspace  # noqa: E402
 
 CAN_BUILD = ("import importlib.metadata as m, pip, wheel;"
              "assert int(m.version('setuptools').split('.')[0]) >= 61")
+EAGER = "--eager" in sys.argv
 
 
 def start(*words, **options):
@@ -39,8 +41,8 @@ def succeeds(what, process):
     return check(what, process.returncode == 0, output[-3000:])
 
 
-def python_for(probe):
-    for python in filter(shutil.which, (sys.executable, "/usr/bin/python3")):
+def python_for(probe, *more):
+    for python in filter(shutil.which, (sys.executable, "/usr/bin/python3", *more)):
         if subprocess.run([python, "-c", probe], capture_output=True).returncode == 0:
             return python
 
@@ -74,10 +76,11 @@ def run_pytest(python, folder):
     env.update(COTERIE=program, COTERIE_BIN=program, PYTHONPATH=f"{folder}/site",
                XDG_STATE_HOME=f"{folder}/state", XDG_RUNTIME_DIR=tempfile.mkdtemp(dir=folder),
                README_EXAMPLES=f"{folder}/examples", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1",
-               PYTHONDONTWRITEBYTECODE="")
+               PYTHONDONTWRITEBYTECODE="", EAGER_TASKS="1" if EAGER else "")
     shutil.copy(HERE.parent / "integration/waiting.py", folder / "site")  # Child processes use it.
-    options = ["-m", "timing" if TIMING else "not timing",
-               *(word for word in sys.argv[1:] if word != "--timing")]
+    selection = "timing" if TIMING else "asyncio and not timing" if EAGER else "not timing"
+    options = ["-m", selection,
+               *(word for word in sys.argv[1:] if word not in ("--timing", "--eager"))]
     status = subprocess.run([python, "-B", "-m", "pytest", f"--basetemp={folder}/t",
                              f"--junitxml={report}", *options], cwd=CASES, env=env).returncode
     for test in ElementTree.parse(report).iter("testcase") if report.exists() else ():
@@ -90,7 +93,34 @@ def run_pytest(python, folder):
     check("pytest succeeds", status == 0, f"it exited with the status {status}")
 
 
+def python_with_eager_tasks(prefix: pathlib.Path) -> str:
+    """Finds or installs an interpreter, and skips the test if neither is possible."""
+    names = (f"python3.{minor}" for minor in range(12, 20))
+    if python := python_for("import asyncio, pytest; asyncio.eager_task_factory", *names):
+        return python
+    manager = next(filter(shutil.which, ("micromamba", "mamba", "conda")), None)
+    if not manager or subprocess.run([manager, "create", "--yes", "--quiet", "--prefix", prefix,
+                                      "--override-channels", "--channel", "conda-forge",
+                                      "python=3.14", "pytest"]).returncode:
+        print("eager tasks need Python 3.12 or later with pytest, or micromamba and conda-forge")
+        sys.exit(77)
+    return str(prefix / "bin/python")
+
+
+def run_with_eager_tasks() -> None:
+    with workspace("coterie-py-") as name:
+        folder = pathlib.Path(name)
+        python = python_with_eager_tasks(folder / "conda")
+        shutil.copytree(SOURCE / "coterie", folder / "site/coterie")
+        shutil.copy(CASES / "eager_tasks.py", folder / "site/sitecustomize.py")
+        extract_examples(folder / "examples")
+        run_pytest(python, folder)
+    finish()
+
+
 def main():
+    if EAGER:
+        run_with_eager_tasks()
     builder, tester = python_for(CAN_BUILD), python_for("import pytest")
     if not (builder and tester and all(map(shutil.which, ("mypy", "flake8", "openssl")))):
         print("skipped: apt-get install mypy flake8 openssl python3-pip python3-setuptools "

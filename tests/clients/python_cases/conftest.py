@@ -17,6 +17,12 @@ places.other_directories = list
 failover.ATTEMPT_TIME = holds.ELECTION_TIME = PATIENCE
 
 
+def pytest_itemcollected(item: pytest.Function) -> None:
+    """Marks the cases that use asyncio, whether in their own code or in a program that they run."""
+    if "async" in inspect.getsource(item.function) + item.name and "gevent" not in item.name:
+        item.add_marker("asyncio")
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_pyfunc_call(pyfuncitem):
     """Runs a coroutine function in a new event loop."""

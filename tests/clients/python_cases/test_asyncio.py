@@ -1,15 +1,26 @@
 """Cancellation, and the methods that have their own implementation for asyncio."""
 
 import asyncio
+import os
 import threading
 
 import pytest
 from pytest import raises
 
 import coterie
+from coterie._core.common.runtime import Runtime
 from coterie._core.services import views
 from support import PATIENCE
 from waiting import eventually
+
+
+async def test_only_the_tasks_of_the_application_are_eager() -> None:
+    async def finish() -> None:
+        pass
+
+    own, background = asyncio.create_task(finish()), Runtime().spawn(finish())
+    assert (own.done(), background.done()) == (bool(os.environ["EAGER_TASKS"]), False)
+    await asyncio.wait([own, background])
 
 
 @pytest.mark.usefixtures("both_modes")
@@ -93,6 +104,8 @@ async def test_readiness_owners_and_bound_functions(nodes, name):
         with raises(coterie.Unavailable) as refusal:
             await instance.run(until_stopped)
         assert (await running, refusal.value.code, instance.ready()) == (True, "passive", False)
+        await instance.activate()
+        await asyncio.to_thread(eventually, instance.accepting_requests)
 
 
 async def test_settings_snapshots_and_visibility(nodes, name, monkeypatch):

@@ -1,4 +1,4 @@
-"""The README's examples, and the layers of the package's imports."""
+"""The README's examples, the layers of the package's imports, and how it creates tasks."""
 
 import ast
 import graphlib
@@ -50,6 +50,14 @@ def test_imports_have_no_cycle_and_point_downwards():
     graphlib.TopologicalSorter(imports).prepare()
     assert [(module, target) for module, targets in imports.items() for target in targets
             if layer_of(target) > layer_of(module)] == []
+
+
+def test_no_task_comes_from_the_task_factory_of_the_application() -> None:
+    """These functions use that factory, unless they get tasks."""
+    calls = re.compile(r"create_task\(|ensure_future\(|TaskGroup|asyncio\.(gather|wait_for)\(")
+    package = pathlib.Path(coterie.__file__).parent
+    assert {str(path.relative_to(package)) for path in package.rglob("*.py")
+            if calls.search(path.read_text())} == {"_core/common/waiting.py"}
 
 
 @pytest.mark.parametrize("path", EXAMPLES, ids=[path.stem for path in EXAMPLES])

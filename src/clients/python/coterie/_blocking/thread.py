@@ -12,6 +12,7 @@ from typing import Any, Awaitable, Callable, Coroutine, TypeVar
 
 from .._core.common import native
 from .._core.common.process import INHERITED
+from .._core.common.waiting import start_task
 from .._core.session.handlers import registration_context
 from ..errors import Closed
 from .loop import Loop
@@ -106,7 +107,7 @@ class LoopThread:
                 finished.set()
 
         def start() -> None:
-            tasks.append(self._loop.create_task(work()))  # The blocked caller keeps it alive.
+            tasks.append(start_task(work()))  # The blocked caller keeps it alive.
 
         async def clean_up(result: T) -> None:
             with contextlib.suppress(Exception):
@@ -117,7 +118,7 @@ class LoopThread:
             if results:
                 self._start(clean_up(results[0]))
             elif tasks:
-                self._start(tasks[0]).cancel()
+                self._keep(tasks[0]).cancel()
 
         try:
             self.soon(start)
@@ -139,7 +140,9 @@ class LoopThread:
             return asyncio.run_coroutine_threadsafe(coroutine, self._loop)
 
     def _start(self, what: Awaitable[T]) -> asyncio.Future[T]:
-        task = asyncio.ensure_future(what)
+        return self._keep(start_task(what))
+
+    def _keep(self, task: asyncio.Future[T]) -> asyncio.Future[T]:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task

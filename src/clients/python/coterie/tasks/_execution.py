@@ -14,6 +14,7 @@ from .. import BadArgument, Duration, Failure, Handled, QueueEntry, Task
 from .._core.common.clock import monotonic
 from .._core.common.middleware import Hooks, enter_handle_hooks
 from .._core.common.shapes import in_seconds
+from .._core.common.waiting import start_task
 from .._core.services.failures import failure_of, is_passive_refusal, traceback_of
 from .._workarounds import (
     UNLIMITED_ATTEMPTS, counted_error, current_attempt, follows_timeout, last_failure,
@@ -149,7 +150,7 @@ async def cancellable(coroutine: Coroutine[Any, Any, object]) -> object:
         if waiter:
             waiter.cancel()
 
-    watcher = asyncio.ensure_future(watch())
+    watcher = start_task(watch())
     try:
         with ending_forks():  # A fork must not go on to run the loop, whose selector it shares.
             return await coroutine

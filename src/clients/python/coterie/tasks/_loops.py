@@ -17,6 +17,7 @@ from typing import Any, Coroutine
 
 from .._blocking.thread import start_handler
 from .._core.common.process import PerProcess
+from .._core.common.waiting import gather
 
 
 class _Loop:
@@ -47,7 +48,7 @@ class _Loop:
 
     def _cancel(self, tasks: set[asyncio.Task[Any]]) -> None:
         if cancelled := [task for task in tasks if task.cancel()]:
-            self._loop.run_until_complete(asyncio.gather(*cancelled, return_exceptions=True))
+            self._loop.run_until_complete(gather(cancelled, return_exceptions=True))
 
     def _close(self) -> None:
         if self._process == os.getpid() and self.lock.acquire(blocking=False):

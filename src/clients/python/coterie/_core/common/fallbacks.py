@@ -6,7 +6,7 @@ import asyncio
 from typing import Awaitable, Callable, Generic, NamedTuple, TypeVar
 
 from .runtime import Runtime, log
-from .waiting import Bell
+from .waiting import Bell, gather
 
 N = TypeVar("N")
 
@@ -68,7 +68,7 @@ class Fallbacks(Generic[N]):
             self._probes.remove((fallback, probe))
 
     async def check(self) -> None:
-        await asyncio.gather(*map(self._check, self._active.copy()))
+        await gather(map(self._check, self._active.copy()))
 
     async def _check(self, fallback: Fallback) -> None:
         probe = dict(self._probes).get(fallback)

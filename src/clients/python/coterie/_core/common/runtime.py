@@ -15,7 +15,7 @@ from ...errors import Closed, Error
 from . import native
 from .clock import monotonic
 from .process import INHERITED
-from .waiting import Bell
+from .waiting import Bell, start_task
 
 T = TypeVar("T")
 
@@ -73,7 +73,7 @@ class Runtime:
         The task can outlive the call that starts it, so its context is empty by default.
         """
         def start() -> asyncio.Task[T]:
-            task = asyncio.ensure_future(coroutine)
+            task = start_task(coroutine)
             task.add_done_callback(self._forget)
             self._tasks.add(task)
             return task

@@ -1,11 +1,11 @@
-"""Waiting for a condition, on the loop and in other threads."""
+"""Starts tasks, and waits for them or for a condition, on the loop and in other threads."""
 
 from __future__ import annotations
 
 import asyncio
 import math
 import threading
-from typing import Awaitable, Callable, TypeVar
+from typing import Any, Awaitable, Callable, Iterable, TypeVar
 
 from ...records import Duration
 from .clock import monotonic
@@ -51,9 +51,29 @@ def _wake(waiter: asyncio.Future[None]) -> None:
         waiter.set_result(None)
 
 
+def start_task(what: Awaitable[T]) -> asyncio.Task[T]:
+    """Creates a task that begins only after its creator has yielded to the event loop.
+
+    The whole package relies on that order, so it bypasses the loop's task factory, which may be
+    eager.
+    """
+    async def wait() -> T:
+        return await what
+
+    return asyncio.Task(what if asyncio.iscoroutine(what) else wait(),
+                        loop=asyncio.get_running_loop())
+
+
+def gather(some: Iterable[Awaitable[T]], *,
+           return_exceptions: bool = False) -> asyncio.Future[list[Any]]:
+    """Like `asyncio.gather`, but creates its tasks with `start_task`."""
+    return asyncio.gather(*(one if asyncio.isfuture(one) else start_task(one) for one in some),
+                          return_exceptions=return_exceptions)
+
+
 async def within(timeout: float, what: Awaitable[T]) -> T:
     """Raises the TimeoutError that is an OSError. `what` has ended when this does."""
-    task = asyncio.ensure_future(what)
+    task = start_task(what)
     try:
         await asyncio.wait([task], timeout=timeout)
     finally:

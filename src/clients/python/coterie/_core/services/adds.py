@@ -13,6 +13,7 @@ from typing import Callable
 from ...errors import Error, Indeterminate, Limit, Unavailable
 from ..common.clock import monotonic
 from ..common.shapes import Json, as_text
+from ..common.waiting import start_task
 from ..compat import Convert, with_start_times
 from ..transport.http import Reply, Request, check_key, key_or_new
 from ..transport.retries import Tries, is_committed, passes, shortest_attempt, stopped_node
@@ -121,7 +122,7 @@ class _Lane:
         self._batch = _take_batch(self._waiting)
         if self._batch:
             # Closing the client must not cancel this task, which reports what may have been added.
-            self._task = asyncio.ensure_future(self._send(self._batch))
+            self._task = start_task(self._send(self._batch))
             self._task.add_done_callback(self._next_batch)
         else:
             self._on_empty()

@@ -13,6 +13,7 @@ from ...errors import Error
 from ..common.clock import monotonic
 from ..common.runtime import Runtime
 from ..common.shapes import Json, parse
+from ..common.waiting import gather, start_task
 from ..managed.attachment import Attachment
 from ..session import handlers
 from ..session.drains import Drain
@@ -175,8 +176,7 @@ class Client:
         if not self.is_inherited():
             for piece in handlers.of_caller():
                 piece.on_closing(self)
-            self._closing = self._closing or asyncio.ensure_future(
-                self._close(holders.caller(), drain))
+            self._closing = self._closing or start_task(self._close(holders.caller(), drain))
             await asyncio.shield(self._closing)
 
     async def close_session_at_exit(self, closer: object) -> None:
@@ -252,4 +252,4 @@ class Client:
         while some := next(filter(None, groups), None):
             closers = list(some)
             some.clear()
-            await asyncio.gather(*(close() for close in closers), return_exceptions=True)
+            await gather((close() for close in closers), return_exceptions=True)

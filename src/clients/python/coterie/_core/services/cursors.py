@@ -11,6 +11,7 @@ from typing import AsyncIterator, Awaitable
 from ...errors import BadArgument, Busy, Error, Indeterminate, LockLost, Unavailable
 from ...records import Gap
 from ..common.shapes import Json
+from ..common.waiting import gather
 from ..compat import is_unsupported
 from ..session.session import Session
 from ..transport.connections import Connection
@@ -144,7 +145,7 @@ async def _position_without_quorum(client: Client, journal: str, consumer: str,
     """Reads a node's replica. Returns None if some node has a quorum, or if none can be read."""
     transport = client.transport
     checks = (transport.addresses.check(one, end=end) for one in transport.nodes)
-    statuses = await asyncio.gather(*checks, return_exceptions=True)
+    statuses = await gather(checks, return_exceptions=True)
     reachable = {node: status for node, status in zip(transport.nodes, statuses)
                  if isinstance(status, dict)}
     if any(status["quorum"] for status in reachable.values()):

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 from typing import Awaitable, Callable, Collection, TypeVar
 
 from ...errors import BadArgument, Error, Indeterminate, Limit
+from ..common.waiting import gather
 from ..transport.retries import passes
 
 K = TypeVar("K")
@@ -40,6 +40,6 @@ async def call_each(keys: Collection[K], call: Callable[[K], Awaitable[T]],
             except Exception as error:
                 errors.append(error)
 
-    await asyncio.gather(*(work() for _ in range(min(len(keys), MAX_CONCURRENT))))
+    await gather(work() for _ in range(min(len(keys), MAX_CONCURRENT)))
     if errors:
         raise min(errors, key=lambda one: (not isinstance(one, Indeterminate), refuses_key(one)))

@@ -17,7 +17,7 @@ from ..common.clock import monotonic
 from ..common.runtime import log
 from ..common.shapes import Json, bytes_member, encoded, ms, parse
 from ..common.validity import Timeline, Validity
-from ..common.waiting import Signal
+from ..common.waiting import Signal, gather
 from ..compat import refuses_failure
 from ..session import handlers
 from ..session.drains import warn_about
@@ -488,7 +488,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         try:
             for gap in (item for item in self._items if isinstance(item, Gap)):
                 log.error("the consumer of journal %s closed without handling %s", self.name, gap)
-            await asyncio.gather(*map(self._end_shift, self._shifts))
+            await gather(map(self._end_shift, self._shifts))
         finally:
             self.client.workers.discard(self._drain)
             await super().close()

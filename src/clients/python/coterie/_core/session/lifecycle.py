@@ -10,7 +10,7 @@ from ...errors import Unavailable
 from ...records import Duration, InstanceState
 from ..common.clock import monotonic
 from ..common.shapes import encoded, in_seconds, ms
-from ..common.waiting import Bell
+from ..common.waiting import Bell, gather
 from ..transport.http import Request
 from . import handlers
 from .drains import Drain
@@ -207,7 +207,7 @@ class Lifecycle:
         await drain.run(self._drain_time)
         if not self.is_active:
             self.sessions.has_stopped_handlers = True
-            await asyncio.gather(*(held.revoke() for held in holds()))
+            await gather(held.revoke() for held in holds())
             await drain.await_stop("the drain of the passive instance", session)
 
 

@@ -14,6 +14,7 @@ from ..common.clock import monotonic
 from ..common.fallbacks import NO_QUORUM
 from ..common.runtime import Runtime
 from ..common.shapes import Json, ms
+from ..common.waiting import gather
 from .addresses import BRIEF, Addresses
 from .connections import Connection
 from .failover import LATENESS, Failover, Settings
@@ -226,6 +227,6 @@ class Transport(Failover):
         return tasks
 
     async def close(self) -> None:
-        await asyncio.gather(*self.disconnect(), return_exceptions=True)
+        await gather(self.disconnect(), return_exceptions=True)
         for pool in self.pools.values():
             await pool.wait_closed(LATENESS)
