@@ -1,10 +1,13 @@
 #!/usr/bin/env python3
-"""Upgrades a cluster of each released version with sessions, while applications in all languages hold locks and write.
+"""Upgrades a cluster of the previous release, while the clients of both versions in all languages hold locks and write.
 
-COTERIE must name the built CLI, and COTERIE_RELEASED the released versions.
+COTERIE must name the built CLI, and COTERIE_RELEASED the previous release. That release's clients and drivers come from git.
 """
 
+import json
+import os
 import pathlib
+import subprocess
 import sys
 import tempfile
 
@@ -16,25 +19,48 @@ import nodes  # noqa: E402
 from api import door  # noqa: E402
 from expect import equals  # noqa: E402
 from languages import LANGUAGES  # noqa: E402
-from released import released, version_of  # noqa: E402
+from released import COMMITS, released  # noqa: E402
+from scenarios.without_sessions import work_without_session  # noqa: E402
 from testbed import NODES, open_testbed  # noqa: E402
 from waiting import eventually  # noqa: E402
 from workload import Application, survive  # noqa: E402
 
 INCREMENTS_PER_NODE = 200
+VERSION, COMMIT = list(COMMITS.items())[-1]
+BUILD_DRIVERS = """
+import json, pathlib, sys
+sys.path += ["../integration", "../clients"]
+from languages import LANGUAGES
+print(json.dumps({name: build(pathlib.Path(sys.argv[1], name)) for name, build in LANGUAGES.items()}))
+"""
 
 
-def upgrade(name: str, old: str, new: str) -> None:
+def released_drivers(folder: pathlib.Path) -> dict[str, list[str]]:
+    """Builds the previous release's clients with its own scripts, and returns the commands of their drivers."""
+    archive = subprocess.check_output(["git", "-C", TESTS.parent, "archive", COMMIT, "src/clients", "tests/clients", "tests/conformance", "tests/integration"])
+    subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
+    environment = {name: value for name, value in os.environ.items() if name != "CLIENT_BUILDS"}  # That directory has today's clients.
+    output = subprocess.check_output([sys.executable, "-c", BUILD_DRIVERS, folder], cwd=folder / "tests/conformance", env=environment, text=True)
+    return {f"{language}-{VERSION}": command for language, command in json.loads(output.splitlines()[-1]).items()}
+
+
+def upgrade(old: str, new: str, folder: pathlib.Path) -> None:
     nodes.COTERIE, door.described = old, None
-    with open_testbed(list(LANGUAGES)) as bed, bed.case(f"{name}: no application loses a hold or a write, or repeats one"):
+    with open_testbed(list(LANGUAGES)) as bed, bed.case(f"{VERSION}: no application loses a hold or a write, or repeats one"):
         send = bed.http
 
         def send_to_any_version(*arguments, **query):
             door.described = None  # Each response follows the OpenAPI document of its own node.
             return send(*arguments, **query)
 
+        def use_no_sessions(phase: str) -> None:
+            for language in bed.commands:
+                work_without_session(bed.connect(language=language, sessions=False, session_ttl=None), f"{language.lower()}.{phase}")
+
         bed.http = send_to_any_version
-        applications = [Application(bed.connect(NODES, language=language, tcp=True), language.lower()) for language in LANGUAGES]
+        bed.commands |= released_drivers(folder)
+        use_no_sessions("before")
+        applications = [Application(bed.connect(NODES, language=language, tcp=True), language.lower()) for language in bed.commands]
         nodes.COTERIE = new
         for node in NODES:
             survive(bed, applications, "restart", node, INCREMENTS_PER_NODE)
@@ -43,14 +69,13 @@ def upgrade(name: str, old: str, new: str) -> None:
         survive(bed, applications, "kill", eventually(bed.nodes.leader), INCREMENTS_PER_NODE)
         for application in applications:
             application.complete(bed, (len(NODES) + 1) * INCREMENTS_PER_NODE)
+        use_no_sessions("after")
 
 
 def main() -> None:
-    new = nodes.COTERIE
     with tempfile.TemporaryDirectory(prefix="coterie-released-") as folder:
-        for name, old in released(folder, "coterie").items():
-            if version_of(old) >= [0, 4]:  # Earlier versions have no client sessions.
-                upgrade(name, old, new)
+        [old] = released(folder, "coterie", only=COMMIT).values()
+        upgrade(old, nodes.COTERIE, pathlib.Path(folder))
     nodes.finish()
 
 

@@ -21,11 +21,13 @@ GET, PUT, ADD, APPEND, BATCH = "GET values", "PUT values", "POST queues", "POST 
 STATE = "GET instances"
 STATUS, PUBLISH, INVALIDATE, LEASES = "GET status", "POST messages", "DELETE caches", "POST leases/caches"
 EPOCH = "2026-01-01T00:00:00Z"
+LEVEL = 9  # This is the lowest feature level that the clients support.
+OLDER_OUTCOMES = {"again": "retry", "failed": "reject", "back": "requeue"}
 
 
 def delivery(ticket: str, queue: str = "q", entry: int = 1) -> dict[str, Any]:
     """Returns the delivery of a queue entry whose message is its ticket."""
-    return {"ticket": ticket, "entry": {"queue": queue, "id": entry, "message": ticket, "attempt": 1, "fence": "1", "created": EPOCH}}
+    return {"ticket": ticket, "entry": {"queue": queue, "id": entry, "message": ticket, "attempt": 1, "postponements": 0, "fence": "1", "created": EPOCH}}
 
 
 def run_delivery(ticket: str, job: str, runner: str) -> dict[str, Any]:
@@ -35,7 +37,7 @@ def run_delivery(ticket: str, job: str, runner: str) -> dict[str, Any]:
 
 def entries_of(add: Request) -> list[dict[str, Any]]:
     """Returns the entries of an add, whichever of the two forms it has."""
-    return add.json["entries"] if "batch" in add.query else [{"message": add.body.decode(), "key": add.idempotency_key, **add.query}]
+    return add.json["entries"] if add.is_list else [{"message": add.body.decode(), "key": add.idempotency_key, **add.query}]
 
 
 def accept_entries(add: Request) -> None:
@@ -56,8 +58,7 @@ class ScriptedNode:
         self.connections: list[Connection] = []
         self.has_quorum = True
         self.reads_batches = True
-        self.grant = {"id": 1, "ttl_ms": FOREVER_MS, "valid_ms": FOREVER_MS, "window": 4096, "active": True}
-        self.level: dict[str, int] = {}  # It has the field `level`, which nodes before 1.2.0 omit.
+        self.grant = {"id": 1, "ttl_ms": FOREVER_MS, "valid_ms": FOREVER_MS, "window": 4096, "active": True, "node_active": True, "level": LEVEL}
         self.handles: dict[str, str] = {}  # The sessions are called h1, h2 and so on.
         self.ended: set[str | None] = set()
         self.state: dict[str, Any] = {}
@@ -130,7 +131,7 @@ class ScriptedNode:
         """Sets the session's state, and delivers an entry for each ticket in `work`. `locks` has the fencing token of each request."""
         with self.changed:
             self.state = {"index": index, "locks": [{"request": number, "fence": fence} for number, fence in (locks or {}).items()], "stop": [],
-                          "active": self.grant["active"], "node_active": True, **self.level, **fields}
+                          "timed_out": [], "active": self.grant["active"], "node_active": True, "level": LEVEL, **fields}
             self.work += map(delivery, work)
             self.version += 1
             self.changed.notify_all()
@@ -158,7 +159,7 @@ class ScriptedNode:
         """Returns the outcome that the client has reported for each ticket."""
         reported = [result for request in self.seen(RESULTS) for result in request.json["results"]]
         reported += [one.json for one in self.seen("POST results") + self.seen(RUN_RESULT)]
-        return {result["ticket"]: result.get("what") for result in reported}
+        return {result["ticket"]: OLDER_OUTCOMES.get(result.get("what"), result.get("what")) for result in reported}
 
     def wait_result(self, ticket: str) -> str:
         self.until(lambda: ticket in self.results(), f"the result of {ticket}")
@@ -177,7 +178,7 @@ class ScriptedNode:
         if request.json["key"] not in self.handles:
             self.handles[request.json["key"]], self.work = f"h{len(self.handles) + 1}", []
             self.set_state(1)
-        ok(handle=self.handles[request.json["key"]], **self.grant | self.level | fields)(request)
+        ok(handle=self.handles[request.json["key"]], **self.grant | fields)(request)
 
     def renew(self, request: Request, **fields: Any) -> None:
         ok(**self.state | {"valid_ms": self.grant["valid_ms"]} | fields)(request)

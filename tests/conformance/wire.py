@@ -15,6 +15,8 @@ from urllib.parse import parse_qsl, urlsplit
 
 FOREVER_MS = 600_000  # This validity outlasts every scenario.
 FRAMES = "application/vnd.coterie.responses"
+# A script for the route that adds one entry also serves the route that adds a list.
+LIST_ROUTES = {"POST queue-batches": "POST queues", "POST journal-batches": "POST journals"}
 # These are the status and the field `repeat` of each error code.
 PROBLEMS = {"bad_argument": (400, "no"), "no_token": (401, "no"), "not_allowed": (403, "no"), "not_found": (404, "no"), "other_method": (405, "no"),
             "held": (409, "no"), "lock_lost": (409, "no"), "session_ended": (410, "no"), "other_revision": (412, "no"), "limit": (429, "safe"),
@@ -69,6 +71,8 @@ class Request:
         self.connection, self.path, self.headers, self.body, self.batch = connection, url.path, headers, body, batch
         self.route = f"{method} {url.path.partition('/v1/')[2].rstrip('/')}"
         self.query = dict(parse_qsl(url.query))
+        self.is_list = self.route in LIST_ROUTES or "batch" in self.query
+        self.route = LIST_ROUTES.get(self.route, self.route)
         self.handle, self.sequence, self.idempotency_key = (headers.get(name) for name in ("coterie-session", "coterie-sequence", "idempotency-key"))
         self.number = int(self.sequence.split()[0]) if self.sequence else None
         self.needs_quorum = headers.get("coterie-require-quorum") == "true"
@@ -195,9 +199,3 @@ def stream(*lines: dict[str, Any], then: Reply | None = None, valid_ms: int = FO
 
 def when(condition: Callable[[Request], object], reply: Reply, otherwise: Reply) -> Reply:
     return lambda request: (reply if condition(request) else otherwise)(request)
-
-
-def lacking(field: str, otherwise: Reply) -> Reply:
-    """Refuses a parameter or field as an older node does."""
-    detail = f"'{field}' is not known here; these are: name" if field in ("client", "binary") else f"unknown parameter or field '{field}'"
-    return when(lambda request: field in request.query or f'"{field}"'.encode() in request.body, refuse("bad_argument", detail=detail), otherwise)

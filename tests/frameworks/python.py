@@ -6,7 +6,7 @@ usage: COTERIE=path/to/coterie python.py [--long | --timing] [PYTEST_OPTION...]
 --timing runs only the cases that depend on real time.
 --long adds the expensive cases, and those for Python 3.14, Django 6 and OpenTelemetry, which it installs temporarily from conda-forge.
 To test another Django version, run this script with a Python that has it and pytest.
-The cases with released versions take their clients from git, and the nodes of 0.4.0 and 0.6.0 from COTERIE_RELEASED.
+The cases with the previous release take its client from git, and its node from COTERIE_RELEASED.
 tests/clients/python.py runs the linter and the type checker on the package itself.
 """
 
@@ -29,7 +29,7 @@ sys.path.insert(0, str(HERE.parent / "integration"))
 from nodes import TIMING, workspace  # noqa: E402
 from released import COMMITS, released  # noqa: E402
 
-RELEASES = {version: COMMITS[version] for version in ("0.4.0", "0.5.0", "0.6.0", "1.0.0", "1.1.0", "1.2.0", "1.3.0")}
+VERSION, COMMIT = list(COMMITS.items())[-1]
 
 
 def has_pytest(python):
@@ -38,16 +38,15 @@ def has_pytest(python):
 
 
 def released_parts(folder: pathlib.Path) -> dict[str, str]:
-    """Returns variables with the paths of the released clients and nodes, as far as they are available."""
+    """Returns variables with the paths of the previous release's client and node, as far as they are available."""
     folder.mkdir()
-    parts = {"RELEASES": " ".join(RELEASES), "RELEASED_CLIENTS": str(folder)}
-    for version, commit in RELEASES.items():
-        archive = subprocess.run(["git", "-C", HERE.parents[1], "archive", f"--prefix={version}/", f"{commit}:src/clients/python"], capture_output=True)
-        if archive.returncode == 0:
-            subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-    for version in ("0.4.0", "0.6.0"):
-        if (commit := COMMITS[version]) in os.environ.get("COTERIE_RELEASED", ""):
-            parts[f"RELEASED_NODE_{version.replace('.', '_')}"] = released(folder / "nodes", "coterie", only=commit).get(commit, "")
+    parts = {"RELEASED_VERSION": VERSION}
+    archive = subprocess.run(["git", "-C", HERE.parents[1], "archive", "--prefix=client/", f"{COMMIT}:src/clients/python"], capture_output=True)
+    if archive.returncode == 0:
+        subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+        parts["RELEASED_CLIENT"] = str(folder / "client")
+    if COMMIT in os.environ.get("COTERIE_RELEASED", ""):
+        [parts["RELEASED_NODE"]] = released(folder / "nodes", "coterie", only=COMMIT).values()
     return parts
 
 

@@ -125,7 +125,7 @@ def in_doubt(node):
 
 @rule("Resend a write in a later session", "Combined adds are resent with their keys, and a refusal spares later adds", {
     "accepted": (accept_entries, [1, 2]), "forgotten keys": (refuse("indeterminate", 9), ["indeterminate"] * 2),
-    "older node": (refuse("bad_argument"), ["indeterminate"] * 2)})
+    "narrowed token": (refuse("not_allowed"), ["indeterminate"] * 2)})
 def resent(node, case):
     client, calls = combine(node, [1, 2], when(lambda add: add.handle == "h1", hold, when(lambda add: add.resent_after, case[0], accept_entries)))
     first = node.wait(ADD, number=2)

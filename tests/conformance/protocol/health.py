@@ -19,7 +19,6 @@ PREVIEWS = {
     "passive instance": (ok(passive=True, node_active=True), OUT_OF_SERVICE),
     "passive node": (ok(passive=False, node_active=False), OUT_OF_SERVICE),
     "no quorum": (refuse("no_quorum"), OUT_OF_SERVICE),
-    "older node": (refuse("other_method"), OUT_OF_SERVICE),
 }
 WITHOUT_STATE = {"unnamed": {}, "no sessions": {"instance": "one", "sessions": False}, "limited token": {"instance": "one"}}
 STATUSES = {label: (ok(node="n", cluster="c", ready=is_ready, state=state, quorum=quorum), is_ready) for label, state, quorum, is_ready in [
@@ -78,7 +77,7 @@ def replaced(node: ScriptedNode) -> None:
 
 @rule(SECTION, "The first check is right once a write has returned", {
     "active": ({"node_active": True}, True), "passive instance": ({"node_active": True, "active": False}, False),
-    "passive node": ({"node_active": False}, False), "older node": ({}, False)})
+    "passive node": ({"node_active": False}, False)})
 def after_write(node: ScriptedNode, case: tuple[dict[str, bool], bool]) -> None:
     node.grant |= case[0]
     node.on(POLL, hold)

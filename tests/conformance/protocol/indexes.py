@@ -1,25 +1,12 @@
-"""Index feeds and rewinds at nodes that lack them."""
+"""Index feeds, and the rewinding of cursors."""
 
-from expect import equal, equals, fails
+from expect import equal
 from rules import rule
 from scripted_node import EPOCH, ScriptedNode
 from waiting import eventually
-from wire import hold, lacking, ok, refuse, when
+from wire import hold, ok, refuse, when
 
 STEP = "GET index-feeds"
-
-
-@rule("Feed an index", "A feed names the version that it needs, and starts after the upgrade")
-def older_node(node: ScriptedNode) -> None:
-    node.on(STEP, refuse("not_found", detail="there is no such route"))
-    node.on("GET cursors", ok(count=0, retained=0, cursor=0))
-    feed = node.connect(on_error=True).index_feed(name="j", limit=10, position=5)
-    eventually(lambda: "0.6.0" in (feed.index_progress()["error"] or ""))
-    with fails("unavailable", naming="0.6.0"):
-        feed.wait_current(timeout=600)
-    node.on(STEP, when(lambda request: request.wait_ms, hold, ok(items=[], after=5, behind=0)))
-    eventually(feed.index_progress, equals({"state": "current", "position": 5, "behind": 0, "error": None}))
-    equal(node.distinct(STEP, "after"), ["5"])
 
 
 @rule("Feed an index", "An index is not current on the word of another cluster")
@@ -50,15 +37,15 @@ def error_in_replay(node: ScriptedNode) -> None:
     node.wait(STEP, after="-6")
 
 
-@rule("Rewind the cursors of a new data directory", "A request that an older fallback node refuses returns to the managed node",
+@rule("Rewind the cursors of a new data directory", "A request that a fallback node refuses returns to the managed node",
       {"read": "count", "write": "process"}, timing=True)
-def older_fallback(node: ScriptedNode, operation: str) -> None:
-    older, cursor = node.another(), ok(position=7, trimmed=0, rewinding=False)
+def refused_rewind(node: ScriptedNode, operation: str) -> None:
+    fallback, cursor = node.another(), ok(position=7, trimmed=0, rewinding=False)
     for route in ("GET session/cursors", "POST session/cursors"):
-        node.on(route, when(lambda request: older.seen(request.route), ok(position=7, trimmed=0, rewinding=True), refuse("unavailable")))
-        older.on(route, lacking("rewind", cursor))
-    for one in (node, older):
+        node.on(route, when(lambda request: fallback.seen(request.route), ok(position=7, trimmed=0, rewinding=True), refuse("unavailable")))
+        fallback.on(route, when(lambda request: request.rewind, refuse("unavailable"), cursor))
+    for one in (node, fallback):
         one.on("GET journals", when(lambda request: request.watch, hold, ok(items=[], after=7, behind=0, next=None, gap=False)))
         one.on("PUT session/cursors", cursor)
-    getattr(node.start(older), operation)(name="j", consumer="c", limit=1)
-    eventually(lambda: "7" in node.distinct("GET journals", "after") + older.distinct("GET journals", "after"))
+    getattr(node.start(fallback), operation)(name="j", consumer="c", limit=1)
+    eventually(lambda: "7" in node.distinct("GET journals", "after") + fallback.distinct("GET journals", "after"))

@@ -8,10 +8,10 @@ from protocol.writes import puts
 from rules import rule
 from scripted_node import BATCH, GET, INVALIDATE, PUT, STATUS, echo
 from waiting import eventually
-from wire import FRAMES, drop, hold, ok, proxy, refuse, stall, when
+from wire import drop, hold, ok, proxy, refuse, stall, when
 
 ACCEPT = {"get": (GET, echo), "put": (PUT, ok(revision=1))}
-# Each lane has an operation, its arguments, and its number of requests in flight at a node without batches.
+# Each lane has an operation, its arguments, and its number of requests in flight at an address without batches.
 LANES = {"large": ("put", {"value": "x" * 70_000}, 2), "local": ("get", {"stale": True}, 2), "read": ("get", {}, 4), "write": ("put", {"value": ""}, 8)}
 
 
@@ -40,8 +40,8 @@ def form_batch(node, client, operation):
 
 
 def fill_write_lane(node, client):
-    """Occupies the eight requests of the write lane at a node without batches, and returns their calls."""
-    node.on(BATCH, refuse("not_found"))
+    """Occupies the eight requests of the write lane at an address without batches, and returns their calls."""
+    node.on(BATCH, proxy(403))
     node.on(PUT, when(lambda request: request.name.startswith("first"), hold, ok(revision=1)))
     calls = burst(client, "put", 8, "first")
     node.wait(PUT, count=8)
@@ -94,11 +94,9 @@ def refused_batch(node):
     eventually(outcomes, equals({"not_allowed"}))
 
 
-@rule("End a fallback", "An address without batches gets single requests, until a check finds them", {
-    "older node": refuse("not_found"), "proxy": proxy(403),
-    "older node behind a balancer": when(lambda batch: batch.body, refuse("not_found"), proxy(200, b"", {"Content-Type": FRAMES}))}, slow=True)
-def no_batches(node, refusal):
-    node.on(BATCH, refusal)
+@rule("End a fallback", "An address whose proxy refuses batches gets single requests, until a check finds that it accepts them", slow=True)
+def no_batches(node):
+    node.on(BATCH, proxy(403))
     client = node.connect(asynchronous=True, sessions=False)
     for _ in range(3):
         equal({call.outcome() for call in burst(client, "put", 50).values()}, {1})
@@ -110,7 +108,7 @@ def no_batches(node, refusal):
 @rule("Schedule calls", "A full lane delays no call of another lane", {lane: lane for lane in LANES}, timing=True)
 def full_lane(node, lane):
     node.grant["ttl_ms"] = 600
-    node.on(BATCH, refuse("not_found"))
+    node.on(BATCH, proxy(403))
     for route, accept in ACCEPT.values():
         node.on(route, when(lambda request: request.name.startswith("slow"), stall, accept))
     client = node.connect(asynchronous=True)
@@ -142,7 +140,7 @@ def put_many_stops(node):
 @rule("Schedule calls", "A node's no_quorum moves no call out of the local lane", timing=True)
 def local_calls(node):
     other = node.another()
-    node.on(BATCH, refuse("not_found"))
+    node.on(BATCH, proxy(403))
     node.on(GET, when(lambda request: request.stale, stall, refuse("no_quorum")))
     client = node.connect(other, asynchronous=True)
     waiting = client.together("get", [{"key": "local", "stale": True}] * 10)
@@ -220,7 +218,7 @@ def timeouts(node, case):
     "written": (ok(revision=1), refuse("not_allowed"), "not_allowed"), "lost": (drop, refuse("not_allowed"), "indeterminate"),
     "refused": (refuse("not_allowed"), refuse("not_allowed"), "not_allowed")})
 def put_many(node, case):
-    node.on(BATCH, refuse("not_found"))
+    node.on(BATCH, proxy(403))
     node.on(PUT, hold)
     writing = node.connect(sessions=False).begin("put_many", puts={"a": "", "b": ""})
     node.wait(PUT, count=2)

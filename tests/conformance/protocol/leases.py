@@ -5,7 +5,7 @@ from rules import rule
 from scenarios.caches import cached
 from scripted_node import INVALIDATE, LEASES
 from waiting import eventually
-from wire import FOREVER_MS, drop, hold, lacking, ok, problem, refuse, stream, when
+from wire import FOREVER_MS, drop, hold, ok, problem, proxy, refuse, stream, when
 
 STREAM = "GET caches"
 
@@ -108,14 +108,6 @@ def invalidated_key(node):
     equal((node.distinct(INVALIDATE, "name"), node.distinct(INVALIDATE, "key")), (["a"], ["k"]))
 
 
-@rule("Cache leases", "A copy becomes an invalidation at a node without copies")
-def no_copies(node):
-    node.on("PUT caches", refuse("other_method"))
-    node.on(INVALIDATE, lacking("schema", ok()))
-    open_cache(node, by_copy=True, schema=1)[1].put_value(key="k", value="v")
-    equal((node.wait(INVALIDATE).key, node.seen(INVALIDATE)[-1].schema), ("k", None))
-
-
 @rule("Cache leases", "Without leases, a cache follows a stream, and is bypassed while that is unverified or cut", timing=True)
 def no_leases(node):
     node.on(LEASES, refuse("not_found"))
@@ -147,10 +139,11 @@ def stream_to_lease(node):
     assert cached(cache, "k") != before
 
 
-@rule("End a fallback", "A cache moves from its own poll to the shared one, and keeps its entries", slow=True)
+@rule("End a fallback", "A cache has its own poll while a proxy refuses the shared one, and then moves with its entries", slow=True,
+      unsupported=("TypeScript", "Java"))
 def single_to_shared(node):
     leases = Leases(node)
-    node.on(LEASES, when(lambda poll: poll.name, leases, refuse("not_found")))
+    node.on(LEASES, when(lambda poll: poll.name, leases, proxy(403)))
     cache = node.connect().cache(name="a", max_entries=10)
     before = cached(cache, "k")
     node.on(LEASES, leases)

@@ -253,7 +253,6 @@ def lapsed_session(node: ScriptedNode) -> None:
 
     node.driver = Driver(*node.driver.arguments)
     node.cleanup.callback(node.driver.kill)
-    node.level["level"] = 8
     node.on(CLOSE, when(is_lapsed, refuse("no_quorum"), ok()))
     client = node.driver.begin("connect", addresses=[node.address], timeout=600, session_ttl=600).take()
     client.put(key="k", value="", ephemeral=True)

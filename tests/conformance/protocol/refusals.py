@@ -26,13 +26,12 @@ def refused_entry(node: ScriptedNode) -> None:
     equal(node.wait_result("unrelated"), "retry")
 
 
-@rule(SECTION, "At level 8, a run that fails after a refusal is reported as draining", {"level 7": (7, None), "level 8": (8, True)})
-def refused_run(node: ScriptedNode, case: tuple[int, bool | None]) -> None:
-    node.level["level"], flag = case
+@rule(SECTION, "A run that fails after a refusal is reported as draining")
+def refused_run(node: ScriptedNode) -> None:
     node.on(ACQUIRE, refuse("passive", 20))
     client = node.connect()
     runner = client.runner(name="r")
-    for ticket, locking, draining in (("0.1", {"client": client}, flag), ("0.2", {}, None)):
+    for ticket, locking, draining in (("0.1", {"client": client}, True), ("0.2", {}, None)):
         node.deliver(run_delivery(ticket, "job", "r"))
         runner.take().finish(**locking, **THROW)
         result = node.wait(RUN_RESULT, lambda request: request.json["ticket"] == ticket).json

@@ -16,7 +16,6 @@ from wire import FOREVER_MS, drop, hold, ok, refuse, stream, when
 SECTION, OFFER, WITHDRAW = "Count occupied slots", "PUT session/runners", "DELETE session/runners"
 HUNG = "0.1"  # This is the ticket of the delivery whose handler hangs.
 NOTICE = f"0.{2**63 + 1}"  # This is the ticket of its overdue notice.
-LEVEL_8 = {"level": 8}
 
 
 class Application:
@@ -157,7 +156,6 @@ def free_runner(node: ScriptedNode, ending: Ending) -> None:
 @rule(SECTION, "A runner without a free slot registers in the next session, and reports its handler until that returns", RUN_ENDINGS)
 def full_runner(node: ScriptedNode, ending: Ending) -> None:
     end, asynchronous = ending
-    node.level = LEVEL_8
     application = Application(node, asynchronous=asynchronous, job_concurrency=1)
     runner, hung = hang_run(node, application.client, 1)
     end(application)
@@ -168,7 +166,7 @@ def full_runner(node: ScriptedNode, ending: Ending) -> None:
     equal(len(node.distinct(OFFER, "number", handle="h2")), 2)
 
 
-@rule(SECTION, "Below level 8, a full runner stays registered, keeps its local jobs and requeues runs, until the level rises")
+@rule(SECTION, "A runner that an aborted run has filled stays registered, keeps its local jobs and requeues runs")
 def aborted_run(node: ScriptedNode) -> None:
     node.on("POST work/jobs", stream(READY))
     runner, hung = hang_run(node, node.connect(job_concurrency=1), 1)
@@ -182,8 +180,6 @@ def aborted_run(node: ScriptedNode) -> None:
     equal(node.wait_result("0.2"), "requeue")
     node.deliver(run_delivery("0.3", "other", "r"))
     equal((node.wait_result("0.3"), runner.events.empty()), ("requeue", True))
-    equal((node.distinct(OFFER, "slots"), node.distinct(OFFER, "hung")), ([None], [None]))
-    node.publish(13, **LEVEL_8)
     full = node.wait(OFFER, hung="1")
     equal((node.seen(WITHDRAW), node.seen("POST results")), ([], []))
     hung.finish(outcome="done")
@@ -193,7 +189,6 @@ def aborted_run(node: ScriptedNode) -> None:
 
 @rule(SECTION, "A runner reports an overdue run as hung before it answers the notice or requeues a run")
 def overdue_run(node: ScriptedNode) -> None:
-    node.level = LEVEL_8
     _, hung = hang_run(node, node.connect(job_concurrency=1), 1)
     node.deliver(run_delivery("0.2", "other", "r"))
     node.publish(11, stop=[HUNG])
@@ -209,7 +204,6 @@ def overdue_run(node: ScriptedNode) -> None:
 
 @rule(SECTION, "A runner answers an overdue notice even if a passive node refuses its registration", timing=True)
 def refused_update(node: ScriptedNode) -> None:
-    node.level = LEVEL_8
     _, hung = hang_run(node, node.connect(job_concurrency=1), 1)
     node.on(OFFER, refuse("passive"))
     node.deliver(run_delivery(NOTICE, "job", ""))
@@ -220,7 +214,6 @@ def refused_update(node: ScriptedNode) -> None:
 
 @rule(SECTION, "A hung run counts for all runners that share job_concurrency, and in Python only for its own", {"limited": 2, "unlimited": None})
 def shared_slots(node: ScriptedNode, limit: int | None) -> None:
-    node.level = LEVEL_8
     client = node.connect(job_concurrency=limit)
     client.runner(name="other")
     _, hung = hang_run(node, client, 1)
@@ -240,7 +233,7 @@ def full_stream(node: ScriptedNode) -> None:
     node.on(route, stream(READY, local, run_line("w.3")))
     for request in node.seen(route):
         drop(request)
-    equal(node.wait_result("w.3"), "back")
+    equal(node.wait_result("w.3"), "requeue")
     hung.finish(outcome="done")
     runner.take().finish(outcome="done")
     equal(node.wait_result("w.2"), "done")

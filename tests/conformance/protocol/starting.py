@@ -48,7 +48,7 @@ def alone(node: ScriptedNode, stays_active: bool) -> None:
 
 @rule(SECTION, "An instance that is not known as active waits for a quorum", {
     "passive instance": ok(passive=True, node_active=True), "passive node": ok(passive=False, node_active=False),
-    "never current": refuse("unavailable"), "older node": refuse("other_method")}, slow=True)
+    "never current": refuse("unavailable")}, slow=True)
 def waits(node: ScriptedNode, state: Reply) -> None:
     client = without_quorum(node, state)
     job = client.schedule_local(name="job", every=1)

@@ -198,21 +198,6 @@ def aborted_run(node: ScriptedNode) -> None:
     equal((node.results()["0.1"], node.seen(CLOSE)), ("done", []))
 
 
-@rule("Overdue work", "The notice of a 0.6.0 node for a queue entry is ignored")
-def entry_notice(node: ScriptedNode) -> None:
-    client = node.connect()
-    worker = client.work(name="q", concurrency=1, ignore_stop=True)
-    node.publish(2, work=["17.1"])
-    task = worker.take()
-    begin_end(node, client, "passivate", 0).take()
-    node.deliver(run_delivery("17.9", "q", ""), run_delivery("0.9", "job", ""))
-    equal(node.wait_result("0.9"), "requeue")
-    await_polls(node, 2)
-    task.finish(outcome="done")
-    node.wait_result("17.1")
-    equal(node.results(), {"0.9": "requeue", "17.1": "done"})
-
-
 @rule("Overdue work", "Polls report the stop request from the end of the drain until the activation")
 def stop_request(node: ScriptedNode) -> None:
     def says(poll: Request) -> str:

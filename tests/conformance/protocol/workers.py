@@ -4,7 +4,7 @@ from expect import equal, equals
 from rules import rule
 from scripted_node import CLOSE, EPOCH, POLL, REGISTER, RESULTS, STATUS
 from waiting import eventually
-from wire import drop, hold, lacking, ok, proxy, refuse, stream, when
+from wire import drop, hold, ok, proxy, refuse, stream, when
 
 CURSOR, READ = "POST session/cursors", "GET journals"
 
@@ -97,7 +97,7 @@ def lapse(node):
     node.end_session("h1")
     task.await_stop()
     task.finish(outcome="done")
-    equal(node.wait(CLOSE).json, {"started": ["a"]})
+    equal(node.wait(CLOSE).json, {"started": ["a"], "lapsed": True})
     node.wait(REGISTER, handle="h2", concurrency="1")  # Until the handler has returned, the worker has no slot to offer.
     equal(("a" in node.results(), worker.events.empty()), (False, True))
 
@@ -119,7 +119,7 @@ def refused_result(node):
     worker = node.connect().work(name="q", concurrency=1)
     node.set_state(11, work="a")
     worker.take().finish(outcome="done")
-    equal(node.wait(CLOSE).json, {"started": ["a"]})
+    equal(node.wait(CLOSE).json, {"started": ["a"], "lapsed": True})
 
 
 @rule("Workers", "A result is retried behind a failing proxy, and the recurring error is reported", slow=True, timing=True)
@@ -181,17 +181,6 @@ def too_large_results(node):
     equal(accepted, dict.fromkeys(tickets, "done"))
 
 
-@rule("Workers", "Below feature level 6, a postponement is a retry and a result has no failure")
-def older_results(node):
-    worker = node.connect().work(name="q", concurrency=1)
-    node.set_state(11, work="a")
-    worker.take().finish(outcome="postpone", delay=60, reason="later")
-    equal(node.wait(RESULTS).json["results"], [{"ticket": "a", "what": "retry", "message": "later", "pause_ms": 60_000}])
-    node.set_state(12, work="b")
-    worker.take().finish(outcome="throw", reason="bad", cause="worse")
-    equal((node.wait_result("b"), "failure" in node.seen(RESULTS)[-1].json["results"][0]), ("retry", False))
-
-
 @rule("Workers", "Progress keeps the latest string, and does not delay the result")
 def progress(node):
     worker = node.connect().work(name="q", concurrency=1)
@@ -237,14 +226,14 @@ def taken_cursor(node):
     equal((batch.messages, node.wait("PUT session/cursors").position, node.distinct(CURSOR, "number")[:2]), (["4"], "4", [1, 2]))
 
 
-@rule("Wait until entries are visible", "Later reads name the last entry that was visible", {"0.6.0": True, "older node": False}, timing=True)
-def visible(node, is_new):
+@rule("Wait until entries are visible", "Later reads name the last entry that was visible", timing=True)
+def visible(node):
     page = ok(items=[journal_entry(9)], gap=False, after=9, next=None)
     node.on("GET cursors", ok(count=0, cursor=0, last=9), ok(count=0, cursor=0, last=5))
-    node.on(READ, page if is_new else lacking("visible", page))
+    node.on(READ, page)
     client = node.connect()
     equal([client.wait_visible(name="j", timeout=600) for _ in range(2)], [True, True])
-    equal((client.read(name="j", after=0), node.distinct(READ, "visible")), (["9"], ["9"] if is_new else ["9", None]))
+    equal((client.read(name="j", after=0), node.distinct(READ, "visible")), (["9"], ["9"]))
     client.read(name="other", after=0)
     equal(node.distinct(READ, "visible", name="other"), [None])
 

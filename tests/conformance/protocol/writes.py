@@ -65,7 +65,7 @@ def offered_key(node):
     with fails("indeterminate") as errors:
         node.connect().add(name="q", message="1")
     sent = node.seen(ADD)[0]
-    equal(errors[0].key, sent.idempotency_key + ("/0" if "batch" in sent.query else ""))
+    equal(errors[0].key, sent.idempotency_key + ("/0" if sent.is_list else ""))
 
 
 @rule("Renew the session", "Only unsent writes continue in the next session")
@@ -109,8 +109,7 @@ def resend(node, case):
 
 
 @rule("Resend a write in a later session", "A refused resend is indeterminate", {
-    "lost lock": refuse("lock_lost", 5), "forgotten key": refuse("indeterminate", 5), "older node": refuse("bad_argument"),
-    "older cluster": refuse("not_found"), "narrowed token": refuse("not_allowed")})
+    "lost lock": refuse("lock_lost", 5), "forgotten key": refuse("indeterminate", 5), "narrowed token": refuse("not_allowed")})
 def refused_resend(node, refusal):
     node.on(APPEND, in_session("h1", refuse("session_ended"), refusal))
     with fails("indeterminate"):

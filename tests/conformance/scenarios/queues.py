@@ -109,7 +109,7 @@ def pages(bed: Testbed) -> None:
     client, name, ids = bed.connect(), "paged", []
     for batch in range(3):
         added = [{"message": "", "key": f"{batch}/{number}"} for number in range(400)]
-        ids += bed.http("a", "POST", f"queues/{name}", {"entries": added}, batch="true")["ids"]
+        ids += bed.http("a", "POST", f"queue-batches/{name}", {"entries": added})["ids"]
     equal(client.entries(name=name), ids)
     equal((client.purge(name=name), client.entries(name=name)), (len(ids), []))
 
