@@ -37,11 +37,12 @@ print(json.dumps({name: build(pathlib.Path(sys.argv[1], name)) for name, build i
 
 def released_drivers(folder: pathlib.Path) -> dict[str, list[str]]:
     """Builds the previous release's clients with its own scripts, and returns the commands of their drivers."""
-    archive = subprocess.check_output(["git", "-C", TESTS.parent, "archive", COMMIT, "src/clients", "tests/clients", "tests/conformance", "tests/integration"])
+    archive = subprocess.check_output(["git", "-C", TESTS.parent, "archive", COMMIT])
     subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
     environment = {name: value for name, value in os.environ.items() if name != "CLIENT_BUILDS"}  # That directory has today's clients.
-    output = subprocess.check_output([sys.executable, "-c", BUILD_DRIVERS, folder], cwd=folder / "tests/conformance", env=environment, text=True)
-    return {f"{language}-{VERSION}": command for language, command in json.loads(output.splitlines()[-1]).items()}
+    done = subprocess.run([sys.executable, "-c", BUILD_DRIVERS, folder], cwd=folder / "tests/conformance", env=environment, stdout=subprocess.PIPE, text=True)
+    assert done.returncode == 0, done.stdout
+    return {f"{language}_released": command for language, command in json.loads(done.stdout.splitlines()[-1]).items()}
 
 
 def upgrade(old: str, new: str, folder: pathlib.Path) -> None:
