@@ -113,7 +113,7 @@ class MockNode(contextlib.ExitStack):
     def receive(self, peer):
         exchange = Exchange(peer)
         if exchange.route == "POST batch" and not self.has_batches:
-            return exchange.respond(404)
+            return exchange.send("HTTP/1.1 404 X\r\nContent-Length: 0\r\n\r\n").drop()  # A proxy.
         if exchange.route == "GET status" and self.answers_status:
             return exchange.respond(state="active", quorum=True)
         self.all.append(exchange)

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Describes the public API of the Python package, and records that of each release.
+"""Describes the public API of the Python package, and records that of the previous release.
 
 usage: released_api.py            rewrite ../python-released-api.txt, after a new release
        released_api.py PACKAGE    print the API of the package in this directory
 
 Each line names a module or a class, and lists its members. A function has its parameters, with `=`
-after the optional ones. The section of a release has only what the earlier ones lack.
+after the optional ones.
 """
 
 import ast
@@ -118,17 +118,13 @@ def main() -> None:
     if sys.argv[1:]:
         print(as_text(describe_package(Path(sys.argv[1]))), end="")
         return
-    text = "# python_cases/released_api.py generates this file from the releases. Do not edit it.\n"
-    for line in (ROOT / "tests/released/versions.txt").read_text().splitlines():
-        version, commit = line.split()
-        tree = f"{commit}:src/clients/python"
-        if not subprocess.check_output(["git", "ls-tree", *tree.split(":")], cwd=ROOT):
-            continue
-        with tempfile.TemporaryDirectory() as folder:
-            archive = subprocess.check_output(["git", "archive", tree, "coterie"], cwd=ROOT)
-            subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
-            text += f"\n# {version}\n{as_text(api_of(Path(folder, 'coterie')) - parse(text))}"
-    RECORD.write_text(text)
+    version, commit = (ROOT / "tests/released/versions.txt").read_text().splitlines()[-1].split()
+    with tempfile.TemporaryDirectory() as folder:
+        archive = subprocess.check_output(
+            ["git", "archive", f"{commit}:src/clients/python", "coterie"], cwd=ROOT)
+        subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
+        RECORD.write_text(f"# python_cases/released_api.py generates this file from {version}. "
+                          f"Do not edit it.\n{as_text(api_of(Path(folder, 'coterie')))}")
 
 
 if __name__ == "__main__":

@@ -18,7 +18,7 @@ INVALID_CALLS = {
     "one key for many": lambda c: c.values.get_many("key"),
     "negative wait": lambda c: c.lock("x", wait=-1),
     "negative delay": lambda c: c.queue("q").add("m", delay=timedelta(-1)),
-    "header in a key": lambda c: c.queue("q").add("m", key="a\r\nX: y"),
+    "header in a key": lambda c: c.queue("q").add("m", idempotency_key="a\r\nX: y"),
     "delay and start time": lambda c: c.queue("q").add("m", not_before=LATER, delay=1),
     "naive start time": lambda c: c.queue("q").add("m", not_before=datetime.max),
     "naive job time": lambda c: c.jobs.put("j", runner="r", at=datetime.now()),

@@ -36,8 +36,7 @@ def open_cache(node, name="c", **settings):
 
 def test_a_cache_evicts_the_least_recently_used_entry_and_frees_expired_values(node):
     def subscribe():
-        for _ in ("shared poll", "single poll"):
-            node.next(POLL).respond(404)
+        node.next(POLL).respond(404)
         return node.next("GET caches").stream({"type": "reset"})
 
     stream = beside(subscribe)

@@ -7,14 +7,12 @@ CONDITION = {"code": "disk_full", "severity": "warning", "subject_type": "node",
              "count": 1, "summary": "the disk of b is full", "remedy": "free some space"}
 
 
-def test_conditions_are_typed_and_unknown_with_an_older_node(node):
+def test_conditions_are_typed(node):
     node.cluster.status()
     node.answers_status = False
-    for body, expected in (({"conditions": [CONDITION]}, [coterie.HealthCondition(**CONDITION)]),
-                           ({"warnings": ["old"]}, None)):
-        status = beside(node.cluster.status)
-        node.next("GET status").respond(200, **body)
-        assert status.result(PATIENCE).conditions == expected
+    status = beside(node.cluster.status)
+    node.next("GET status").respond(200, conditions=[CONDITION])
+    assert status.result(PATIENCE).conditions == [coterie.HealthCondition(**CONDITION)]
     members = beside(node.cluster.members)
-    node.next("GET members").respond(200, items=[{"conditions": ["disk_full"]}, {}], next=None)
-    assert [one.conditions for one in members.result(PATIENCE)] == [["disk_full"], None]
+    node.next("GET members").respond(200, items=[{"conditions": ["disk_full"]}], next=None)
+    assert [one.conditions for one in members.result(PATIENCE)] == [["disk_full"]]

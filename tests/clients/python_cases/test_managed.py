@@ -241,7 +241,6 @@ def test_start_explains_an_invalid_setting(settings, invalid, message):
 
 
 @pytest.mark.parametrize("code, message", [
-    ("echo \"coterie: coterie has no command 'attach'\" >&2; exit 2", "0.5.0"),
     ("printf 'no library' >&2; exit 127", "status 127: no library"),
     (prints(type="error", code="timeout", message="too slow"), "too slow")])
 def test_start_explains_a_failed_command(folder, code, message):

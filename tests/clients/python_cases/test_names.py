@@ -1,9 +1,7 @@
-"""The standard names of options, which are those of the CLI, and their older names."""
+"""The standard names of options, which are those of the CLI."""
 
-import dataclasses
 import inspect
 import os
-import pickle
 import re
 import subprocess
 from datetime import datetime, timedelta, timezone
@@ -71,9 +69,6 @@ ONLY_IN_CLI = {
     "journal process": "follow", "journal follow": "all",
     "kv list": "max after max-age", "token add": "from"}
 
-OLDER = {"backoff": "pause", "max_backoff": "longest_pause", "dedup_window": "key_window",
-         "max_entries": "most_entries", "max_bytes": "most_bytes"}
-
 
 def section(command, title):
     """Returns the first word of each item under a heading of the command's help."""
@@ -98,35 +93,11 @@ def test_every_option_of_the_cli_has_a_counterpart():
                        for option in options.split()}
 
 
-@pytest.mark.parametrize("library", [coterie, coterie.aio])
-def test_older_methods_are_marked_as_deprecated(library):
-    for method in (library.Work.again, library.Work.failed, library.Work.back, library.Queue.aside,
-                   library.Cluster.lead):
-        assert method.__doc__.startswith("Deprecated. Use `")
-
-
-@pytest.mark.parametrize("standard, older", OLDER.items())
-def test_both_names_of_a_queue_option_mean_one_field(cluster, name, standard, older):
-    options = QueueOptions(**{standard: 7000})
-    assert options == QueueOptions(**{older: 7000}) and f"{standard}=7000" in repr(options)
-    stored = cluster.queue(name).configure(options)
-    assert getattr(stored, standard) == getattr(stored, older) == 7000
-    for either in (standard, older):
-        assert getattr(dataclasses.replace(stored, **{either: 5}), standard) == 5
-    with raises(coterie.BadArgument, match=f"`{older}` is the older name of `{standard}`"):
-        QueueOptions(**{standard: 1, older: 1})
-
-
-def test_records_keep_their_released_fields():
-    options = QueueOptions(3, backoff=timedelta(seconds=2), max_bytes=9)
-    assert {options} == {QueueOptions(3, 2, None, None, None, 9)}
-    assert list(dataclasses.asdict(options)) == [
-        "attempts", *OLDER.values(), "warn_length", "warn_age"]
-    assert QueueOptions(**dataclasses.asdict(options)) == options
-    raises(dataclasses.FrozenInstanceError, setattr, options, "backoff", 1)
-    for record in (options, NewTask("m", idempotency_key="k")):
-        assert pickle.loads(pickle.dumps(record)) == record
-    assert vars(options) == dataclasses.asdict(options)  # A pickle consists of these items.
+@pytest.mark.parametrize("option", ["backoff", "max_backoff", "dedup_window", "max_entries",
+                                    "max_bytes"])
+def test_a_queue_option_is_stored(cluster, name, option):
+    cluster.queue(name).configure(QueueOptions(**{option: 7000}))
+    assert getattr(cluster.queue(name).info().options, option) == 7000
 
 
 @pytest.mark.parametrize("call", [
@@ -136,10 +107,9 @@ def test_records_keep_their_released_fields():
     lambda c, name, **key: c.queue(name).add_all([NewTask("m", **key)]),
     lambda c, name, **key: c.journal(name).append("m", **key),
     lambda c, name, **key: c.journal(name).append_all(["m"], **key)])
-def test_an_idempotency_key_has_two_names(cluster, name, call):
-    assert call(cluster, name, idempotency_key="k") == call(cluster, name, key="k")
-    with raises(coterie.BadArgument, match="pass only `idempotency_key`"):
-        call(cluster, name, idempotency_key="k", key="k")
+def test_an_idempotency_key_deduplicates_and_its_removed_name_is_refused(cluster, name, call):
+    assert call(cluster, name, idempotency_key="k") == call(cluster, name, idempotency_key="k")
+    raises(TypeError, call, cluster, name, key="k").match("'key'")
 
 
 async def test_asyncio_takes_and_returns_an_idempotency_key(nodes, name):
@@ -151,11 +121,8 @@ async def test_asyncio_takes_and_returns_an_idempotency_key(nodes, name):
         assert (await queue.entry(entry)).idempotency_key == "k/0"
 
 
-@pytest.mark.parametrize("option", ["retry_backoff", "retry_pause"])
-def test_the_backoff_of_a_job_has_two_names(node, option):
-    put = node.cluster.jobs.put
-    raises(coterie.BadArgument, put, "j", runner="r", retry_backoff=1, retry_pause=1)
-    beside(put, "j", runner="r", **{option: 2})
+def test_a_job_has_a_backoff(node):
+    beside(node.cluster.jobs.put, "j", runner="r", retry_backoff=2)
     node.open()
     assert node.next("PUT jobs").json["retry_pause_ms"] == 2000
 
@@ -170,10 +137,9 @@ def test_a_token_has_a_ttl_and_prefixes(cluster):
     assert earliest < token.ends < earliest + timedelta(seconds=PATIENCE)
 
 
-@pytest.mark.parametrize("option", ["tag", "mark"])
-def test_an_invalidation_has_a_tag(cluster, other, name, option):
+def test_an_invalidation_has_a_tag(cluster, other, name):
     with cluster.cache(name).watch() as watch:
-        other.cache(name).invalidate(**{option: "books"})
+        other.cache(name).invalidate(tag="books")
         while not isinstance(event := take(watch), coterie.Invalidated):
             pass
     assert event.tag == "books"

@@ -105,7 +105,7 @@ def test_every_duration_takes_a_timedelta(nodes, name):
             raises(coterie.Busy, cluster.lock, name, wait=timedelta(0))
             assert not held.lost.wait(timedelta(0))
         work = cluster.queue(name)
-        assert work.configure(coterie.QueueOptions(pause=timedelta(hours=2))).pause == 7200
+        assert work.configure(coterie.QueueOptions(backoff=timedelta(hours=2))).backoff == 7200
         work.set_controls(result_ttl=LONG)
         [entry] = work.add_all([coterie.NewTask("", expires=10 * LONG)])
         with work.work() as worker:

@@ -12,9 +12,8 @@ import coterie
 from support import PAUSE_WARNING, python
 
 EXAMPLES = sorted(pathlib.Path(os.environ["README_EXAMPLES"]).glob("*.py"))
-LAYERS = ["errors", "_aliases", "_outcomes", "records", "_core.common", "_core.compat",
-          "_core.managed", "_core.transport", "_core.session", "_core.services", "aio",
-          "_blocking"]
+LAYERS = ["errors", "_outcomes", "records", "_core.common", "_core.managed", "_core.transport",
+          "_core.session", "_core.services", "aio", "_blocking"]
 
 
 def imports_in(package):

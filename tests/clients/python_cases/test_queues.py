@@ -29,16 +29,17 @@ def start(node, *messages, **options):
 
 
 def offered_keys(calls):
-    return [raises(coterie.Indeterminate, call.result, PATIENCE).value.key for call in calls]
+    return [raises(coterie.Indeterminate, call.result, PATIENCE).value.idempotency_key
+            for call in calls]
 
 
 def test_options_have_the_same_value_alone_and_in_a_batch(node):
     member = enum.Enum("Kind", {"MAIL": "mail"}, type=str).MAIL
-    options = {"type": member, "group": member, "key": member, "priority": 0}
+    options = {"type": member, "group": member, "idempotency_key": member, "priority": 0}
     start(node, "a", **options)
     alone = node.next("POST queues").respond(committed=1, ids=[1])
     start(node, "a", "a", **options)
-    assert node.next("POST queues").json["entries"][0] == {
+    assert node.next("POST queue-batches").json["entries"][0] == {
         "message": "a", "type": alone.query["type"], "group": alone.query["group"],
         "key": alone.key, "priority": 0}
 
@@ -57,7 +58,7 @@ def test_an_unsent_add_reports_a_full_queue_only_if_that_delayed_it(node):
         return call
 
     start(node, "a", "b")
-    both, delayed = node.next("POST queues"), start_overdue(1)
+    both, delayed = node.next("POST queue-batches"), start_overdue(1)
     both.respond(429, committed=1, retry_after=0)
     first, later = node.next("POST queues"), start_overdue(2)
     first.respond(committed=2, ids=[1])
@@ -67,26 +68,26 @@ def test_an_unsent_add_reports_a_full_queue_only_if_that_delayed_it(node):
 
 
 def test_each_combined_add_in_doubt_offers_its_own_key(node):
-    calls, key = start(node, "a", "b"), node.next("POST queues").key
+    calls, key = start(node, "a", "b"), node.next("POST queue-batches").key
     node.is_ending = True
     node.cluster.close()
     assert offered_keys(calls) == [f"{key}/0", f"{key}/1"]
 
 
-@pytest.mark.parametrize("messages", ["a", "ab"])
-def test_an_add_offers_no_key_that_the_cluster_may_have_forgotten(node, messages):
+@pytest.mark.parametrize("messages, route", [("a", "POST queues"), ("ab", "POST queue-batches")])
+def test_an_add_offers_no_key_that_the_cluster_may_have_forgotten(node, messages, route):
     calls = start(node, *messages)
-    node.next("POST queues").respond(410)
+    node.next(route).respond(410)
     node.next("POST session/close").respond()
     node.open()
-    node.next("POST queues").respond(504, committed=9)
+    node.next(route).respond(504, committed=9)
     assert set(offered_keys(calls)) == {None}
 
 
 def test_adds_in_doubt_are_not_sent_again_without_keys(node):
-    calls = start(node, "a", "b", key="")
-    assert node.next("POST queues").respond(410).key is None
-    assert (offered_keys(calls), node.count("POST queues")) == ([None, None], 1)
+    calls = start(node, "a", "b", idempotency_key="")
+    assert node.next("POST queue-batches").respond(410).key is None
+    assert (offered_keys(calls), node.count("POST queue-batches")) == ([None, None], 1)
 
 
 def test_pending_results_are_combined_and_an_invalid_one_fails_alone(node):
@@ -146,15 +147,7 @@ def test_a_transaction_depends_on_one_delivery(node):
         "delivery": {"queue": "q", "id": 1, "fence": "2", "complete": True, "result_hex": "ff"}}
 
 
-@pytest.mark.parametrize("backoff, maximum, sent",
-                         [(86_400, None, 86_400_000), (60, None, None), (7200, 1, 1000)])
-def test_a_long_backoff_raises_only_the_default_maximum(node, backoff, maximum, sent):
-    beside(node.cluster.queue("q").configure, coterie.QueueOptions(None, backoff, maximum))
-    node.open()
-    assert node.next("PUT queues").json.get("longest_pause_ms") == sent
-
-
-def test_a_delivery_gets_new_options_or_names_the_version_that_it_needs(node):
+def test_a_delivery_gets_new_options_or_names_the_level_that_it_needs(node):
     [task] = node.deliver(1)
     setting = beside(task._set_options, timedelta(seconds=2), 3)
     node.next("PUT deliveries").drop()
@@ -163,8 +156,8 @@ def test_a_delivery_gets_new_options_or_names_the_version_that_it_needs(node):
     assert [query[key] for key in ("id", "fence", "handler_timeout_ms", "attempts")] == [
         "1", "1", "2000", "3"]
     setting = beside(task._set_options, None, 0)
-    node.next("PUT deliveries").respond(404, required_level=7)
-    raises(coterie.Unavailable, setting.result, PATIENCE).match("1.0.0")
+    node.next("PUT deliveries").respond(404, required_level=10)
+    raises(coterie.Unavailable, setting.result, PATIENCE).match("feature level 10")
     assert (task.handler_timeout, task.attempts) == (2, 3)
 
 

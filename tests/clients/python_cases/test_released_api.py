@@ -1,4 +1,4 @@
-"""The package still has the names and accepts the calls of every release. See released_api.py."""
+"""The package accepts the calls of the previous release, except for the listed removals."""
 
 import shutil
 from pathlib import Path
@@ -11,6 +11,21 @@ from released_api import RECORD, api_of, parse
 PACKAGE = Path(coterie.__file__).parent
 RELEASED = parse(RECORD.read_text())
 
+# A class also stands for its twin in coterie.aio. `f(p)` is a parameter. Recording the next release
+# empties this table.
+WORK = "again failed back"
+REMOVED = {
+    "Work": WORK, "Run": WORK, "Question": WORK, "Batch": WORK, "Task": f"{WORK} key",
+    "Cluster": "lead", "Cache": "invalidate(mark)", "Jobs": "put(retry_pause)",
+    "Queue": "aside work(at_a_time) add(key) add_all(key) add_if_absent(key)",
+    "Journal": "append(key) append_all(key)", "Indeterminate": "key",
+    "tasks": "current_task", "tasks.TaskFunction": "using(key)"}
+# These fields of data classes are also parameters of their constructors.
+REMOVED_FIELDS = {
+    "NewTask": "key", "QueueEntry": "key", "EntryStatus": "key", "Invalidated": "mark",
+    "Token": "names", "QueueInfo": "due behind later taken aside",
+    "QueueOptions": "pause longest_pause key_window most_entries most_bytes"}
+
 
 def parameters_of(member: str) -> tuple[list[str], set[str], set[str]]:
     """Returns the names of the positional parameters, of all, and of the required ones."""
@@ -20,38 +35,50 @@ def parameters_of(member: str) -> tuple[list[str], set[str], set[str]]:
     return names[:end], set(names) - {"*"}, {word for word in words if word.isidentifier()}
 
 
-def accepts_calls_of(released: str, current: str) -> bool:
+def losses(released: str, current: str | None) -> list[str]:
+    """Returns the member if it is missing or incompatible, and otherwise its lost parameters."""
+    name = released.partition("(")[0]
+    if current is None or "(" in released and "(" not in current:
+        return [name]
+    if "(" not in released:
+        return []
     old_positions, old_names, old_required = parameters_of(released)
     positions, names, required = parameters_of(current)
-    # A position may have a new name if the older name has become a keyword-only alias.
-    return (old_names <= names and required <= old_required
-            and len(old_positions) <= len(positions)
-            and all(old == new or old not in positions
-                    for old, new in zip(old_positions, positions)))
+    # A position may have a new name if its old name is gone, which counts as a lost parameter.
+    renamed = {new for old, new in zip(old_positions, positions) if old not in names}
+    if (not required <= old_required | renamed or len(old_positions) > len(positions)
+            or any(old != new and old in names for old, new in zip(old_positions, positions))):
+        return [name]
+    return [f"{name}({parameter})" for parameter in old_names - names]
 
 
-def lost_in(package: Path) -> list[str]:
+def lost_in(package: Path) -> set[str]:
     current = {(owner, member.partition("(")[0]): member for owner, member in api_of(package)}
-    return sorted(f"{owner}.{member}" for owner, member in RELEASED
-                  if (found := current.get((owner, member.partition("(")[0]))) is None
-                  or "(" in member and not ("(" in found and accepts_calls_of(member, found)))
+    return {f"{owner}.{loss}" for owner, member in RELEASED
+            for loss in losses(member, current.get((owner, member.partition("(")[0])))}
 
 
-def test_nothing_that_was_released_is_lost() -> None:
+def test_exactly_the_listed_names_are_removed() -> None:
     assert len(RELEASED) > 1000
-    assert lost_in(PACKAGE) == []
+    owners = {owner for owner, _ in RELEASED}
+    listed = [*((owner, name) for owner, names in REMOVED.items() for name in names.split()),
+              *((owner, form) for owner, names in REMOVED_FIELDS.items() for name in names.split()
+                for form in (name, f"__init__({name})"))]
+    assert lost_in(PACKAGE) == {f"{module}.{owner}.{name}" for owner, name in listed
+                                for module in ("coterie", "coterie.aio")
+                                if f"{module}.{owner}" in owners}
 
 
 @pytest.mark.parametrize("file, old, new, lost", [
-    ("__init__.py", '"atomic_read", ', "", "coterie.atomic_read(path)"),
-    ("_blocking/cluster.py", "    drop = call(aio.Queue.drop)\n", "", "coterie.Queue.drop()"),
+    ("__init__.py", '"atomic_read", ', "", "coterie.atomic_read"),
+    ("_blocking/cluster.py", "    drop = call(aio.Queue.drop)\n", "", "coterie.Queue.drop"),
     ("aio/_holds.py", "self.fence = ", "self.token = ", "coterie.Hold.fence"),
     ("aio/_journals.py", "read(self, after: int = 0, *, limit", "read(self, after: int = 0, *, max",
-     "coterie.Journal.read(after=,*,limit=)"),
+     "coterie.Journal.read(limit)"),
     ("aio/_journals.py", "read(self, after: int = 0", "read(self, after: int",
-     "coterie.aio.Journal.read(after=,*,limit=)"),
+     "coterie.aio.Journal.read"),
     ("records.py", "    first: int\n    last: int\n", "    last: int\n    first: int\n",
-     "coterie.Gap.__init__(first,last)")],
+     "coterie.Gap.__init__")],
     ids=["export", "method", "attribute", "keyword", "default", "order"])
 def test_an_incompatible_change_is_found(tmp_path: Path, file: str, old: str, new: str,
                                          lost: str) -> None:

@@ -58,28 +58,26 @@ def test_shared_locks_semaphores_and_elections(cluster, other, name):
         raises(coterie.Busy, cluster.lock, semaphore, permits=2, wait=0)
     with cluster.watch_leader(name) as watch:
         assert take(watch).node is None
-        with cluster.lead(name, label="me") as term:
+        with cluster.campaign(name, label="me") as term:
             leader = take(watch)
             assert (leader.node, leader.label, leader.fence) == ("a", "me", term.fence)
         assert take(watch).node is None
 
 
-@pytest.mark.parametrize("retry, reject, requeue, backoff, concurrency, dead_letters", [
-    ("retry", "reject", "requeue", "backoff", "concurrency", "dead_letters"),
-    ("again", "failed", "back", "pause", "at_a_time", "aside")], ids=["standard", "aliases"])
-def test_outcomes(cluster, name, retry, reject, requeue, backoff, concurrency, dead_letters):
+def test_outcomes(cluster, name):
     queue = cluster.queue(name)
-    queue.configure(coterie.QueueOptions(attempts=5, pause=3600))
-    entry = queue.add("entry", key="schlüssel")
-    with queue.work(**{concurrency: 3}) as worker:
+    queue.configure(coterie.QueueOptions(attempts=5, backoff=86_400))
+    assert queue.info().options.max_backoff == 86_400
+    entry = queue.add("entry", idempotency_key="schlüssel")
+    with queue.work(concurrency=3) as worker:
         eventually(lambda: queue.info().places == 3)
-        getattr(take(worker), retry)("not yet", **{backoff: 0.01})
-        getattr(take(worker), requeue)()
+        take(worker).retry("not yet", backoff=0.01)
+        take(worker).requeue()
         task = take(worker)
         assert (task.attempt, task.error) == (2, "not yet")
-        getattr(task, reject)("never")
+        task.reject("never")
         raises(coterie.LockLost, task.done)
-        eventually(lambda: [one.error for one in getattr(queue, dead_letters)()] == ["never"])
+        eventually(lambda: [one.error for one in queue.dead_letters()] == ["never"])
     assert queue.retry(entry) and queue.remove(entry)
     assert [one.length for one in cluster.queues() if one.name == name] == [0]
     queue.drop()
@@ -97,7 +95,7 @@ def test_closing_a_worker_finishes_what_has_begun_and_requeues_the_rest(cluster,
     closed.result(PATIENCE)
     assert seen == (True, False, False)
     raises(coterie.LockLost, taken.__enter__)
-    eventually(queue.info, lambda one: one.due == one.ready == 4 and one.taken == one.active == 0)
+    eventually(queue.info, lambda one: one.ready == 4 and one.active == 0)
     assert "ready=4, blocked=0, delayed=0, active=0, dead=" in repr(queue.info())
     assert queue.info().totals == {"added": 5, "done": 1, "failed": 0, "expired": 0}
 
@@ -107,7 +105,7 @@ def test_closing_a_worker_finishes_what_has_begun_and_requeues_the_rest(cluster,
 def test_a_handler_can_close_its_worker_or_its_client(cluster, name, caplog):
     queue = cluster.queue(name)
     queue.add_all("12")
-    worker, transport = queue.work(None), cluster._inner._client.transport
+    worker, transport = queue.work(), cluster._inner._client.transport
     eventually(lambda: queue.info().places == 1)
     with take(worker), mock.patch.multiple(transport, timeout=0, patience=2):
         worker.close()
@@ -126,10 +124,10 @@ def test_journals(nodes, name, options):
         journal, entries = cluster.journal(name), ["0", coterie.NewEntry("1", "t"), "2" * 5000]
         journal.set_retention(3600)
         journal.set_max_message_length(5000)
-        ids, page = journal.append_all(entries, key="k"), journal.read(limit=2)
+        ids, page = journal.append_all(entries, idempotency_key="k"), journal.read(limit=2)
         assert ([entry.id for entry in page.entries], page.more) == (ids[:2], True)
         with journal.process("index") as worker:
-            take(worker).again(pause=0)
+            take(worker).retry(backoff=0)
             batch = take(worker)
             raises(coterie.BadArgument, batch.failed_at, ids[2] + 1)
             batch.failed_at(ids[1], backoff=3600)
@@ -139,7 +137,8 @@ def test_journals(nodes, name, options):
             journal.remove_consumer("index")
             assert journal.consumers() == []
         with journal.follow("now") as news:
-            assert journal.append("3", key=17) == journal.append("3", key="17") == take(news).id
+            appended = {journal.append("3", idempotency_key=key) for key in (17, "17")}
+            assert appended == {take(news).id}
 
 
 def test_job_definitions(cluster, name):
@@ -229,9 +228,9 @@ def test_invalidations(cluster, other, name):
         invalidate(*key, wait=True)
         assert cache.peek(17) is None
     with cluster.cache(name).watch() as watch:
-        for option, field in (("key", "key"), ("tag", "mark"), ("mark", "mark")):
+        for option in ("key", "tag"):
             cluster.cache(name).invalidate(**{option: option})
-            eventually(lambda: take(watch) == coterie.Invalidated(**{field: option}))
+            eventually(lambda: take(watch) == coterie.Invalidated(**{option: option}))
 
 
 def test_administration(other):

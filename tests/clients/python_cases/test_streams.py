@@ -75,7 +75,7 @@ def test_a_worker_without_a_session_starts_without_a_quorum_and_attaches_later(n
     assert node.next("POST work/queues").headers["Coterie-Require-Quorum"] == "true"
 
 
-def test_a_watch_of_members_starts_again_with_a_snapshot_and_needs_a_new_node(node):
+def test_a_watch_of_members_starts_again_with_a_snapshot(node):
     link = {"to": "b", "tcp": True, "udp": False, "one_way": True, "text": "UDP is blocked"}
     watch, stream = open_stream(node, "GET members", node.cluster.watch_members,
                                 {"type": "members", "items": [{"state": "new", "role": ""}]})
@@ -85,8 +85,6 @@ def test_a_watch_of_members_starts_again_with_a_snapshot_and_needs_a_new_node(no
     assert take(watch).member.broken_links == [coterie.BrokenLink(**link)]
     node.next("GET members").stream({"type": "members", "items": []}).drop()
     assert take(watch) == coterie.MemberSnapshot([])
-    node.next("GET members").respond(400, detail="unknown parameter or field 'watch'")
-    raises(coterie.Unavailable, take, watch).match("upgrade all nodes to 0.5.0")
 
 
 def test_a_listener_learns_of_missed_messages(node):

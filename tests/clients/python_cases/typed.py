@@ -1,6 +1,7 @@
 """Only for mypy, which reports an `ignore` that is not needed: blocking calls keep their types."""
 
 import asyncio
+from datetime import timedelta
 
 import coterie
 from coterie import tasks
@@ -19,20 +20,16 @@ async def count_later(text: str) -> int:
 
 async def results() -> int:
     count.enqueue(1)  # type: ignore[arg-type]
-    count.using(key=17).enqueue("").get().upper()  # type: ignore[attr-defined]
+    count.using(idempotency_key=17).enqueue("").get().upper()  # type: ignore[attr-defined]
     (await count_later.enqueue("")).upper()  # type: ignore[attr-defined]
     return await (await count_later.aenqueue("")).aget(1)
 
 
-async def with_both_names(cluster: coterie.Cluster, task: coterie.aio.Task) -> list[object]:
-    queue = cluster.queue("name")
-    await asyncio.to_thread(queue.add, "", key="key")
-    await asyncio.to_thread(queue.add, "", idempotency_key="key")
-    queue.add_all([coterie.NewTask("", key="key"), coterie.NewTask("", idempotency_key="key")])
-    cluster.lead("name").fence.upper()  # type: ignore[attr-defined]
-    await task.failed(1)  # type: ignore[arg-type]
-    coterie.QueueOptions(backof=1)  # type: ignore[call-overload]
-    return [coterie.QueueOptions(pause=1).backoff, coterie.QueueOptions(backoff=1).pause]
+async def with_options(cluster: coterie.Cluster) -> object:
+    await asyncio.to_thread(cluster.queue("name").add, "", idempotency_key="key")
+    coterie.NewTask("", key="key")  # type: ignore[call-arg]
+    coterie.QueueOptions(pause=1)  # type: ignore[call-arg]
+    return coterie.QueueOptions(backoff=timedelta(seconds=1)).backoff
 
 
 def wrong(cluster: coterie.Cluster) -> None:

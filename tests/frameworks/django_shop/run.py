@@ -40,7 +40,7 @@ DEFECTS = {
         "settings.py", "import tempfile\nSESSION_ENGINE, SESSION_FILE_PATH = 'django.contrib.sessions.backends.file', tempfile.mkdtemp(dir='.')",
         [Scenario.start_traffic, Scenario.kill_web_servers, Scenario.check_sessions], "a session lost data"),
     "tasks that are acknowledged before they run": (
-        "tasks.py", "from coterie.tasks import current_task\nsend = send_mail\ndef send_mail(*mail): current_task().delivery.done(); send(*mail)",
+        "tasks.py", "from coterie.tasks import running_task\nsend = send_mail\ndef send_mail(*mail): running_task().delivery.done(); send(*mail)",
         [Scenario.start_traffic, Scenario.kill_worker, Scenario.check_sessions, Scenario.check_receipts], "a task was lost"),
     "a lock that excludes nobody": (
         "tasks.py", "from unittest.mock import MagicMock as cluster", [Scenario.check_lock], "the receipt was sent 2 times"),

@@ -54,7 +54,7 @@ class Scenario:
                 raise customer.failure
 
     def drain(self) -> None:
-        self.wait_for(lambda: (info := self.queue.info()).length + info.taken == 0)
+        self.wait_for(lambda: (info := self.queue.info()).length + info.active == 0)
 
     def serve(self, tolerated: str = "") -> None:
         """Waits for another order from each customer. Only the tolerated error may have occurred since the last call."""
@@ -208,7 +208,7 @@ class Scenario:
         for order, quantity in self.orders().items():
             require(self.receipts(order), f"a task was lost: order {order} has no receipt")
             require(set(self.receipts(order)) == {f"{quantity} x Assam Total: ${quantity * PRICE:.2f}"}, f"wrong receipt: {self.receipts(order)}")
-        require(not self.queue.info().aside, "a task was dead-lettered")
+        require(not self.queue.info().dead, "a task was dead-lettered")
         self.wait_for(lambda: not any(lock.held and not lock.idle for lock in self.client.locks()))
 
     def check_report(self) -> None:

@@ -11,7 +11,7 @@ from unittest import mock
 import pytest
 
 import coterie
-from coterie import _shared, _workarounds
+from coterie import _shared
 from coterie.tasks import TaskResult, TaskWorker, task
 from coterie.testing import LocalCluster
 from support import PATIENCE
@@ -62,7 +62,7 @@ def test_tasks_and_their_results(queue):
             await result.aget(0)
         assert (await result.astatus()).state == "ready" and [await cancelled.acancel(), await cancelled.acancel()] == [True, False]
         with pytest.raises(coterie.Exists):
-            await task(queue=queue, name=queue)(lambda: None).using(key=1).aenqueue()
+            await task(queue=queue, name=queue)(lambda: None).using(idempotency_key=1).aenqueue()
         with TaskWorker(queue):
             assert await result == 42
     run_without_threads(use)
@@ -157,17 +157,6 @@ def test_the_cache_has_its_own_timeout_in_an_outage(frozen, cache, options):
     methods = [name for name in dir(cache) if name.startswith("a") and hasattr(cache, name[1:]) and name != "aclose"]
     with _shared.override(frozen.connect(timeout=100 * PATIENCE, sessions=False)), override_settings(COTERIE_STORAGE_TIMEOUT=0.3):
         assert_all_time_out(*(lambda name=name: getattr(cache, name)(*calls[name]) for name in methods))
-
-
-def test_concurrent_increments_below_level_6(local, cache):
-    async def use():
-        await cache.aset("count", 0)
-        return await asyncio.gather(*(cache.aincr("count") for _ in range(6)))
-
-    cache = cache()
-    with local.connect() as client, _shared.override(client):
-        client._inner._client.transport.fallbacks.begin(_workarounds._BELOW_LEVEL_6)
-        assert sorted(run_without_threads(use)) == [1, 2, 3, 4, 5, 6]
 
 
 def test_a_subclass_that_overrides_only_a_blocking_method_is_not_bypassed(client, cache):

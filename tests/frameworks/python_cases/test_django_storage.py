@@ -171,14 +171,14 @@ def test_a_near_cache_is_bypassed_without_a_quorum():
             cache.get("key")
 
 
-def test_a_write_invalidates_the_near_caches_of_processes_that_follow_no_prefix(local, monkeypatch):
-    monkeypatch.setattr(_near_cache, "Policy", lambda prefix: cache_feed.Policy())
+def test_a_write_or_a_clear_reaches_the_near_caches_of_other_processes(local):
     cache = CoterieCache(uuid.uuid4().hex, {"OPTIONS": NEAR})
     cache.set("key", 1)
-    near_hit(cache, "key")
-    with mock.patch.dict(_near_cache._caches, clear=True), _shared.override(local.connect()):
-        cache.set("key", 2)
-    eventually(lambda: cache.get("key") == 2)
+    for write, expected in ((lambda: cache.set("key", 2), 2), (cache.clear, None)):
+        near_hit(cache, "key")
+        with mock.patch.dict(_near_cache._caches, clear=True), _shared.override(local.connect()):
+            write()
+        eventually(lambda: cache.get("key") == expected)
 
 
 def test_a_read_that_a_write_crosses_is_not_kept(client, monkeypatch):

@@ -72,7 +72,7 @@ def test_the_hook_gets_the_cause_and_the_arguments_in_any_queue(client, queue, s
             (2, "retry", retried.id, ship.name, "failed", 2, "builtins.OSError: declined"),
             (3, "reject", rejected.id, ship.name, "rejected", 1, "builtins.ValueError: declined")]
     assert retried.status().state == "dead" and trace in [one.traceparent for one in client.queue(queue).entries()]
-    assert client.queue(f"{queue}.task-failures").info().aside == 0
+    assert client.queue(f"{queue}.task-failures").info().dead == 0
 
 
 def test_the_hook_runs_after_a_timeout_and_after_five_crashes(client, queue, ship, calls):
@@ -125,7 +125,7 @@ def test_a_replaced_hook_does_not_run_the_function_that_took_its_name(client, qu
     task(queue=queue, name="ship", on_failure=hook)(lambda: 1 / 0).enqueue()
     with TaskWorker(queue) as worker:
         worker.wait_until_idle(PATIENCE)
-    assert not calls and "same default name" in errors(caplog) and client.queue(f"{queue}.task-failures").info().aside == 1
+    assert not calls and "same default name" in errors(caplog) and client.queue(f"{queue}.task-failures").info().dead == 1
 
 
 def test_invalid_hooks_are_refused_at_import(ship):
@@ -147,7 +147,7 @@ def test_a_failed_hook_calls_no_hook_even_if_newer_code_has_one(queue, ship, cal
     with TaskWorker(queue) as worker:
         ship.enqueue("reject")
         worker.wait_until_idle(PATIENCE)
-    assert not calls and _shared.cluster().queue(queue).info().aside == 2
+    assert not calls and _shared.cluster().queue(queue).info().dead == 2
 
 
 def test_the_target_of_an_operator_is_kept_until_it_is_cleared(client, queue, ship, calls, caplog, monkeypatch):
@@ -179,7 +179,7 @@ def test_a_notice_waits_for_a_worker_that_knows_the_task(client, queue, ship, ca
     monkeypatch.setattr(_execution, "MAX_POSTPONEMENTS", 2)
     result, notices = fail_unseen(client, ship, "succeed"), client.queue(f"{queue}.task-failures")
     with mock.patch.dict(registry, clear=True), TaskWorker(queue):
-        eventually(lambda: notices.info().aside)
+        eventually(lambda: notices.info().dead)
     assert caplog.text.count("cannot look up the on_failure hook") == 3 and result.id in errors(caplog)
     notices.retry_all()
     with TaskWorker(queue):
@@ -207,7 +207,7 @@ def test_a_notice_that_cannot_call_its_hook_is_logged(client, queue, ship, calls
         worker.wait_until_idle(PATIENCE)
     for text in (f"task {removed.id} has ended with the cause 'rejected', but no", f"({large.id}): its arguments and the error exceed", "not a failure notice"):
         assert text in errors(caplog)
-    assert "no on_failure hook runs for" in caplog.text and not calls and notices.info().aside == 2
+    assert "no on_failure hook runs for" in caplog.text and not calls and notices.info().dead == 2
 
 
 def test_a_worker_that_starts_offline_with_a_token_for_its_prefix():

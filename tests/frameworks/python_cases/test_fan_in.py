@@ -32,7 +32,7 @@ def read_report(worker: subprocess.Popen, count: int) -> list[str]:
 @pytest.mark.coterie(timeout=PATIENCE)
 def test_each_child_is_counted_once_and_a_killed_child_ends_the_batch(coterie_client, python, tmp_path):
     def is_idle() -> bool:
-        return not any(info.length or info.taken > (info.name == "checksums") for info in (notices.info(), queue.info()))
+        return not any(info.length or info.active > (info.name == "checksums") for info in (notices.info(), queue.info()))
 
     def counters() -> list[str]:
         return [value.text for value in coterie_client.values.items("checksums/") if value.key.endswith("/pending")]
@@ -68,7 +68,7 @@ def test_each_child_is_counted_once_and_a_killed_child_ends_the_batch(coterie_cl
     killed.unlink()
     killed.write_text("late")
     repeat_the_failure()
-    eventually(lambda: is_idle() and not queue.info().taken)
+    eventually(lambda: is_idle() and not queue.info().active)
     assert not list(coterie_client.values.items("checksums/")) and len(list(queue.entries(EntryFilter(type="python_fan_in.report")))) == 1
 
     assert python("-c", "import python_fan_in; python_fan_in.start([])").wait(PATIENCE) == 0

@@ -61,6 +61,13 @@ def test_a_task_does_not_start_until_its_options_are_stored(client, queue):
     assert (json.loads(status.result), status.attempt) == (777, 1) and status.fence != failures[0]
 
 
+def test_a_task_keeps_its_stored_options_if_a_proxy_blocks_the_change(client, queue: str) -> None:
+    blocked = coterie.Indeterminate("a proxy has responded", {"proxy_status": 403})
+    task(queue=queue, name=queue, timeout=777)(lambda: running_task().delivery.handler_timeout)
+    with mock.patch.object(coterie.Task, "_set_options", side_effect=blocked), TaskWorker(queue):
+        assert client.queue(queue).wait(client.queue(queue).add("{}", type=queue), PATIENCE).result == b"null"
+
+
 @pytest.mark.timing
 def test_a_stored_timeout_that_has_just_passed_uses_no_attempt(client, queue):
     def set_options_late(delivery, *options):
@@ -123,7 +130,7 @@ def test_entries_for_a_chain_and_a_fan_out(client, queue):
 
     with pytest.raises(TypeError, match="number"):
         double.entry()
-    ids = client.queue(queue).add_all(double.using(priority=1, key=number).entry(number=number) for number in (1, 2, 1))
+    ids = client.queue(queue).add_all(double.using(priority=1, idempotency_key=number).entry(number=number) for number in (1, 2, 1))
     assert ids[0] == ids[2]
     assert [(one.type, one.priority, one.attempts, one.handler_timeout) for one in client.queue(queue).entries()] == [(double.name, 1, 3, 777)] * 2
     with TaskWorker(queue) as worker:

@@ -244,8 +244,8 @@ def test_children_use_the_cluster_of_their_worker_in_any_directory(python, tmp_p
 
 def test_the_handlers_of_the_worker_receive_each_record_once(start, queue, tmp_path):
     worker = start("--pool=processes", "--max-tasks-per-child=2", ready=None, setup="""
-        import atexit, json, logging, logging.handlers, queue
-        from coterie.tasks import current_task
+        import atexit, contextlib, json, logging, logging.handlers, queue
+        from coterie.tasks import running_task
 
         class Recording(logging.Handler):
             def emit(self, record):
@@ -254,7 +254,9 @@ def test_the_handlers_of_the_worker_receive_each_record_once(start, queue, tmp_p
                     print(json.dumps({**vars(record), "exc_info": trace}, default=str), file=file)
 
         def add_task(record):
-            record.task = current_task() and current_task().id
+            record.task = None
+            with contextlib.suppress(RuntimeError):
+                record.task = running_task().id
             return True
 
         records, recording = queue.Queue(), Recording()

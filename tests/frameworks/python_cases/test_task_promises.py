@@ -18,13 +18,13 @@ from waiting import eventually
 def test_the_key_of_another_task_is_refused(queue):
     charge, ship = (task(queue=queue, name=f"{queue}.{name}")(lambda: None) for name in ("charge", "ship"))
     for key in ("order-17", 17, uuid.uuid4()):
-        result = charge.using(key=key).enqueue()
-        assert result.status().key == str(key) and charge.using(key=key).enqueue().id == result.id
+        result = charge.using(idempotency_key=key).enqueue()
+        assert result.status().idempotency_key == str(key) and charge.using(idempotency_key=key).enqueue().id == result.id
         with pytest.raises(coterie.Exists, match=f"charge .{result.id}. has used the key"):
-            ship.using(key=key).enqueue()
+            ship.using(idempotency_key=key).enqueue()
     with mock.patch.object(coterie.Queue, "entry", side_effect=coterie.Unavailable("down")), pytest.raises(coterie.Indeterminate) as doubt:
-        ship.using(key="new").enqueue()
-    assert doubt.value.key == "new"
+        ship.using(idempotency_key="new").enqueue()
+    assert doubt.value.idempotency_key == "new"
 
 
 def test_results_can_be_awaited_without_a_thread_each(queue):
@@ -112,7 +112,7 @@ def test_a_periodic_task_keeps_one_entry_waiting(client, queue):
         eventually(lambda: sum(run.message.startswith("skipped") for run in client.jobs.history(job)) >= 5)
         info = client.queue(queue).info()
         released.set()
-        assert (info.taken, info.length) == (1, 1)
+        assert (info.active, info.length) == (1, 1)
         eventually(lambda: client.queue(queue).info().totals["done"] >= 3)
     client.jobs.remove(job)
 

@@ -13,7 +13,7 @@ import pytest
 
 import coterie
 from coterie import _workarounds
-from coterie.tasks import TaskFailed, TaskResult, TaskWorker, _entries, _execution, current_task, task
+from coterie.tasks import TaskFailed, TaskResult, TaskWorker, _entries, _execution, running_task, task
 from support import PATIENCE
 from waiting import eventually
 
@@ -30,7 +30,9 @@ def test_arguments_and_results(queue):
         result.get(0)
     with TaskWorker(queue):
         assert TaskResult(result.id).get(PATIENCE) == [[text, 2 ** 70], {"self": None, "delay": 1.5}]
-    assert echo(1) == ((1,), {}) and current_task() is None
+    assert echo(1) == ((1,), {})
+    with pytest.raises(RuntimeError, match="no task is running"):
+        running_task()
     with pytest.raises(coterie.NotFound):
         TaskResult(f"{queue}:999999").get(0)
 
@@ -41,7 +43,7 @@ def test_coroutines_and_concurrency(queue):
     @task(queue=queue)
     async def meet():
         barrier.wait()
-        return current_task().id
+        return running_task().id
 
     results = [asyncio.run(meet.aenqueue()) for _ in range(3)]
     with TaskWorker(queue, concurrency=3):
@@ -65,8 +67,6 @@ def test_invalid_calls_and_definitions(queue):
         single.using(at=datetime.now())
     with pytest.raises(coterie.BadArgument, match="invalid expires.*timedelta"):
         single.using(expires=datetime.now(timezone.utc))
-    with pytest.raises(coterie.BadArgument, match="pass only `idempotency_key`"):
-        single.using(key=1, idempotency_key=1)
     for cron in ("61 * * * *", "often", "@reboot"):
         task(queue=queue, name="bad.cron", cron=cron)(lambda: None)
         with pytest.raises(coterie.BadArgument, match="cannot schedule bad.cron"), TaskWorker(queue):
@@ -78,7 +78,7 @@ def test_retries_exceed_the_queue_default_and_restart_for_a_dead_letter(client, 
 
     @task(queue=queue, retries=11, backoff=0)
     def flaky():
-        attempts.append(current_task().attempt)
+        attempts.append(running_task().attempt)
         if len(attempts) < 14:
             raise OSError("é" * 2000 + " the end")
 
@@ -117,11 +117,11 @@ def test_a_start_time_is_sent_as_an_absolute_time(queue):
 
 
 def test_delay_key_and_cancellation(queue):
-    later = echo.using(queue=queue, at=datetime.now(timezone.utc) + timedelta(hours=1)).using(key="once", priority=0)
+    later = echo.using(queue=queue, at=datetime.now(timezone.utc) + timedelta(hours=1)).using(idempotency_key="once", priority=0)
     with TaskWorker(queue):
         result = later.enqueue()
         assert later.enqueue().id == result.id
-        assert later.using(delay=0.01, key="other").enqueue(1).get(PATIENCE) == [[1], {}]
+        assert later.using(delay=0.01, idempotency_key="other").enqueue(1).get(PATIENCE) == [[1], {}]
         assert (result.status().state, result.status().priority) == ("delayed", 0)
         assert result.cancel()
         with pytest.raises(TaskFailed, match="cancelled"):
@@ -129,13 +129,13 @@ def test_delay_key_and_cancellation(queue):
 
 
 def test_timeouts_use_up_retries_and_queue_settings_are_kept(client, queue):
-    client.queue(queue).configure(coterie.QueueOptions(pause=0.01, longest_pause=0.01))
+    client.queue(queue).configure(coterie.QueueOptions(backoff=0.01, max_backoff=0.01))
     client.queue(queue).set_controls(result_ttl=777)
-    result = task(queue=queue, timeout=1)(lambda: current_task().delivery.stop.wait(PATIENCE)).enqueue()
+    result = task(queue=queue, timeout=1)(lambda: running_task().delivery.stop.wait(PATIENCE)).enqueue()
     with TaskWorker(queue), pytest.raises(TaskFailed, match="timed out"):
         result.get(PATIENCE)
     info = client.queue(queue).info()
-    assert (info.options.pause, info.controls.result_ttl) == (0.01, 777)
+    assert (info.options.backoff, info.controls.result_ttl) == (0.01, 777)
 
 
 def test_an_unknown_task_waits_for_new_code_and_keeps_its_retries(client, queue):
@@ -147,7 +147,7 @@ def test_an_unknown_task_waits_for_new_code_and_keeps_its_retries(client, queue)
 
     @task(name="added.later", retries=1, backoff=0)
     def added():
-        attempts.append(current_task().attempt)
+        attempts.append(running_task().attempt)
         assert len(attempts) == 2
 
     with TaskWorker(queue):
@@ -166,7 +166,7 @@ def test_permanently_unknown_and_malformed_tasks_are_dead_lettered(client, queue
 
 def test_two_workers_enqueue_each_scheduled_run_once(client, queue):
     calls = []
-    task(queue=queue, name="rare", cron="0 0 3 1 1 ? 2099", zone="UTC")(lambda: calls.append(current_task().id))
+    task(queue=queue, name="rare", cron="0 0 3 1 1 ? 2099", zone="UTC")(lambda: calls.append(running_task().id))
     job = f"{queue}/rare"
     with TaskWorker(queue, schedules=False):
         assert client.jobs.get(job) is None

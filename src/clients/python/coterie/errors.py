@@ -96,15 +96,11 @@ class Indeterminate(Error):
     """The outcome of a write is unknown: it may have been applied, or may still be applied.
 
     If `idempotency_key` is set, you can safely retry the call with it within the deduplication
-    window. Otherwise, read the current state first. `key` is its deprecated name.
+    window. Otherwise, read the current state first.
     """
 
     code = "indeterminate"
-    key: str | None = None
-
-    @property
-    def idempotency_key(self) -> str | None:
-        return self.key
+    idempotency_key: str | None = None
 
 
 class Timeout(Error, TimeoutError):
@@ -139,6 +135,10 @@ def error_of(problem: Mapping[str, Any]) -> Error:
     A 5xx response becomes an Indeterminate (unknown outcome) exception unless it is marked safe to
     retry, because it may come from a proxy that does not know whether the write was applied.
     """
+    if "required_level" in problem:
+        return Unavailable(f"the call needs feature level {problem['required_level']}: upgrade all "
+                           "nodes, and release any hold on the level",
+                           {**problem, "code": "unavailable"})
     status = problem.get("status", 0)
     kind = _BY_CODE.get(problem.get("code", ""), _BY_STATUS.get(status, Error))
     if kind is Error and status >= 500:

@@ -6,9 +6,8 @@ import json
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from enum import Enum
-from typing import TYPE_CHECKING, Any, Literal, Optional, Sequence, Union, overload
+from typing import TYPE_CHECKING, Any, Literal, Optional, Sequence, Union
 
-from ._aliases import deprecated, describe, standard_names
 from ._outcomes import Failure, PastAttempt
 from .errors import BadArgument
 
@@ -33,8 +32,8 @@ class Guard:
 class Holder:
     """One holder of a lock, with its node, fencing token and label.
 
-    `instance` is "APPLICATION/INSTANCE" for a client's session with nodes of 0.5.0 or later, and
-    None otherwise. The same holds for leaders, messages, requests, jobs and runs.
+    `instance` is "APPLICATION/INSTANCE" for a client's session, and None otherwise. The same holds
+    for leaders, messages, requests, jobs and runs.
     """
 
     node: str
@@ -228,17 +227,13 @@ Change = Union[Value, Removed, Reset, Listed]
 # ---- queues and journals
 
 
-@standard_names(idempotency_key="key")
 @dataclass(frozen=True)
 class NewTask:
-    """An entry for `Queue.add_all` or Enqueue. Its fields match the arguments of `Queue.add`.
-
-    `key` is the deprecated name of `idempotency_key`.
-    """
+    """An entry for `Queue.add_all` or Enqueue. Its fields match the arguments of `Queue.add`."""
 
     message: Union[str, bytes]
     type: Optional[str] = None
-    key: Optional[str] = None
+    idempotency_key: Optional[str] = None
     group: Optional[str] = None
     priority: Optional[int] = None
     delay: Optional[Duration] = None
@@ -248,17 +243,6 @@ class NewTask:
     not_before: Optional[datetime] = None
     attempts: Optional[int] = None
 
-    if TYPE_CHECKING:
-        idempotency_key: Optional[str] = None
-
-        def __init__(
-            self, message: str | bytes, type: str | None = None, key: str | None = None,
-            group: str | None = None, priority: int | None = None, delay: Duration | None = None,
-            expires: Duration | None = None, handler_timeout: Duration | None = None,
-            traceparent: str | None = None, not_before: datetime | None = None,
-            attempts: int | None = None, *, idempotency_key: str | None = None,
-        ) -> None: ...
-
 
 @dataclass(frozen=True)
 class QueueEntry:
@@ -267,8 +251,7 @@ class QueueEntry:
     `attempt` starts at 1 and increases after each failure. `error` is the reason for the last
     failure. `fence` is a fencing token that increases with each delivery; it is None while no
     worker has the entry. `traceparent` is the producer's W3C trace context. If `binary` is True,
-    `message` consists of hexadecimal digits; use `body`. `key` is the deprecated name of
-    `idempotency_key`.
+    `message` consists of hexadecimal digits; use `body`.
     """
 
     id: int
@@ -276,7 +259,7 @@ class QueueEntry:
     created: datetime
     type: str
     message: str
-    key: Optional[str]
+    idempotency_key: Optional[str]
     group: Optional[str]
     priority: int
     attempt: int
@@ -291,20 +274,16 @@ class QueueEntry:
         """Returns the exact bytes of the message."""
         return bytes.fromhex(self.message) if self.binary else self.message.encode()
 
-    @property
-    def idempotency_key(self) -> Optional[str]:
-        return self.key
-
 
 @dataclass(frozen=True)
 class Delivery(QueueEntry):
     """A queue entry as a worker receives it.
 
-    `attempts` is its own limit, if it has one. `postponements` is None below feature level 6.
+    `attempts` is its own limit, if it has one. `postponements` counts the calls of `postpone`.
     """
 
     attempts: Optional[int] = None
-    postponements: Optional[int] = None
+    postponements: int = 0
 
 
 @dataclass(frozen=True)
@@ -349,9 +328,9 @@ class EntryStatus(QueueEntry):
     `due` is when it became or becomes ready. `started`, `worker` and `progress` describe its last
     delivery.
 
-    `attempts` is the entry's own limit, if it has one. From feature level 6, `Queue.entry` and
-    `Queue.wait` fill in `history`, which lists the last ten unsuccessful deliveries from the oldest
-    to the newest, and `failure`, which is that of the newest.
+    `attempts` is the entry's own limit, if it has one. `Queue.entry` and `Queue.wait` fill in
+    `history`, which lists the last ten unsuccessful deliveries from the oldest to the newest, and
+    `failure`, which is that of the newest.
     """
 
     state: EntryState = "ready"
@@ -394,10 +373,7 @@ class EntryFilter:
 
 @dataclass(frozen=True)
 class QueueControls:
-    """The settings of `Queue.pause` and `Queue.set_controls`. A value of 0 or "" means "off".
-
-    `on_failure` is None if the node is older than 1.0.0.
-    """
+    """The settings of `Queue.pause` and `Queue.set_controls`. A value of 0 or "" means "off"."""
 
     paused: bool
     max_concurrency: int
@@ -405,7 +381,7 @@ class QueueControls:
     rate_period: float
     handler_timeout: float
     result_ttl: float
-    on_failure: Optional[str] = None
+    on_failure: str = ""
 
 
 @dataclass(frozen=True)
@@ -421,8 +397,6 @@ class WorkerInfo:
     stopping: int
 
 
-@standard_names(backoff="pause", max_backoff="longest_pause", dedup_window="key_window",
-                max_entries="most_entries", max_bytes="most_bytes")
 @dataclass(frozen=True)
 class QueueOptions:
     """The cluster-wide options of a queue. A field left as None uses its default.
@@ -434,49 +408,24 @@ class QueueOptions:
     `max_entries` (1,000,000) and `max_bytes` (1 GiB) are the queue's maximum size. The cluster
     reports a warning if the queue is longer than `warn_length` (100,000) or an entry has been ready
     for longer than `warn_age` (1 h).
-
-    `pause`, `longest_pause`, `key_window`, `most_entries` and `most_bytes` are the deprecated names
-    of `backoff`, `max_backoff`, `dedup_window`, `max_entries` and `max_bytes`.
     """
 
     attempts: Optional[int] = None
-    pause: Optional[float] = None
-    longest_pause: Optional[float] = None
-    key_window: Optional[float] = None
-    most_entries: Optional[int] = None
-    most_bytes: Optional[int] = None
+    backoff: Optional[float] = None
+    max_backoff: Optional[float] = None
+    dedup_window: Optional[float] = None
+    max_entries: Optional[int] = None
+    max_bytes: Optional[int] = None
     warn_length: Optional[int] = None
     warn_age: Optional[float] = None
 
     if TYPE_CHECKING:  # The class is also a result, so its fields always hold seconds.
-        backoff: Optional[float] = None
-        max_backoff: Optional[float] = None
-        dedup_window: Optional[float] = None
-        max_entries: Optional[int] = None
-        max_bytes: Optional[int] = None
-
-        @overload
         def __init__(
             self, attempts: int | None = None, backoff: Duration | None = None,
             max_backoff: Duration | None = None, dedup_window: Duration | None = None,
             max_entries: int | None = None, max_bytes: int | None = None,
             warn_length: int | None = None, warn_age: Duration | None = None,
         ) -> None: ...
-
-        @overload
-        @deprecated("Use `backoff`, `max_backoff`, `dedup_window`, `max_entries` and "
-                    "`max_bytes` instead of their older names.")
-        def __init__(
-            self, attempts: int | None = None, pause: Duration | None = None,
-            longest_pause: Duration | None = None, key_window: Duration | None = None,
-            most_entries: int | None = None, most_bytes: int | None = None,
-            warn_length: int | None = None, warn_age: Duration | None = None, *,
-            backoff: Duration | None = None, max_backoff: Duration | None = None,
-            dedup_window: Duration | None = None, max_entries: int | None = None,
-            max_bytes: int | None = None,
-        ) -> None: ...
-
-        def __init__(self, *values: Any, **options: Any) -> None: ...
 
     def __post_init__(self) -> None:
         for name, value in vars(self).items():
@@ -489,21 +438,20 @@ class QueueInfo:
     """The statistics and options of a queue.
 
     `ready`, `blocked`, `delayed`, `active` and `dead` count the entries in each state, and `length`
-    is the sum of the first three. `due`, `behind`, `later`, `taken` and `aside` are their
-    deprecated names. `places` is the total concurrency of all workers. `oldest` is the age of the
-    oldest ready entry in seconds.
+    is the sum of the first three. `places` is the total concurrency of all workers. `oldest` is the
+    age of the oldest ready entry in seconds.
 
     `finished` counts the entries that are kept for the result TTL. Only `Queue.info` fills in
-    `workers`. These two fields and `controls` are None if the node is older than 0.4.0.
+    `workers`.
     """
 
     name: str
     length: int
-    due: int
-    behind: int
-    later: int
-    taken: int
-    aside: int
+    ready: int
+    blocked: int
+    delayed: int
+    active: int
+    dead: int
     bytes: int
     places: int
     oldest: float
@@ -516,30 +464,6 @@ class QueueInfo:
     workers: Optional[list[WorkerInfo]] = None
     cancelled: Optional[int] = None
     timed_out: Optional[int] = None
-
-    @property
-    def ready(self) -> int:
-        return self.due
-
-    @property
-    def blocked(self) -> int:
-        return self.behind
-
-    @property
-    def delayed(self) -> int:
-        return self.later
-
-    @property
-    def active(self) -> int:
-        return self.taken
-
-    @property
-    def dead(self) -> int:
-        return self.aside
-
-    def __repr__(self) -> str:
-        return describe(self, dict(ready="due", blocked="behind", delayed="later", active="taken",
-                                   dead="aside"))
 
 
 @dataclass(frozen=True)
@@ -690,15 +614,11 @@ class Answer:
 class Invalidated:
     """A cache watch event that tells you to evict entries from your local cache.
 
-    Evict the entry named in `key`, or all entries with `tag`, whose deprecated name is `mark`.
+    Evict the entry named in `key`, or all entries with `tag`.
     """
 
     key: Optional[str] = None
-    mark: Optional[str] = None
-
-    @property
-    def tag(self) -> Optional[str]:
-        return self.mark
+    tag: Optional[str] = None
 
 
 @dataclass(frozen=True)
@@ -871,8 +791,7 @@ class Status:
 
     `may_fail` is the number of additional voting nodes that can fail without the cluster losing its
     quorum. `level` is the cluster's feature level, which identifies the features that all members
-    support. `conditions` has the most severe first, and is None with nodes before 0.6.0, which
-    report only `warnings`.
+    support. `conditions` has the most severe first.
     """
 
     cluster: str
@@ -938,9 +857,9 @@ class Member:
 
     `address` is its address for node-to-node traffic, not the HTTP API address that clients use.
     `lag` is the number of committed log entries that it lacks, if known, and `broken_links` lists
-    the faulty links from it. Both are None in a MemberChange, and with nodes before 0.5.0.
+    the faulty links from it. Both are None in a MemberChange.
     `conditions` has the codes of the health conditions that name it, except for notices. It is None
-    in a MemberChange, and with nodes before 0.6.0.
+    in a MemberChange.
     """
 
     name: str
@@ -1003,16 +922,9 @@ class Event:
 
 @dataclass(frozen=True)
 class Token:
-    """An API token that is limited to `prefixes`, and expires at the time `ends`.
-
-    `names` is the deprecated name of `prefixes`.
-    """
+    """An API token that is limited to `prefixes`, and expires at the time `ends`."""
 
     id: str
     role: str
-    names: list[str]
+    prefixes: list[str]
     ends: Optional[datetime]
-
-    @property
-    def prefixes(self) -> list[str]:
-        return self.names

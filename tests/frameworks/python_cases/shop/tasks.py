@@ -2,7 +2,7 @@
 
 import multiprocessing
 
-from coterie.tasks import current_task, task
+from coterie.tasks import running_task, task
 
 
 @task
@@ -32,7 +32,7 @@ def terminate_child(wait_for_start):
 @task
 def work_until_stopped():
     print("working")
-    current_task().delivery.stop.wait()
+    running_task().delivery.stop.wait()
     raise InterruptedError
 
 
@@ -47,5 +47,5 @@ def has_fresh_connection():
 @task
 async def has_fresh_connection_in_coroutine():
     from asgiref.sync import sync_to_async
-    assert current_task()
+    assert running_task()
     return await sync_to_async(has_fresh_connection)()

@@ -6,7 +6,6 @@ import functools
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Iterable
 
 from .. import aio
-from .._aliases import one_of
 from ..records import AddedEntry, NewTask
 from .facade import Facade
 
@@ -27,9 +26,8 @@ def adding_one(method: Callable[Concatenate[aio.Queue, P], Awaitable[int]]
 
 
 def add_if_absent(self: Facade[aio.Queue], message: str | bytes, *,
-                  idempotency_key: str | None = None, key: str | None = None,
-                  **options: Any) -> AddedEntry:
-    entry = NewTask(message, idempotency_key=idempotency_key, key=key, **options)
+                  idempotency_key: str | None = None, **options: Any) -> AddedEntry:
+    entry = NewTask(message, idempotency_key=idempotency_key, **options)
     with self._inner._adding([entry]) as adding:
         added = self._thread.run(lambda: self._inner._add_if_absent(adding.entries[0]))
         adding.ids = [added.id]
@@ -37,10 +35,10 @@ def add_if_absent(self: Facade[aio.Queue], message: str | bytes, *,
 
 
 def add_all(self: Facade[aio.Queue], entries: Iterable[NewTask | str | bytes], *,
-            idempotency_key: str | None = None, key: str | None = None) -> list[int]:
-    key = one_of(idempotency_key=idempotency_key, key=key)
+            idempotency_key: str | None = None) -> list[int]:
     with self._inner._adding(entries) as adding:
-        adding.ids = self._thread.run(lambda: self._inner._add_all(adding.entries, key))
+        adding.ids = self._thread.run(
+            lambda: self._inner._add_all(adding.entries, idempotency_key))
     return list(adding.ids)
 
 

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any, Callable, Generator, Iterable, Iterator, Literal, Mapping, cast
+from typing import Any, Callable, Generator, Iterable, Literal, Mapping, cast
 
 from .. import aio
-from .._aliases import deprecated
 from .._core.common.codec import Codec
 from .._core.common.runtime import ErrorHandler
 from .._core.common.shapes import ms
@@ -20,13 +19,13 @@ from .._core.services.views import View
 from ..aio import _start
 from ..aio._caches import K, V
 from ..errors import Error
-from ..records import Duration, QueueEntry, Value
+from ..records import Duration, Value
 from . import adding, lifetime
 from .caches import CachedReference, LoadingCache
 from .config import Config
 from .direct import direct_call
 from .facade import Facade, call, listing
-from .holds import Hold, holding
+from .holds import holding
 from .index_feed import Index, IndexFeed, start_feed
 from .instance import Instance
 from .jobs import Jobs
@@ -202,10 +201,6 @@ class Queue(Facade[aio.Queue]):
     remove = call(aio.Queue.remove)
     drop = call(aio.Queue.drop)
 
-    @deprecated("Use `dead_letters`.")
-    def aside(self) -> Iterator[QueueEntry]:
-        return self.dead_letters()
-
 
 class Journal(Facade[aio.Journal]):
     __doc__ = aio.Journal.__doc__
@@ -291,10 +286,6 @@ class Cluster(Facade[aio.Cluster]):
     members = call(aio.Cluster.members)
     watch_members = watching(aio.Cluster.watch_members)
     plugins = call(aio.Cluster.plugins)
-
-    @deprecated("Use `campaign`.")
-    def lead(self, election: str, *, label: str = "", wait: Duration | None = None) -> Hold:
-        return self.campaign(election, label=label, wait=wait)
 
     def queue(self, name: str) -> Queue:
         """Returns a handle for the named work queue, without contacting a node."""

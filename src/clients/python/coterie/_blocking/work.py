@@ -8,7 +8,6 @@ import threading
 from typing import Any, TypeVar, cast
 
 from .. import aio
-from .._aliases import deprecated
 from .._core.services.handling import begin_handling, end_handling, leave_block
 from .._core.services.progress import Progress
 from .._core.services.session_work import DeliveryFeed
@@ -60,18 +59,6 @@ class Work(Facade[aio.Work]):
     reject = call(aio.Work.reject)
     requeue = call(aio.Work.requeue)
 
-    @deprecated("Use `retry`, with `backoff` instead of `pause`.")
-    def again(self, message: str = "", *, pause: Duration | None = None) -> None:
-        self.retry(message, backoff=pause)
-
-    @deprecated("Use `reject`, which also dead-letters the entry, or `retry` for another attempt.")
-    def failed(self, message: str = "", *, error: BaseException | Failure | None = None) -> None:
-        self.reject(message, error=error)
-
-    @deprecated("Use `requeue`.")
-    def back(self) -> None:
-        self.requeue()
-
     def __enter__(self: S) -> S:
         self._piece._worker.client.check_open()
         try:
@@ -107,7 +94,7 @@ class Task(Work, Delivery):
     failure to the cluster. See Work for details.
 
     `attempts` is the entry's own limit, if it has one. `postponements` counts the calls of
-    `postpone`, and is None below feature level 6.
+    `postpone`.
     """
 
     def __init__(self, thread: LoopThread, piece: Piece) -> None:

@@ -6,7 +6,6 @@ from datetime import datetime, timedelta, timezone
 from typing import AsyncIterator, Literal, Mapping, Sequence
 
 from .._core.common.shapes import Json, checked_name, encoded, in_seconds, ms, parse, rfc3339
-from .._core.compat import requires
 from .._core.services.owner import Service
 from .._core.transport.http import Path, Request
 from ..errors import BadArgument
@@ -33,14 +32,12 @@ class Admin(Service):
 
     async def _set_passive(self, application: str, instance: str, is_passive: bool) -> None:
         name = f"{checked_name(application)}/{checked_name(instance)}"
-        with requires("passivating instances"):
-            await self._client.json(Request("PATCH", "instances", name,
-                                            body=encoded({"passive": is_passive})))
+        await self._client.json(Request("PATCH", "instances", name,
+                                        body=encoded({"passive": is_passive})))
 
     async def revoke_session(self, session: int) -> None:
         """Refuses further renewals of a session. What it holds is freed when its TTL expires."""
-        with requires("sessions"):
-            await self._client.json(Request("DELETE", "sessions", str(session)))
+        await self._client.json(Request("DELETE", "sessions", str(session)))
 
     async def activate_node(self) -> Status:
         """Puts the node back into service, and returns its status."""

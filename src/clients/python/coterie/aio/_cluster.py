@@ -5,13 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 from typing import AsyncIterator, Awaitable, Callable, Iterable, Literal, Mapping
 
-from .._aliases import deprecated
 from .._core.common.blocking_calls import call_in_thread
 from .._core.common.codec import Codec
 from .._core.common.middleware import checked_middleware
 from .._core.common.runtime import ErrorHandler
 from .._core.common.shapes import Json, as_bytes, checked_name, in_seconds, ms, parse
-from .._core.compat import requires
 from .._core.services.cache_feed import MAX_STALENESS
 from .._core.services.cache_store import Policy, bounds_of, encode_key
 from .._core.services.directories import DataFolder, Location, SharedFolder, locate
@@ -101,11 +99,6 @@ class Cluster(Service):
         """
         fallback = Request("POST", "elections", election, body=as_bytes(label))
         return self._hold(fallback, {"permits": 1, "label": label}, wait)
-
-    @deprecated("Use `campaign`.")
-    def lead(self, election: str, *, label: str = "",
-             wait: Duration | None = None) -> Opening[Hold]:
-        return self.campaign(election, label=label, wait=wait)
 
     def _hold(self, fallback: Request, query: Json, wait: Duration | None) -> Opening[Hold]:
         seconds = in_seconds(wait)
@@ -207,9 +200,8 @@ class Cluster(Service):
         return Config(self._owner, name, initial, codec or Codec())
 
     async def plugins(self) -> Plugins:
-        """Returns the plugin sets of the live nodes. Raises Unavailable at a node before 0.5.0."""
-        with requires("listing plugins", since="0.5.0"):
-            return parse(Plugins, await self._client.json(Request("GET", "plugins")))
+        """Returns the plugin sets of the live nodes."""
+        return parse(Plugins, await self._client.json(Request("GET", "plugins")))
 
     async def instances(self, application: str | None = None) -> list[InstanceInfo]:
         """Returns the live instances of one or all applications, with one item per session."""
@@ -242,7 +234,7 @@ class Cluster(Service):
         """Returns a watch that yields a MemberSnapshot, and then a MemberChange for every change.
 
         It prefers a node with a quorum but needs none, and yields a new snapshot whenever it
-        reconnects. It raises Unavailable at a node before 0.5.0.
+        reconnects.
         """
         return Watch(MemberWatch(self._client, Request("GET", "members", query={"watch": True})))
 

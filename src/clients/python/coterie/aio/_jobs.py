@@ -5,7 +5,6 @@ from __future__ import annotations
 from datetime import date, datetime, tzinfo
 from typing import Any, AsyncIterator, Awaitable, Callable, Iterable, Literal, Mapping
 
-from .._aliases import one_of
 from .._core.common.shapes import Json, as_text, checked_name, encoded, ms, parse
 from .._core.services.deliveries import Source
 from .._core.services.job_codec import checked_params, schedule_of
@@ -63,7 +62,6 @@ class Jobs(Service):
         retries: int | None = None, retry_backoff: Duration | None = None,
         keep: Duration | None = None, rerun_if_lost: bool = False, on_failure: str | None = None,
         replace: bool = True, except_dates: Iterable[date | str] = (),
-        retry_pause: Duration | None = None,
     ) -> Scheduled:
         """Creates or replaces a job, and returns its version and next run time.
 
@@ -81,9 +79,8 @@ class Jobs(Service):
         `on_misfire` is the policy for runs that were missed within the last `catch_up` seconds.
         `on_overlap` is the policy for a run that is due while the previous run is still in
         progress. A failed run is retried up to `retries` times, with a backoff that starts at
-        `retry_backoff`, whose deprecated name is `retry_pause`. `rerun_if_lost` restarts an
-        interrupted run. `on_failure` names a runner to call after the final failure. `keep` is how
-        long a finished job is retained.
+        `retry_backoff`. `rerun_if_lost` restarts an interrupted run. `on_failure` names a runner to
+        call after the final failure. `keep` is how long a finished job is retained.
 
         A parameter is a string, a boolean, a 64-bit integer, a finite float, or a list of these. A
         tuple arrives as a list, and an enum member as its value.
@@ -93,13 +90,12 @@ class Jobs(Service):
         """
         schedule = schedule_of(cron=cron, every=every, at=at, zone=zone, begin=begin, end=end,
                                dst_gap=dst_gap, dst_overlap=dst_overlap, except_dates=except_dates)
-        backoff_ms = one_of(retry_backoff=ms(retry_backoff), retry_pause=ms(retry_pause))
         body = encoded({
             **schedule, "runner": runner, "after": after, "params": checked_params(params),
             "tags": dict(tags or {}), "on_misfire": on_misfire, "on_overlap": on_overlap,
             "catch_up_ms": ms(catch_up), "jitter_ms": ms(jitter), "retries": retries,
-            "retry_pause_ms": backoff_ms, "keep_ms": ms(keep), "rerun_if_lost": rerun_if_lost,
-            "on_failure": on_failure})
+            "retry_pause_ms": ms(retry_backoff), "keep_ms": ms(keep),
+            "rerun_if_lost": rerun_if_lost, "on_failure": on_failure})
         headers = {} if replace else {"If-None-Match": "*"}
         request = Request("PUT", "jobs", checked_name(id), body=body, headers=headers)
         scheduled = await self._client.startup.declare(request)

@@ -2,23 +2,20 @@
 
 from __future__ import annotations
 
-import contextlib
 from typing import Iterable, Literal
 
-from .._aliases import one_of
 from .._core.common.shapes import (
     Json, as_bytes, as_text, checked_name, encoded, guarded, in_seconds, json_of, ms, optional_name,
     parse)
-from .._core.compat import requires
-from .._core.services.client import Client, Operation
+from .._core.services.client import Client
 from .._core.services.cursors import CursorFeed, cursor_of, pending
 from .._core.services.index_feed import IndexLoop
 from .._core.services.owner import NamedService
 from .._core.services.watches import JournalWatch
 from .._core.services.work import WorkFeed
-from .._core.transport.http import Reply, Request, key_or_new
+from .._core.transport.http import Request, key_or_new
 from .._core.transport.retries import Tries
-from ..errors import BadArgument, Unavailable
+from ..errors import Unavailable
 from ..records import Consumer, Duration, Entry, Gap, Guard, NewEntry, Page
 from ._index_feed import Index, IndexFeed
 from ._streams import Watch, Worker
@@ -36,32 +33,28 @@ class Journal(NamedService):
     """A durable, append-only log. Every reader receives every entry in the same order."""
 
     async def append(self, message: str, *, type: str | None = None,
-                     idempotency_key: str | None = None, guard: Guard | None = None,
-                     key: str | None = None) -> int:
+                     idempotency_key: str | None = None, guard: Guard | None = None) -> int:
         """Appends an entry and returns its id once it is durable.
 
         A retry with the same `idempotency_key` appends nothing and returns the original id. By
-        default the client generates a key so that it can retry safely; pass "" to send none. `key`
-        is the deprecated name of this option.
+        default the client generates a key so that it can retry safely; pass "" to send none.
 
         If you pass a lock's `guard`, the call raises LockLost if you no longer hold that lock.
         """
-        key = one_of(idempotency_key=idempotency_key, key=key)
         request = Request("POST", "journals", self.name, {"type": type, **guarded(guard)},
-                          as_bytes(message), key=key_or_new(key))
+                          as_bytes(message), key=key_or_new(idempotency_key))
         return int((await self._client.write(request))["ids"][0])
 
     async def append_all(self, entries: Iterable[NewEntry | str], *,
-                         idempotency_key: str | None = None, guard: Guard | None = None,
-                         key: str | None = None) -> list[int]:
+                         idempotency_key: str | None = None,
+                         guard: Guard | None = None) -> list[int]:
         """Appends the entries atomically and returns their ids. See `append` for the options."""
-        key = one_of(idempotency_key=idempotency_key, key=key)
         items = [json_of(NewEntry(one) if isinstance(one, str) else one) for one in entries]
         if not items:
             self._client.check_open()
             return []
-        request = Request("POST", "journals", self.name, {"batch": True, **guarded(guard)},
-                          encoded({"entries": items}), key=key_or_new(key))
+        request = Request("POST", "journal-batches", self.name, guarded(guard),
+                          encoded({"entries": items}), key=key_or_new(idempotency_key))
         return list((await self._client.write(request))["ids"])
 
     async def read(self, after: int = 0, *, limit: int = 100) -> Page:
@@ -69,15 +62,9 @@ class Journal(NamedService):
 
         Pass 0 to start at the oldest entry.
         """
-        def reading() -> Operation[Reply]:
-            query = {"after": after, "limit": limit}
-            if visible := self._client.part(_visible).get(as_text(self.name)):
-                with contextlib.suppress(BadArgument):  # The node may be older than 0.6.0.
-                    return (yield Request("GET", "journals", self.name,
-                                          {**query, "visible": visible}))
-            return (yield Request("GET", "journals", self.name, query))
-
-        page = (await self._client.perform(reading())).json
+        visible = self._client.part(_visible).get(as_text(self.name))
+        query = {"after": after, "limit": limit, "visible": visible or None}
+        page = await self._client.json(Request("GET", "journals", self.name, query))
         return parse(Page, {**page, "entries": page["items"], "more": page["next"] is not None})
 
     async def wait_visible(self, timeout: Duration | None = None) -> bool:
@@ -86,18 +73,17 @@ class Journal(NamedService):
         Returns False if no quorum confirms that within `timeout`, by default the client's.
 
         After a failover, `read` waits until the next node has these entries, or raises Unavailable.
-        This needs nodes of 0.6.0 or later, and covers the last 10,000 journals that you waited for.
+        This covers the last 10,000 journals that you waited for.
         """
         transport, name = self._client.transport, as_text(self.name)
         ms(timeout)  # This raises BadArgument for an invalid duration.
         tries = Tries(transport, in_seconds(timeout), urgent=True)
-        with requires("wait_visible"):
-            try:
-                reply = await transport.call(Request("GET", "cursors", name), tries=tries)
-            except Unavailable:
-                return False
+        try:
+            reply = await transport.call(Request("GET", "cursors", name), tries=tries)
+        except Unavailable:
+            return False
         visible = self._client.part(_visible)
-        visible[name] = max(visible.pop(name, 0), int(reply.json.get("last") or 0))
+        visible[name] = max(visible.pop(name, 0), int(reply.json["last"]))
         if len(visible) > MAX_VISIBLE:
             del visible[next(iter(visible))]
         return True
@@ -123,9 +109,8 @@ class Journal(NamedService):
         Otherwise, the position is stored only on the node to which the worker first connected, and
         that node's clients share it. If the node goes down, the worker waits for it.
         """
-        query = {"consumer": checked_name(consumer), "limit": limit}
-        request = Request("POST", "work/journals", self.name, query,
-                          new_query=self._client.identity)
+        query = {"consumer": checked_name(consumer), "limit": limit, **self._client.identity}
+        request = Request("POST", "work/journals", self.name, query)
         feed = CursorFeed if self._client.options.instance else WorkFeed
         return Worker(feed(self._client, request, stays_at_node=True, slots=1),
                       lambda item: item if isinstance(item, Gap) else Batch(item))
@@ -135,7 +120,7 @@ class Journal(NamedService):
 
         The index stores its own position, so the feed uses no cursor. It calls `index.rebuild` if
         there is no index, or if entries after its position have expired or were lost in a restore.
-        Always change your own data before you append its entry. This needs nodes of 0.6.0 or later.
+        Always change your own data before you append its entry.
         """
         def call(method: str, *arguments: object) -> object:
             return getattr(index, method)(*arguments)

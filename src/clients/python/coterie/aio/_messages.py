@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from .._core.common.shapes import as_bytes, in_seconds, ms, optional_name, parse
+from .._core.common.shapes import Json, as_bytes, in_seconds, ms, optional_name, parse
 from .._core.services import cache_writes
 from .._core.services.client import Client
 from .._core.services.owner import NamedService
@@ -30,19 +30,19 @@ class Channel(NamedService):
         """Sends a message to the channel's current subscribers, with at-most-once delivery."""
         client = self._client
         stays = self.name in client.transport.addresses.staying_channels
-        await client.json(Request("POST", "messages", self.name, body=as_bytes(body),
-                                  new_query=client.identity, sender=_sender(client),
+        query = {**client.identity, "instance": _sender(client)}
+        await client.json(Request("POST", "messages", self.name, query, as_bytes(body),
                                   follows_majority=not stays))
 
     def listen(self, *, remote: bool = False) -> Watch[Message | Missed]:
         """Subscribes to the channel and returns a watch that yields its messages.
 
         The watch yields a Missed event whenever messages may have been lost. `remote=True` excludes
-        this client's own messages. With `sessions=False` or a node before 0.4.0, it excludes all
-        messages published on the node that the watch is connected to.
+        this client's own messages. With `sessions=False`, it excludes all messages published on the
+        node that the watch is connected to.
         """
-        request = Request("GET", "messages", self.name, {"remote": remote},
-                          new_query=self._client.identity if remote else {},
+        query: Json = {"remote": True, **self._client.identity} if remote else {}
+        request = Request("GET", "messages", self.name, query,
                           follows_majority=self._client.options.enabled or not remote)
         return Watch(MessageWatch(self._client, request))
 
@@ -52,11 +52,7 @@ class Channel(NamedService):
 
         If a node does not reply within `wait` seconds, the `result` of its Answer is "late".
         """
-        query = {"node": node, "timeout_ms": ms(wait)}
-        request = Request("POST", "questions", self.name, query, as_bytes(body), path=Path.ALONE,
-                          sender=_sender(self._client))
-        reply = await self._client.transport.call(request, lasts=in_seconds(wait))
-        return [parse(Answer, one) for one in reply.json["items"]]
+        return await self._ask(body, wait, node=node)
 
     async def ask_instances(self, body: bytes | str = b"", *, wait: Duration = 5) -> list[Answer]:
         """Sends a request to every instance that has a handler, and returns one Answer for each.
@@ -64,11 +60,13 @@ class Channel(NamedService):
         An Answer without `instance` comes from a handler that has no instance name, or describes a
         node whose instances could not be asked within `wait` seconds.
         """
-        request = Request("POST", "questions", self.name, {"timeout_ms": ms(wait)}, as_bytes(body),
-                          new_query={"instances": True}, path=Path.ALONE,
-                          sender=_sender(self._client))
+        return await self._ask(body, wait, instances=True)
+
+    async def _ask(self, body: bytes | str, wait: Duration, **query: object) -> list[Answer]:
+        query.update(timeout_ms=ms(wait), instance=_sender(self._client))
+        request = Request("POST", "questions", self.name, query, as_bytes(body), path=Path.ALONE)
         reply = await self._client.transport.call(request, lasts=in_seconds(wait))
-        return [parse(Answer, one) for one in reply.json["items"] if one["result"] != "nobody"]
+        return [parse(Answer, one) for one in reply.json["items"]]
 
     def questions(self) -> Worker[Question]:
         """Returns a worker that yields this channel's incoming requests for you to reply to.
@@ -77,7 +75,7 @@ class Channel(NamedService):
         `ask_instances` reaches every instance.
 
         A node accepts one handler per client and channel, or only one per channel with
-        `sessions=False` or before 0.4.0. Raises Exists if no known node accepts this one.
+        `sessions=False`. Raises Exists if no known node accepts this one.
         """
         client = self._client
         instance = client.sessions.full_name
@@ -85,7 +83,7 @@ class Channel(NamedService):
             raise BadArgument(f"the name {instance} is too long for a request handler: shorten the "
                               "application or instance name to 254 bytes in total")
         request = Request("POST", "work/questions", self.name,
-                          new_query=client.identity and {**client.identity, "instance": instance})
+                          client.identity and {**client.identity, "instance": instance})
         return Worker(WorkFeed(self._client, request), Question)
 
 
@@ -93,14 +91,14 @@ class Cache(NamedService):
     """Cluster-wide invalidation for a cache. Your application stores the cached values itself."""
 
     async def invalidate(self, key: str | None = None, *, tag: str | None = None,
-                         wait: bool = False, mark: str | None = None) -> None:
+                         wait: bool = False) -> None:
         """Invalidates `key`, all entries with `tag`, or the whole cache if neither is given.
 
         With `wait`, returns only after all live nodes have received the invalidation. Only a node
         with a quorum confirms that; without one, the call raises Unavailable with the code
-        "no_quorum". `mark` is the deprecated name of `tag`.
+        "no_quorum".
         """
-        key, tag = optional_name(key), optional_name(mark if tag is None else tag)
+        key, tag = optional_name(key), optional_name(tag)
         await cache_writes.invalidate(self._client, self.name, key, tag, wait)
 
     def watch(self) -> Watch[Invalidation]:

@@ -6,18 +6,15 @@ import math
 from datetime import datetime
 from typing import Any, AsyncIterator, Awaitable, Callable, Iterable
 
-from .._aliases import deprecated, one_of
 from .._core.common.clock import monotonic
 from .._core.common.middleware import Adding
 from .._core.common.shapes import (
     Json, as_bytes, as_text, checked_name, encoded, in_seconds, json_of, ms, parse, rfc3339)
-from .._core.compat import Convert, requires, with_max_backoff
 from .._core.services.adds import Adds
 from .._core.services.deliveries import Source
 from .._core.services.owner import NamedService
 from .._core.services.queue_codec import (
-    check_start, entry_json, filter_query, is_binary, key_text, requires_attempts,
-    valid_traceparent)
+    check_start, entry_json, filter_query, is_binary, key_text, valid_traceparent)
 from .._core.services.session_work import DeliveryFeed
 from .._core.transport.http import Path, Request, key_or_new
 from .._core.transport.retries import Tries
@@ -40,12 +37,12 @@ class Queue(NamedService):
                   priority: int | None = None, delay: Duration | None = None,
                   expires: Duration | None = None, handler_timeout: Duration | None = None,
                   traceparent: str | None = None, not_before: datetime | None = None,
-                  attempts: int | None = None, key: str | None = None) -> int:
+                  attempts: int | None = None) -> int:
         """Adds an entry and returns its id once it is durable. Raises Limit if the queue is full.
 
         Within the deduplication window, a second call with the same `idempotency_key` adds nothing
         and returns the original id. By default the client generates a key so that it can retry
-        safely; pass "" to send none. `key` is the deprecated name of this option.
+        safely; pass "" to send none.
 
         Entries with the same `group` are processed one at a time. `priority` is 0 to 9, highest
         first (default: 4). The entry becomes ready after `delay` seconds, or at the timezone-aware
@@ -54,14 +51,13 @@ class Queue(NamedService):
 
         `handler_timeout` replaces the queue's handler timeout. `traceparent` is a W3C trace context
         to pass to the worker; an invalid one is ignored. `attempts` replaces the queue's maximum
-        number of attempts, and raises Unavailable below feature level 6.
+        number of attempts.
 
         Concurrent calls share requests, but keep their own outcomes. A client's calls of `add` and
         `add_all` for one queue take effect in order, unless they raise Indeterminate.
         """
-        key = one_of(idempotency_key=idempotency_key, key=key)
-        entry = NewTask(message, type, key, group, priority, delay, expires, handler_timeout,
-                        traceparent, not_before, attempts)
+        entry = NewTask(message, type, idempotency_key, group, priority, delay, expires,
+                        handler_timeout, traceparent, not_before, attempts)
         with self._adding([entry]) as adding:
             adding.ids = [await self._add(adding.entries[0])]
         return adding.ids[0]
@@ -78,34 +74,32 @@ class Queue(NamedService):
                  "not_before": rfc3339(entry.not_before), "binary": is_binary(body)}
         request = Request("POST", "queues", self.name, query, body,
                           {"Traceparent": trace} if trace else {},
-                          key=key_text(entry.key), is_key_automatic=entry.key is None)
-        with requires("binary messages and handler timeouts"), requires_attempts([entry]):
-            return (await self._client.part(Adds).add(request))[0]
+                          key=key_text(entry.idempotency_key),
+                          is_key_automatic=entry.idempotency_key is None)
+        return (await self._client.part(Adds).add(request))[0]
 
     async def add_if_absent(self, message: str | bytes, *, idempotency_key: str | None = None,
-                            key: str | None = None, **options: Any) -> AddedEntry:
+                            **options: Any) -> AddedEntry:
         """Adds an entry like `add`, and also returns whether `idempotency_key` was in use.
 
-        The call is not ordered with concurrent adds. It needs nodes of version 0.6.0.
+        The call is not ordered with concurrent adds.
         """
-        entry = NewTask(message, idempotency_key=idempotency_key, key=key, **options)
+        entry = NewTask(message, idempotency_key=idempotency_key, **options)
         with self._adding([entry]) as adding:
             added = await self._add_if_absent(adding.entries[0])
             adding.ids = [added.id]
         return added
 
     async def _add_if_absent(self, entry: NewTask) -> AddedEntry:
-        if not entry.key:
+        if not entry.idempotency_key:
             raise BadArgument("add_if_absent needs an idempotency_key that is not empty")
-        # Only this route shows that the node would have reported a duplicate.
-        request = Request("POST", "queue-batches", self.name, key=key_text(entry.key),
+        request = Request("POST", "queue-batches", self.name, key=key_text(entry.idempotency_key),
                           body=encoded({"entries": [entry_json(entry)]}))
-        with requires("add_if_absent", since="0.6.0"):
-            reply = await self._client.write(request)
+        reply = await self._client.write(request)
         return AddedEntry(reply["ids"][0], "duplicates" in reply)
 
     async def add_all(self, entries: Iterable[NewTask | str | bytes], *,
-                      idempotency_key: str | None = None, key: str | None = None) -> list[int]:
+                      idempotency_key: str | None = None) -> list[int]:
         """Adds the entries atomically and returns their ids.
 
         Raises Limit if the entries would exceed the queue's size limits.
@@ -113,40 +107,33 @@ class Queue(NamedService):
         An entry without its own key gets one derived from `idempotency_key` and its index. By
         default the client generates a key so that it can retry safely; pass "" to send none.
         """
-        key = one_of(idempotency_key=idempotency_key, key=key)
         with self._adding(entries) as adding:
-            adding.ids = await self._add_all(adding.entries, key)
+            adding.ids = await self._add_all(adding.entries, idempotency_key)
         return list(adding.ids)
 
     async def _add_all(self, entries: list[NewTask], key: str | None) -> list[int]:
-        def build(convert: Convert) -> Request:
-            body = encoded({"entries": [convert(one) for one in tasks]})
-            return Request("POST", "queues", self.name, {"batch": True}, body, key=key_or_new(key),
-                           is_key_automatic=key is None and not any("key" in one for one in tasks))
-
         if not entries:
             self._client.check_open()
             return []
         tasks, key = [entry_json(one) for one in entries], key_text(key)
-        features = "binary messages, handler timeouts and trace contexts"
-        with requires(features), requires_attempts(entries):
-            return await self._client.part(Adds).add(Request("POST", "queues", self.name), build)
+        request = Request(
+            "POST", "queue-batches", self.name, body=encoded({"entries": tasks}),
+            key=key_or_new(key),
+            is_key_automatic=key is None and not any("key" in one for one in tasks))
+        return await self._client.part(Adds).add(request)
 
-    def work(self, concurrency: int = 1, *, at_a_time: int | None = None) -> Worker[Task]:
+    def work(self, concurrency: int = 1) -> Worker[Task]:
         """Returns a worker that yields the queue's entries as Task objects.
 
         The worker receives up to `concurrency` entries at once. To process them in parallel,
-        iterate over it from that many threads or tasks. `at_a_time` is its deprecated name.
+        iterate over it from that many threads or tasks.
         """
-        slots = concurrency if at_a_time is None else at_a_time
-        if slots is None:  # Version 0.3.0 accepts the result of os.getenv() for an unset variable.
-            slots = 1
-        if not str(slots).isdecimal() or int(slots) < 1:
-            raise BadArgument(f"invalid concurrency {slots}: use a whole number above 0")
-        request = Request("POST", "work/queues", self.name, {"at_a_time": slots},
+        if not str(concurrency).isdecimal() or int(concurrency) < 1:
+            raise BadArgument(f"invalid concurrency {concurrency}: use a whole number above 0")
+        request = Request("POST", "work/queues", self.name, {"at_a_time": concurrency},
                           needs_quorum=True)
         source = Source("queues", as_text(self.name))
-        return Worker(DeliveryFeed(self._client, request, source, int(slots)), Task)
+        return Worker(DeliveryFeed(self._client, request, source, int(concurrency)), Task)
 
     async def info(self) -> QueueInfo:
         """Returns the queue's statistics and options. Raises NotFound if it does not exist."""
@@ -157,7 +144,6 @@ class Queue(NamedService):
 
         If `start_offline` defers the call, it returns the options without the defaults.
         """
-        options = with_max_backoff(options)
         request = Request("PUT", "queues", self.name, body=encoded(json_of(options)))
         stored = await self._client.startup.declare(request)
         return options if stored is None else parse(QueueOptions, stored)
@@ -182,7 +168,7 @@ class Queue(NamedService):
         its attempt fails. Finished entries and their results are kept for `result_ttl`.
 
         `on_failure` names another queue, or is "" for none. That queue receives a FailureNotice for
-        each entry that is dead-lettered or expires. It raises Unavailable below feature level 7.
+        each entry that is dead-lettered or expires.
         """
         await self._control({
             "max_concurrency": max_concurrency, "rate_limit": rate_limit,
@@ -191,9 +177,7 @@ class Queue(NamedService):
             self._client.startup.declare)
 
     async def _control(self, changes: Json, send: Callable[[Request], Awaitable[object]]) -> None:
-        with (requires("queue controls") if changes.get("on_failure") is None
-              else requires("failure notices (on_failure)", since="1.0.0")):
-            await send(Request("PATCH", "queues", self.name, body=encoded(changes)))
+        await send(Request("PATCH", "queues", self.name, body=encoded(changes)))
 
     async def entries(self, filter: EntryFilter = EntryFilter()) -> AsyncIterator[EntryStatus]:
         """Iterates over the matching entries in the order of their ids.
@@ -202,9 +186,8 @@ class Queue(NamedService):
         """
         request = Request("GET", "entries", self.name,
                           {**filter_query(filter), "newest_first": filter.newest_first})
-        with requires("listing queue entries"):
-            async for status in self._client.items(EntryStatus, request):
-                yield status
+        async for status in self._client.items(EntryStatus, request):
+            yield status
 
     async def entry(self, id: int) -> EntryStatus | None:
         """Returns the entry's status, or None if it does not exist or is no longer kept."""
@@ -235,8 +218,7 @@ class Queue(NamedService):
                           needs_quorum=wait is not None,
                           path=Path.SHARED if wait is None else Path.ALONE)
         tries = Tries(transport, transport.timeout + lasts, urgent=self._client.options.enabled)
-        with requires("looking up queue entries"):
-            reply = await transport.call(request, lasts, tries=tries)
+        reply = await transport.call(request, lasts, tries=tries)
         return parse(EntryStatus, reply.json)
 
     async def retry_now(self, id: int) -> bool:
@@ -275,9 +257,8 @@ class Queue(NamedService):
         request = Request("POST", "entries", self.name, {"action": action, **selection})
         count = 0
         try:
-            with requires(f"the action {action!r} on queue entries"):
-                async for page in self._client.pages(request):
-                    count += page["count"]
+            async for page in self._client.pages(request):
+                count += page["count"]
         except Error as error:
             if not count:
                 raise
@@ -287,16 +268,11 @@ class Queue(NamedService):
     async def release_key(self, key: str) -> bool:
         """Lets an idempotency key add an entry again, and returns whether the key was in use."""
         request = Request("DELETE", "queue-keys", self.name, {"key": checked_name(key)})
-        with requires("releasing idempotency keys"):
-            return bool((await self._client.write(request))["count"])
+        return bool((await self._client.write(request))["count"])
 
     def dead_letters(self) -> AsyncIterator[QueueEntry]:
         """Iterates over the dead letters: entries that were rejected or failed too many times."""
         return self._client.items(QueueEntry, Request("GET", "aside", self.name))
-
-    @deprecated("Use `dead_letters`.")
-    def aside(self) -> AsyncIterator[QueueEntry]:
-        return self.dead_letters()
 
     async def retry(self, id: int) -> bool:
         """Moves a dead letter back into the queue and resets its attempt count.

@@ -142,7 +142,7 @@ class Values(Service):
         hold that lock.
 
         `if_exists` names one or more keys that must exist at any revision. For a missing one, the
-        call raises OtherRevision. Below feature level 6, this option raises Unavailable.
+        call raises OtherRevision.
         """
         client = self._client
         return await client.perform(values.transact(

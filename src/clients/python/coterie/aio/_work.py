@@ -4,10 +4,8 @@ from __future__ import annotations
 
 from typing import Any, TypeVar
 
-from .._aliases import deprecated
 from .._core.common.shapes import in_seconds, ms
 from .._core.common.waiting import Interruption
-from .._core.compat import requires
 from .._core.services.handling import begin_handling, end_handling, leave_block
 from .._core.services.progress import Progress
 from .._core.services.work import Piece
@@ -61,7 +59,7 @@ class Work:
 
         A queue entry stores the stack and causes of `error` as its failure, and a run as output.
         """
-        await self._piece.settle("again", message, backoff, error=error)
+        await self._piece.settle("retry", message, backoff, error=error)
 
     async def reject(self, message: str = "", *,
                      error: BaseException | Failure | None = None) -> None:
@@ -69,7 +67,7 @@ class Work:
 
         For a job run, journal batch or request, this has the same effect as `retry`.
         """
-        await self._piece.settle("failed", message, error=error)
+        await self._piece.settle("reject", message, error=error)
 
     async def requeue(self) -> None:
         """Hands the item back to be delivered again, without counting a failed attempt.
@@ -77,20 +75,7 @@ class Work:
         Requeue a job run only if it has had no effect yet, because another node will start it. A
         request cannot be redelivered and gets an error reply.
         """
-        await self._piece.settle("back")
-
-    @deprecated("Use `retry`, with `backoff` instead of `pause`.")
-    async def again(self, message: str = "", *, pause: Duration | None = None) -> None:
-        await self.retry(message, backoff=pause)
-
-    @deprecated("Use `reject`, which also dead-letters the entry, or `retry` for another attempt.")
-    async def failed(self, message: str = "", *,
-                     error: BaseException | Failure | None = None) -> None:
-        await self.reject(message, error=error)
-
-    @deprecated("Use `requeue`.")
-    async def back(self) -> None:
-        await self.requeue()
+        await self._piece.settle("requeue")
 
     async def __aenter__(self: S) -> S:
         self._piece.begin()
@@ -117,7 +102,7 @@ class Task(Work, Delivery):
     or failure to the cluster. See Work for details.
 
     `attempts` is the entry's own limit, if it has one. `postponements` counts the calls of
-    `postpone`, and is None below feature level 6.
+    `postpone`.
     """
 
     def __init__(self, piece: Piece) -> None:
@@ -135,8 +120,7 @@ class Task(Work, Delivery):
     async def postpone(self, delay: Duration, reason: str = "") -> None:
         """Delivers the entry again after `delay` seconds, without using an attempt.
 
-        The entry keeps its place in its group, and `reason` becomes its `error`. Below feature
-        level 6, this is a `retry` with that backoff, which does use an attempt.
+        The entry keeps its place in its group, and `reason` becomes its `error`.
         """
         await self._piece.settle("postpone", reason, delay or 0)
 
@@ -147,13 +131,12 @@ class Task(Work, Delivery):
     async def _set_options(self, handler_timeout: Duration | None, attempts: int) -> None:
         """Replaces the entry's own options for good. None and 0 select the queue's values.
 
-        Raises LockLost if the delivery has ended, and Unavailable below feature level 7.
+        Raises LockLost if the delivery has ended.
         """
         query = {"id": self.id, "fence": self.fence, "handler_timeout_ms": ms(handler_timeout),
                  "attempts": attempts}
-        with requires("changing the options of a delivery", since="1.0.0"):
-            await self._piece._worker.transport.call(
-                Request("PUT", "deliveries", self.queue, query, is_idempotent=True))
+        await self._piece._worker.transport.call(
+            Request("PUT", "deliveries", self.queue, query, is_idempotent=True))
         vars(self).update(handler_timeout=in_seconds(handler_timeout) or None,
                           attempts=attempts or None)
 
@@ -187,4 +170,4 @@ class Batch(Work, Entries):
         if id not in ids:
             raise BadArgument(f"entry {id} is not in this batch: pass the id of one of `entries`")
         processed = max((one for one in ids if one < id), default=None)
-        await self._piece.settle("again", pause=backoff, upto=processed)
+        await self._piece.settle("retry", pause=backoff, upto=processed)

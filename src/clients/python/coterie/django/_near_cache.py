@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 import contextlib
-import logging
-from typing import AsyncIterator, Collection
+from typing import Collection, Iterator
 
-from .. import Cluster, Error
+from .. import Cluster
 from .._callers import Caller
 from .._core.services.cache_store import Bounds, Cached, Load, Policy
-from .._core.services.many import call_each
 from ..aio._caches import LocalCache
 
 _MAX_INVALIDATIONS = 256  # A write of more keys invalidates the whole cache instead.
-
-log = logging.getLogger("coterie.django")
 
 
 class NearCache(LocalCache[str, bytes]):
@@ -56,14 +52,12 @@ class NearCache(LocalCache[str, bytes]):
                 replica.store.finish(load)
         return found
 
-    @contextlib.asynccontextmanager
-    async def changing(self, caller: Caller, keys: Collection[str] | None) -> AsyncIterator[None]:
-        """Invalidates the keys, or all keys, after the block has written them.
+    @contextlib.contextmanager
+    def changing(self, keys: Collection[str] | None) -> Iterator[None]:
+        """Invalidates the keys, or all keys, in this process after the block has written them.
 
-        Other processes need this only if they or their nodes are older than 0.6.0.
-
-        If the block fails, the cluster is probably unreachable, so only this process is notified.
-        The block may remove the keys that it has not changed from `keys`.
+        The nodes notify the other processes. The block may remove the keys that it has not changed
+        from `keys`.
         """
         targets: list[str | None] = [None]
         try:
@@ -73,13 +67,6 @@ class NearCache(LocalCache[str, bytes]):
                 targets = [*keys]
             for key in targets:
                 self._replicas.get().store.invalidate(key)
-        if not targets:
-            return
-        try:
-            await caller.on_loop(lambda client: call_each(targets, self._invalidations.invalidate))
-        except Error as error:
-            log.warning("cannot send an invalidation, so near caches with clients or nodes before "
-                        "0.6.0 may serve an old value for up to max_age: %s", error)
 
 
 async def read(caller: Caller, keys: list[str]) -> dict[str, bytes]:

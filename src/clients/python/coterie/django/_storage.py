@@ -12,7 +12,6 @@ from .. import Add, Committed, OtherRevision, Put, Remove
 from .._callers import Caller
 from .._core.common.shapes import in_seconds
 from .._core.transport.retries import time_limit
-from .._workarounds import at_level_6, compare_and_set
 
 MAX_TTL = 10 * 365 * 24 * 3600
 
@@ -58,12 +57,7 @@ async def apply_if_absent(caller: Caller, step: Put | Remove) -> bool:
 
 async def apply_if_present(caller: Caller, step: Put | Remove | Add) -> Committed | None:
     """Applies the operation, or returns None if its key does not exist."""
-    async def directly() -> Committed | None:
-        try:
-            return await caller.call(
-                lambda client: client.values.transact(step, if_exists=step.key))
-        except OtherRevision:
-            return None
-
-    return await at_level_6(await caller.client(), directly,
-                            lambda: caller.on_loop(lambda client: compare_and_set(client, step)))
+    try:
+        return await caller.call(lambda client: client.values.transact(step, if_exists=step.key))
+    except OtherRevision:
+        return None

@@ -227,7 +227,7 @@ class CoterieCache(BaseCache):
         """Encloses a write of these keys, or of all keys."""
         with limited():
             if near := await self._near_cache(caller):
-                async with near.changing(caller, names):
+                with near.changing(names):
                     yield
             else:
                 yield

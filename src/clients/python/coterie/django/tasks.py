@@ -27,7 +27,7 @@ from .._callers import ASYNC, Caller, blocking
 from .._core.services.failures import traceback_of
 from .._workarounds import current_attempt, last_failure
 from ..tasks._encoding import encode
-from ..tasks._entries import add_entry, parse_message
+from ..tasks._entries import parse_message
 from ..tasks._execution import (
     UNKNOWN_TASK, Handler, RetryPolicy, RunCoroutine, UnstorableResult, is_final, log, result_text)
 
@@ -77,8 +77,8 @@ class CoterieBackend(BaseTaskBackend):
             "backend": self.alias, "queue_name": task.queue_name, "priority": task.priority,
             "run_after": run_after and run_after.isoformat(),
             "enqueued_at": timezone.now().isoformat()}})
-        entry = await add_entry(
-            caller, task.queue_name, task.module_path, encode(message), self._policy.attempts,
+        entry = await caller.add(
+            task.queue_name, encode(message), type=task.module_path, attempts=self._policy.attempts,
             priority=_queue_priority(task.priority),
             not_before=run_after and run_after.astimezone())  # It is naive without USE_TZ.
         return self._ready_result(task, f"{task.queue_name}:{entry}", message)

@@ -38,7 +38,7 @@ from ._logs import LogForwarding
 from ._signals import WaitForStop, handling_stop_signals
 
 SHUTDOWN_DELAY = 5.0  # After a signal for all processes, the worker has this long to react.
-_OUTCOMES = ("done", "retry", "reject", "requeue", "postpone", "again", "failed", "back")
+_OUTCOMES = ("done", "retry", "reject", "requeue", "postpone")
 
 
 class RemoteTask(Delivery):

@@ -13,12 +13,10 @@ from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generic, TypeVar, ov
 from uuid import UUID
 
 from .. import BadArgument, Duration, Exists, Indeterminate, NewTask, Unavailable
-from .._aliases import one_of
 from .._callers import ASYNC, Caller, blocking
 from .._core.common.shapes import parse
 from .._core.services.queue_codec import key_text
 from ._encoding import encode
-from ._entries import add_entry
 from ._execution import Handler, RetryPolicy, RunCoroutine, TaskContext, result_text
 from ._results import FailedTask, TaskResult
 
@@ -113,15 +111,12 @@ class TaskFunction(Generic[P, R]):
               queue: str | None = None, priority: int | None = None,
               idempotency_key: str | int | UUID | None = None, group: str | None = None,
               expires: Duration | None = None, traceparent: str | None = None,
-              database: str | None = None,
-              key: str | int | UUID | None = None) -> TaskFunction[P, R]:
+              database: str | None = None) -> TaskFunction[P, R]:
         """Returns a copy whose `enqueue` and `entry` use these options, which `Queue.add` explains.
 
         `at` is the entry's `not_before`: a timezone-aware alternative to `delay`. `database` is the
-        alias of the Django database whose transaction `enqueue_on_commit` waits for. `key` is the
-        deprecated name of `idempotency_key`.
+        alias of the Django database whose transaction `enqueue_on_commit` waits for.
         """
-        given_key = one_of(idempotency_key=idempotency_key, key=key)
         if at and (delay is not None or at.utcoffset() is None):
             raise BadArgument(f"invalid time {at}: give it a time zone, and do not pass `delay`")
         if isinstance(expires, datetime):
@@ -131,8 +126,8 @@ class TaskFunction(Generic[P, R]):
         changed._database = database or self._database
         start = {"delay": delay, "not_before": at} if at or delay is not None else {}
         changed._entry_options = {**self._entry_options, **start, **_given(
-            priority=priority, key=key_text(given_key), group=group, expires=expires,
-            traceparent=traceparent)}
+            priority=priority, idempotency_key=key_text(idempotency_key), group=group,
+            expires=expires, traceparent=traceparent)}
         return changed
 
     def _message(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:
@@ -148,10 +143,10 @@ class TaskFunction(Generic[P, R]):
         return NewTask(message, self.name, attempts=self._policy.attempts, **self._entry_options)
 
     async def _add(self, caller: Caller, message: str) -> TaskResult[Any]:
-        id = await add_entry(caller, self.queue, self.name, message, self._policy.attempts,
-                             **self._entry_options)
+        id = await caller.add(self.queue, message, type=self.name, attempts=self._policy.attempts,
+                              **self._entry_options)
         result: TaskResult[Any] = TaskResult(f"{self.queue}:{id}")
-        if key := self._entry_options.get("key"):
+        if key := self._entry_options.get("idempotency_key"):
             await self._check_key(caller, key, result)
         return result
 
@@ -161,7 +156,7 @@ class TaskFunction(Generic[P, R]):
             entry = await result._status(caller)
         except Unavailable as error:
             doubt = Indeterminate(f"cannot check whether task {self.name} was enqueued: {error}")
-            doubt.key = key
+            doubt.idempotency_key = key
             raise doubt from error
         if entry and entry.type != self.name:
             raise Exists(f"cannot enqueue {self.name}: task {entry.type} ({result.id}) has used "
@@ -258,7 +253,7 @@ def task(function: Any = None, /, *, name: str | None = None, queue: str = "defa
     of these options applies, even to calls that were enqueued under another one.
 
     `on_failure` is a task that the workers enqueue after this one was dead-lettered or has expired.
-    It receives a FailedTask, followed by the failed call's arguments. It needs feature level 7.
+    It receives a FailedTask, followed by the failed call's arguments.
 
     With `cron` (in `zone` or UTC) or the interval `every`, the workers also enqueue the task on
     that schedule, without arguments.

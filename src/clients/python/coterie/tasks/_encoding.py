@@ -3,8 +3,6 @@
 A value that JSON can represent is plain JSON, in which no key has a special meaning. A value that
 contains a UUID, datetime, date or Decimal is "typed:" followed by JSON. There, each of these is an
 object such as {"$date": "2030-01-31"}, and every other key that starts with "$" has a second "$".
-
-The prefix is not JSON, so versions before 1.0.0 fail to parse the text instead of misreading it.
 """
 
 from __future__ import annotations

@@ -7,13 +7,12 @@ hook also has the member "failed_task", with the fields of FailedTask.
 
 from __future__ import annotations
 
-import functools
 from typing import Any
 
 from .. import Failure, NotFound, QueueEntry, aio
 from .._callers import Caller
 from .._core.services.failures import message_of, traceback_of
-from .._workarounds import UNLIMITED_ATTEMPTS, at_level_6
+from .._workarounds import UNLIMITED_ATTEMPTS
 from ._encoding import decode
 
 RESULT_TTL = 24 * 3600
@@ -22,12 +21,6 @@ MAX_MESSAGE = 1 << 20
 # With an attempt count, these stay below the 1,000 bytes that a queue keeps of an error.
 _MAX_SUMMARY = 250
 _MAX_TRACEBACK = 700
-
-
-async def add_entry(caller: Caller, queue: str, name: str, message: str, attempts: int,
-                    **options: Any) -> int:
-    add = functools.partial(caller.add, queue, message, type=name, **options)
-    return await at_level_6(await caller.client(), lambda: add(attempts=attempts), add)
 
 
 async def prepare_queue(caller: Caller, name: str) -> None:

@@ -224,7 +224,7 @@ def is_last_attempt(delivery: Task) -> bool:
 def log_own_dead_letter(delivery: Task) -> None:
     """Logs an error if the task has called `reject`, or `retry` in its last attempt."""
     if (outcome := delivery._piece.outcome) and not delivery._piece.is_stopped_by_node:
-        if outcome.what == "failed" or outcome.what == "again" and is_last_attempt(delivery):
+        if outcome.what == "reject" or outcome.what == "retry" and is_last_attempt(delivery):
             log.error("%s is dead-lettered: %s", label(delivery), outcome.message)
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from .. import BadArgument, Cluster, Complete, Enqueue, Error, FailureNotice, Limit, NotFound, Task
 from .._core.common.native import Latch
-from .._workarounds import lacks_level_7, last_failure
+from .._workarounds import last_failure
 from ._definition import registry
 from ._encoding import decode, encode
 from ._entries import MAX_MESSAGE, parse_message
@@ -51,22 +51,11 @@ class FailureHooks:
         if not self.are_defined:
             return current == self.target
         if not current:
-            self._note(self._request_notices())
-        else:
-            self._note("" if current == self.target else
-                       f"its failure notices go to the queue {current}; to replace that, run "
-                       f"`coterie queue set {self._name} --on-failure {self.target}`")
-        return True
-
-    def _request_notices(self) -> str:
-        """Returns the reason if the cluster is too old for that."""
-        try:
             self._queue.set_controls(on_failure=self.target)
-        except Error as error:
-            if not lacks_level_7(error):
-                raise
-            return str(error)
-        return ""
+        self._note("" if not current or current == self.target else
+                   f"its failure notices go to the queue {current}; to replace that, run "
+                   f"`coterie queue set {self._name} --on-failure {self.target}`")
+        return True
 
     def _note(self, problem: str) -> None:
         earlier, self._problem = self._problem, problem
@@ -77,7 +66,7 @@ class FailureHooks:
             log.info("on_failure hooks now run for queue %s", self._name)
 
     def keep_declared(self, stopping: Latch) -> None:
-        """Follows upgrades of the cluster and the operator's changes until `stopping` is set."""
+        """Follows the operator's changes until `stopping` is set."""
         while not stopping.wait(CHECK_INTERVAL):
             try:
                 self.declare()

@@ -19,7 +19,7 @@ R = TypeVar("R", covariant=True)
 class TaskFailed(Error):
     """A task ended without a result. `code` is its state: "dead", "cancelled" or "expired".
 
-    From feature level 6, `failure` has the stack and the causes of its last exception.
+    `failure` has the stack and the causes of its last exception.
     """
 
     failure: Failure | None = None

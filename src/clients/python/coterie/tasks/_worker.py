@@ -15,10 +15,10 @@ from .._blocking.thread import start_handler
 from .._callers import blocking
 from .._core.common.clock import monotonic
 from .._core.common.shapes import in_seconds, ms
+from .._core.transport.replies import is_blocked_by_proxy
 from .._core.transport.retries import Tries, passes
 from .._shared import cluster, middleware
-from .._workarounds import (
-    at_level_7, can_have_attempts, needed_queue_attempts, raise_queue_attempts)
+from .._workarounds import can_have_attempts, needed_queue_attempts, raise_queue_attempts
 from ._child import exiting_child, serve_tasks
 from ._definition import TaskFunction, registry, task_queues
 from ._entries import prepare_queue
@@ -158,7 +158,7 @@ class TaskWorker:
         while True:
             names = [*self.queues, *(one.target for one in list(self._failure_hooks.values()))]
             queues = [cluster().queue(name).info() for name in names]
-            busy = [queue.name for queue in queues if queue.due or queue.taken]
+            busy = [queue.name for queue in queues if queue.ready or queue.active]
             # A task may have added another to a queue that was already read, so read them twice.
             totals = None if busy else [queue.totals for queue in queues]
             if totals and totals == earlier_totals:
@@ -396,12 +396,12 @@ def _apply_definition(delivery: Task, handler: Handler) -> bool:
         if (ms(handler.timeout or 0), attempts) == (ms(delivery.handler_timeout or 0),
                                                     delivery.attempts or 0):
             return True
-        at_level_7(cluster(), lambda: delivery._set_options(handler.timeout, attempts))
+        delivery._set_options(handler.timeout, attempts)
     except LockLost:
         return False
     except Error as error:
         log.warning("cannot apply the timeout and retries of %s: %s", label(delivery), error)
-        if _is_temporary(error):
+        if _is_temporary(error) and not is_blocked_by_proxy(error):
             return False
     return not delivery._is_revoked()  # The earlier timeout may have passed, and is withdrawn.
 

@@ -1,4 +1,4 @@
-"""Tracks what a client does without because nodes are old or unready, and checks it again."""
+"""Tracks what a client does without because a node or a proxy lacks it, and checks it again."""
 
 from __future__ import annotations
 
@@ -22,6 +22,10 @@ class Fallback(NamedTuple):
 
 
 NO_QUORUM = Fallback("no reachable node has a quorum", "watches can miss the latest changes")
+NO_SESSIONS = Fallback("the node is gossip-only and has no sessions",
+                       "the instance is not registered")
+NO_LEASES = Fallback("the node is gossip-only and has no cache leases",
+                     "caches can serve outdated values beside a frozen node")
 
 
 class Fallbacks(Generic[N]):

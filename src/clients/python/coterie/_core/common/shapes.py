@@ -11,12 +11,24 @@ from typing import (
     Any, Callable, Dict, TypeVar, Union, get_args, get_origin, get_type_hints, overload)
 
 from ...errors import BadArgument
-from ...records import Duration, Guard
+from ...records import (
+    Duration, Guard, Invalidated, NewTask, QueueEntry, QueueInfo, QueueOptions, Token)
 
 Json = Dict[str, Any]
 T = TypeVar("T")
 
 _ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+
+# These fields have another name in the API's JSON.
+_JSON_KEYS: dict[type, dict[str, str]] = {
+    NewTask: {"idempotency_key": "key"},
+    QueueEntry: {"idempotency_key": "key"},
+    QueueOptions: {"backoff": "pause", "max_backoff": "longest_pause", "dedup_window": "key_window",
+                   "max_entries": "most_entries", "max_bytes": "most_bytes"},
+    QueueInfo: {"ready": "due", "blocked": "behind", "delayed": "later", "active": "taken",
+                "dead": "aside"},
+    Invalidated: {"tag": "mark"},
+    Token: {"prefixes": "names"}}
 
 
 @overload
@@ -96,9 +108,10 @@ def encoded(members: Json) -> bytes:
 
 
 @functools.lru_cache(maxsize=None)
-def _members(kind: Any) -> dict[str, Any]:
-    """The type of each field, without Optional."""
-    return {name: get_args(hint)[0] if get_origin(hint) is Union else hint
+def _members(kind: Any) -> dict[str, tuple[str, Any]]:
+    """Returns the JSON key of each field, and its type without Optional."""
+    keys: Json = next((_JSON_KEYS[base] for base in kind.__mro__ if base in _JSON_KEYS), {})
+    return {name: (keys.get(name, name), get_args(hint)[0] if get_origin(hint) is Union else hint)
             for name, hint in get_type_hints(kind).items()}
 
 
@@ -108,36 +121,37 @@ def json_of(record: Any) -> Json:
     for name, value in vars(record).items():
         if value is None:
             continue
-        if name == "value":
-            members.update(bytes_member(name, value))
-        elif _members(record.__class__)[name] is float:
-            members[name + "_ms"] = ms(value)
+        key, hint = _members(record.__class__)[name]
+        if key == "value":
+            members.update(bytes_member(key, value))
+        elif hint is float:
+            members[key + "_ms"] = ms(value)
         elif isinstance(value, datetime):
-            members[name] = rfc3339(value)
+            members[key] = rfc3339(value)
         else:
-            members[name] = value
+            members[key] = value
     return members
 
 
 def parse(kind: type[T], members: Json) -> T:
     """Takes the fields of a record from NAME, NAME_ms or NAME_hex, and ignores the rest."""
     fields: Json = {}
-    key: Any = kind
-    for name, name_ms, name_hex, is_bytes, convert in _readers(key):
-        if members.get(name_ms) is not None:
-            fields[name] = members[name_ms] / 1000
-        elif name_hex in members:
-            data = bytes.fromhex(members[name_hex])
+    record: Any = kind
+    for name, key, key_ms, key_hex, is_bytes, convert in _readers(record):
+        if members.get(key_ms) is not None:
+            fields[name] = members[key_ms] / 1000
+        elif key_hex in members:
+            data = bytes.fromhex(members[key_hex])
             fields[name] = data if is_bytes else data.decode(errors="surrogateescape")
         else:
-            fields[name] = convert(members.get(name))
+            fields[name] = convert(members.get(key))
     return kind(**fields)
 
 
 @functools.lru_cache(maxsize=None)
-def _readers(kind: Any) -> list[tuple[str, str, str, bool, Callable[[Any], Any]]]:
-    return [(name, name + "_ms", name + "_hex", hint is bytes, _converter(hint))
-            for name, hint in _members(kind).items()]
+def _readers(kind: Any) -> list[tuple[str, str, str, str, bool, Callable[[Any], Any]]]:
+    return [(name, key, key + "_ms", key + "_hex", hint is bytes, _converter(hint))
+            for name, (key, hint) in _members(kind).items()]
 
 
 def _converter(hint: Any) -> Callable[[Any], Any]:

@@ -145,9 +145,6 @@ class Attachment:
                     text = message[:500]
         finally:
             status = command.wait()
-        if "no command 'attach'" in text:
-            return was_ready, refusal, (f"{program} is too old to manage a node: install version "
-                                        "0.5.0 or later, or set COTERIE_BIN to its path")
         ending = f"was killed by signal {-status}" if status < 0 else f"exited with status {status}"
         return was_ready, refusal, f"`{program} attach` {ending}{text and ': '}{text}"
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import copy
-import functools
 import json
 from collections import OrderedDict
 from dataclasses import replace
@@ -14,8 +13,7 @@ from ...errors import Error, Indeterminate, Limit, Unavailable
 from ..common.clock import monotonic
 from ..common.shapes import Json, as_text
 from ..common.waiting import start_task
-from ..compat import Convert, with_start_times
-from ..transport.http import Reply, Request, check_key, key_or_new
+from ..transport.http import Request, check_key, key_or_new
 from ..transport.retries import Tries, is_committed, passes, shortest_attempt, stopped_node
 from .client import Client
 
@@ -24,18 +22,14 @@ MAX_MIXED_BATCH = 16  # Automatic keys are forgotten early only if their request
 MAX_BATCH_BYTES = 256 << 10
 
 
-# It returns the request of an `add_all`, which is atomic and therefore shares it with no other add.
-Build = Callable[[Convert], Request]
-
-
 class _Add:
-    """One call. `request` adds its entry alone; an automatic key is chosen only when it is sent."""
+    """One call. `request` adds its entries alone. An automatic key is chosen when it is sent."""
 
-    def __init__(self, request: Request, build: Build | None, timeout: float) -> None:
+    def __init__(self, request: Request, timeout: float) -> None:
         self.request = request
-        self.build = build
+        self.is_list = request.route == "queue-batches"  # It is atomic, so it shares no request.
         # Entries with and without keys cannot share a request.
-        self.kind = build or request.is_key_automatic or bool(request.key)
+        self.kind = self if self.is_list else request.is_key_automatic or bool(request.key)
         self.deadline = monotonic() + timeout
         self.outcome: asyncio.Future[list[int]] = asyncio.get_running_loop().create_future()
         self.doubt: Indeterminate | None = None  # An earlier batch may have added the entry.
@@ -57,7 +51,7 @@ class _Add:
         if self.doubt:
             self.doubt.__cause__ = error
             if isinstance(error, Indeterminate) and is_committed(error):
-                self.doubt.key = None  # The cluster may have forgotten it.
+                self.doubt.idempotency_key = None  # The cluster may have forgotten it.
         if not self.outcome.done():
             self.outcome.set_exception(self.doubt or error)
 
@@ -72,7 +66,7 @@ class _Add:
             if self.request.resent_after is None:
                 self.request = replace(self.request, resent_after=error.problem.get("resent_after"))
             self.doubt = copy.copy(error)
-            self.doubt.key = self.request.key or None
+            self.doubt.idempotency_key = self.request.key or None
             if not self.request.key or is_committed(error):
                 self.fail(error)
 
@@ -84,15 +78,15 @@ class Adds:
         self._client = client
         self._lanes: dict[str, _Lane] = {}
 
-    async def add(self, request: Request, build: Build | None = None) -> list[int]:
-        """Returns the ids of the entries. With `build`, the request only names the queue."""
+    async def add(self, request: Request) -> list[int]:
+        """Returns the ids of the entries."""
         self._client.check_open()
         if request.key:
             check_key(request.key)
         queue = as_text(request.name)
         if queue not in self._lanes:
             self._lanes[queue] = _Lane(self._client, lambda: self._lanes.pop(queue))
-        return await self._lanes[queue].add(_Add(request, build, self._client.transport.timeout))
+        return await self._lanes[queue].add(_Add(request, self._client.transport.timeout))
 
 
 class _Lane:
@@ -140,14 +134,12 @@ class _Lane:
         # A queue that is too full for the batch may have room for a part of it.
         tries = Tries(self._client.transport, batch[0].deadline - now, urgent=True,
                       retries_limits=len(batch) == 1)
-        build = batch[0].build or functools.partial(_request_for, batch, key)
         try:
-            reply: Reply = await self._client.perform(
-                with_start_times(self._client.transport.fallbacks, build), tries)
+            reply = await self._client.send(_request_for(batch, key), tries)
             ids = reply.json["ids"]
             for index, add in enumerate(batch):
                 if not add.outcome.done():
-                    add.outcome.set_result(ids if add.build else [int(ids[index])])
+                    add.outcome.set_result(ids if add.is_list else [int(ids[index])])
             return
         except Exception as error:
             if isinstance(error, Error) and passes(error):
@@ -180,15 +172,14 @@ def _take_batch(waiting: OrderedDict[_Add, None]) -> list[_Add]:
     return batch
 
 
-def _request_for(batch: list[_Add], key: str, convert: Convert) -> Request:
+def _request_for(batch: list[_Add], key: str) -> Request:
     """The node gives the key KEY/INDEX to each entry of a batch that has none."""
     first = batch[0].request
     if len(batch) == 1:
-        return replace(first, query=convert(first.query),
-                       key=key if first.is_key_automatic else first.key)
-    body = json.dumps({"entries": [convert(add.entry()) for add in batch]}).encode()
+        return replace(first, key=key if first.is_key_automatic else first.key)
+    body = json.dumps({"entries": [add.entry() for add in batch]}).encode()
     # A resent batch is a part of one earlier batch, so its adds have the same `resent_after`.
-    return Request("POST", "queues", first.name, {"batch": True}, body,
+    return Request("POST", "queue-batches", first.name, body=body,
                    key=key if first.key or first.is_key_automatic else None,
                    is_key_automatic=all(add.request.is_key_automatic for add in batch),
                    resent_after=first.resent_after)

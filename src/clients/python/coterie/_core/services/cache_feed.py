@@ -8,10 +8,10 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from ...errors import Closed, Error, NotFound, Unavailable
 from ...records import Invalidated, Value
+from ..common.fallbacks import NO_LEASES
 from ..common.runtime import log
 from ..common.shapes import Json, as_text, ms, parse
 from ..common.validity import lease_clock
-from ..compat import NO_LEASES
 from ..transport.connections import Connection
 from ..transport.http import Request
 from ..transport.nodes import Node
@@ -42,7 +42,7 @@ class _Identity(NamedTuple):
 
 
 class _CacheFeed(CacheSubscription[None]):
-    """Polls for leases, or reads the stream of invalidations if the cluster has no leases."""
+    """Polls for leases, or reads the stream of invalidations at a gossip-only node."""
 
     def __init__(self, client: Client, identity: _Identity) -> None:
         super().__init__(client, Request("GET", "caches", identity.name))
@@ -155,7 +155,7 @@ class _CacheFeed(CacheSubscription[None]):
         return await self.client.part(CachePolls).poll(node, self._name, {
             "leases": [{"lease": id, "position": one.position} for id, one in self._leases.items()],
             "max_staleness_ms": ms(self._identity.max_staleness), "release": release,
-        }, dict(self._identity.settings), self._identity.prefix, waits)
+            "prefix": self._identity.prefix}, dict(self._identity.settings), waits)
 
     def _on_lease(self, response: Json, sent: float) -> None:
         before = self._leases.pop(response["lease"], _Lease(0, 0))
@@ -175,7 +175,7 @@ class _CacheFeed(CacheSubscription[None]):
 
     def _apply(self, change: Json) -> None:
         event = parse(Invalidated, change)
-        self._invalidate(event.key, event.mark)
+        self._invalidate(event.key, event.tag)
 
     def _store_copy(self, copy: Value, schema: int | None) -> None:
         for store in self._stores:

@@ -6,13 +6,13 @@ import asyncio
 from typing import Callable, NamedTuple
 
 from ...errors import Closed, Error, error_of
-from .. import compat
+from ..common.fallbacks import Fallback
 from ..common.shapes import Json, encoded
 from ..common.validity import lease_clock
 from ..transport.http import Path, Reply, Request
 from ..transport.lanes import copy_of
 from ..transport.nodes import Node
-from ..transport.replies import foreign
+from ..transport.replies import foreign, is_blocked_by_proxy
 from ..transport.transport import Transport
 from .client import Client
 
@@ -28,24 +28,15 @@ class Polled(NamedTuple):
 
 class _Poll(NamedTuple):
     body: Json
-    prefix: str | None
     outcome: asyncio.Future[Polled]
 
 
 async def _send(transport: Transport, node: Node, polls: list[_Poll],
                 request_for: Callable[[list[bytes]], Request]) -> tuple[Reply, float]:
-    """Returns the reply and the time of sending. An old node gets the polls without prefixes."""
-    async def send(with_prefixes: bool) -> tuple[Reply, float]:
-        request = request_for([
-            encoded({**one.body, "prefix": one.prefix} if with_prefixes else one.body)
-            for one in polls])
-        lasts, sent = min(one.body["max_staleness_ms"] for one in polls) / 4000, lease_clock()
-        return await transport.attempt(node, request, transport.attempt_time, lasts), sent
-
-    if not any(poll.prefix for poll in polls):
-        return await send(False)
-    return await compat.with_parameters(transport.fallbacks, compat.no_prefixes(node),
-                                        lambda: send(True), lambda: send(False), is_stream=False)
+    """Returns the reply and the time of sending."""
+    request = request_for([encoded(one.body) for one in polls])
+    lasts, sent = min(one.body["max_staleness_ms"] for one in polls) / 4000, lease_clock()
+    return await transport.attempt(node, request, transport.attempt_time, lasts), sent
 
 
 class _Group:
@@ -125,16 +116,17 @@ class CachePolls:
         self._groups: list[_Group] = []
         self._sharing: set[Node] = set()  # These nodes have accepted a shared poll.
 
-    async def poll(self, node: Node, name: str, body: Json, settings: Json, prefix: str | None,
-                   waits: bool) -> Polled:
+    async def poll(self, node: Node, name: str, body: Json, settings: Json, waits: bool) -> Polled:
         """Makes one attempt. Raises NotFound if the node grants no leases at all."""
-        transport, fallback = self._client.transport, compat.no_shared_polls(node)
-        poll = _Poll(body, prefix, asyncio.get_running_loop().create_future())
+        transport = self._client.transport
+        fallback = Fallback(f"{node} does not accept one poll for many caches",
+                            "each cache takes its own connection")
+        poll = _Poll(body, asyncio.get_running_loop().create_future())
         # An invalid name must not make the node refuse the other caches.
         is_plain = name.isprintable() and len(name.encode()) <= MAX_NAME
         if is_plain and fallback not in transport.fallbacks:
             try:
-                # An old node closes the connection, which must therefore not be a pinned one.
+                # A proxy that refuses the poll may close its connection, so that is not pinned.
                 polled = await self._poll_together(
                     node, name, waits and node in self._sharing,
                     poll._replace(body={"name": name, "settings": settings, **body}))
@@ -142,7 +134,7 @@ class CachePolls:
                 transport.fallbacks.end(fallback)
                 return polled
             except Error as error:
-                if not compat.lacks_route(error):
+                if not is_blocked_by_proxy(error):
                     raise
                 self._sharing.discard(node)
                 transport.fallbacks.begin(fallback)

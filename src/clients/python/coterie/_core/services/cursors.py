@@ -5,14 +5,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-from collections import deque
 from typing import AsyncIterator, Awaitable
 
 from ...errors import BadArgument, Busy, Error, Indeterminate, LockLost, Unavailable
 from ...records import Gap
 from ..common.shapes import Json
 from ..common.waiting import gather
-from ..compat import is_unsupported
 from ..session.session import Session
 from ..transport.connections import Connection
 from ..transport.http import Request
@@ -20,12 +18,11 @@ from ..transport.retries import Tries, passes, stopped_node
 from .client import Client
 from .feed import ReplicatedFeed
 from .session_work import SessionFeed
-from .work import Outcome, Piece, Shift, StreamShift
+from .work import Outcome, Piece, Shift
 
 BACKOFF = 1.0  # The default delay before a failed batch is delivered again.
 IDLE_CHECK = 5.0  # An idle consumer reads this often, in case the node that it watches is frozen.
 LAG_CHECK = 0.05  # A consumer waits this long if the node that it reads from is behind.
-MAX_BATCHES = 100_000  # A consumer remembers this many batches from its node's cursor.
 MAX_POSITIONS = 10_000  # A client remembers the positions of this many cursors.
 
 
@@ -156,8 +153,7 @@ async def _position_without_quorum(client: Client, journal: str, consumer: str,
         try:
             reply = await transport.attempt(node, request, transport.attempt_time, end=end)
         except Error as error:
-            if not (passes(error) or isinstance(error, Indeterminate)
-                    or is_unsupported(error, "0.5.0")):
+            if not (passes(error) or isinstance(error, Indeterminate)):
                 raise
         else:
             transport.node = node
@@ -229,10 +225,7 @@ class _CursorShift(Shift):
                 if cursor.trimmed > cursor.position:
                     await self._deliver_gap()
                 elif page["items"]:
-                    if last := self._feed.processed_from(page["items"]):
-                        await cursor.move(last)
-                    else:
-                        await self._deliver(page["items"])
+                    await self._deliver(page["items"])
                 else:
                     is_behind = announced > max(cursor.position, page["after"])
                     await self._session.until(
@@ -289,40 +282,10 @@ class _CursorShift(Shift):
 
 
 class CursorFeed(SessionFeed):
-    """A journal consumer. `request` is its form for nodes without sessions.
-
-    Other clients may have taken entries from the node's cursor, so the instance's cursor does not
-    inherit that position. It skips what this consumer has processed, but only up to the first entry
-    that it missed: the application must not end with an older entry than it has seen.
-    """
-
-    def __init__(self, client: Client, request: Request, stays_at_node: bool, slots: int) -> None:
-        super().__init__(client, request, stays_at_node, slots)
-        self._processed_at_node: deque[range] = deque()  # A journal's ids are not consecutive.
-
-    def _on_outcome(self, piece: Piece, outcome: Outcome) -> None:
-        if isinstance(piece._shift, StreamShift) and len(self._processed_at_node) < MAX_BATCHES:
-            entries = piece.record.entries
-            last = min(_last_processed(piece, outcome), entries[-1].id)
-            if last >= entries[0].id:
-                self._processed_at_node.append(range(entries[0].id, last + 1))
-
-    def processed_from(self, entries: list[Json]) -> int:
-        """Returns the id up to which these next entries have all been processed already, or 0."""
-        batches, last = self._processed_at_node, 0
-        for entry in entries:
-            while batches and batches[0].stop <= entry["id"]:
-                batches.popleft()
-            if not batches or entry["id"] not in batches[0]:
-                break
-            last = entry["id"]
-        if not last:
-            batches.clear()
-        return last
+    """The journal consumer of a named instance. `request` is its form without a session."""
 
     async def _work_in(self, session: Session, tries: Tries) -> None:
         assert self.name is not None
-        await self._stream_drained()
         await self._bell.until(self.free_slots)
         session.check_valid()
         self._only_at = None

@@ -10,7 +10,6 @@ from typing import Literal, NamedTuple, Protocol
 
 from ...errors import Error, Indeterminate, LockLost
 from ..common.shapes import Json, encoded
-from ..compat import refuses_failure, without_overdue_entries
 from ..session.holdings import SessionWorkItem
 from ..session.session import Session
 from ..transport.http import Path, Request
@@ -71,7 +70,6 @@ class Deliveries:
         self._shifts: dict[Source, list[Taker]] = {}
         self._registered: dict[Source, Json] = {}  # It has the parameters of each registration.
         self._uncertain: set[Source] = set()  # Their latest change has no known outcome.
-        self._had_level_8 = session.has_level_8
         self._registering = asyncio.Lock()
         self._changed_at = 0  # The log index of the latest change of a registration.
         self._drained_at = 0  # The log index of the latest poll without work.
@@ -138,8 +136,6 @@ class Deliveries:
         if source.kind == "queues":
             concurrency = sum(shift.concurrency() for shift in shifts)
             return {"concurrency": concurrency} if concurrency else None
-        if not self._session.has_level_8:
-            return {}
         hung = sum(shift.slots.hung for shift in shifts)
         return {"slots": sum(shift.slots.total for shift in shifts), "hung": hung or None}
 
@@ -150,15 +146,12 @@ class Deliveries:
                 or self._drained_at < self._changed_at)
 
     def on_poll(self, response: Json) -> None:
-        deliveries, counted = without_overdue_entries(response["work"]), set(response["tickets"])
-        if self._session.has_level_8:
-            counted -= {_overdue_ticket(work) for work in deliveries if work.get("runner") == ""}
-        for source, shifts in self._shifts.items():
+        deliveries = response["work"]
+        overdue = {_overdue_ticket(work) for work in deliveries if work.get("runner") == ""}
+        counted = set(response["tickets"]) - overdue
+        for shifts in self._shifts.values():
             for shift in shifts:
                 shift.on_poll(counted)
-            if self._had_level_8 != self._session.has_level_8:
-                self.update(source)
-        self._had_level_8 = self._session.has_level_8
         for work in deliveries:
             if work["ticket"] not in self._session.pieces:
                 self._route(work)
@@ -184,13 +177,11 @@ class Deliveries:
 
     async def report(self, source: Source, result: Json) -> None:
         """Sends a result. Raises LockLost if the session ends before it is confirmed."""
-        if source.kind == "runners" and result["what"] == "requeue" and self._session.has_level_8:
+        if source.kind == "runners" and result["what"] == "requeue":
             # The leader would refill a hung slot that the pending registrations have yet to report.
             async with self._registering:
                 pass
         error = await self._send(source, encoded(result))
-        if error and refuses_failure(error):
-            error = await self._send(source, encoded({**result, "failure": None}))
         if error and not self._session.is_valid():
             raise LockLost(f"the work item was lost: {self._session.end_reason}") from error
         if error and not is_committed(error):

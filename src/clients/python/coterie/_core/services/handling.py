@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, cast
 
 from ..._outcomes import Handled
 from ...records import QueueEntry
 from ..common.middleware import Hooks, enter_handle_hooks
 from .work import Piece
-
-_OUTCOMES: dict[str, Any] = {"again": "retry", "failed": "reject", "back": "requeue"}
 
 
 def begin_handling(piece: Piece, item: object) -> Hooks:
@@ -20,7 +18,7 @@ def begin_handling(piece: Piece, item: object) -> Hooks:
 def end_handling(piece: Piece, hooks: Hooks, error: BaseException | None) -> BaseException | None:
     """Returns the error that counts for the entry, which a hook may have replaced or suppressed."""
     if outcome := piece.outcome:
-        handled = Handled(_OUTCOMES.get(outcome.what, outcome.what), outcome.message)
+        handled = Handled(cast(Any, outcome.what), outcome.message)
     else:
         handled = Handled("requeue" if piece.may_see_stop and piece.stop.is_set() else "done")
     return hooks.leave(handled, error)

@@ -12,7 +12,6 @@ from ...errors import BadArgument, Closed, Error, Unavailable
 from ...records import Entry
 from ..common.shapes import Json, ms, parse
 from ..common.waiting import Bell, Signal
-from ..compat import requires
 from ..session.handlers import registration_context
 from ..transport.http import Path, Request
 from ..transport.retries import Tries
@@ -66,7 +65,7 @@ class IndexLoop:
         self._position: int | None = None  # It is None while there is no index.
         self._must_ask = True  # Only the index knows its position.
         self._is_verified = False  # The node has found no gap after the position.
-        self._history: int | None = None  # It names the cluster of that node, from 1.0.0 on.
+        self._history: int | None = None  # It names the cluster of that node.
         self._was_rebuilt = False  # The previous step was a rebuild.
         self._requested = self._served = 0  # These count the calls of `rebuild`.
         self.task = client.spawn(self._run(), registration_context())
@@ -93,9 +92,6 @@ class IndexLoop:
             reply = await transport.call(Request("GET", "cursors", self._journal), tries=tries)
         except Unavailable:
             return False
-        if "last" not in reply.json:
-            raise Unavailable("the node does not support index feeds: upgrade all nodes to 0.6.0 "
-                              "or later")
 
         def is_current() -> bool:
             history = reply.json.get("history", self._history)
@@ -210,8 +206,7 @@ class IndexLoop:
                 return (await transport.call(poll, POLL_TIME)).json
             except Error:  # The plain read needs no quorum, and reports any other error.
                 await self._client.runtime.pause(MIN_BACKOFF)
-        with requires("index feeds", "0.6.0"):
-            return await self._client.json(Request("GET", "index-feeds", self._journal, query))
+        return await self._client.json(Request("GET", "index-feeds", self._journal, query))
 
 
 def _failure(message: str) -> Error:

@@ -5,13 +5,13 @@ from __future__ import annotations
 import math
 from datetime import datetime, timedelta
 
-from ...errors import Closed, Error, Unavailable
+from ...errors import Closed, Error
 from ...records import PastRun
 from ..common.clock import monotonic
 from ..common.runtime import log
 from ..common.shapes import Json, as_text, checked_name, rfc3339, time_of
 from ..transport.http import Request
-from ..transport.retries import Tries
+from ..transport.retries import Tries, passes
 from .client import Client
 from .job_times import now, times_of
 from .work import MOST_REASON, Outcome, Piece, Shift, WorkFeed
@@ -19,7 +19,7 @@ from .work import MOST_REASON, Outcome, Piece, Shift, WorkFeed
 CLOCK_CHECK = 5.0  # The wall clock can jump, so it is read at least this often.
 MAX_HISTORY = 100
 
-_OUTCOMES = {"done": "success", "again": "failed", "failed": "failed"}
+_OUTCOMES = {"done": "success", "retry": "failed", "reject": "failed"}
 
 
 class _LocalShift(Shift):
@@ -99,7 +99,7 @@ class LocalJobFeed(WorkFeed):
                     jobs[self._id] = self._predecessor  # The next job must wait for its run too.
 
     async def _register(self) -> None:
-        """Follows the instance's state from the time at which the cluster supports sessions."""
+        """Follows the instance's state as soon as its node has sessions."""
         sessions = self.client.sessions
         while self.client.options.enabled and not (sessions.is_registered and sessions.latest):
             try:
@@ -108,13 +108,12 @@ class LocalJobFeed(WorkFeed):
                 else:
                     self._on_state_known()
                     await sessions.wait_for_support()
-            except Unavailable:
-                pass  # The session has ended already.
             except Closed:
                 return
             except Error as error:
-                log.warning("local job %s ignores the instance's state: %s", self._id, error)
-                break
+                if not passes(error):  # Otherwise, the session has ended already.
+                    log.warning("local job %s ignores the instance's state: %s", self._id, error)
+                    break
         self._on_state_known()
 
     def _on_state_known(self) -> None:

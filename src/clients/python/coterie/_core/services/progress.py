@@ -6,7 +6,6 @@ import asyncio
 
 from ...errors import Error, Indeterminate, LockLost
 from ..common.runtime import log
-from ..compat import requires
 from ..transport.http import Request
 from ..transport.retries import passes
 from .work import Piece
@@ -35,12 +34,11 @@ class Progress:
     async def _send_changes(self) -> None:
         sent = None
         try:
-            with requires("progress reports"):
-                while not self._piece.is_settled and not self._piece.stop.is_set():
-                    text = self._text
-                    if text is not None and text != sent:
-                        sent = text if await self._send(text) else None
-                    await asyncio.sleep(INTERVAL)
+            while not self._piece.is_settled and not self._piece.stop.is_set():
+                text = self._text
+                if text is not None and text != sent:
+                    sent = text if await self._send(text) else None
+                await asyncio.sleep(INTERVAL)
         except LockLost:
             pass  # The delivery has ended.
         except Error as error:

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
-from typing import ContextManager, Iterable
 
 from ...errors import BadArgument
 from ...records import EntryFilter, NewTask, _Omitted
 from ..common.runtime import log
 from ..common.shapes import Json, as_bytes, as_text, json_of
-from ..compat import requires_level_6
 
 MAX_RESULT = 64 << 10
 
@@ -48,15 +46,10 @@ def key_text(key: object) -> str | None:
     return key if key is None or isinstance(key, str) else as_text(key)
 
 
-def requires_attempts(entries: Iterable[NewTask]) -> ContextManager[None]:
-    return requires_level_6("attempts for each entry",
-                            any(entry.attempts is not None for entry in entries))
-
-
 def entry_json(task: NewTask) -> Json:
     check_start(task.delay, task.not_before)
     # An entry with an empty key would not get one from the request, and could be added twice.
-    members = json_of(replace(task, key=key_text(task.key) or None,
+    members = json_of(replace(task, idempotency_key=key_text(task.idempotency_key) or None,
                               traceparent=valid_traceparent(task.traceparent)))
     if isinstance(data := task.message, (bytes, bytearray, memoryview)):
         data = bytes(data)

@@ -235,11 +235,8 @@ async def _acquire(client: Client, request: Request, fallback: Request, wait: fl
     while True:
         session = begun.session if begun else await client.sessions.current(tries)
         if not session:
-            if held := await _without_session(client, fallback,
-                                              wait and max(end - monotonic(), 0), on_accepted):
-                return held
-            tries = new_tries()
-            continue
+            return await holds.acquire(client, fallback, wait and max(end - monotonic(), 0),
+                                       on_accepted)
         node, claim, begun = client.transport.node, begun or Claim(session, request), None
         try:
             await _submit(claim, request, tries)
@@ -260,25 +257,6 @@ async def _acquire(client: Client, request: Request, fallback: Request, wait: fl
             if client.sessions.is_exiting:  # A daemon thread must not get the lock during exit.
                 await client.runtime.pause(math.inf)
             await tries.after(node, error)
-
-
-async def _without_session(client: Client, request: Request, wait: float | None,
-                           on_accepted: Callable[[], None]) -> holds.Held | None:
-    """Acquires a request-bound lock, or returns None if the cluster gains sessions first."""
-    if not client.options.enabled:
-        return await holds.acquire(client, request, wait, on_accepted)
-    acquiring = client.spawn(holds.acquire(client, request, wait, on_accepted))
-    support = client.spawn(client.sessions.wait_for_support())
-    try:
-        await asyncio.wait([acquiring, support], return_when=asyncio.FIRST_COMPLETED)
-    except asyncio.CancelledError:
-        if acquiring.done() and not acquiring.cancelled() and not acquiring.exception():
-            client.spawn(acquiring.result().release())
-        raise
-    finally:
-        support.cancel()
-        is_withdrawn = acquiring.cancel()
-    return None if is_withdrawn or acquiring.cancelled() else acquiring.result()
 
 
 async def _submit(claim: Claim, request: Request, tries: Tries) -> None:

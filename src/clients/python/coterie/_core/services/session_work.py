@@ -22,8 +22,6 @@ from .work import Outcome, Piece, Shift, WorkFeed
 MAX_MESSAGE = 16 << 10  # An error or a job's note is truncated to this many bytes.
 LOCAL_RETRY = 2.0  # The seconds between attempts to receive a node's local jobs.
 
-_RESULTS = {"again": "retry", "failed": "reject", "back": "requeue"}
-
 
 class SessionShift(Shift):
     """A worker's registration in one session."""
@@ -66,13 +64,11 @@ class SessionShift(Shift):
 
     def report(self, piece: Piece, outcome: Outcome) -> Awaitable[None]:
         message = as_bytes(outcome.message)[:MAX_MESSAGE].decode(errors="replace")
-        result: Json = {"ticket": piece.ticket, "what": _RESULTS.get(outcome.what, outcome.what),
-                        "message": message or None}
+        result: Json = {"ticket": piece.ticket, "what": outcome.what, "message": message or None}
         if isinstance(piece.record, DueRun):
             result.update(job=piece.record.job, took_ms=ms(monotonic() - piece.since),
                           stopped=piece.is_stopped_by_node, failure=outcome.failure)
-            has_failed = outcome.what in ("again", "failed")
-            if has_failed and piece.saw_lock_refusal() and self._session.has_level_8:
+            if outcome.what in ("retry", "reject") and piece.saw_lock_refusal():
                 result["draining"] = True
         elif outcome.what == "done" and outcome.message:
             result.update(message=None, message_hex=as_bytes(outcome.message).hex())
@@ -94,24 +90,11 @@ class SessionShift(Shift):
 
 
 class SessionFeed(WorkFeed):
-    """Works in a session, or on a request-bound stream until the cluster supports sessions.
-
-    At that point, the stream takes no more work, but stays open until its handlers have returned.
-    """
-
-    _reading: asyncio.Task[Ending] | None = None  # It reads the request-bound stream.
+    """Works in a session, or on a request-bound stream if the client has none."""
 
     async def _work_in(self, session: Session, tries: Tries) -> None:
         """Receives work until the session ends."""
         raise NotImplementedError
-
-    async def _keep_reading(self) -> None:
-        try:
-            await super()._keep_reading()
-            await self._stream_drained()
-        finally:
-            if self._reading and self._reading.cancel():
-                await asyncio.wait([self._reading])
 
     async def _read_at(self, node: Node, tries: Tries) -> Ending:
         if not self.client.options.enabled:
@@ -119,9 +102,8 @@ class SessionFeed(WorkFeed):
         starting = Tries(self.transport, min(tries.left(), self.transport.timeout), urgent=True,
                          in_background=self._has_begun)
         try:
-            session = await self.client.sessions.current(starting)
-            if not session:
-                return await self._fall_back(tries)
+            if not (session := await self.client.sessions.current(starting)):
+                return await self._read_stream(node, tries)
             await self._work_in(session, starting)
         except Error as error:
             return Ending(error.code == "session_ended", error)
@@ -132,26 +114,6 @@ class SessionFeed(WorkFeed):
         if self._request.needs_quorum and ending.error and ending.error.code == "no_quorum":
             self._on_ready()  # The worker can start during an outage, and attaches afterwards.
         return ending
-
-    async def _fall_back(self, tries: Tries) -> Ending:
-        await self._stream_drained()
-        reading = self._reading = self.client.spawn(
-            self._read_stream(self._only_at or self.transport.node, tries))
-        support = self.client.spawn(self.client.sessions.wait_for_support())
-        for task in (reading, support):
-            task.add_done_callback(lambda _: self._bell.ring())
-        try:
-            await self._bell.until(lambda: reading.done() or (support.done() and self._stream))
-        finally:
-            support.cancel()
-        if not self._stream:
-            return reading.result()
-        await self._stream.stop_deliveries()
-        return Ending(True, None)
-
-    async def _stream_drained(self) -> None:
-        if self._reading:
-            await asyncio.wait([self._reading])
 
 
 class DeliveryFeed(SessionFeed):
@@ -201,12 +163,11 @@ class DeliveryFeed(SessionFeed):
             shift.unregister()
             for piece in list(shift.out.values()):
                 if not piece.is_taken and not piece.is_settled:
-                    piece.send(Outcome("back"))
+                    piece.send(Outcome("requeue"))
             self._retire(shift)
 
     def session_slots(self) -> Slots:
-        """Returns the free slots that the entries of a draining stream do not occupy."""
-        return Slots(max(self.free_slots() - len(self._stream.out if self._stream else ()), 0))
+        return Slots(self.free_slots())
 
     async def _offer_slots(self, shift: SessionShift) -> None:
         while True:
@@ -248,9 +209,6 @@ class RunnerFeed(DeliveryFeed):
 
     async def _serve_local_jobs(self, session: Session) -> None:
         """Receives the local jobs of the first node at which no other client receives them."""
-        if draining := self._reading:
-            draining.add_done_callback(lambda _: session.bell.ring())
-            await session.until(draining.done)
         while not self._is_closed:
             for node in self.transport.nodes:
                 await session.until(lambda: session.is_active)

@@ -8,26 +8,21 @@ from ...errors import BadArgument
 from ...records import (
     Add, Append, Complete, Enqueue, IfCurrent, NewTask, Put, Remove, RemovePrefix, Step, Touch)
 from ..common.shapes import Json, bytes_member, checked_name, encoded, json_of
-from ..compat import Convert
 from .queue_codec import entry_json
 
 _OPS = {Put: "put", Remove: "remove", RemovePrefix: "remove_prefix", Add: "add", Touch: "touch"}
 
 
 def transaction_body(steps: Iterable[Step], entries: Iterable[NewTask],
-                     if_revisions: Mapping[str, int], if_exists: Iterable[str],
-                     convert: Convert) -> bytes:
-    """Omits the unused fields for queues and journals, because nodes before 0.4.0 refuse them.
-
-    `entries` has the item of each Enqueue, as the middleware has left it.
-    """
+                     if_revisions: Mapping[str, int], if_exists: Iterable[str]) -> bytes:
+    """`entries` has the item of each Enqueue, as the middleware has left it."""
     items = iter(entries)
     body: Json = {"if": [*({"key": key, "revision": n} for key, n in if_revisions.items()),
                          *({"key": key, "exists": True} for key in if_exists)],
                   "then": []}
     for step in steps:
         if isinstance(step, Enqueue):
-            entry = convert(entry_json(next(items)))
+            entry = entry_json(next(items))
             body.setdefault("enqueue", []).append({"queue": checked_name(step.queue), **entry})
         elif isinstance(step, Append):
             checked_name(step.journal)

@@ -11,10 +11,8 @@ from ...errors import NotFound
 from ...records import Add, Committed, Duration, Enqueue, Guard, Step, Value
 from ..common.middleware import Adding
 from ..common.shapes import as_bytes, as_text, checked_name, guarded, ms
-from ..compat import Convert, requires, requires_level_6, with_start_times
-from ..transport.http import Reply, Request
+from ..transport.http import Request
 from .client import Client, Operation
-from .queue_codec import requires_attempts
 from .transactions import transaction_body
 
 
@@ -56,17 +54,11 @@ def remove(client: Client, key: str | bytes, *, if_revision: int | None = None,
 def transact(client: Client, *steps: Step, if_revisions: Mapping[str, int] | None = None,
              if_exists: str | Iterable[str] = (),
              guard: Guard | None = None) -> Operation[Committed]:
-    def build(convert: Convert) -> Request:
-        body = transaction_body(steps, adding.entries, if_revisions or {}, existing, convert)
-        return Request("POST", "transactions", query=guarded(guard), body=body)
-
     existing = [if_exists] if isinstance(if_exists, str) else list(if_exists)
     entries = [(step.queue, step.item) for step in steps if isinstance(step, Enqueue)]
     with Adding(client.middleware, entries) as adding:
-        writing: Operation[Reply] = with_start_times(client.transport.fallbacks, build)
-        with requires("queues and journals in transactions"), requires_attempts(adding.entries):
-            with requires_level_6("if_exists", bool(existing)):
-                reply = (yield from writing).json
+        body = transaction_body(steps, adding.entries, if_revisions or {}, existing)
+        reply = (yield Request("POST", "transactions", query=guarded(guard), body=body)).json
         adding.ids = reply.get("enqueued", ())
     return Committed(reply["revision"], reply["result"], tuple(reply.get("enqueued", ())),
                      tuple(reply.get("appended", ())))

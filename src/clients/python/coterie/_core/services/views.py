@@ -7,7 +7,6 @@ import contextlib
 from ...errors import Error, Indeterminate, Unavailable
 from ...records import Value
 from ..common.shapes import Json, optional_name, parse
-from ..compat import requires
 from ..transport.http import Path, Request
 from ..transport.nodes import Node
 from ..transport.retries import Tries, passes
@@ -28,8 +27,7 @@ class View:
     async def next_page(self) -> list[Value] | None:
         """Returns None after the last page."""
         if not self._node:
-            with requires("snapshots of keys", since="0.5.0"):
-                self._node, page = await self._open()
+            self._node, page = await self._open()
         elif self._position:
             request = self._request(**self._position)
             page = (await self._transport.call(request, only_at=self._node)).json

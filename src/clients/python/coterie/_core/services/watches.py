@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from typing import TypeVar, Union
 
-from ...errors import BadArgument, Indeterminate
+from ...errors import Indeterminate
 from ...records import Change, Entry, Gap, Invalidated, Invalidation, Leader, Listed, Message
 from ...records import Event, InstanceInfo, Missed, Removed, Reset, Value, Verified
 from ...records import Member, MemberChange, MemberEvent, MemberSnapshot
 from ..common.clock import monotonic
 from ..common.shapes import Json, parse
-from ..compat import requires
 from ..transport.connections import Connection
 from ..transport.http import Request
 from ..transport.nodes import Node
@@ -158,13 +157,6 @@ class MemberWatch(_Watch[MemberEvent], ReplicatedFeed[MemberEvent]):
         if line.get("type") == "member":
             return [MemberChange(line["change"], parse(Member, line["member"]))]
         return []
-
-    async def _read(self, node: Node, request: Request, limit: float | None) -> Ending:
-        ending = await super()._read(node, request, limit)
-        if isinstance(ending.error, BadArgument):
-            with requires("watching members", since="0.5.0"):
-                raise ending.error
-        return ending
 
 
 def event_of(members: Json) -> Event:

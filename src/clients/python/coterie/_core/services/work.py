@@ -18,7 +18,6 @@ from ..common.runtime import log
 from ..common.shapes import Json, bytes_member, encoded, ms, parse
 from ..common.validity import Timeline, Validity
 from ..common.waiting import Signal, gather
-from ..compat import refuses_failure
 from ..session import handlers
 from ..session.drains import warn_about
 from ..transport.connections import Connection
@@ -106,8 +105,6 @@ class StreamShift(Shift):
                 self._connection.node,
                 Request("POST", "results", body=encoded(result), path=Path.URGENT))
         except Error as error:
-            if refuses_failure(error):
-                return await self._send({**result, "failure": None}, must_arrive)
             # Behind a load balancer, LockLost can come from a node that never had the ticket.
             if must_arrive or not isinstance(error, LockLost):
                 self.is_spoiled = True
@@ -154,11 +151,6 @@ class Piece:
         """Returns whether the node has stopped the piece or its lease is over, from any thread."""
         return not self.is_settled and (
             self.is_stopped_by_node or self._shift.is_over or self._has_run_out())
-
-    @property
-    def has_level_6(self) -> bool:
-        """Whether this is a queue entry for which the cluster accepts a postponement."""
-        return isinstance(self.record, Delivery) and self.record.postponements is not None
 
     @property
     def has_begun(self) -> bool:
@@ -218,9 +210,8 @@ class Piece:
     def _result_of_interruption(self) -> str:
         """A started run is never handed back, because another node would start it again."""
         if not (self.has_begun and isinstance(self.record, DueRun)):
-            return "back"
-        # A node of 0.3.0 refuses `lost`. The stream is then closed, which has the same effect.
-        return "failed" if self.is_stopped_by_node else "lost"
+            return "requeue"
+        return "reject" if self.is_stopped_by_node else "lost"
 
     async def end(self, error: BaseException | None) -> bool:
         """Gives the result that the user has not. True: the error is dealt with."""
@@ -243,7 +234,7 @@ class Piece:
                 await self.interrupt(error)
             elif error:
                 reason = f"{type(error).__name__}: {message_of(error)}"[:MOST_REASON]
-                await self.settle("again", reason.encode(errors="replace").decode(), error=error)
+                await self.settle("retry", reason.encode(errors="replace").decode(), error=error)
             else:
                 await self.settle("done")
         except Error as failure:
@@ -271,8 +262,8 @@ class Piece:
         ignores the outcome, but keeps the failure, which shows where the handler was.
         """
         is_ignored = self.is_stopped_by_node and self._shift.is_session
-        if error is not None and is_ignored and self.has_level_6:
-            await self.settle("again", error=error)
+        if error is not None and is_ignored and isinstance(self.record, Delivery):
+            await self.settle("retry", error=error)
         else:
             await self.settle(self._result_of_interruption())
 
@@ -280,13 +271,11 @@ class Piece:
                      upto: int | None = None, error: BaseException | Failure | None = None) -> None:
         if self.is_settled:
             raise LockLost("an outcome has already been reported for this work item")
-        if what == "back" and self.stop.is_set():
+        if what == "requeue" and self.stop.is_set():
             what = self._result_of_interruption()
         if what == "done" and message != "" and isinstance(self.record, QueueEntry):
             message = bounded_result(message)
-        if what == "postpone" and not self.has_level_6:
-            what = "again"
-        keeps_failure = self.has_level_6 or isinstance(self.record, DueRun)
+        keeps_failure = isinstance(self.record, (Delivery, DueRun))
         failure = failure_json(error) if error is not None and keeps_failure else None
         await asyncio.shield(self.send(Outcome(what, message, ms(pause), upto, failure)))
 
@@ -296,7 +285,7 @@ class Piece:
         sending = self._worker.client.spawn(self._shift.report(self, outcome))
         sending.add_done_callback(self._on_sent)
         self._worker._on_outcome(self, outcome)
-        self._is_requeued = outcome.what == "back" and not self._has_run_out()
+        self._is_requeued = outcome.what == "requeue" and not self._has_run_out()
         if self.stop.is_set():
             self.stop._set()  # for good
         self.is_settled, self.outcome = True, outcome
@@ -344,7 +333,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
             if not item.stop.is_set():
                 item.is_taken, item.taken_at, item.since = True, self._reads, monotonic()
                 return item
-            item.send(Outcome("back"))  # Its lease ran out while the process was paused.
+            item.send(Outcome("requeue"))  # Its lease ran out while the process was paused.
         self.last_gap = item or self.last_gap
         return item
 
@@ -414,7 +403,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
             piece = Piece(self, shift, line, shift.validity if "valid_ms" in line else None)
             if (self._is_closed or shift.is_spoiled or piece.stop.is_set()
                     or not self._has_room_for(piece)):
-                await asyncio.wait([piece.send(Outcome("back"))])
+                await asyncio.wait([piece.send(Outcome("requeue"))])
                 return
             self._items.append(piece)
             if isinstance(piece.record, Asked):
@@ -439,7 +428,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         piece.stop._set()
         if piece in self._items:
             self._items.remove(piece)
-            piece.send(Outcome("back"))
+            piece.send(Outcome("requeue"))
 
     def _on_down(self) -> None:
         shift, self._stream = self._stream, None
@@ -517,7 +506,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         await shift.stop_deliveries()
         for piece in recalled:
             if not piece.is_settled:
-                piece.send(Outcome("back"))
+                piece.send(Outcome("requeue"))
         client, grace_end = self.client, monotonic() + self.transport.timeout
         while not is_through() and (end := stop_time()) > monotonic():
             await self._bell.until(lambda: is_through() or stop_time() != end, end - monotonic())

@@ -12,7 +12,7 @@ import struct
 
 from ...errors import Error
 from ..common.clock import monotonic
-from ..compat import NO_SESSIONS
+from ..common.fallbacks import NO_SESSIONS
 from ..transport.http import NODE_SHARE, Path, Request, Timing
 from ..transport.nodes import Node
 from .session import Session

@@ -48,7 +48,6 @@ class Session:
         self.is_active: bool = opened["active"]
         self.is_node_active = True
         self._has_lapsed = False
-        self.has_level_8: bool = opened.get("level", 0) >= 8
         self.is_paused = is_paused
         self.is_restoring = False  # It is being made passive like its predecessor.
         self.is_watched = False  # It polls for its state even while it holds nothing.
@@ -170,7 +169,7 @@ class Session:
                 self.is_close_confirmed |= error.code == "session_ended"
 
     def _close_request(self) -> Request:
-        cause = {"lapsed": True} if self._has_lapsed and self.has_level_8 else {}
+        cause = {"lapsed": True} if self._has_lapsed else {}
         return Request("POST", "session/close", headers={"Coterie-Sequence": self._sequence(0)},
                        body=encoded({"started": self._started(), **cause}), path=Path.ALONE)
 
@@ -263,7 +262,6 @@ class Session:
 
     def _on_state(self, state: Json) -> None:
         self.check_valid()
-        self.has_level_8 |= state.get("level", 0) >= 8
         if state["index"] < self.index:
             return
         self.index = state["index"]
@@ -377,7 +375,7 @@ class Session:
                 raise
             self.window.abandon(write)
             unknown = Indeterminate(f"the outcome of the write is unknown: {error}")
-            unknown.key = request.key or None
+            unknown.idempotency_key = request.key or None
             raise unknown from error
         except BaseException:
             self.window.abandon(write)

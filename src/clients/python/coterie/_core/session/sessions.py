@@ -1,4 +1,4 @@
-"""Opens a client's sessions on demand, and detects clusters that do not support them."""
+"""Opens a client's sessions on demand, and detects gossip-only nodes, which have none."""
 
 from __future__ import annotations
 
@@ -15,11 +15,10 @@ from typing import Callable
 from ...errors import BadArgument, Closed, Error, Indeterminate, NotFound, Unavailable
 from ..common import process
 from ..common.clock import monotonic
-from ..common.fallbacks import Fallback
+from ..common.fallbacks import NO_SESSIONS, Fallback
 from ..common.shapes import encoded, ms
 from ..common.validity import lease_clock
 from ..common.waiting import Bell
-from ..compat import NO_SESSIONS
 from ..transport.http import Path, Reply, Request
 from ..transport.nodes import Node
 from ..transport.retries import Tries, is_committed, passes, stopped_node
@@ -119,7 +118,7 @@ class Sessions:
         return None
 
     async def wait_for_support(self) -> None:
-        """Waits until the fallback for a cluster without sessions has ended."""
+        """Waits until the fallback for a gossip-only node has ended."""
         await self.transport.fallbacks.wait_for_end(NO_SESSIONS, self._probe)
 
     async def _probe(self, node: Node) -> None:
@@ -134,8 +133,8 @@ class Sessions:
         if not self.options.enabled:
             raise BadArgument(f"{feature} requires a session: remove sessions=False or "
                               "COTERIE_SESSIONS=false")
-        raise Unavailable(f"{feature} requires a session, but the cluster does not support "
-                          "sessions: upgrade all nodes to 0.4.0 or later")
+        raise Unavailable(f"{feature} requires a session, but the node is gossip-only: use a "
+                          "node that runs without --gossip-only")
 
     async def _open_at(self, node: Node, tries: Tries) -> None:
         transport, options = self.transport, self.options

@@ -79,8 +79,7 @@ class Startup:
             try:
                 await self._send(request, Tries(self._transport, urgent=True, in_background=True))
             except Error as error:
-                if "required_level" not in error.problem and (
-                        passes(error) or isinstance(error, Indeterminate)):
+                if passes(error) or isinstance(error, Indeterminate):
                     await self._runtime.pause(RETRY_DELAY)
                     continue
                 if not isinstance(error, Exists):

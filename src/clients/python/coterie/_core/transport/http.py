@@ -85,12 +85,10 @@ class Request:
     key: str | None = None
     is_idempotent: bool = False
     is_key_automatic: bool = False
-    new_query: Json = field(default_factory=dict)  # It is omitted for nodes before 0.4.0.
     needs_quorum: bool = False  # A node without a quorum refuses the request, or ends its stream.
     resent_after: int | None = None  # A log index from before this write was first sent.
     needs_session: str | None = None  # The feature for which this write must belong to a session.
     path: Path = Path.SHARED
-    sender: str | None = None  # The instance that sends a message. It is omitted before 0.5.0.
     follows_majority: bool = False  # It leaves a node that is cut off, but needs no quorum.
 
     @property
@@ -102,8 +100,8 @@ class Request:
         """Returns a copy with additional headers, much faster than `dataclasses.replace`."""
         return Request(self.method, self.route, self.name, self.query, self.body,
                        {**self.headers, **headers}, self.key, self.is_idempotent,
-                       self.is_key_automatic, self.new_query, self.needs_quorum, self.resent_after,
-                       self.needs_session, self.path, self.sender, self.follows_majority)
+                       self.is_key_automatic, self.needs_quorum, self.resent_after,
+                       self.needs_session, self.path, self.follows_majority)
 
     def target(self, timeout_ms: int | None) -> str:
         """Returns the path and the query, without an address's path prefix."""

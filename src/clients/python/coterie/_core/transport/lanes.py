@@ -9,9 +9,8 @@ from collections import OrderedDict
 from typing import Awaitable, NamedTuple
 
 from ...errors import Closed, Error, Indeterminate, Unavailable
-from .. import compat
 from ..common.clock import monotonic
-from ..common.fallbacks import Fallbacks
+from ..common.fallbacks import Fallback, Fallbacks
 from ..common.runtime import Runtime
 from . import batches
 from .connections import TIMED_OUT, Connection
@@ -19,7 +18,7 @@ from .http import Path, Reply, Request, Timing
 from .nodes import Node
 from .parser import ProtocolError
 from .pool import Pool
-from .replies import NotSent, foreign, reply_to
+from .replies import NotSent, foreign, is_blocked_by_proxy, reply_to
 from .retries import is_refused_by_proxy
 
 MAX_ITEMS = 256
@@ -93,7 +92,8 @@ class _Lane:
         self._runtime = runtime
         self._pool = pool
         self._fallbacks = fallbacks
-        self._no_batches = compat.no_batches(pool.node)
+        self._no_batches = Fallback(f"{pool.node} does not accept batches",
+                                    "each call takes its own request")
         self._slots = slots
         self._in_flight = 0
         self._queue: OrderedDict[_Call, None] = OrderedDict()
@@ -198,7 +198,7 @@ class _Lane:
                 self._pool.give_back(connection)
         except Error as error:
             is_too_large = is_refused_by_proxy(error) and any(call.is_sent for call in calls)
-            is_refused = is_too_large or compat.lacks_route(error)
+            is_refused = is_too_large or is_blocked_by_proxy(error)
             if is_refused and not is_too_large:
                 self._fallbacks.begin(self._no_batches)
             for call in reversed(calls):
@@ -213,8 +213,7 @@ class _Lane:
     async def _connection_for_batch(self, silence: float) -> Connection:
         """Tests a connection with an empty batch first.
 
-        A node without the route closes the connection without reading the body. The reset could
-        destroy its refusal, and would leave the outcome of every write in the batch unknown.
+        A proxy that blocks the route would leave the outcome of every write in the batch unknown.
         """
         timing = Timing(None, silence, monotonic() + silence)
         connection = await self._pool.take(timing)

@@ -6,7 +6,6 @@ import json
 import re
 
 from ...errors import Error, Indeterminate, Limit, Unavailable, error_of
-from .. import compat
 from ..common.shapes import Json
 from .http import Reply, Request
 from .nodes import Node
@@ -20,7 +19,7 @@ _ETAG = re.compile('(W/)?"[0-9]{1,20}"')
 # returns "items", and every other write returns nothing.
 _FIELDS = {tuple(route.split()): field for field, routes in {
     "revision": ["PUT values/", "DELETE values/", "POST transactions"],
-    "ids": ["POST queues/", "POST queue-batches/", "POST journals/"],
+    "ids": ["POST queues/", "POST queue-batches/", "POST journals/", "POST journal-batches/"],
     "count": ["DELETE queue-keys/", "POST aside/", "DELETE aside/", "POST entries/", "GET cursors/",
               "PATCH jobs/", "POST runs/", "DELETE runs/"],
     "name": ["GET locks/", "GET elections/", "GET queues/"],
@@ -79,6 +78,11 @@ def foreign(node: Node, status: int) -> Error:
                          "does: check the address and any proxy", {"proxy_status": status})
 
 
+def is_blocked_by_proxy(error: Error) -> bool:
+    """Returns whether a proxy does not pass on this kind of request."""
+    return error.problem.get("proxy_status") in (403, 404, 405, 413)
+
+
 def error_in(node: Node, status: int, headers: dict[str, str], body: bytes) -> Error:
     is_problem = status >= 400 and headers.get("content-type", "").lower().startswith(PROBLEM_TYPE)
     problem = object_in(body) if is_problem else {}
@@ -95,7 +99,7 @@ def reply_to(request: Request, node: Node, status: int, headers: dict[str, str],
              body: bytes) -> Reply:
     """Returns a node's success, or raises its error. Raises Indeterminate for anything else."""
     if status >= 300:
-        raise compat.refusal_of_rewind(error_in(node, status, headers, body))
+        raise error_in(node, status, headers, body)
     route = request.route if request.name is None else request.route + "/"
     members: Json = {}
     if route == "values/" and request.method == "GET":

@@ -48,7 +48,7 @@ def shortest_attempt(timeout: float) -> float:
 
 def passes(error: Error) -> bool:
     """Whether nothing was done, and it may go better later or elsewhere."""
-    return isinstance(error, Unavailable) or (
+    return isinstance(error, Unavailable) and "required_level" not in error.problem or (
         isinstance(error, Limit) and "retry_after" in error.problem and not is_too_large(error))
 
 

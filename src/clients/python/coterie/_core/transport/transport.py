@@ -5,11 +5,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-from dataclasses import replace
-from typing import Awaitable, Callable, TypeVar
+from typing import Awaitable, Callable
 
 from ...errors import Error, Indeterminate, Limit, Unavailable, error_of
-from .. import compat
 from ..common.clock import monotonic
 from ..common.fallbacks import NO_QUORUM
 from ..common.runtime import Runtime
@@ -23,8 +21,6 @@ from .lanes import Lanes
 from .nodes import Node
 from .replies import NotSent
 from .retries import Failure, Tries, interruption_of, is_committed, passes, stopped_node
-
-T = TypeVar("T")
 
 SILENCE = 15.0  # a stream without a line for so long is dead
 UPLOAD_RATE = 1 << 20  # The end of an upload is invisible, so this many bytes add a second.
@@ -73,7 +69,7 @@ class Transport(Failover):
                         self.avoid(node)
                         raise
                     if request.method != "GET":
-                        doubt, error.key = error, request.key
+                        doubt, error.idempotency_key = error, request.key
                     await tries.after(node, Unavailable(str(error)))
                 except Error as error:
                     if not (passes(error) if only_at else tries.may_retry(error)):
@@ -132,8 +128,7 @@ class Transport(Failover):
         send = self.pools[node].exchange if is_alone else lanes.send
         self.runtime.check_open()
         try:
-            reply = await (self._with_new_query(node, request, timing, send)
-                           if request.new_query or request.sender else send(request, timing))
+            reply = await send(request, timing)
         except (Unavailable, Indeterminate) as error:
             if len(self.nodes) > 1 and not (isinstance(error, NotSent) or is_committed(error)
                                             or error.code in ("session_ended", "passive")):
@@ -155,25 +150,6 @@ class Transport(Failover):
         if self.on_answer and request.route != "sessions":
             await self.on_answer(node, min(end - monotonic(), self.timeout) / 2)
 
-    async def _with_new_query(self, node: Node, request: Request, timing: Timing,
-                              send: Callable[[Request, Timing], Awaitable[T]]) -> T:
-        def send_with(**query: object) -> Awaitable[T]:
-            return send(replace(request, query={**request.query, **query}), timing)
-
-        def send_without_sender() -> Awaitable[T]:
-            if not request.new_query:
-                return send_with()
-            return compat.with_parameters(
-                self.fallbacks, compat.no_client_ids(node), lambda: send_with(**request.new_query),
-                send_with, is_stream=timing.timeout_ms is None)
-
-        if not request.sender:
-            return await send_without_sender()
-        return await compat.with_parameters(
-            self.fallbacks, compat.no_senders(node),
-            lambda: send_with(**request.new_query, instance=request.sender), send_without_sender,
-            is_stream=False)
-
     async def _check_responsive(self, node: Node, tries: Tries) -> None:
         """Keeps a request that cannot be retried away from a node that is already frozen."""
         is_stale = monotonic() > self.pools[node].responded + self.attempt_time
@@ -190,9 +166,8 @@ class Transport(Failover):
         """Begins a stream on a connection of its own. The caller gives the connection back."""
         silence = min(limit or self.stream_time, SILENCE)
         end = monotonic() + silence
-        timing, send = Timing(None, silence, monotonic() + SILENCE), self.pools[node].open
-        connection = await (self._with_new_query(node, request, timing, send) if request.new_query
-                            else send(request, timing))
+        timing = Timing(None, silence, monotonic() + SILENCE)
+        connection = await self.pools[node].open(request, timing)
         connection.timing = Timing(None, SILENCE)
         if request.needs_quorum:
             self.fallbacks.end(NO_QUORUM)
