@@ -37,7 +37,7 @@ def slow_renewals(node):
     # If these renewals counted from their arrival, they would keep the lock forever.
     node.on(RENEW, lambda request: threading.Timer(1, node.renew, [request], {"valid_ms": 1500}).start())
     held.await_lost()
-    equal(node.wait(CLOSE, handle="h1").json, {"started": []})
+    equal(node.wait(CLOSE, handle="h1").json, {"started": [], "lapsed": True})
     with fails("lock_lost"):
         held.release(strict=True)
     equal(node.seen(RELEASE), [])
